@@ -97,9 +97,6 @@ pub fn dist() -> &'static Path {
             .args(["-n", "19"])
             .arg(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
             .args(["xtask", "dist"])
-            // Optimisation across crates takes minutes, and changes nothing that tests see.
-            .env("CARGO_PROFILE_RELEASE_LTO", "off")
-            .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16")
             .current_dir(root());
         let path = run(&mut cargo).expect("the static binary builds");
         PathBuf::from(path.trim())
