@@ -30,6 +30,8 @@ pub(crate) fn unpack(suite: &str, packages: &str, to: &Path) -> Result<()> {
     let mut unpack = Command::new("mmdebstrap");
     unpack
         .args(["--variant=extract", "--include", packages])
+        // The index of unstable expires after a week, and a mirror may be older.
+        .arg("--aptopt=Acquire::Check-Valid-Until \"false\"")
         // The links of a merged /usr come from us, and before the files do. So does `awk`, which a script of mawk would make.
         .args(["--setup-hook", "for d in bin sbin lib lib64; do mkdir -p \"$1/usr/$d\"; [ -e \"$1/$d\" ] || ln -s usr/$d \"$1/$d\"; done; \
                                 ln -s mawk \"$1/usr/bin/awk\""]);

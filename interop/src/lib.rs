@@ -2,7 +2,7 @@
 //!
 //! Start with [`netns::Lab`]: hosts with their own network namespaces and addresses. On them run the stand-in for
 //! DigitalOcean's API and metadata service ([`digitalocean`]), real name servers ([`dns`]), real `mix release`s ([`release`]) under OTP 25 of this system or
-//! OTP 27 from the next Debian ([`otp27`]), and the `trunkline` binary; [`fleet`] puts them together into the
+//! OTP 27 and 29 from later Debian suites ([`newer_otp`]), and the `trunkline` binary; [`fleet`] puts them together into the
 //! stories of Droplets, [`fly`] into those of Fly Machines. [`reliability`] breaks paths, nodes and sources of a fleet and counts what that costs.
 //!
 //! Everything here needs Linux, root, and Debian's `iproute2`, `nftables`, `erlang`, `elixir`, `mmdebstrap`, `openssl`, `knot`, `unbound`, `podman`; a test says which one
@@ -19,8 +19,8 @@ pub mod fly;
 pub mod member;
 pub mod members;
 pub mod netns;
+pub mod newer_otp;
 pub mod otp;
-pub mod otp27;
 pub mod podman;
 pub mod process;
 pub mod ra;

@@ -16,9 +16,10 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::netns::Host;
+use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{Process, run};
 use crate::turn::Turn;
-use crate::{otp27, wait, workspace};
+use crate::wait;
 
 pub use self::calls::Evaluator;
 
@@ -54,13 +55,18 @@ const CONTROL: &str = r#"spawn(fun() ->
 /// Which OTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
-    /// The system's: OTP 25.
+    /// The system's: OTP 25, with Elixir 1.14.
     Otp25,
-    /// That of the next Debian, unpacked.
+    /// With Elixir 1.18.
     Otp27,
+    /// With Elixir 1.20.
+    Otp29,
 }
 
 impl Release {
+    /// Every release that tests run.
+    pub const ALL: [Self; 3] = [Self::Otp25, Self::Otp27, Self::Otp29];
+
     /// A program of it, with the same files below `shared`.
     ///
     /// # Errors
@@ -68,7 +74,8 @@ impl Release {
     pub fn command(self, program: &str, shared: &[PathBuf]) -> Result<Command> {
         match self {
             Self::Otp25 => Ok(Command::new(program)),
-            Self::Otp27 => otp27::command(program, shared),
+            Self::Otp27 => OTP27.command(program, shared),
+            Self::Otp29 => OTP29.command(program, shared),
         }
     }
 }
@@ -200,13 +207,8 @@ impl Otp {
         std::fs::set_permissions(&file, Permissions::from_mode(0o400))?;
         let mut command = match release {
             Release::Otp25 => host.command("erl"),
-            Release::Otp27 => {
-                let shared = [workspace::target(), std::env::temp_dir()];
-                let inside = otp27::inside(&otp27::root()?, &shared);
-                let mut command = host.command(&inside[0]);
-                command.args(&inside[1..]).arg("erl");
-                command
-            }
+            Release::Otp27 => OTP27.command_on(host, "erl")?,
+            Release::Otp29 => OTP29.command_on(host, "erl")?,
         };
         command
             .args([form(name), name, "-noinput", "-start_epmd", "false"])
@@ -224,6 +226,19 @@ impl Otp {
             process,
             dir,
         })
+    }
+
+    /// Adds the Elixir of its release to the code path, with IEx and Logger, and starts it.
+    ///
+    /// # Errors
+    /// When Elixir is not installed.
+    pub fn with_elixir(self) -> Result<Self> {
+        self.eval(
+            r#"code:add_pathsa(filelib:wildcard("/usr/lib/{elixir,erlang}/lib/{elixir,iex,logger}*/ebin")),
+               {ok, _} = application:ensure_all_started(elixir)"#,
+        )
+        .context("when Elixir is missing: apt-get install -y --no-install-recommends elixir")?;
+        Ok(self)
     }
 
     /// Its name.

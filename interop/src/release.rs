@@ -10,16 +10,19 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 
 use crate::netns::Host;
+use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{read_lossy, run};
-use crate::{otp27, workspace};
+use crate::workspace;
 
 /// Which Erlang runs a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Otp {
     /// The one installed here: OTP 25 with Elixir 1.14 on Debian 12.
     System,
-    /// OTP 27 with Elixir 1.18, see [`otp27`].
+    /// OTP 27 with Elixir 1.18.
     Otp27,
+    /// OTP 29 with Elixir 1.20.
+    Otp29,
 }
 
 /// A host's copy of the release: its own `env.sh`, `tmp` and cookie; code shared with all others.
@@ -99,12 +102,8 @@ impl Release {
         let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", folder.display());
         let mut command = match self.otp {
             Otp::System => self.host.command(program),
-            Otp::Otp27 => {
-                let prefix = otp27::inside(&otp27::root()?, &self.shared());
-                let mut command = self.host.command(&prefix[0]);
-                command.args(&prefix[1..]).arg(program);
-                command
-            }
+            Otp::Otp27 => OTP27.command_on(&self.host, program)?,
+            Otp::Otp29 => OTP29.command_on(&self.host, program)?,
         };
         command.env("PATH", path);
         Ok(command)
@@ -159,11 +158,6 @@ impl Release {
     pub fn root(&self) -> &Path {
         &self.root
     }
-
-    /// Folders that mean the same inside and outside of a chroot.
-    fn shared(&self) -> Vec<PathBuf> {
-        vec![workspace::target(), std::env::temp_dir()]
-    }
 }
 
 impl Record {
@@ -189,6 +183,7 @@ fn build(otp: Otp) -> Result<PathBuf> {
     let name = match otp {
         Otp::System => "fleet_app",
         Otp::Otp27 => "fleet_app_otp27",
+        Otp::Otp29 => "fleet_app_otp29",
     };
     let folder = workspace::target().join("interop");
     let release = folder.join(name);
@@ -197,7 +192,8 @@ fn build(otp: Otp) -> Result<PathBuf> {
         let shared = [workspace::target(), workspace::root().to_owned()];
         let mut mix = match otp {
             Otp::System => Command::new("mix"),
-            Otp::Otp27 => otp27::command("mix", &shared)?,
+            Otp::Otp27 => OTP27.command("mix", &shared)?,
+            Otp::Otp29 => OTP29.command("mix", &shared)?,
         };
         mix.args(["release", "--overwrite", "--path"])
             .arg(&release)

@@ -11,9 +11,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::newer_otp::OTP27;
 use trunkline_interop::process::run;
 use trunkline_interop::terminal::remote;
-use trunkline_interop::{otp27, wait, workspace};
+use trunkline_interop::{wait, workspace};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -25,7 +26,7 @@ fn its_tests_pass_on_elixir_1_14() {
 #[test]
 fn its_tests_pass_on_elixir_1_18() {
     let shared = [workspace::target(), workspace::root().to_owned()];
-    check(|| otp27::command("mix", &shared).unwrap(), "elixir-1.18");
+    check(|| OTP27.command("mix", &shared).unwrap(), "elixir-1.18");
 }
 
 /// Formatted, free of warnings, and right.

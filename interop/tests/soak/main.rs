@@ -20,9 +20,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::newer_otp::OTP27;
 use trunkline_interop::otp::{Otp, Release, epmd_on};
 use trunkline_interop::process::run;
-use trunkline_interop::{otp27, wait, workspace};
+use trunkline_interop::{wait, workspace};
 
 use self::faults::Slot;
 use self::world::{Phase, World};
@@ -71,7 +72,7 @@ fn number(name: &str) -> Option<u64> {
 
 fn story(seed: u64, long: Duration) -> Result<()> {
     // Before there is a thread that cannot fetch it.
-    otp27::root()?;
+    OTP27.root()?;
     let lab = Lab::new()?;
     let ours = lab.host(OURS)?;
     let hosts: Vec<Host> = (OURS + 1..)

@@ -1,12 +1,14 @@
-//! OTP 27 with Elixir 1.18 beside this system's own: Debian trixie's packages, unpacked into a folder and used by chroot.
+//! Newer OTP releases beside this system's own: the packages of later Debian suites, unpacked into folders and used by chroot.
 //!
-//! Made once (some ten seconds, 130 MB) and kept in `target/otp27`.
+//! Each is made once (some ten seconds, 130 MB) and kept in `target/`.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
+use crate::netns::Host;
 use crate::{debian, workspace};
 
 /// What goes in, besides what these depend on: a shell for release scripts, `curl` for the ones that ask the metadata service.
@@ -16,19 +18,58 @@ const PACKAGES: &str = "dash,coreutils,sed,grep,mawk,curl,elixir,erlang-base,erl
 /// Raise it when [`PACKAGES`] or [`shell`] change, and the folder is made anew.
 const VERSION: &str = "2";
 
-/// The folder with OTP 27, made when it is missing.
-pub fn root() -> Result<PathBuf> {
-    let root = workspace::target().join("otp27");
-    let stamp = workspace::target().join("interop/otp27.version");
-    workspace::once(&stamp, VERSION, || make(&root))?;
-    Ok(root)
+/// OTP 27 with Elixir 1.18.
+pub const OTP27: NewerOtp = NewerOtp {
+    folder: "otp27",
+    suite: "trixie",
+};
+
+/// OTP 29 with Elixir 1.20. No stable Debian has it, so this is the release that unstable has today.
+pub const OTP29: NewerOtp = NewerOtp {
+    folder: "otp29",
+    suite: "sid",
+};
+
+/// The OTP and Elixir of a Debian suite.
+#[derive(Clone, Copy, Debug)]
+pub struct NewerOtp {
+    folder: &'static str,
+    suite: &'static str,
+}
+
+impl NewerOtp {
+    /// Its folder, made when it is missing.
+    pub fn root(self) -> Result<PathBuf> {
+        let root = workspace::target().join(self.folder);
+        let stamp = workspace::target().join(format!("interop/{}.version", self.folder));
+        workspace::once(&stamp, VERSION, || make(self.suite, &root))?;
+        Ok(root)
+    }
+
+    /// A program of it on this host, with the same files below `shared`.
+    pub fn command(self, program: &str, shared: &[PathBuf]) -> Result<Command> {
+        let mut command = Command::new("unshare");
+        command
+            .arg("--mount")
+            .args(inside(&self.root()?, shared))
+            .arg(program);
+        Ok(command)
+    }
+
+    /// A program of it on a host of a lab, with the same target folder and temporary files.
+    pub fn command_on(self, host: &Host, program: impl AsRef<OsStr>) -> Result<Command> {
+        let prefix = inside(&self.root()?, &[workspace::target(), std::env::temp_dir()]);
+        let mut command = host.command(&prefix[0]);
+        command.args(&prefix[1..]).arg(program);
+        Ok(command)
+    }
 }
 
 /// A command line that runs what follows it inside `root`, in the same working directory, with the same files below `shared`
 /// and the same `/proc`, `/dev`, `/run`, `/etc/hosts` and `/etc/resolv.conf`.
 ///
 /// It has to be started in a mount namespace of its own (`ip netns exec` makes one), which takes the mounts with it when it ends.
-pub(crate) fn inside(root: &Path, shared: &[PathBuf]) -> Vec<String> {
+fn inside(root: &Path, shared: &[PathBuf]) -> Vec<String> {
     let root = root.display();
     let mut script = String::from("set -e\n");
     let folders = ["/proc", "/dev", "/run"].map(PathBuf::from);
@@ -46,17 +87,7 @@ pub(crate) fn inside(root: &Path, shared: &[PathBuf]) -> Vec<String> {
     ["sh", "-c", &script, "sh"].map(String::from).into()
 }
 
-/// A command for building inside, apart from any lab.
-pub fn command(program: &str, shared: &[PathBuf]) -> Result<Command> {
-    let mut command = Command::new("unshare");
-    command
-        .arg("--mount")
-        .args(inside(&root()?, shared))
-        .arg(program);
-    Ok(command)
-}
-
-fn make(root: &Path) -> Result<()> {
+fn make(suite: &str, root: &Path) -> Result<()> {
     let new = root.with_extension("new");
     for folder in [root, &new] {
         if folder.exists() {
@@ -64,7 +95,7 @@ fn make(root: &Path) -> Result<()> {
                 .with_context(|| format!("remove {}", folder.display()))?;
         }
     }
-    debian::unpack("trixie", PACKAGES, &new)?;
+    debian::unpack(suite, PACKAGES, &new)?;
     shell(&new)?;
     std::fs::rename(&new, root)?;
     Ok(())
