@@ -23,6 +23,7 @@ mod release;
 mod runtime;
 mod usage;
 mod verb;
+mod via;
 
 use std::process::ExitCode;
 

@@ -1,5 +1,6 @@
 //! The node that a verb connects to, with its cookie, port and TLS files.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +11,13 @@ use trunkline_agent::hosts::HostResolver;
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::{identity, name};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
-use trunkline_proto::{Cookie, NodeName, Reason};
+use trunkline_proto::{Cookie, NameForm, NodeName, Reason};
 
 use crate::context::Context;
 use crate::cookies;
 use crate::failure::Failure;
 use crate::flags::duration;
+use crate::via::Via;
 
 /// The flags of every verb that connects to a node.
 #[derive(clap::Args, Debug)]
@@ -38,6 +40,10 @@ pub(crate) struct ConnectionArgs {
     /// node, else the EPMD on the node's host]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) port: Option<u16>,
+    /// Where a tunnel to the node's distribution port begins: that of `kubectl port-forward`,
+    /// `fly proxy` or `ssh -L`. NODE stays the node's real name
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "port")]
+    pub(crate) via: Option<Via>,
     /// How long to wait, all steps together: 5s, 500ms
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub(crate) timeout: Duration,
@@ -48,6 +54,8 @@ pub(crate) struct ConnectionArgs {
 pub(crate) struct Peer {
     pub(crate) node: NodeName,
     pub(crate) port: Option<u16>,
+    /// The tunnel to its port. Other nodes are then reachable only through this one.
+    pub(crate) via: Option<SocketAddr>,
     pub(crate) secret_cookie: Option<Cookie>,
     /// The source of the cookie.
     pub(crate) cookie_source: String,
@@ -100,24 +108,31 @@ impl Peer {
             Some(port) => Some(port),
             None => own_port(&options, &node, agent.as_ref()),
         };
+        let resolver = Arc::new(HostResolver::default());
+        let via = match &args.connection.via {
+            Some(via) => Some(via.resolve(&*resolver).await?),
+            None => None,
+        };
         Ok(Self {
             node,
             port,
+            via,
             secret_cookie,
             cookie_source: cookie_source.unwrap_or_default(),
             timeout: args.connection.timeout,
             epmd_port,
-            resolver: Arc::new(HostResolver::default()),
+            resolver,
             tls,
             agent,
         })
     }
 
-    /// Its name and port.
+    /// Its name, and where to dial.
     pub(crate) fn target(&self) -> Target {
         Target {
-            port: self.port,
-            ..Target::new(self.node.clone())
+            name: self.node.clone(),
+            address: self.via.map(|via| via.ip()),
+            port: self.via.map(|via| via.port()).or(self.port),
         }
     }
 
@@ -140,6 +155,14 @@ impl Peer {
             .await
             .map_err(|error| error.into_reason())?;
         Ok(me)
+    }
+
+    /// A hidden node of this command under a free name, connected to this one.
+    pub(crate) async fn open(&self) -> Result<Node, Failure> {
+        let secret_cookie = self.cookie()?;
+        self.under_free_name(async |name| self.connect(name, secret_cookie.clone()).await)
+            .await
+            .map_err(|why| self.unreachable(&why))
     }
 
     /// The failure when the node can't be connected.
@@ -171,7 +194,11 @@ impl Peer {
         &self,
         mut work: impl AsyncFnMut(NodeName) -> Result<T, Reason>,
     ) -> Result<T, Reason> {
-        let host = host_towards(&self.node, &*self.resolver).await;
+        let host = match self.via {
+            // The node's own host may be unknown on this side of the tunnel.
+            Some(via) if self.node.form() == NameForm::Long => via.ip().to_string(),
+            _ => host_towards(&self.node, &*self.resolver).await,
+        };
         let mut number = CallerNumber::above(0);
         for _ in 0..NAME_TRIES {
             let name = number.name(&host).map_err(|error| Reason::BadName {
