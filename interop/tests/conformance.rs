@@ -1,5 +1,5 @@
 //! OTP is the judge: one suite in Erlang (`interop/conformance`) runs on OTP 25 and 27 against our node, and the same suite
-//! against OTP nodes in its place. One test per pair; each prints its cases with their durations.
+//! against OTP nodes in its place. One test per pair; with `--nocapture` each prints its cases with their durations.
 //!
 //! One pair, some groups: `CONFORMANCE_GROUPS=links_cases,ticks_cases cargo test -p trunkline-interop --test conformance rust_otp27`.
 

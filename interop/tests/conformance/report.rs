@@ -28,6 +28,24 @@ impl Report {
         }
     }
 
+    /// A line for each case that failed, and one if the suite did not end.
+    pub(crate) fn failures(&self) -> String {
+        let line = |case: &Case| {
+            Some(format!(
+                "FAILED {} {}: {}\n",
+                case.group,
+                case.name,
+                case.why.as_ref()?
+            ))
+        };
+        let unfinished = (!self.done).then(|| "the suite did not end\n".to_owned());
+        self.cases
+            .iter()
+            .filter_map(line)
+            .chain(unfinished)
+            .collect()
+    }
+
     /// Whether the suite came to its end and nothing failed.
     pub(crate) fn passed(&self) -> bool {
         self.done && !self.cases.is_empty() && self.cases.iter().all(|case| case.why.is_none())
@@ -58,17 +76,6 @@ impl fmt::Display for Report {
             let (group, name, millis) = (&case.group, &case.name, case.millis);
             writeln!(f, "  {group:<13} {name:<66} {millis:>6} ms  {mark}")?;
         }
-        for case in cases {
-            if let Some(why) = &case.why {
-                writeln!(f, "  {} {}: {why}", case.group, case.name)?;
-            }
-        }
-        let failed = self.cases.iter().filter(|case| case.why.is_some()).count();
-        let end = if self.done {
-            ""
-        } else {
-            ", and did not come to its end"
-        };
-        write!(f, "  {} cases, {failed} failed{end}", self.cases.len())
+        Ok(())
     }
 }

@@ -1,12 +1,11 @@
 //! One run of the suite: a port mapper, a launcher for subjects, and the driver.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use tempfile::TempDir;
 use trunkline_interop::certificates::Certificates;
 use trunkline_interop::otp::{Epmd, Release};
@@ -45,17 +44,22 @@ pub(crate) fn run(kind: Kind, driver: Release) -> Result<()> {
     let output = process.output();
     let report = Report::read(&output);
     let took = start.elapsed().as_secs_f32();
-    // Past the capturing of tests' output: the durations are part of what this is for.
-    writeln!(
-        std::io::stderr(),
-        "{kind:?} judged by {driver:?}, {took:.1} s\n{report}"
-    )?;
-    ensure!(
-        ended.is_some() && report.passed(),
-        "{kind:?} judged by {driver:?} fails\n{report}\n--- driver\n{output}\n{}",
-        launcher.outputs()
+    let title = format!("{kind:?} judged by {driver:?}, {took:.1} s");
+    if ended.is_some() && report.passed() {
+        println!("{title}\n{report}");
+        return Ok(());
+    }
+    // The failures stand first and last, because logs of CI are shortened in the middle.
+    let (failures, subjects) = (report.failures(), launcher.outputs());
+    let driver: Vec<_> = output
+        .lines()
+        .filter(|line| !line.starts_with("case "))
+        .collect();
+    println!(
+        "{title}\n{failures}\n--- driver\n{}\n{subjects}",
+        driver.join("\n")
     );
-    Ok(())
+    panic!("{title}\n{failures}");
 }
 
 /// The option files that `tls_cases.erl` names.
