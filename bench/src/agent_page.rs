@@ -6,6 +6,15 @@ use serde::Deserialize;
 pub(crate) struct Report {
     cost: Cost,
     formation: Formation,
+    rpc: Rpc,
+}
+
+#[derive(Debug, Deserialize)]
+struct Rpc {
+    erlang_ms: f64,
+    erl_call_ms: f64,
+    elixir_ms: f64,
+    release_ms: f64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -26,7 +35,13 @@ struct Formation {
     default: Vec<f64>,
 }
 
-pub(crate) fn table(Report { cost, formation }: &Report) -> String {
+pub(crate) fn table(
+    Report {
+        cost,
+        formation,
+        rpc,
+    }: &Report,
+) -> String {
     let resident = cost.resident_kib.iter().max().copied().unwrap_or_default();
     let seconds = |times: &[f64]| {
         let texts: Vec<_> = times.iter().map(|time| format!("{time:.2}")).collect();
@@ -37,12 +52,18 @@ pub(crate) fn table(Report { cost, formation }: &Report) -> String {
          | resident memory, largest of {hosts} hosts | {resident} KiB |\n\
          | processor time in a quiet minute, mean of {hosts} hosts | {} ms |\n\
          | `trunkline --version` (`erl -version`) | {:.1} ms ({:.1} ms) |\n\
+         | `trunkline rpc`, the whole command (`erl_call -a`) | {:.1} ms ({:.1} ms) |\n\
+         | `trunkline rpc --elixir` (`bin/app rpc`) | {:.1} ms ({:.0} ms) |\n\
          | size of the stripped binary | {:.1} MiB |\n\
          | {nodes} nodes form a cluster, polling every 5 s (default) | {} s |\n\
          | the same, polling every 500 ms | {} s |\n",
         cost.cpu_ms,
         cost.version_ms,
         cost.erl_version_ms,
+        rpc.erlang_ms,
+        rpc.erl_call_ms,
+        rpc.elixir_ms,
+        rpc.release_ms,
         cost.binary_bytes as f64 / f64::from(1 << 20),
         seconds(&formation.default),
         seconds(&formation.fast),
@@ -59,6 +80,7 @@ mod tests {
     fn the_largest_agent_and_every_formation_are_shown() {
         let report = r#"{"cost": {"hosts": 3, "resident_kib": [1, 3, 2], "cpu_ms": 3, "starts": 40,
             "version_ms": 1.1, "erl_version_ms": 12.1, "binary_bytes": 1048576},
+            "rpc": {"erlang_ms": 2.0, "erl_call_ms": 2.1, "elixir_ms": 2.5, "release_ms": 300.0},
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.3]}}"#;
         let table = table(&serde_json::from_str(report).unwrap());
         for line in [

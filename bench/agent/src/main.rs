@@ -5,6 +5,7 @@
 mod cost;
 mod formation;
 mod process;
+mod rpc;
 
 use anyhow::Result;
 use serde::Serialize;
@@ -13,12 +14,14 @@ use serde::Serialize;
 struct Agent {
     cost: cost::Cost,
     formation: formation::Formation,
+    rpc: rpc::Rpc,
 }
 
 fn main() -> Result<()> {
     let agent = Agent {
         cost: cost::measure()?,
         formation: formation::measure()?,
+        rpc: rpc::measure()?,
     };
     println!("{}", serde_json::to_string_pretty(&agent)?);
     Ok(())

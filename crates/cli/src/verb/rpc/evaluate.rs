@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
-use trunkline_etf::Term;
-use trunkline_node::RpcError;
-use trunkline_proto::Reason;
+use trunkline_etf::{Atom, Term};
+use trunkline_node::{Node, RpcError};
 
 use crate::failure::Failure;
 use crate::peer::Peer;
 use crate::program;
 
-/// What the node still needs to say that the expression takes too long.
-const WORD: Duration = Duration::from_secs(1);
+const ERLANG: &str = concat!(include_str!("erlang.erl"), include_str!("rpc.erl"));
+const ELIXIR: &str = concat!(include_str!("elixir.erl"), include_str!("rpc.erl"));
+const RELAY: &str = include_str!("relay.erl");
+
+/// How long the node has to report that the time-out ended the evaluation.
+const GRACE: Duration = Duration::from_secs(1);
 
 /// An expression in one of the two languages.
 #[derive(Clone, Copy)]
@@ -35,26 +38,30 @@ pub(super) enum Outcome {
 }
 
 impl Expression<'_> {
-    /// Evaluates it on `peer`. The node ends it after the time-out.
+    /// Connects to `peer` and evaluates it there. The node ends it after the time-out.
     pub(super) async fn on(self, peer: &Peer) -> Result<Evaluated, Failure> {
-        let secret_cookie = peer.cookie()?;
-        let asked = peer
-            .under_free_name(async |name| {
-                let me = peer.connect(name, secret_cookie.clone()).await?;
-                let limit = i64::try_from(peer.timeout.as_millis()).unwrap_or(i64::MAX);
-                let bindings = [
-                    ("Code", self.code()),
-                    ("Elixir", self.is_elixir.into()),
-                    ("Limit", limit.into()),
-                ];
-                let text = include_str!("rpc.erl");
-                let longest = peer.timeout + WORD;
-                Ok::<_, Reason>(program::run(&me, peer, text, &bindings, longest).await)
-            })
-            .await;
-        let answer = asked.map_err(|why| peer.unreachable(&why))?;
-        let answer = answer.map_err(|why| peer.unanswered(&why))?;
-        read(answer, peer)
+        self.through(&peer.open().await?, peer, peer).await
+    }
+
+    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`.
+    pub(super) async fn through(
+        self,
+        me: &Node,
+        first: &Peer,
+        peer: &Peer,
+    ) -> Result<Evaluated, Failure> {
+        let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
+        let bindings = [("Code", self.code()), ("Limit", limit.into())];
+        let text = if self.is_elixir { ELIXIR } else { ERLANG };
+        let longest = peer.timeout + GRACE;
+        let answer = if peer.node == first.node {
+            program::run(me, first, text, &bindings, longest).await
+        } else {
+            let at = Atom::new(peer.node.as_str()).map_or_else(|_| Term::nil(), Term::from);
+            let args = Term::list(program::eval_args(text, &bindings));
+            program::run(me, first, RELAY, &[("At", at), ("Args", args)], longest).await
+        };
+        read(answer.map_err(|why| peer.unanswered(&why))?, peer)
     }
 
     /// Erlang's parser needs a full stop.
@@ -63,7 +70,8 @@ impl Expression<'_> {
         let stop = if self.is_elixir || text.ends_with('.') {
             ""
         } else {
-            "."
+            // The text may end with a comment.
+            "\n."
         };
         Term::binary(format!("{text}{stop}").into_bytes())
     }

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{self, JsonFlag};
 use crate::peer::{ConnectionArgs, Peer, PeerArgs};
-use crate::runtime::block_on;
+use crate::runtime::block_on_this_thread;
 
 #[derive(clap::Args)]
 #[command(override_usage = "trunkline rpc [OPTIONS] [NODE]... <EXPR>")]
@@ -65,9 +65,19 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         text,
         is_elixir: args.elixir,
     };
-    block_on(async {
+    block_on_this_thread(async {
         let peers = args.peers(nodes, cx).await?;
-        let answers = join_all(peers.iter().map(|peer| expression.on(peer))).await;
+        let answers = if args.connection.via.is_some() {
+            let (first, me) = (&peers[0], peers[0].open().await?);
+            join_all(
+                peers
+                    .iter()
+                    .map(|peer| expression.through(&me, first, peer)),
+            )
+            .await
+        } else {
+            join_all(peers.iter().map(|peer| expression.on(peer))).await
+        };
         let width = match &peers[..] {
             [_] => None,
             several => several.iter().map(|peer| peer.node.as_str().len()).max(),
