@@ -8,6 +8,7 @@ use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trunkline::{Cluster, ClusterEvent, NodeEnvironment};
 use trunkline_discovery::strategies::Topology;
+use trunkline_reconcile::Membership;
 
 use crate::admin::View;
 use crate::metrics::{self, LinkCounters};
@@ -127,6 +128,8 @@ impl View for LiveStatus {
                 epmd_port: Some(self.epmd_port),
                 port: self.port,
                 release: self.release(),
+                membership: (engine.membership != Membership::Joined)
+                    .then(|| engine.membership.as_str().to_owned()),
             },
             topologies: topologies.collect(),
             unlisted: unlisted(&engine.peers),

@@ -78,6 +78,9 @@ pub struct NodeStatus {
     /// `RELEASE_ROOT` of the node's release, when the agent knows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
+    /// `draining` or `left`, from `trunkline drain` or `leave` until `join`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<String>,
 }
 
 /// One topology.

@@ -168,7 +168,20 @@ impl Peer {
     /// The failure when the node can't be connected.
     pub(crate) fn unreachable(&self, why: &Reason) -> Failure {
         let what = format!("{}: {why}", why.code());
-        Failure::operation(what, self.node.to_string(), why.cure())
+        Failure::operation(what, self.node.to_string(), self.cure(why))
+    }
+
+    /// What to do about a failed connection. A tunnel closes the connection when its far end is refused.
+    pub(crate) fn cure(&self, why: &Reason) -> &'static str {
+        match (self.via, why) {
+            (Some(_), Reason::PortUnreachable { .. } | Reason::FamilyMismatch { .. }) => {
+                "start the tunnel, or correct --via"
+            }
+            (Some(_), Reason::Closed { .. } | Reason::NotDist { .. }) => {
+                "check that the tunnel ends at the node's distribution port, which epmd -names prints there"
+            }
+            _ => why.cure(),
+        }
     }
 
     /// The failure when the connected node gives no answer.

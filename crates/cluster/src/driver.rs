@@ -251,6 +251,9 @@ impl Driver {
                 let event = ClusterEvent::CookieRefused { node, place };
                 self.detached(Reason::CookieMismatch, &event);
             }
+            MemberEvent::Membership(membership) => {
+                self.tell(|engine, now| engine.set_membership(now, membership));
+            }
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             link => match &mut self.attaching {
@@ -310,6 +313,7 @@ impl Driver {
             MemberEvent::Attached { .. }
             | MemberEvent::Detached { .. }
             | MemberEvent::CookieRefused { .. }
+            | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
             | MemberEvent::Alert(_) => {}
         }

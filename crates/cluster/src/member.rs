@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::sharing::{Entry, Question};
-use trunkline_reconcile::{Attempt, Dial, Proof};
+use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
 
 /// A node whose links the engine maintains: an attached BEAM node, or a Rust node of our own.
 ///
@@ -106,6 +106,8 @@ pub enum MemberEvent {
     LinkDown(NodeName, String),
     /// Links may have come or gone without an event, so the whole list is read now.
     LinksUnseen,
+    /// What an operator ordered for the member. It may be the same as before.
+    Membership(Membership),
     /// Something an operator should know, in the form `what · where · what to do`.
     Note(String),
     /// The same, for something that needs a person.

@@ -114,6 +114,8 @@ pub enum Reason {
         /// The limit that was reached.
         limit: FileLimit,
     },
+    /// An operator took the node out of the cluster, so agents don't dial it.
+    Left,
 }
 
 impl Reason {
@@ -141,6 +143,7 @@ impl Reason {
             Self::Closed { .. } => "closed",
             Self::DiffersFromHere { .. } => "differs_from_here",
             Self::TooManyOpenFiles { .. } => "too_many_open_files",
+            Self::Left => "left",
         }
     }
 
@@ -210,6 +213,7 @@ impl Reason {
                 "look at the attached node's log and its kernel settings"
             }
             Self::TooManyOpenFiles { limit } => limit.cure(),
+            Self::Left => "run trunkline join for that node, or restart it",
         }
     }
 }
@@ -264,6 +268,7 @@ impl fmt::Display for Reason {
                 )
             }
             Self::TooManyOpenFiles { limit } => limit.fmt(f),
+            Self::Left => f.write_str("the node was taken out by trunkline leave"),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::evidence::{Kind, NOT_DIALLED, TopologyId};
 use crate::peer::Peer;
 use crate::timer::Timer;
 use crate::topology::Liveness;
-use crate::{Action, Attempt, Dial, Engine, Event, Proof};
+use crate::{Action, Attempt, Dial, Engine, Event, Membership, Proof};
 
 /// A place in the queue for a slot. Peers with fewer failures in a row come first, so that dead
 /// peers don't delay live ones. Among equals a pseudo-random number decides, so that new live peers
@@ -75,7 +75,7 @@ impl Engine {
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
-        let replaced = (peer.ever || peer.late) && !reason.is_lasting();
+        let replaced = (peer.ever || peer.late) && !reason.is_lasting() && reason != Reason::Left;
         let early = replaced && peer.failures < REPORTED_FROM;
         if early || unlisted || peer.said == Some(reason.code()) {
             return;
@@ -142,6 +142,7 @@ impl Engine {
         };
         self.up
             && self.dialling
+            && self.membership == Membership::Joined
             && !self.links.contains_key(name)
             && self.peers.get(name).is_some_and(wanted)
     }
@@ -313,6 +314,7 @@ pub(crate) const fn answers(reason: &Reason) -> bool {
             | Reason::NotAllowed { .. }
             | Reason::AlreadyConnected
             | Reason::LostRace
+            | Reason::Left
             | Reason::CookieMismatch
             | Reason::DiffersFromHere { .. }
     )

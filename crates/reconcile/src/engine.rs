@@ -12,7 +12,7 @@ use crate::links::Audit;
 use crate::peer::{Peer, Unlisted};
 use crate::timer::{Timer, Timers, rebased};
 use crate::topology::{Source, Topology};
-use crate::{Action, Config, Event, TopologyRules};
+use crate::{Action, Config, Event, Membership, TopologyRules};
 
 /// Decides which peers one node should be connected to, and what to do about it.
 ///
@@ -30,6 +30,7 @@ pub struct Engine {
     /// Our node is up, so links can be made.
     pub(crate) up: bool,
     pub(crate) dialling: bool,
+    pub(crate) membership: Membership,
     pub(crate) topologies: BTreeMap<TopologyId, Topology>,
     pub(crate) sources: BTreeMap<SourceId, TopologyId>,
     /// By the name that each peer gives itself.
@@ -76,6 +77,7 @@ impl Engine {
             own_names: BTreeSet::new(),
             up: false,
             dialling: true,
+            membership: Membership::Joined,
             topologies: BTreeMap::new(),
             sources: BTreeMap::new(),
             peers: BTreeMap::new(),

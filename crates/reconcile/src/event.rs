@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use trunkline_proto::{NodeName, Reason};
 
+use crate::Membership;
 use crate::evidence::{SourceId, TopologyId, Unknown};
 
 /// A change. Without changes there are no events.
@@ -145,6 +146,18 @@ pub enum Event {
     },
     /// `on_removed = "keep"`: no node leaves, our own included.
     NobodyLeaves,
+    /// An operator changed the membership of our own node.
+    Membership {
+        /// Our own node.
+        node: NodeName,
+        /// Its new state.
+        membership: Membership,
+    },
+    /// Our own node has left by an operator's order, and is connected again. No agent did that.
+    ConnectedAfterLeave {
+        /// The first peer that it is connected to.
+        peer: NodeName,
+    },
     /// Our own node is no longer listed, and could not leave.
     LeaveFailed {
         /// The topology.
@@ -200,6 +213,7 @@ impl Event {
                 | Self::UnlistedButConnected { .. }
                 | Self::LeaveFailed { .. }
                 | Self::Left { .. }
+                | Self::ConnectedAfterLeave { .. }
         )
     }
 }
@@ -303,6 +317,12 @@ impl fmt::Display for Event {
                      its database's cluster; it leaves as soon as it can"
                 )
             }
+            Self::Membership { node, membership } => match membership {
+                Membership::Joined => write!(f, "our own node is a member again · {node}"),
+                Membership::Draining => write!(f, "our own node is draining, no peer is dialled · {node} · trunkline join ends that"),
+                Membership::Left => write!(f, "our own node was taken out by trunkline leave · {node} · trunkline join brings it back"),
+            },
+            Self::ConnectedAfterLeave { peer } => write!(f, "our own node has left, but the application connected it again · {peer} · stop what sends messages between them and repeat trunkline leave, or run trunkline join"),
             Self::NobodyLeaves => f.write_str(
                 "no node leaves when it is no longer listed (on_removed = \"keep\") · this agent · to take one out, \
                  stop it",

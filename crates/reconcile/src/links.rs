@@ -10,7 +10,7 @@ use trunkline_proto::{Instant, NodeName, Reason, Step};
 use crate::names::{is_helper, same_node};
 use crate::peer::Peer;
 use crate::timer::Timer;
-use crate::{Action, Engine, Event, Links, backoff};
+use crate::{Action, Engine, Event, Links, Membership, backoff};
 
 /// A requested list of links that has not arrived yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -153,8 +153,7 @@ impl Engine {
         if let Some(lost) = self.lost.remove(name) {
             self.retry_companions(lost);
         }
-        let peer = name.clone();
-        self.say(Event::Connected { peer });
+        self.say_connected(name.clone());
     }
 
     /// The fault that kept this peer away may have kept others away. Those that were lost at the
@@ -206,7 +205,7 @@ impl Engine {
             return;
         };
         self.odd_links.remove(&name.canonical());
-        let parted = self.parting.remove(name);
+        let parted = self.parting.remove(name) || self.membership == Membership::Left;
         let stable = self.now.saturating_since(since) >= self.config.stable_after;
         let Some(peer) = self.peers.get_mut(name) else {
             return;

@@ -12,7 +12,7 @@ use crate::evidence::{Kind, Labels, SourceId, TopologyId, Unknown};
 use crate::peer::Peer;
 use crate::timer::Timer;
 use crate::topology::{Member, Topology};
-use crate::{Alarm, Engine};
+use crate::{Alarm, Engine, Membership};
 
 /// Everything that `status` shows. Durations are relative to the moment when it was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -23,6 +23,8 @@ pub struct Status {
     pub up: bool,
     /// Whether new links are made.
     pub dialling: bool,
+    /// What an operator ordered for our own node.
+    pub membership: Membership,
     /// All topologies, by name.
     pub topologies: Vec<TopologyStatus>,
     /// All peers, by name.
@@ -173,7 +175,8 @@ impl Engine {
         Status {
             me: self.me.clone(),
             up: self.up,
-            dialling: self.dialling,
+            dialling: self.dialling && self.membership == Membership::Joined,
+            membership: self.membership,
             topologies: topologies.map(|(id, t)| topology(id, t, now)).collect(),
             peers: peers
                 .map(|(name, peer)| self.peer(name, peer, now))

@@ -86,8 +86,13 @@ async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
 /// `/readyz` names at most this many absent peers, because load balancers read it every few seconds.
 const MAX_ABSENT: usize = 20;
 
-/// The status code depends only on the number of nodes. It is 0 when the own node has left every topology.
+/// A node is ready when its cluster is large enough, unless an operator took it out. The number of nodes is 0 when the own node has left
+/// every topology.
 fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
+    if let Some(membership) = &status.node.membership {
+        let text = format!("{membership}, until trunkline join\n");
+        return (StatusCode::SERVICE_UNAVAILABLE, text);
+    }
     let of_state = |state: &'static str| {
         let topologies = status.topologies.iter();
         topologies.filter(move |topology| topology.state == state)

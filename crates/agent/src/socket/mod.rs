@@ -104,6 +104,7 @@ mod tests {
             epmd_port: Some(4369),
             port: None,
             release: None,
+            membership: None,
         };
         Arc::new(Fixed(AgentStatus {
             version: "0.0.0".into(),

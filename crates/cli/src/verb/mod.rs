@@ -9,6 +9,7 @@ pub(crate) mod env;
 mod exec;
 mod help;
 mod man;
+mod membership;
 mod nodes;
 mod ping;
 mod reload;
@@ -16,6 +17,7 @@ mod rpc;
 mod run;
 mod status;
 mod strategies;
+mod wait;
 
 use std::process::ExitCode;
 
@@ -50,6 +52,14 @@ pub(crate) enum Verb {
     Exec(exec::Args),
     /// Have the agent on this host read its configuration again; no link ends by it
     Reload(reload::Args),
+    /// Block until a node is connected to enough peers: for scripts and readiness
+    Wait(wait::Args),
+    /// Take a node out of its cluster gently; no agent dials it until `join`
+    Leave(membership::LeaveArgs),
+    /// Before a deploy: a node keeps its links, dials no peer and is not ready, until `join`
+    Drain(membership::Args),
+    /// Make a node a member again, after `leave` or `drain`
+    Join(membership::Args),
     /// Print a commented configuration, check one, or import that of libcluster or dns_cluster
     Config(config::Args),
     /// Show what is built in to find peers, and with NAME every option of one
@@ -68,23 +78,8 @@ impl Verb {
     /// Long-running verbs log what they do, the others only warnings.
     pub(crate) fn default_log_level(&self) -> &'static str {
         match self {
-            Self::Completions(_)
-            | Self::Config(_)
-            | Self::Cookie(_)
-            | Self::Demo(_)
-            | Self::DemoNode
-            | Self::Env(_)
-            | Self::Discover(_)
-            | Self::Help(_)
-            | Self::Man(_)
-            | Self::Ping(_)
-            | Self::Nodes(_)
-            | Self::Reload(_)
-            | Self::Rpc(_)
-            | Self::Status(_)
-            | Self::Strategies(_)
-            | Self::Version => "warn",
             Self::Exec(_) | Self::Run(_) => "info",
+            _ => "warn",
         }
     }
 
@@ -92,6 +87,7 @@ impl Verb {
     pub(crate) fn is_lenient(&self) -> bool {
         match self {
             Self::Cookie(_) | Self::Env(_) | Self::Nodes(_) | Self::Ping(_) | Self::Rpc(_) => true,
+            Self::Wait(_) | Self::Leave(_) | Self::Drain(_) | Self::Join(_) => true,
             Self::Config(args) => args.is_lenient(),
             _ => false,
         }
@@ -124,6 +120,10 @@ impl Verb {
             Self::Help(args) => Ok(help::run(&args)),
             Self::Version => help::version(),
             Self::Reload(args) => reload::run(&args, cx),
+            Self::Wait(args) => wait::run(&args, cx),
+            Self::Leave(args) => membership::leave(&args, cx),
+            Self::Drain(args) => membership::drain(&args, cx),
+            Self::Join(args) => membership::join(&args, cx),
             Self::Strategies(args) => strategies::run(&args),
         }
     }

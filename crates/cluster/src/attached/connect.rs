@@ -10,9 +10,9 @@ use trunkline_proto::handshake::Greeting;
 use trunkline_proto::{Creation, Flags, Reason, Step};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use super::Session;
 use super::beam::Beam;
 use super::joining::Joining;
+use super::{Session, membership};
 use crate::MemberError;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
@@ -22,8 +22,8 @@ pub(super) type Probing = ProbeConfig;
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
 /// First gets the peer's greeting. If `global` keeps the node's mesh complete, the peer then joins
-/// when the join will hold. Otherwise, and for a hidden peer, the node dials it. If that fails and
-/// `proof` allows it, one full handshake of ours finds the reason.
+/// when the join will hold. Otherwise, and for a hidden peer, the node dials it, unless it has
+/// left. If that fails and `proof` allows it, one full handshake of ours finds the reason.
 pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
@@ -44,13 +44,26 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         .as_ref()
         .ok()
         .and_then(|found| found.greeting.as_ref());
-    if let (Some(joining), Some(true)) = (&session.joining, greeting.map(visible)) {
+    let is_visible = greeting.is_some_and(visible);
+    if let (Some(joining), true) = (&session.joining, is_visible) {
         attempt.result = join(joining, probing, target).await;
         // The agent connected to the peer itself.
         attempt.proved |= attempt.result.is_err();
         return attempt;
     }
     let refused = match seen.result {
+        Ok(_) if is_visible => match Box::pin(membership::check_peer(probing, &target)).await {
+            Err(Reason::Left) => {
+                attempt.result = Err(Reason::Left);
+                return attempt;
+            }
+            // The node dials all the same, because it may have a cookie of its own for this peer.
+            Err(Reason::CookieMismatch) => {
+                attempt.proved = true;
+                Some(Reason::CookieMismatch)
+            }
+            _ => None,
+        },
         Ok(_) => None,
         // `net_kernel:allow/1` on the peer may allow the node and not its probe.
         Err(why @ Reason::NotAllowed { .. }) => Some(why),

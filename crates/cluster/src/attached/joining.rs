@@ -11,11 +11,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant as Clock, sleep_until};
 use trunkline_node::Target;
 use trunkline_proto::{Instant, NodeName, Reason, Step};
+use trunkline_reconcile::Membership;
 use trunkline_reconcile::healing::{Ask, Healing, HealingEvent, Path};
 
 use super::beam::Beam;
-use super::mesh::{Programs, Seen, broken_term};
-use super::say;
+use super::mesh::{LOOK_LIMIT, Programs, Seen, broken_term};
+use super::{membership, say};
 use crate::{MemberError, MemberEvent};
 use request::Request;
 
@@ -326,7 +327,12 @@ async fn look(
         let connected = beam.node.connect(&target).await;
         connected.map_err(|error| error.into_reason())?;
     }
-    match programs.look(beam, node).await {
+    let membership = membership::read(&beam.node, node, LOOK_LIMIT);
+    let (membership, seen) = tokio::join!(membership, programs.look(beam, node));
+    if membership == Some(Membership::Left) {
+        return Err(Reason::Left);
+    }
+    match seen {
         // The node can't run our programs, so nothing can be tested there.
         Err(MemberError::Failed(_)) => Ok(Seen::Partial),
         seen => seen.map_err(|_| Reason::Timeout {

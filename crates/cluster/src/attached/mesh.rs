@@ -14,7 +14,7 @@ use super::beam::{Beam, millis, name, node_names};
 use crate::MemberError;
 
 /// The time limits of the programs. The timeouts in their texts are shorter.
-const LOOK_LIMIT: Duration = Duration::from_secs(8);
+pub(super) const LOOK_LIMIT: Duration = Duration::from_secs(8);
 const TEST_LIMIT: Duration = Duration::from_secs(6);
 const DIAL_LIMIT: Duration = Duration::from_secs(20);
 

@@ -9,6 +9,7 @@ mod databases;
 mod entry;
 mod environment;
 mod joining;
+pub mod membership;
 mod mesh;
 mod resolver;
 mod session;

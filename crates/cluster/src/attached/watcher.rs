@@ -5,6 +5,10 @@
 
 use trunkline_etf::{Pid, Term};
 use trunkline_proto::NodeName;
+use trunkline_reconcile::Membership;
+
+use super::{beam, membership};
+use crate::MemberError;
 
 /// The messages of the watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +19,8 @@ pub(super) enum Seen {
     Up(NodeName),
     /// A link ended, for this reason.
     Down(NodeName, String),
+    /// An operator gave this order.
+    Membership(Membership),
 }
 
 /// The module, function and arguments of the watcher.
@@ -96,10 +102,28 @@ fn expressions(agent: &Pid) -> Vec<Term> {
     ]
 }
 
-/// A message of the watcher; `None` if it is not about links.
+/// The arguments of `erlang:send/2` on `node` that pass an order to its agent. A message to
+/// `{Name, Node}` is dropped if no watcher has that name.
+pub(super) fn membership_message(
+    node: &NodeName,
+    membership: Membership,
+) -> Result<Vec<Term>, MemberError> {
+    let to = tuple([atom(REGISTERED), beam::name(node)?]);
+    Ok(vec![
+        to,
+        tuple([atom(MEMBERSHIP), atom(membership.as_str())]),
+    ])
+}
+
+/// A message of the watcher; `None` if it is unknown.
 pub(super) fn parse(message: &Term) -> Option<Seen> {
     if message.is_atom(WATCHING) {
         return Some(Seen::Watching);
+    }
+    if let [tag, order] = message.as_tuple()?
+        && tag.is_atom(MEMBERSHIP)
+    {
+        return Some(Seen::Membership(membership::parse(order)));
     }
     let [event, node, info] = message.as_tuple()? else {
         return None;
@@ -125,6 +149,8 @@ fn down_reason(info: &Term) -> String {
 
 /// Also in `programs/look.erl`.
 const REGISTERED: &str = "trunkline_agent";
+
+const MEMBERSHIP: &str = "trunkline_membership";
 
 const WATCHING: &str = "trunkline_watching";
 

@@ -14,8 +14,8 @@ use trunkline_node::{Message, Node, Process, SendError, SpawnError};
 use trunkline_proto::NodeName;
 
 use super::joining::Joining;
-use super::say;
 use super::watcher::{self, Seen};
+use super::{membership, say};
 use crate::MemberEvent;
 
 /// Watches the links of the attached node.
@@ -68,9 +68,17 @@ const STARTS: u32 = 3;
 impl Watching<'_> {
     /// Starts a watcher. After this no change is missed.
     pub(super) async fn start(&self) -> Result<Watcher, Refused> {
-        timeout(START_LIMIT, self.start_now())
-            .await
-            .unwrap_or(Err(Refused::Silent))
+        let watcher = timeout(START_LIMIT, self.start_now()).await;
+        self.read_membership().await;
+        watcher.unwrap_or(Err(Refused::Silent))
+    }
+
+    /// Reports the order that the node has stored. A watcher forwards only new ones.
+    async fn read_membership(&self) {
+        // Without a limit: the agent must not dial before it knows. A lost connection ends the call.
+        if let Some(membership) = membership::read(self.node, self.target, Duration::MAX).await {
+            say(self.events, MemberEvent::Membership(membership));
+        }
     }
 
     async fn start_now(&self) -> Result<Watcher, Refused> {
@@ -155,6 +163,7 @@ impl Watching<'_> {
         let event = match watcher::parse(term) {
             Some(Seen::Up(peer)) => MemberEvent::LinkUp(peer),
             Some(Seen::Down(peer, why)) => MemberEvent::LinkDown(peer, why),
+            Some(Seen::Membership(membership)) => MemberEvent::Membership(membership),
             Some(Seen::Watching) | None => return,
         };
         if let Some(joining) = self.joining {
@@ -183,6 +192,7 @@ impl Watching<'_> {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
+            self.read_membership().await;
             say(self.events, MemberEvent::LinksUnseen);
         }
     }

@@ -8,6 +8,7 @@ mod freeze;
 mod health;
 mod leaving;
 mod links;
+mod membership;
 mod naming;
 mod properties;
 mod reload;

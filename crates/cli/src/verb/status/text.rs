@@ -67,6 +67,10 @@ fn head(status: &AgentStatus, connected: usize, listed: usize, syntax: SyntaxFla
         (_, true, 0) => "no peers are listed".to_owned(),
         (_, true, _) => format!("{connected} of {listed} peers connected"),
     };
+    let says = match &node.membership {
+        Some(membership) => format!("{says} · {membership}, until trunkline join"),
+        None => says,
+    };
     format!(
         "{}\n",
         visible(&format!("{}: {says}", syntax.node(&node.name)))

@@ -1,24 +1,29 @@
 //! `trunkline rpc` against real nodes.
 
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::otp::{Epmd, Otp, Release};
 use trunkline_interop::verb::Desk;
 
-const COOKIE: &str = "verbs-0123456789-abcdefghij";
+use crate::COOKIE;
 
 #[test]
 fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
+    Release::ALL.into_iter().try_for_each(erlang)
+}
+
+fn erlang(release: Release) -> Result<()> {
     let epmd = Epmd::start()?;
-    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
     let say = |words: &[&str]| desk.say(&[&["rpc", otp.name()], words].concat());
     for (text, out) in [
         ("lists:sum([1, 2])", "3\n"),
+        ("ok % a comment", "ok\n"),
         ("X = 20, X * 2 + 2.", "42\n"),
         ("io:format(\"two~nlines~n\")", "two\nlines\nok\n"),
         ("[\"ä\", <<\"ö\"/utf8>>]", "[\"ä\",<<\"ö\"/utf8>>]\n"),
     ] {
-        let said = say(&[text])?;
+        let said = say(&[text, "--timeout", "120s"])?;
         assert_eq!((said.code, said.out.as_str()), (0, out), "{text}: {said:?}");
     }
     for (text, why) in [
@@ -28,27 +33,40 @@ fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
         ("exit(bye)", "exception exit: bye"),
         ("exit(self(), kill)", "killed"),
     ] {
-        let said = say(&[text])?;
+        let said = say(&[text, "--timeout", "120s"])?;
         assert_eq!((said.code, said.out.as_str()), (1, ""), "{text}: {said:?}");
         assert!(said.err.contains(why), "{text}: {said:?}");
     }
     let late = say(&[
         "--timeout",
-        "1s",
+        "3s",
         "register(slow, self()), timer:sleep(infinity)",
     ])?;
     assert_eq!(late.code, 1, "{late:?}");
-    assert!(late.err.contains("no value after 1s"), "{late:?}");
+    assert!(late.err.contains("no value after 3s"), "{late:?}");
     assert_eq!(otp.eval("whereis(slow)")?, "undefined");
     Ok(())
 }
 
 #[test]
 fn elixir_is_evaluated_where_the_node_has_it() -> Result<()> {
+    Release::ALL.into_iter().try_for_each(elixir)
+}
+
+fn elixir(release: Release) -> Result<()> {
     let epmd = Epmd::start()?;
-    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    let say = |text| desk.say(&["rpc", otp.name(), "--elixir", text]);
+    let say = |text| {
+        desk.say(&[
+            "rpc",
+            "app@127.0.0.1",
+            "--timeout",
+            "120s",
+            "--elixir",
+            text,
+        ])
+    };
     let without = say("1 + 1")?;
     assert_eq!(without.code, 1, "{without:?}");
     assert!(
@@ -56,15 +74,11 @@ fn elixir_is_evaluated_where_the_node_has_it() -> Result<()> {
         "{without:?}"
     );
 
-    let elixir = std::process::Command::new("elixir")
-        .args(["-e", "IO.write(:code.lib_dir(:elixir))"])
-        .output()?;
-    let elixir = String::from_utf8(elixir.stdout)?;
-    otp.eval(&format!("code:add_patha({:?})", format!("{elixir}/ebin")))?;
-    let said = say("IO.puts(\"hello\"); {:ok, ~D[2026-12-24], 'a'}")?;
+    let _otp = otp.with_elixir()?;
+    let said = say("IO.puts(\"hello\"); {:ok, ~D[2026-12-24], :a}")?;
     assert_eq!(
         (said.code, said.out.as_str()),
-        (0, "hello\n{:ok, ~D[2026-12-24], 'a'}\n"),
+        (0, "hello\n{:ok, ~D[2026-12-24], :a}\n"),
         "{said:?}"
     );
     let failed = say("raise \"no\"")?;

@@ -1,0 +1,99 @@
+//! `trunkline leave`, `drain` and `join`: take a node out of its cluster, and back in.
+
+use std::process::ExitCode;
+
+use serde::Serialize;
+use trunkline::MemberError;
+use trunkline::attached::membership;
+use trunkline_reconcile::Membership;
+
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::{self, JsonFlag};
+use crate::peer::{Peer, PeerArgs};
+use crate::runtime::block_on;
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    peer: PeerArgs,
+    #[command(flatten)]
+    output: JsonFlag,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct LeaveArgs {
+    #[command(flatten)]
+    node: Args,
+    /// Leave although Mnesia, Ra or Khepri on the node have other running members
+    #[arg(long)]
+    force: bool,
+}
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Out<'a> {
+    node: &'a str,
+    membership: &'static str,
+    /// The visible nodes that it was connected to before.
+    peers: Vec<&'a str>,
+}
+
+pub(crate) fn leave(args: &LeaveArgs, cx: &Context) -> Result<ExitCode, Failure> {
+    block_on(order(&args.node, Membership::Left, args.force, cx))
+}
+
+pub(crate) fn drain(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    block_on(order(args, Membership::Draining, false, cx))
+}
+
+pub(crate) fn join(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    block_on(order(args, Membership::Joined, false, cx))
+}
+
+async fn order(
+    args: &Args,
+    to: Membership,
+    force: bool,
+    cx: &Context,
+) -> Result<ExitCode, Failure> {
+    let peer = Peer::find(&args.peer, cx).await?;
+    let (me, node) = (peer.open().await?, peer.node.as_str());
+    let failed = |why: MemberError, cure: &str| match why {
+        MemberError::Detached => Failure::operation("the connection was lost", node, "try again"),
+        why => Failure::operation(why.to_string(), node, cure),
+    };
+    let ordering = async {
+        if to == Membership::Left && !force {
+            let checked = membership::check_databases(&me, &peer.node).await;
+            let cure = "stop the database on this node first, or give --force and repair the partition later";
+            checked.map_err(|why| failed(why, cure))?;
+        }
+        let set = membership::set(&me, &peer.node, to).await;
+        set.map_err(|why| failed(why, "trunkline doctor checks the node"))
+    };
+    let late = |_| {
+        let what = "no answer in time, the order may be carried out in part";
+        Failure::operation(what, node, "repeat it with a longer --timeout")
+    };
+    let peers = tokio::time::timeout(peer.timeout, ordering)
+        .await
+        .map_err(late)??;
+    if args.output.json {
+        output::json(&Out {
+            node,
+            membership: to.as_str(),
+            peers: peers.iter().map(|peer| peer.as_str()).collect(),
+        })?;
+        return output::done();
+    }
+    let done = match to {
+        Membership::Left => "has left · no agent dials it until trunkline join",
+        Membership::Draining => {
+            "is draining: it keeps its links, dials no peer and is not ready · trunkline join ends that"
+        }
+        _ => "is a member: agents connect it · trunkline wait --min-peers N waits for that",
+    };
+    output::text(&format!("{node} {done}\n"))?;
+    output::done()
+}

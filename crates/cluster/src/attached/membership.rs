@@ -1,0 +1,120 @@
+//! Takes a BEAM node out of its cluster, and back in.
+//!
+//! The order is stored in the node, as the key `membership` in the environment of the application
+//! `trunkline`. So every agent can read it, it outlives agents, and it ends with the node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use trunkline_etf::Term;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{Node, Target};
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::Membership;
+
+use super::beam::Beam;
+use super::{databases, watcher};
+use crate::MemberError;
+
+const KEY: &str = "membership";
+
+/// Stores `membership` in the BEAM node `node`, which `caller` is connected to, and tells its agent.
+/// [`Membership::Left`] also ends the node's visible links. Returns the visible nodes that it was
+/// connected to.
+///
+/// # Errors
+/// When the node doesn't answer, or can't leave. The same call can be repeated.
+pub async fn set(
+    caller: &Node,
+    node: &NodeName,
+    membership: Membership,
+) -> Result<BTreeSet<NodeName>, MemberError> {
+    let beam = beam(caller, node);
+    if membership == Membership::Left {
+        check_can_leave(&beam).await?;
+    }
+    let links = beam.nodes("visible").await?;
+    beam.set_env(KEY, Term::atom(membership.as_str())).await?;
+    // The watcher forwards this before the ends of the links, so the agent doesn't repair them.
+    let order = watcher::membership_message(node, membership)?;
+    beam.ask("erlang", "send", order).await?;
+    if membership == Membership::Left {
+        beam.global_disconnect().await?;
+    }
+    Ok(links)
+}
+
+/// Checks that no database on `node` would be partitioned if the node left.
+///
+/// # Errors
+/// Names the database (Mnesia, Ra, Khepri) and its other running members.
+pub async fn check_databases(caller: &Node, node: &NodeName) -> Result<(), MemberError> {
+    databases::release(&beam(caller, node), node).await
+}
+
+async fn check_can_leave(beam: &Beam) -> Result<(), MemberError> {
+    let function = vec![Term::atom("global"), Term::atom("disconnect"), 0.into()];
+    let exported = beam.ask("erlang", "function_exported", function).await?;
+    let hidden = beam.ask("init", "get_argument", vec![Term::atom("hidden")]);
+    let why = if !hidden.await?.is_atom("error") {
+        "it is a hidden node, whose links global:disconnect/0 doesn't end"
+    } else if !exported.is_atom("true") {
+        "global:disconnect/0 needs OTP 25.1 or newer"
+    } else {
+        return Ok(());
+    };
+    Err(MemberError::Failed(why.to_owned()))
+}
+
+/// The membership of a connected node. `None` if it doesn't answer.
+pub(super) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Option<Membership> {
+    let args = vec![Term::atom("trunkline"), Term::atom(KEY), Term::nil()];
+    let stored = caller.erpc(node, "application", "get_env", args, limit);
+    Some(parse(&stored.await.ok()?))
+}
+
+/// Connects to a peer under the name of our probes, and fails with [`Reason::Left`] if it has left.
+/// The agent's own name would make the peer's agent dial our node.
+pub(super) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result<(), Reason> {
+    let Some(caller) = start_caller(probing).await else {
+        return Ok(());
+    };
+    let connected = caller.connect(target).await;
+    connected.map_err(|error| error.into_reason())?;
+    match read(&caller, &target.name, probing.timeout).await {
+        Some(Membership::Left) => Err(Reason::Left),
+        _ => Ok(()),
+    }
+}
+
+async fn start_caller(probing: &ProbeConfig) -> Option<Node> {
+    let mut caller = Node::builder(probing.me.clone())
+        .cookie(probing.cookie.clone()?)
+        .epmd_port(probing.epmd_port)
+        .resolver(Arc::clone(&probing.resolver))
+        .connect_timeout(probing.timeout)
+        .auto_connect(false)
+        .follow_tick_time(false);
+    if let Some(tls) = &probing.tls {
+        caller = caller.tls(tls.clone());
+    }
+    caller.start().await.ok()
+}
+
+/// A node without a known order is joined.
+pub(super) fn parse(stored: &Term) -> Membership {
+    let mut orders = [Membership::Draining, Membership::Left].into_iter();
+    let order = orders.find(|order| stored.is_atom(order.as_str()));
+    order.unwrap_or_default()
+}
+
+fn beam(caller: &Node, node: &NodeName) -> Beam {
+    Beam {
+        node: caller.clone(),
+        name: node.clone(),
+        dials: Arc::new(Semaphore::new(1)),
+        programs: None,
+    }
+}

@@ -1,0 +1,54 @@
+//! An operator takes our own node out of the cluster, and back in.
+
+use trunkline_proto::{Instant, NodeName};
+
+use crate::{Engine, Event};
+
+/// What an operator last ordered for a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Membership {
+    /// It is kept connected to its peers.
+    #[default]
+    Joined,
+    /// It keeps its links, and its agent makes no new ones.
+    Draining,
+    /// It has ended its links, and no agent makes new ones.
+    Left,
+}
+
+impl Membership {
+    /// The stable name of this state.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Joined => "joined",
+            Self::Draining => "draining",
+            Self::Left => "left",
+        }
+    }
+}
+
+impl Engine {
+    /// Sets the membership of our own node. Only a joined node dials. The links of a node that has
+    /// left are ended by the caller, and their end is not reported.
+    pub fn set_membership(&mut self, now: Instant, membership: Membership) {
+        self.advance(now);
+        if self.membership == membership {
+            return;
+        }
+        self.membership = membership;
+        self.settle_all();
+        let node = self.me.clone();
+        self.say(Event::Membership { node, membership });
+    }
+
+    /// Reports a new link to a listed peer. After our node has left, only the first one is reported:
+    /// `global` makes the others.
+    pub(crate) fn say_connected(&mut self, peer: NodeName) {
+        if self.membership != Membership::Left {
+            self.say(Event::Connected { peer });
+        } else if self.connected_peers().len() == 1 {
+            self.say(Event::ConnectedAfterLeave { peer });
+        }
+    }
+}

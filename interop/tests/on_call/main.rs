@@ -1,0 +1,11 @@
+//! The verbs that act on a running node, against real nodes of each release.
+
+mod membership;
+mod rpc;
+mod via;
+mod wait;
+
+use std::time::Duration;
+
+const COOKIE: &str = "verbs-0123456789-abcdefghij";
+const PATIENCE: Duration = Duration::from_secs(120);
