@@ -43,7 +43,18 @@ ended({Pid, Ref}) ->
     end.
 
 lane(Groups, Main) ->
-    lists:sum([one(Group, Name, Fun, Main) || Group <- Groups, {Name, Fun} <- Group:cases()]).
+    lists:sum([repeat(fun() -> one(Group, Name, Fun, Main) end) || Group <- Groups, {Name, Fun} <- Group:cases()]).
+
+%% Runs a case once. To find a race, CONFORMANCE_REPEAT_MS repeats it for that long, or until it fails.
+repeat(Case) ->
+    repeat(Case, erlang:monotonic_time(millisecond) + list_to_integer(os:getenv("CONFORMANCE_REPEAT_MS", "0"))).
+
+repeat(Case, End) ->
+    Failed = Case(),
+    case Failed =:= 0 andalso erlang:monotonic_time(millisecond) < End of
+        true -> repeat(Case, End);
+        false -> Failed
+    end.
 
 one(Group, Name, Fun, Main) ->
     Start = erlang:monotonic_time(millisecond),

@@ -295,11 +295,11 @@ nameless() ->
 range(_) ->
     %% Worlds run side by side: each has ports of its own, below those that the kernel gives away.
     Min = 21000 + list_to_integer(os:getpid()) rem 1000 * 10,
-    Nodes = [element(1, launcher:start(range, [{min, Min}, {max, Min + 9}])) || _ <- [1, 2]],
+    {Nodes, Ids} = lists:unzip([launcher:start(range, [{min, Min}, {max, Min + 9}]) || _ <- [1, 2]]),
     Ports = [wire:port(Node) || Node <- Nodes],
     ?is(true, lists:all(fun(Port) -> Port >= Min andalso Port =< Min + 9 end, Ports)),
     [?is(pong, net_adm:ping(Node)) || Node <- Nodes],
-    [true = erlang:disconnect_node(Node) || Node <- Nodes].
+    [launcher:signal(Id, 'KILL') || Id <- Ids].
 
 %% What arrives is in order, though not all of it; and the next connection is as good as the first.
 cut(_) ->

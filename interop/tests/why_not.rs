@@ -271,7 +271,10 @@ fn each_reason_from_a_real_fault() -> Result<()> {
     let listed_moved = at("moved", 8);
     list.push(&listed_moved);
     place.list(&list)?;
-    // One after the other: a node that has never met TLS yet takes its time to load it.
+    // A node loads its TLS modules at the first connection, which can take longer than a ping waits.
+    for n in [10, 11] {
+        place.say(&["ping", &at("tls", n), "--timeout", "120s"])?;
+    }
     let mut wrong = ping_all(&place, &cases);
     let agent = place.run("agent.log")?;
     wrong.extend(agent_says(&agent, &cases));
