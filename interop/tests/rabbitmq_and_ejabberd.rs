@@ -37,6 +37,8 @@ fn rabbitmq_of_debian_becomes_a_cluster() -> Result<()> {
     };
     assert!(whole());
 
+    site.doctor_passes();
+
     site.lose_the_link(|| first.run("rabbitmqctl add_vhost a"))?;
     wait::until("autoheal", PATIENCE, || whole().then_some(()));
     Ok(())
@@ -58,6 +60,8 @@ fn ejabberd_of_debian_becomes_a_cluster() -> Result<()> {
     // systemd ends a server that it takes for one that stops.
     let state = second.systemd.property("ejabberd", "ActiveState");
     assert_eq!(state.as_deref(), Some("active"));
+
+    site.doctor_passes();
 
     site.lose_the_link(|| first.run("ejabberdctl register anna localhost secret"))?;
     second.run("systemctl restart ejabberd")?;
@@ -143,6 +147,11 @@ impl Site {
         Ok(())
     }
 
+    /// `trunkline doctor` finds both members and no fault.
+    fn doctor_passes(&self) {
+        self.servers[0].doctor_says(0, &["✓ settings", "✓ paths", "@10.20.0.2"]);
+    }
+
     /// The guide's block of code with this text, for our first host.
     fn block(&self, text: &str) -> Result<String> {
         let mut blocks = self.guide.split("\n```").skip(1).step_by(2);
@@ -179,6 +188,7 @@ impl Site {
         first.host.firewall(&[&reset])?;
         write()?;
         self.until_connected(0);
+        second.doctor_says(1, &["✗ epmd"]);
         first.host.open_firewall()?;
         self.until_connected(1);
         Ok(())
@@ -203,6 +213,19 @@ impl Site {
 }
 
 impl Server {
+    /// Waits until `trunkline doctor` exits with `code` and prints all `texts`.
+    fn doctor_says(&self, code: i32, texts: &[&str]) {
+        let doctor = || self.systemd.sh("trunkline doctor --timeout 20s");
+        let said = wait::within(PATIENCE, || {
+            let said = doctor().ok().filter(|said| said.code == code)?;
+            texts
+                .iter()
+                .all(|text| said.out.contains(text))
+                .then_some(())
+        });
+        assert!(said.is_some(), "not {texts:?}: {:?}", doctor());
+    }
+
     /// What a script says that root runs.
     fn run(&self, script: &str) -> Result<String> {
         let said = self.systemd.sh(&format!("set -e\n{script}"))?;

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 pub use trunkline_proto::handshake::Greeting;
 use trunkline_proto::handshake::Local;
 use trunkline_proto::{Cookie, Creation, Flags, NodeName, Reason, Step};
+pub use trunkline_tls::Names;
 
 use crate::connect::deadline::{deadline, left};
 use crate::connect::handshake::Framed;
@@ -118,20 +119,33 @@ pub async fn probe(config: &ProbeConfig, target: &Target) -> Probe {
     }
 }
 
-async fn take_steps(
-    config: &ProbeConfig,
-    target: &Target,
-    deadline: Instant,
-    steps: &mut Steps,
-) -> Result<Found, Reason> {
-    let route = Route {
+/// The certificate that `target` shows; `None` without `config.tls`. The connection is closed after the TLS handshake.
+///
+/// # Errors
+/// When a step up to the TLS handshake fails.
+pub async fn certificate(config: &ProbeConfig, target: &Target) -> Result<Option<Names>, Reason> {
+    let framed = route(config).walk(target, deadline(config.timeout)).await?;
+    Ok(framed.into_parts().0.peer_names())
+}
+
+fn route(config: &ProbeConfig) -> Route {
+    Route {
         me: config.me.clone(),
         epmd_port: config.epmd_port,
         peer_port: config.peer_port,
         family: config.family,
         resolver: Arc::clone(&config.resolver),
         tls: config.tls.clone(),
-    };
+    }
+}
+
+async fn take_steps(
+    config: &ProbeConfig,
+    target: &Target,
+    deadline: Instant,
+    steps: &mut Steps,
+) -> Result<Found, Reason> {
+    let route = route(config);
     let mut found = Found {
         port: target.port.or(config.peer_port),
         ..Found::default()

@@ -200,6 +200,14 @@ impl Tls {
         self.server().map(drop)
     }
 
+    /// The certificate that this node shows when it calls, if it has one.
+    #[must_use]
+    pub fn client_certificate(&self) -> Option<Names> {
+        let config = self.client().ok()?;
+        let shown = config.client_auth_cert_resolver.resolve(&[], &[])?;
+        Names::of(shown.cert.first()?)
+    }
+
     fn client(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let missing = "has no section client: this node can't call others";
         let role = self.0.roles.client.as_ref();

@@ -7,7 +7,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The names in a certificate.
+/// The names in a certificate, and when it expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     dns: Vec<String>,
@@ -15,6 +15,7 @@ pub struct Names {
     /// There are alternative names of other kinds.
     others: bool,
     common: Vec<String>,
+    not_after: Option<String>,
     /// Issuer and subject are the same.
     pub(crate) self_issued: bool,
 }
@@ -23,10 +24,11 @@ impl Names {
     /// Reads a certificate in DER form; `None` when it is malformed.
     #[must_use]
     pub fn of(certificate: &[u8]) -> Option<Self> {
-        let (issuer, subject, mut rest) = parts(certificate)?;
+        let ([issuer, validity, subject], mut rest) = parts(certificate)?;
         let _key = rest.next()?;
         let mut names = Self {
             common: common_names(subject).collect(),
+            not_after: Der(validity).nth(1).and_then(rfc3339),
             self_issued: issuer == subject,
             ..Self::default()
         };
@@ -71,8 +73,15 @@ impl Names {
         self.addresses.contains(&address)
     }
 
-    /// All names, for an error.
-    pub(crate) fn shown(&self) -> String {
+    /// When the certificate expires, as in `2030-01-31T23:59:59Z`.
+    #[must_use]
+    pub fn not_after(&self) -> Option<&str> {
+        self.not_after.as_deref()
+    }
+
+    /// All names, for people.
+    #[must_use]
+    pub fn shown(&self) -> String {
         let mut all = self.dns.clone();
         all.extend(self.addresses.iter().map(ToString::to_string));
         if all.is_empty() && !self.others {
@@ -87,12 +96,12 @@ impl Names {
 
 /// The encoded issuer and subject of a certificate.
 pub(crate) fn issuer_and_subject(certificate: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (issuer, subject, _) = parts(certificate)?;
+    let ([issuer, _, subject], _) = parts(certificate)?;
     Some((issuer, subject))
 }
 
-/// The encoded issuer and subject, and the fields after the subject.
-fn parts(certificate: &[u8]) -> Option<(&[u8], &[u8], Der<'_>)> {
+/// The encoded issuer, validity and subject, and the fields after the subject.
+fn parts(certificate: &[u8]) -> Option<([&[u8]; 3], Der<'_>)> {
     let mut body = Der(certificate).parts().parts();
     // The version, which is optional, or the serial number.
     if body.next()?.0 == VERSION {
@@ -100,9 +109,25 @@ fn parts(certificate: &[u8]) -> Option<(&[u8], &[u8], Der<'_>)> {
     }
     let _algorithm = body.next()?;
     let (_, issuer) = body.next()?;
-    let _validity = body.next()?;
+    let (_, validity) = body.next()?;
     let (_, subject) = body.next()?;
-    Some((issuer, subject, body))
+    Some(([issuer, validity, subject], body))
+}
+
+/// RFC 5280 section 4.1.2.5: `YYMMDDHHMMSSZ` from 1950 to 2049, otherwise `YYYYMMDDHHMMSSZ`.
+fn rfc3339((_, time): (u8, &[u8])) -> Option<String> {
+    let digits = std::str::from_utf8(time).ok()?.strip_suffix('Z')?;
+    let mut text = match digits.len() {
+        _ if !digits.bytes().all(|byte| byte.is_ascii_digit()) => return None,
+        12 if digits < "50" => format!("20{digits}Z"),
+        12 => format!("19{digits}Z"),
+        14 => format!("{digits}Z"),
+        _ => return None,
+    };
+    for (at, separator) in [(12, ':'), (10, ':'), (8, 'T'), (6, '-'), (4, '-')] {
+        text.insert(at, separator);
+    }
+    Some(text)
 }
 
 fn common_names(subject: &[u8]) -> impl Iterator<Item = String> {

@@ -5,6 +5,7 @@ mod config;
 mod cookie;
 mod demo;
 mod discover;
+mod doctor;
 pub(crate) mod env;
 mod exec;
 mod help;
@@ -46,6 +47,8 @@ pub(crate) enum Verb {
     Nodes(nodes::Args),
     /// Evaluate an expression on a node, on several, or on all
     Rpc(rpc::Args),
+    /// Check everything between here and the nodes, and say how to cure what is wrong
+    Doctor(doctor::Args),
     /// Be the agent in the foreground: discover, connect, keep connected
     Run(run::Args),
     /// Name the node, start CMD in the environment that it needs, and be the agent beside it
@@ -86,7 +89,12 @@ impl Verb {
     /// Whether a mistake in a configuration file in `/etc` is only a warning.
     pub(crate) fn is_lenient(&self) -> bool {
         match self {
-            Self::Cookie(_) | Self::Env(_) | Self::Nodes(_) | Self::Ping(_) | Self::Rpc(_) => true,
+            Self::Cookie(_)
+            | Self::Env(_)
+            | Self::Nodes(_)
+            | Self::Ping(_)
+            | Self::Rpc(_)
+            | Self::Doctor(_) => true,
             Self::Wait(_) | Self::Leave(_) | Self::Drain(_) | Self::Join(_) => true,
             Self::Config(args) => args.is_lenient(),
             _ => false,
@@ -111,6 +119,7 @@ impl Verb {
             Self::Ping(args) => ping::run(args, cx),
             Self::Nodes(args) => nodes::run(args, cx),
             Self::Rpc(args) => rpc::run(&args, cx),
+            Self::Doctor(args) => doctor::run(&args, cx),
             Self::Run(args) => run::run(args, cx),
             Self::Status(args) => status::run(&args, cx),
             Self::Exec(args) => exec::run(args, cx),

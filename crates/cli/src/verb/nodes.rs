@@ -202,7 +202,8 @@ fn paths(path: &[NodeName], seen: &BTreeSet<NodeName>) -> Vec<Vec<NodeName>> {
     seen.iter().map(beyond).collect()
 }
 
-fn names(answer: &Term) -> BTreeSet<NodeName> {
+/// The node names in a list of atoms.
+pub(super) fn names(answer: &Term) -> BTreeSet<NodeName> {
     let list = answer.as_list().unwrap_or_default().iter();
     list.filter_map(|node| node.as_atom()?.as_str().parse().ok())
         .collect()

@@ -54,13 +54,7 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
         let secret_cookie = peer.cookie()?;
         let result = peer
             .under_free_name(async |me| {
-                let mut config = ProbeConfig::new(me);
-                config.cookie = Some(secret_cookie.clone());
-                config.depth = Depth::Handshake;
-                config.timeout = peer.timeout;
-                config.epmd_port = peer.epmd_port;
-                config.resolver = Arc::clone(&peer.resolver);
-                config.tls = peer.tls.clone();
+                let config = probe_config(&peer, me, Depth::Handshake);
                 let found = probe(&config, &peer.target()).await;
                 match &found.result {
                     Ok(_) => Ok(rtt_us(&found)),
@@ -78,6 +72,19 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
         });
         report(peer.node.as_str(), result, differs, &args)
     })
+}
+
+/// How to probe `peer` under the name `me`.
+pub(super) fn probe_config(peer: &Peer, me: NodeName, depth: Depth) -> ProbeConfig {
+    ProbeConfig {
+        cookie: peer.secret_cookie.clone(),
+        depth,
+        timeout: peer.timeout,
+        epmd_port: peer.epmd_port,
+        resolver: Arc::clone(&peer.resolver),
+        tls: peer.tls.clone(),
+        ..ProbeConfig::new(me)
+    }
 }
 
 /// With `--json` a malformed name gives JSON, too.
@@ -155,7 +162,7 @@ fn answer<'a>(
 
 /// Replaces `name_mismatch` by `name_form` when only the form differs, because that names the cause. The node can't report it itself: the
 /// command's own name has the form of NODE.
-fn prefer_name_form(why: Reason, asked: &NodeName) -> Reason {
+pub(super) fn prefer_name_form(why: Reason, asked: &NodeName) -> Reason {
     match why {
         Reason::NameMismatch { actual }
             if actual.alive() == asked.alive() && actual.form() != asked.form() =>

@@ -230,6 +230,19 @@ impl Resolver {
         }
     }
 
+    /// The addresses of `host` in the hosts file.
+    pub fn in_hosts_file(&self, host: &str) -> Result<Vec<IpAddr>, DnsFailure> {
+        Ok(self.built()?.hosts.get(host).to_vec())
+    }
+
+    /// The name servers that it asks.
+    pub fn servers(&self) -> Result<Vec<SocketAddr>, DnsFailure> {
+        match self.inner.servers.as_slice() {
+            [] => Ok(SystemConfig::from_system()?.servers),
+            fixed => Ok(fixed.to_vec()),
+        }
+    }
+
     /// Servers, hosts and cache. They are rebuilt when the system's configuration has changed.
     fn built(&self) -> Result<Arc<Built>, DnsFailure> {
         let fixed = &self.inner.servers;

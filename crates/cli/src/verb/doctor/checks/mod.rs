@@ -1,0 +1,80 @@
+//! The checks, one in each file.
+
+mod clock;
+pub(super) mod cookie;
+pub(super) mod epmd;
+mod exposure;
+pub(super) mod family;
+mod global;
+pub(super) mod handshake;
+mod members;
+pub(super) mod name;
+mod paths;
+pub(super) mod platform;
+pub(super) mod port;
+mod release;
+pub(super) mod resolver;
+mod settings;
+pub(super) mod sources;
+pub(super) mod tls;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use trunkline_proto::NodeName;
+
+use super::cluster::{Answers, Cluster};
+use super::facts::Facts;
+use super::finding::{Finding, list};
+
+/// The checks over all members. Partitions are compared with each other only if they should be one cluster.
+pub(super) fn of_cluster(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
+    let mut findings = members::check(cluster);
+    let partitions = cluster.partitions();
+    let all = partitions.concat();
+    if all.is_empty() {
+        return findings;
+    }
+    let compared = if is_one_cluster {
+        std::slice::from_ref(&all)
+    } else {
+        &partitions
+    };
+    for answers in compared {
+        findings.extend(cookie::compare(answers));
+        findings.push(release::check(answers));
+        findings.extend(settings::check(answers));
+    }
+    findings.extend(global::check(&all));
+    findings.extend(clock::check(&all));
+    findings.extend(paths::check(cluster, is_one_cluster));
+    findings.extend(exposure::check(&all));
+    findings
+}
+
+/// The members that have each value.
+type Groups<'a, T> = BTreeMap<T, Vec<&'a NodeName>>;
+
+fn group_by<'a, T: Ord>(
+    answers: &Answers<'a>,
+    value: impl Fn(&'a NodeName, &'a Facts) -> Option<T>,
+) -> Groups<'a, T> {
+    let mut groups = Groups::new();
+    for &(node, facts) in answers {
+        if let Some(value) = value(node, facts) {
+            groups.entry(value).or_default().push(node);
+        }
+    }
+    groups
+}
+
+/// `60 on a, b; 20 on c`, or `60` when all agree.
+fn describe(groups: &Groups<'_, impl Display>) -> String {
+    if groups.len() == 1 {
+        return list(groups.keys());
+    }
+    let each = groups
+        .iter()
+        .map(|(value, nodes)| format!("{value} on {}", list(nodes)));
+    each.collect::<Vec<_>>().join("; ")
+}

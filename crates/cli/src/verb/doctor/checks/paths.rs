@@ -1,0 +1,63 @@
+//! Whether each member is connected to each other one.
+
+use trunkline_proto::NodeName;
+
+use crate::verb::doctor::cluster::Cluster;
+use crate::verb::doctor::finding::{Check, Finding, list};
+
+pub(super) const PATHS: Check = Check("paths");
+
+pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut partitions = Vec::new();
+    for answers in cluster.partitions() {
+        let nodes = list(answers.iter().map(|(node, _)| node));
+        if answers.iter().all(|(_, facts)| facts.is_hidden) {
+            let text = format!("{nodes} is hidden, so nodes() never lists it");
+            findings.push(PATHS.warn(
+                "hidden",
+                text,
+                "start it without -hidden if it should be a member",
+            ));
+        } else {
+            partitions.push(format!("[{nodes}]"));
+        }
+    }
+    if partitions.len() > 1 {
+        let text = format!("no connection between {}", list(partitions));
+        let cure = "run the same command on their hosts; if only this check fails, no discovery connects them";
+        findings.push(
+            PATHS
+                .fail("partitioned", text, cure)
+                .warning_if(!is_one_cluster),
+        );
+    }
+    if let Some([from, to]) = cluster.missing.first() {
+        let opts_out = |node: &NodeName| {
+            let facts = cluster
+                .members
+                .get(node)
+                .and_then(|member| member.facts.as_ref().ok());
+            facts.is_some_and(|facts| facts.connect_all == Some(false))
+        };
+        let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
+        let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
+        let cure = format!(
+            "run trunkline doctor {to} on {}, and the other way round",
+            from.host()
+        );
+        findings.push(
+            PATHS
+                .fail("path_missing", format!("not connected: {pairs}"), cure)
+                .warning_if(may_be_intended),
+        );
+    }
+    if findings.is_empty() && cluster.members.len() == 1 {
+        let cure = "if it should have one, name both: trunkline doctor NODE PEER";
+        findings.push(PATHS.warn("alone", "the node has no peer", cure));
+    }
+    PATHS.or_ok(
+        findings,
+        "all members that answer are connected with each other",
+    )
+}

@@ -1,0 +1,83 @@
+%% Returns the facts about this node as a map, see facts.rs. Each one is read in a process of its own. A fact is left out when that
+%% process fails or takes more than Limit milliseconds, so a stuck server leaves no process behind.
+(fun() ->
+    Flag = fun(Name, Default) ->
+        case init:get_argument(Name) of {ok, [[Value | _] | _]} -> Value; _ -> Default end
+    end,
+    IsPublic = fun
+        ({A, _, _, _}) when A =:= 0; A =:= 10; A =:= 127; A >= 224 -> false;
+        ({100, B, _, _}) -> B < 64 orelse B > 127;
+        ({172, B, _, _}) -> B < 16 orelse B > 31;
+        ({169, 254, _, _}) -> false;
+        ({192, 168, _, _}) -> false;
+        ({_, _, _, _}) -> true;
+        (Ipv6) -> element(1, Ipv6) band 16#e000 =:= 16#2000
+    end,
+    Public = fun() ->
+        {ok, Interfaces} = inet:getifaddrs(),
+        lists:sublist([Ip || {_, Options} <- Interfaces, {addr, Ip} <- Options, IsPublic(Ip)], 4)
+    end,
+    %% Connects only to addresses of this host.
+    Accepts = fun(Ip, Port) ->
+        case gen_tcp:connect(Ip, Port, [], Limit div 8) of
+            {ok, Socket} -> gen_tcp:close(Socket), true;
+            _ -> false
+        end
+    end,
+    Covers = fun
+        (_, {0, 0, 0, 0}, Ip) -> tuple_size(Ip) =:= 4;
+        (Socket, {0, 0, 0, 0, 0, 0, 0, 0}, Ip) ->
+            tuple_size(Ip) =:= 8 orelse inet:getopts(Socket, [ipv6_v6only]) =:= {ok, [{ipv6_v6only, false}]};
+        (_, Bound, Ip) -> Bound =:= Ip
+    end,
+    Readers = [
+        {ticktime, fun() ->
+            case net_kernel:get_net_ticktime() of {ongoing_change_to, Time} -> Time; Time -> Time end
+        end},
+        %% As in the handshake, the cookie itself stays here. A node with a cookie for each peer has none to compare.
+        {cookie_digest, fun() ->
+            [Cookie] = lists:usort([erlang:get_cookie() | [erlang:get_cookie(Node) || Node <- nodes()]]),
+            erlang:md5([atom_to_list(Cookie), integer_to_list(Challenge)])
+        end},
+        %% The record `state` of global.erl begins with conf, known, synced and resolvers.
+        {global, fun() ->
+            case tuple_to_list(global:info()) of
+                [state, {conf, All, Prevents}, _, _, Resolvers | _] ->
+                    #{connect_all => All, prevent_overlapping_partitions => Prevents, syncing => [element(1, R) || R <- Resolvers]};
+                _ -> #{}
+            end
+        end},
+        %% The id of a resource may hold data of the application, so only atoms leave the node.
+        {locks, fun() ->
+            {Some, _} = ets:match_object(global_locks, '_', 100),
+            [{if is_atom(Id) -> Id; true -> [] end, node(Pid), Monitor}
+             || {Id, _, Holders} <- ets:lookup(global_locks, global) ++ Some, {Pid, Monitor} <- Holders]
+        end},
+        %% net_kernel owns the listening sockets.
+        {public_ports, fun() ->
+            {links, Links} = process_info(whereis(net_kernel), links),
+            [_ | _] = Listening = [{Link, Name} || Link <- Links, is_port(Link), {ok, Name} <- [inet:sockname(Link)]],
+            [{inet:ntoa(Ip), Port} || {Socket, {Bound, Port}} <- Listening, Ip <- Public(), Covers(Socket, Bound, Ip)]
+        end},
+        {public_epmd, fun() ->
+            Port = list_to_integer(Flag(epmd_port, "4369")),
+            [{inet:ntoa(Ip), Port} || Ip <- Public(), Accepts(Ip, Port)]
+        end}
+    ],
+    Running = [spawn_monitor(fun() -> exit(try {fact, Key, Read()} catch _:_ -> normal end) end) || {Key, Read} <- Readers],
+    Deadline = erlang:monotonic_time(millisecond) + Limit,
+    Collect = fun({Pid, Monitor}, Facts) ->
+        receive
+            {'DOWN', Monitor, _, _, {fact, Key, Value}} -> Facts#{Key => Value};
+            {'DOWN', Monitor, _, _, _} -> Facts
+        after max(0, Deadline - erlang:monotonic_time(millisecond)) -> exit(Pid, kill), Facts
+        end
+    end,
+    lists:foldl(Collect, #{
+        nodes => nodes(),
+        hidden => init:get_argument(hidden) =/= error,
+        release => erlang:system_info(otp_release),
+        proto_dist => Flag(proto_dist, "inet_tcp"),
+        time => os:system_time(millisecond)
+    }, Running)
+end)().

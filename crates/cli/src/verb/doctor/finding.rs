@@ -1,0 +1,107 @@
+//! The result of one check.
+
+use std::fmt::Display;
+
+use serde::Serialize;
+use trunkline_proto::Reason;
+
+/// A line names at most this many nodes, pairs or addresses.
+const LISTED: usize = 10;
+
+/// One line of the output. No field holds a secret.
+#[derive(Debug, Serialize)]
+pub(crate) struct Finding {
+    pub(super) check: Check,
+    pub(super) status: Status,
+    /// The stable name of the problem.
+    code: Option<&'static str>,
+    pub(super) text: String,
+    pub(super) cure: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Status {
+    Ok,
+    Warning,
+    Failed,
+}
+
+/// The name of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Check(pub(super) &'static str);
+
+impl Check {
+    pub(super) fn ok(self, text: impl Display) -> Finding {
+        Finding {
+            check: self,
+            status: Status::Ok,
+            code: None,
+            text: text.to_string(),
+            cure: None,
+        }
+    }
+
+    pub(super) fn warn(
+        self,
+        code: &'static str,
+        text: impl Display,
+        cure: impl Display,
+    ) -> Finding {
+        self.fail(code, text, cure).warning_if(true)
+    }
+
+    pub(super) fn fail(
+        self,
+        code: &'static str,
+        text: impl Display,
+        cure: impl Display,
+    ) -> Finding {
+        Finding {
+            status: Status::Failed,
+            code: Some(code),
+            cure: Some(cure.to_string()),
+            ..self.ok(text)
+        }
+    }
+
+    pub(super) fn fail_for(self, why: &Reason) -> Finding {
+        self.fail(why.code(), why, why.cure())
+    }
+
+    /// The problems, or one line that says that there is none.
+    pub(super) fn or_ok(self, problems: Vec<Finding>, text: impl Display) -> Vec<Finding> {
+        if problems.is_empty() {
+            vec![self.ok(text)]
+        } else {
+            problems
+        }
+    }
+}
+
+impl Finding {
+    /// Turns a failure into a warning.
+    pub(super) fn warning_if(mut self, is_tolerable: bool) -> Self {
+        if is_tolerable && self.status == Status::Failed {
+            self.status = Status::Warning;
+        }
+        self
+    }
+}
+
+/// `a, b, c`, `a, b and 7 more`, or `none`.
+pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+    let mut items = items.into_iter().fuse();
+    let first = items.by_ref().take(LISTED).map(|item| item.to_string());
+    let first = first.collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 if first.is_empty() => "none".to_owned(),
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+/// `1 node`, `2 nodes`.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

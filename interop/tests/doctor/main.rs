@@ -1,0 +1,7 @@
+//! `trunkline doctor` in a laboratory that breaks one thing at a time.
+
+mod cluster;
+mod healthy;
+mod route;
+mod site;
+mod sources;
