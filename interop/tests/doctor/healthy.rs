@@ -93,9 +93,12 @@ fn cluster_of_three_releases_passes_and_stays_unchanged() -> Result<()> {
         &["global/no_answer", "global/sync_pending"],
         &["global/lock_held"],
     )?;
-    checks
-        .says("global", "stuck@10.20.0.1")
-        .says("global", "waits for stuck@10.20.0.1");
+    for node in &nodes {
+        checks.says(
+            "global",
+            &format!("{} waits for stuck@10.20.0.1", node.name()),
+        );
+    }
     Ok(())
 }
 

@@ -50,6 +50,13 @@ fn each_fault_on_the_route_fails_its_check() -> Result<()> {
         site.server.open_firewall()?;
     }
 
+    let web_server = [APP[0], "--port", "9102"];
+    node.eval(
+        r#"spawn(fun() -> {ok, L} = gen_tcp:listen(9102, []), (fun Serve() -> {ok, S} = gen_tcp:accept(L),
+           gen_tcp:send(S, "HTTP/1.1 400 Bad Request\r\n"), Serve() end)() end)"#,
+    )?;
+    site.fails(&web_server, &["port/not_dist"])?;
+
     // An ALIVE2_REQ for the name `old` and port 9101, on which nothing listens.
     node.eval(
         r#"spawn(fun() -> {ok, S} = gen_tcp:connect({127,0,0,1}, 4369, []),
@@ -83,6 +90,8 @@ fn each_fault_on_the_route_fails_its_check() -> Result<()> {
     site.fails(APP, &[])?;
     node.signal(Signal::STOP);
     site.fails(APP, &["handshake/timeout"])?;
+    site.desk = site.server.clone();
+    site.fails(&[], &["name/timeout", "name/no_node"])?;
     Ok(())
 }
 
@@ -107,6 +116,8 @@ fn certificates_show_names_and_expiry() -> Result<()> {
     )?
     .says("tls", "its certificate is for 10.20.0.1")
     .says("tls", "10.20.0.9, valid until 2100-01-01T00:00:00Z");
+    let plain = site.node("plain", "")?;
+    site.fails(&[plain.name()], &["tls/tls_not_spoken"])?;
     site.fails(&[old.name()], &["tls/tls_failed"])?
         .says("tls", "expired");
     site.fails(&["app@203.0.113.1"], &["tls/tls_failed"])?

@@ -23,7 +23,11 @@ pub(crate) struct Site {
 }
 
 /// The checks of one run.
-pub(crate) struct Checks(Vec<Value>);
+pub(crate) struct Checks<'a> {
+    site: &'a Site,
+    args: Vec<String>,
+    lines: Vec<Value>,
+}
 
 impl Site {
     pub(crate) fn new() -> Result<Self> {
@@ -50,8 +54,23 @@ impl Site {
         Said::of(command.envs(self.env.clone()))
     }
 
+    fn checks(&self, args: &[&str], timeout: &str) -> Result<Checks<'_>> {
+        let said = self.doctor(&[args, &["--json", "--timeout", timeout]].concat())?;
+        assert!(!format!("{said:?}").contains(COOKIE));
+        let out: Value = serde_json::from_str(&said.out).with_context(|| format!("{said:?}"))?;
+        let checks = Checks {
+            site: self,
+            args: args.iter().map(ToString::to_string).collect(),
+            lines: out["checks"].as_array().context("checks")?.clone(),
+        };
+        let is_ok = checks.with_status("failed").is_empty();
+        assert_eq!(said.code, i32::from(!is_ok));
+        assert_eq!(out["ok"], is_ok);
+        Ok(checks)
+    }
+
     /// Asserts that exactly these checks fail, each written as `check/code`.
-    pub(crate) fn fails(&self, args: &[&str], expected: &[&str]) -> Result<Checks> {
+    pub(crate) fn fails(&self, args: &[&str], expected: &[&str]) -> Result<Checks<'_>> {
         self.finds(args, expected, &[])
     }
 
@@ -62,49 +81,56 @@ impl Site {
         args: &[&str],
         failures: &[&str],
         warnings: &[&str],
-    ) -> Result<Checks> {
+    ) -> Result<Checks<'_>> {
         let mut last = String::new();
         for timeout in ["2s", "5s", "15s", "40s"] {
-            let said = self.doctor(&[args, &["--json", "--timeout", timeout]].concat())?;
-            assert!(!format!("{said:?}").contains(COOKIE));
-            let out: Value =
-                serde_json::from_str(&said.out).with_context(|| format!("{said:?}"))?;
-            let checks = Checks(out["checks"].as_array().context("checks")?.clone());
+            let checks = self.checks(args, timeout)?;
             let warned = checks.with_status("warning");
             if checks.with_status("failed") == failures
                 && warnings
                     .iter()
                     .all(|code| warned.iter().any(|found| found == code))
             {
-                assert_eq!(said.code, i32::from(!failures.is_empty()));
-                assert_eq!(out["ok"], failures.is_empty());
                 return Ok(checks);
             }
-            last = said.out;
+            last = Value::from(checks.lines).to_string();
         }
         bail!("doctor {args:?} does not find {failures:?} and {warnings:?}: {last}")
     }
 }
 
-impl Checks {
+impl Checks<'_> {
     pub(crate) fn with_status(&self, status: &str) -> Vec<String> {
-        let found = self.0.iter().filter(|check| check["status"] == status);
+        let found = self.lines.iter().filter(|check| check["status"] == status);
         found
             .map(|check| format!("{}/{}", check["check"], check["code"]).replace('"', ""))
             .collect()
     }
 
-    /// Asserts that a line of this check contains `text`.
+    /// Asserts that a line of this check contains `text`. A short timeout can give the right code for another cause, so a long one decides.
     #[track_caller]
     pub(crate) fn says(&self, check: &str, text: &str) -> &Self {
-        let lines = self.0.iter().filter(|line| line["check"] == check);
-        let lines: String = lines.map(Value::to_string).collect();
-        assert!(lines.contains(text), "no {text:?} in {lines}");
+        if !self.lines_of(check).contains(text) {
+            let args: Vec<_> = self.args.iter().map(String::as_str).collect();
+            let lines = self
+                .site
+                .checks(&args, "40s")
+                .expect("it runs")
+                .lines_of(check);
+            assert!(lines.contains(text), "no {text:?} in {lines}");
+        }
         self
+    }
+
+    fn lines_of(&self, check: &str) -> String {
+        let lines = self.lines.iter().filter(|line| line["check"] == check);
+        lines.map(Value::to_string).collect()
     }
 }
 
 pub(crate) fn node_on(host: &Host, release: Release, alive: &str, flags: &str) -> Result<Otp> {
+    // Schedulers that spin would slow down the other tests.
+    let flags = format!("+S 1 +sbwt none +sbwtdcpu none +sbwtdio none {flags}");
     let flags: Vec<_> = flags.split_whitespace().collect();
     Otp::on(
         host,

@@ -35,7 +35,9 @@ fn dns_answers_are_shown_and_listed_peers_are_dialled() -> Result<()> {
     site.fails(&[], &["epmd/epmd_unreachable"])?
         .says("name", "listed by a source: app@10.20.0.53");
     dns.fail("internal")?;
-    site.fails(&[], &["source/source_failed"])?;
+    // A and AAAA are a source each.
+    site.fails(&[], &["source/source_failed"; 2])?
+        .says("source", "SERVFAIL");
     Ok(())
 }
 

@@ -4,6 +4,7 @@ mod checks;
 mod cluster;
 mod facts;
 mod finding;
+mod local_nodes;
 mod report;
 mod route;
 mod targets;

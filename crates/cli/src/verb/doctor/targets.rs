@@ -1,21 +1,18 @@
 //! Chooses the nodes to dial.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use trunkline_agent::registered::visible_nodes;
 use trunkline_agent::socket::LocalAgent;
 use trunkline_agent::{identity, name};
 use trunkline_discovery::platform::{self, NameOptions};
-use trunkline_node::epmd::client;
 use trunkline_proto::{NodeName, Reason};
 
-use super::Args;
 use super::checks::name::NAME;
 use super::checks::sources::Listed;
 use super::cluster::Cluster;
 use super::finding::{Finding, list};
+use super::{Args, local_nodes};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::peer::{Peer, PeerArgs};
@@ -126,7 +123,7 @@ impl Targets {
             listed.into_keys().take(MAX_ABSENT).collect(),
         );
         if self.nodes.is_empty() {
-            let text = "no agent, RELEASE_NODE, EPMD or source names a node";
+            let text = "no agent, RELEASE_NODE, EPMD or source gives a node's full name";
             let cure =
                 "start the node with -name or -sname, or name one: trunkline doctor name@host";
             self.findings.push(NAME.fail("no_node", text, cure));
@@ -154,18 +151,14 @@ impl Targets {
     }
 
     async fn add_registered(&mut self, epmd_port: u16, limit: Duration) {
-        let entries = client::names((Ipv4Addr::LOCALHOST, epmd_port).into(), limit);
-        let (nodes, entries) = tokio::join!(visible_nodes(epmd_port), entries);
-        self.add("registered with EPMD", nodes.unwrap_or_default());
-        let mut others = entries.unwrap_or_default();
-        others.retain(|entry| self.nodes.iter().all(|node| node.alive() != entry.alive));
-        if !others.is_empty() {
-            let others = list(others.iter().map(|entry| &entry.alive));
-            let text = format!(
-                "registered with EPMD, but hidden, stuck, on TLS or not on 127.0.0.1: {others}"
-            );
-            self.findings
-                .push(NAME.warn("not_checked", text, "give the full name as NODE"));
+        let (nodes, nameless) = local_nodes::find(epmd_port, limit).await;
+        self.add("registered with EPMD", nodes);
+        for (alive, why) in nameless {
+            let text = format!("EPMD has {alive}, which does not tell its name: {why}");
+            self.findings.push(match why {
+                Reason::Timeout { .. } => NAME.fail(why.code(), text, why.cure()),
+                _ => NAME.warn("not_checked", text, "give its full name as NODE"),
+            });
         }
     }
 }

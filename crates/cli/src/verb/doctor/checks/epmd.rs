@@ -54,7 +54,8 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
             "registered, but the port refuses connections: {}",
             list(stale)
         );
-        let cure = "end the process that holds the name, unless it listens on another address";
+        let cure =
+            "nothing if it listens on another address (ss -ltnp there); otherwise restart it";
         findings.push(EPMD.warn("stale_entry", text, cure));
     }
     findings

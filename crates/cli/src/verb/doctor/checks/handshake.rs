@@ -15,6 +15,10 @@ pub(crate) async fn probe_name(peer: &Peer) -> Result<NodeName, Reason> {
         (Some(tunnel), NameForm::Long) => tunnel.ip().to_string(),
         _ => host_towards(&peer.node, &*peer.resolver).await,
     };
+    probe_name_at(&host)
+}
+
+pub(crate) fn probe_name_at(host: &str) -> Result<NodeName, Reason> {
     let name = format!("trunkline-doctor@{host}").parse();
     name.map_err(|why: NameError| Reason::BadName {
         detail: why.to_string(),

@@ -52,11 +52,11 @@ pub(crate) async fn check(
     if !has_file && choice == StrategyChoice::LocalEpmd {
         sources.findings.push(SOURCE.ok("none is configured here"));
     } else if let Err(why) = sources.ask_all(me, limit, cx).await {
-        sources.findings.push(SOURCE.fail(
-            "bad_configuration",
-            why,
-            "trunkline config check lists all mistakes",
-        ));
+        let cure = "trunkline config check lists all mistakes";
+        let finding = SOURCE.fail("bad_configuration", &why, cure);
+        // The file in /etc may name secrets that only the agent can read.
+        let is_tolerable = cx.or_warn::<(), _>(Err(why)).is_ok();
+        sources.findings.push(finding.warning_if(is_tolerable));
     }
     // A variable of the platform does not show that this cluster uses the platform's API.
     if !has_file && !matches!(choice, StrategyChoice::Dns { .. } | StrategyChoice::Fly) {
