@@ -146,7 +146,7 @@ impl Peer {
             .epmd_port(self.epmd_port)
             .resolver(Arc::clone(&self.resolver))
             .connect_timeout(self.timeout)
-            .follow_tick_time(false);
+            .respect_existing();
         if let Some(tls) = &self.tls {
             me = me.tls(tls.clone());
         }
