@@ -23,6 +23,7 @@ pub mod newer_otp;
 pub mod otp;
 pub mod podman;
 pub mod process;
+pub mod pty;
 pub mod ra;
 pub mod release;
 pub mod reliability;

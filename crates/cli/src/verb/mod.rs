@@ -14,10 +14,12 @@ mod membership;
 mod nodes;
 mod ping;
 mod reload;
+mod remote;
 mod rpc;
 mod run;
 mod status;
 mod strategies;
+mod top;
 mod wait;
 
 use std::process::ExitCode;
@@ -49,6 +51,10 @@ pub(crate) enum Verb {
     Rpc(rpc::Args),
     /// Check everything between here and the nodes, and say how to cure what is wrong
     Doctor(doctor::Args),
+    /// Open an interactive shell on a node: IEx where it has Elixir, else Erlang's
+    Remote(remote::Args),
+    /// Watch the cluster live: members, links, memory, the fullest mailboxes
+    Top(top::Args),
     /// Be the agent in the foreground: discover, connect, keep connected
     Run(run::Args),
     /// Name the node, start CMD in the environment that it needs, and be the agent beside it
@@ -94,7 +100,9 @@ impl Verb {
             | Self::Nodes(_)
             | Self::Ping(_)
             | Self::Rpc(_)
-            | Self::Doctor(_) => true,
+            | Self::Doctor(_)
+            | Self::Remote(_)
+            | Self::Top(_) => true,
             Self::Wait(_) | Self::Leave(_) | Self::Drain(_) | Self::Join(_) => true,
             Self::Config(args) => args.is_lenient(),
             _ => false,
@@ -120,6 +128,8 @@ impl Verb {
             Self::Nodes(args) => nodes::run(args, cx),
             Self::Rpc(args) => rpc::run(&args, cx),
             Self::Doctor(args) => doctor::run(&args, cx),
+            Self::Remote(args) => remote::run(&args, cx),
+            Self::Top(args) => top::run(&args, cx),
             Self::Run(args) => run::run(args, cx),
             Self::Status(args) => status::run(&args, cx),
             Self::Exec(args) => exec::run(args, cx),

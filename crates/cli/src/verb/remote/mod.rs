@@ -1,0 +1,160 @@
+//! `trunkline remote`: an interactive shell on a node.
+//!
+//! The node runs its own shell, with `shell.erl` as the group leader. This side edits lines and prints.
+
+mod completion;
+mod editor;
+pub(super) mod forms;
+mod history;
+mod pipe;
+mod shell;
+mod text;
+
+use std::fmt::Display;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use rustix::termios::{Winsize, tcgetwinsize};
+use tokio::signal::unix::{SignalKind, signal};
+use trunkline_node::Node;
+
+use self::completion::Completion;
+use self::editor::Editor;
+use self::pipe::Pipe;
+use self::shell::{Input, Language, Prompt, Request, Shell};
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output;
+use crate::peer::{Peer, PeerArgs};
+use crate::runtime::block_on;
+
+/// How long the node may take to close the connection. Until then the next command would need another name.
+const CLOSE: Duration = Duration::from_secs(1);
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    peer: PeerArgs,
+    /// Open Erlang's shell, also where the node has Elixir
+    #[arg(long)]
+    erlang: bool,
+    /// Neither read nor write the history file
+    #[arg(long)]
+    no_history: bool,
+}
+
+pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    block_on(async {
+        let peer = Peer::find(&args.peer, cx).await?;
+        let secret_cookie = peer.cookie()?;
+        // The name stays reserved while the shell runs, so other commands don't try it.
+        let ended = peer.under_free_name(async |name| {
+            let me = peer.connect(name, secret_cookie.clone()).await?;
+            let result = open(&me, &peer, args, cx).await;
+            me.shutdown(CLOSE).await;
+            Ok(result)
+        });
+        ended.await.map_err(|why| peer.unreachable(&why))?
+    })
+}
+
+async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    let is_terminal = io::stdin().is_terminal() && io::stdout().is_terminal();
+    let colours = is_terminal
+        && cx.env.get("NO_COLOR").is_none_or(|value| value.is_empty())
+        && cx.env.get("TERM").is_none_or(|name| name != "dumb");
+    let unanswered = |why| peer.unanswered(&why);
+    let language = if args.erlang {
+        Language::Erlang
+    } else {
+        Language::of(me, peer).await.map_err(unanswered)?
+    };
+    let shell = Shell::start(me, peer, language, colours)
+        .await
+        .map_err(unanswered)?;
+    if !is_terminal {
+        return in_pipe(shell).await;
+    }
+    let history = history::path(&cx.env, language).filter(|_| !args.no_history);
+    let editor = Editor::start(Completion::new(&shell), history, colours).map_err(no_terminal)?;
+    on_terminal(shell, editor).await
+}
+
+async fn on_terminal(mut shell: Shell<'_>, mut editor: Editor) -> Result<ExitCode, Failure> {
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(no_terminal)?;
+    let mut quit = signal(SignalKind::quit()).map_err(no_terminal)?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(no_terminal)?;
+    let (mut prompt, mut is_asked) = (Prompt::default(), false);
+    loop {
+        tokio::select! {
+            request = shell.request() => match request? {
+                Some(Request::Print(text) | Request::PrintError(text)) => {
+                    let keys = "Ctrl-C interrupts · Ctrl-D leaves, the node goes on";
+                    let banner = text::banner(&text).map(|name| format!("{name} · {keys}\n"));
+                    editor.print(&banner.unwrap_or(text)).await?;
+                    shell.printed().await;
+                }
+                Some(Request::Line(next)) => (prompt, is_asked) = (next, true),
+                Some(Request::Columns) => shell.size(window().map(|size| size.ws_col)).await,
+                Some(Request::Rows) => shell.size(window().map(|size| size.ws_row)).await,
+                None => return output::done(),
+            },
+            input = editor.read(&prompt), if is_asked => match input? {
+                Input::End if prompt.is_code => return output::done(),
+                input => {
+                    is_asked = false;
+                    shell.input(&input).await;
+                }
+            },
+            _ = interrupt.recv() => {
+                editor.interrupt().await?;
+                shell.interrupt().await;
+            }
+            _ = quit.recv() => return editor.interrupt().await.map(|()| ExitCode::SUCCESS),
+            _ = terminate.recv() => return Ok(ExitCode::FAILURE),
+        }
+    }
+}
+
+async fn in_pipe(mut shell: Shell<'_>) -> Result<ExitCode, Failure> {
+    let mut pipe = Pipe::start(shell.language);
+    let (mut prompt, mut is_asked) = (Prompt::default(), false);
+    loop {
+        tokio::select! {
+            request = shell.request() => match request? {
+                Some(Request::Print(text)) => {
+                    if text::banner(&text).is_none() {
+                        output::text(&output::on_terminal(&text::without_colours(&text)))?;
+                    }
+                    shell.printed().await;
+                }
+                Some(Request::Line(next)) => (prompt, is_asked) = (next, true),
+                Some(Request::PrintError(text)) => {
+                    write!(io::stderr(), "{}", text::for_terminal(&text, false)).ok();
+                    shell.printed().await;
+                }
+                Some(Request::Columns | Request::Rows) => shell.size(None).await,
+                None => return output::done(),
+            },
+            input = pipe.read(&prompt), if is_asked => match input? {
+                Input::End if prompt.is_code => return output::done(),
+                input => {
+                    is_asked = false;
+                    shell.input(&input).await;
+                }
+            },
+        }
+    }
+}
+
+/// The terminal's size. A serial line or a container may report zero.
+fn window() -> Option<Winsize> {
+    let size = tcgetwinsize(io::stdout()).ok()?;
+    (size.ws_col > 0 && size.ws_row > 0).then_some(size)
+}
+
+fn no_terminal(error: impl Display) -> Failure {
+    let what = format!("cannot use the terminal: {error}");
+    Failure::operation(what, "stdin", "pass the code through a pipe")
+}

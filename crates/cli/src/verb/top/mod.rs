@@ -1,0 +1,149 @@
+//! `trunkline top`: the cluster live in the terminal, or one snapshot of it.
+
+mod cluster;
+mod draw;
+mod poll;
+mod sample;
+mod table;
+mod terminal;
+mod view;
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::io::{self, IsTerminal as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::sync::watch;
+
+use self::cluster::Cluster;
+use self::poll::Poller;
+use self::sample::Sample;
+use self::table::{Members, Selection};
+use self::view::View;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::flags::duration;
+use crate::output::{self, JsonFlag, visible};
+use crate::peer::{Peer, PeerArgs};
+use crate::runtime::block_on;
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    peer: PeerArgs,
+    /// How often each member is read, from 100ms to 1h
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = interval)]
+    interval: Duration,
+    #[command(flatten)]
+    selection: Selection,
+    /// Read the mailboxes of members with more than 100,000 processes, too
+    #[arg(long)]
+    mailboxes: bool,
+    #[command(flatten)]
+    output: JsonFlag,
+}
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Snapshot<'a> {
+    node: &'a str,
+    members: Vec<Entry<'a>>,
+    missing: BTreeSet<[&'a str; 2]>,
+}
+
+#[derive(Serialize)]
+struct Entry<'a> {
+    node: &'a str,
+    state: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'a str>,
+    #[serde(flatten)]
+    sample: Option<&'a Sample>,
+}
+
+pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    let is_terminal = io::stdin().is_terminal()
+        && io::stdout().is_terminal()
+        && cx.env.get("TERM").is_none_or(|name| name != "dumb");
+    block_on(async {
+        let peer = Peer::find(&args.peer, cx).await?;
+        let poller = Poller {
+            peer: &peer,
+            cluster: watch::Sender::new(Cluster::new(peer.node.to_string())),
+            always_scan: args.mailboxes,
+            scan_once: RefCell::default(),
+        };
+        if is_terminal && !args.output.json {
+            live(&poller, args).await?;
+            return output::done();
+        }
+        poller.once().await?;
+        let cluster = poller.cluster.borrow();
+        let members = args.selection.of(&cluster);
+        if args.output.json {
+            output::json(&snapshot(&cluster, &members))?;
+        } else {
+            output::text(&text(&cluster, &members))?;
+        }
+        output::done()
+    })
+}
+
+async fn live(poller: &Poller<'_>, args: &Args) -> Result<(), Failure> {
+    let mut first_sample = poller.cluster.subscribe();
+    let shown = async {
+        first_sample.changed().await.ok();
+        let shown = terminal::show(poller, View::new(args.selection.clone())).await;
+        shown.map_err(|error| {
+            let what = format!("cannot use the terminal: {error}");
+            Failure::operation(what, "stdout", "give --json for one snapshot")
+        })
+    };
+    tokio::select! {
+        result = poller.forever(args.interval) => result,
+        result = shown => result,
+    }
+}
+
+fn snapshot<'a>(cluster: &'a Cluster, members: &Members<'a>) -> Snapshot<'a> {
+    let entries = members.iter().map(|&(node, member)| Entry {
+        node,
+        state: table::state(member),
+        error: member.error(),
+        sample: member.sample(),
+    });
+    Snapshot {
+        node: &cluster.first,
+        members: entries.collect(),
+        missing: cluster.missing_pairs(),
+    }
+}
+
+fn text(cluster: &Cluster, members: &Members<'_>) -> String {
+    let missing = cluster
+        .missing_pairs()
+        .into_iter()
+        .map(|[a, b]| format!("missing: {a} - {b}"));
+    let errors = members
+        .iter()
+        .filter_map(|(node, member)| Some(format!("{node}: {}", member.error()?)));
+    let parts = [
+        table::members(cluster, members, usize::MAX),
+        missing.chain(errors).map(|line| visible(&line)).collect(),
+        table::mailboxes(members, usize::MAX),
+    ];
+    let parts = parts.iter().filter(|lines| !lines.is_empty());
+    parts
+        .map(|lines| lines.join("\n") + "\n")
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+/// A bare `2` means milliseconds, which would keep the members busy.
+fn interval(text: &str) -> Result<Duration, String> {
+    let allowed = Duration::from_millis(100)..=Duration::from_secs(3600);
+    let interval = Some(duration(text)?).filter(|it| allowed.contains(it));
+    interval.ok_or_else(|| "it must be from 100ms to 1h, like 2s".to_owned())
+}
