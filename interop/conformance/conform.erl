@@ -45,7 +45,8 @@ ended({Pid, Ref}) ->
 lane(Groups, Main) ->
     lists:sum([repeat(fun() -> one(Group, Name, Fun, Main) end) || Group <- Groups, {Name, Fun} <- Group:cases()]).
 
-%% Runs a case once. To find a race, CONFORMANCE_REPEAT_MS repeats it for that long, or until it fails.
+%% Runs a case once. To find a race, CONFORMANCE_REPEAT_MS repeats it for that long, or until it fails. Subjects stay to the end, and
+%% EPMD holds about a thousand.
 repeat(Case) ->
     repeat(Case, erlang:monotonic_time(millisecond) + list_to_integer(os:getenv("CONFORMANCE_REPEAT_MS", "0"))).
 

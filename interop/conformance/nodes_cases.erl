@@ -168,6 +168,7 @@ restart(_) ->
     launcher:signal(Id, 'KILL'),
     lost(Node, Watched),
     alone(Node),
+    unregistered(Node),
     _ = launcher:launch(Node, []),
     check:until({back, Node}, fun() -> net_kernel:connect_node(Node) =:= true end),
     %% As many processes as before: numbers of pids come again, incarnations do not.
@@ -187,6 +188,11 @@ restart(_) ->
     ?nothing(),
     true = erlang:disconnect_node(Node).
 
+%% EPMD may see the end of a node later than its peers do, and refuses the name until then.
+unregistered(Node) ->
+    [Alive, _] = string:split(atom_to_list(Node), "@"),
+    check:until({unregistered, Node}, fun() -> erl_epmd:port_please(Alive, {127,0,0,1}) =:= noport end).
+
 %% The incarnation of the node of a process: the last word of its pid. Up to 3 it would be one of old.
 creation(Pid) ->
     Bytes = term_to_binary(Pid),
@@ -203,6 +209,7 @@ our_restart(Node) ->
     Ref = puppet:ask(Pid, {monitor, Old}),
     peer:stop(First),
     ?is([{'DOWN', Ref, process, Old, noconnection}], puppet:ask(Pid, {take, 1, 20000})),
+    unregistered(Other),
     Second = peers:start(Other),
     true = peers:call(Second, net_kernel, connect_node, [Node]),
     Again = puppet:ask(Pid, {monitor, Old}),
