@@ -141,6 +141,11 @@ const NEEDS: &[Need] = &[
         purpose: "talking to it",
     },
     Need {
+        program: "faketime",
+        package: "faketime",
+        purpose: "a node whose clock differs",
+    },
+    Need {
         program: "psql",
         package: "postgresql-client",
         purpose: "talking to a database",

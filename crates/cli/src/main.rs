@@ -11,6 +11,7 @@ mod exec_agent;
 mod failure;
 mod fingerprint;
 mod flags;
+mod forms;
 mod local_agent;
 mod logging;
 mod matrix;

@@ -68,6 +68,12 @@ pub(crate) struct Peer {
     pub(crate) agent: Option<LocalAgent>,
 }
 
+/// The node of this command. No other command on this host takes its name while it lives.
+pub(crate) struct Caller {
+    pub(crate) node: Node,
+    _number: CallerNumber,
+}
+
 impl Peer {
     /// The node that the flags name, else the one that the agent on this host serves.
     pub(crate) async fn find(args: &PeerArgs, cx: &Context) -> Result<Self, Failure> {
@@ -158,11 +164,14 @@ impl Peer {
     }
 
     /// A hidden node of this command under a free name, connected to this one.
-    pub(crate) async fn open(&self) -> Result<Node, Failure> {
+    pub(crate) async fn open(&self) -> Result<Caller, Failure> {
         let secret_cookie = self.cookie()?;
-        self.under_free_name(async |name| self.connect(name, secret_cookie.clone()).await)
+        let connect = async |name| self.connect(name, secret_cookie.clone()).await;
+        let (node, _number) = self
+            .hold_free_name(connect)
             .await
-            .map_err(|why| self.unreachable(&why))
+            .map_err(|why| self.unreachable(&why))?;
+        Ok(Caller { node, _number })
     }
 
     /// The failure when the node can't be connected.
@@ -205,8 +214,15 @@ impl Peer {
     /// name. Then the next name is tried.
     pub(crate) async fn under_free_name<T>(
         &self,
-        mut work: impl AsyncFnMut(NodeName) -> Result<T, Reason>,
+        work: impl AsyncFnMut(NodeName) -> Result<T, Reason>,
     ) -> Result<T, Reason> {
+        Ok(self.hold_free_name(work).await?.0)
+    }
+
+    async fn hold_free_name<T>(
+        &self,
+        mut work: impl AsyncFnMut(NodeName) -> Result<T, Reason>,
+    ) -> Result<(T, CallerNumber), Reason> {
         let host = match self.via {
             // The node's own host may be unknown on this side of the tunnel.
             Some(via) if self.node.form() == NameForm::Long => via.ip().to_string(),
@@ -219,15 +235,15 @@ impl Peer {
             })?;
             match work(name).await {
                 Err(Reason::AlreadyConnected) => number = CallerNumber::above(number.get()),
-                other => return other,
+                other => return Ok((other?, number)),
             }
         }
         Err(Reason::AlreadyConnected)
     }
 }
 
-/// How many names to try.
-const NAME_TRIES: u32 = 5;
+/// How many names to try. Commands of all users of tunnels have the same host in their names.
+const NAME_TRIES: u32 = 20;
 
 pub(crate) fn parse_name(text: &str) -> Result<NodeName, Failure> {
     name::parse(text).map_err(|error| {

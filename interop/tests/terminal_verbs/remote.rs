@@ -35,6 +35,7 @@ fn erlang_shell_edits_completes_and_interrupts(release: Release) -> Result<()> {
         ]
     );
     enter(&pty, "lists:reve\t[1, 2]).\r", "[2,1]")?;
+    enter(&pty, "Y = 11.\rY * 7.\r", "\n77")?;
     pty.press("lists:keys\t")?;
     pty.shows("keystore")?;
     enter(&pty, "\x15[unfinished,\r", "[unfinished,")?;

@@ -65,11 +65,11 @@ async fn order(
     };
     let ordering = async {
         if to == Membership::Left && !force {
-            let checked = membership::check_databases(&me, &peer.node).await;
+            let checked = membership::check_databases(&me.node, &peer.node).await;
             let cure = "stop the database on this node first, or give --force and repair the partition later";
             checked.map_err(|why| failed(why, cure))?;
         }
-        let set = membership::set(&me, &peer.node, to).await;
+        let set = membership::set(&me.node, &peer.node, to).await;
         set.map_err(|why| failed(why, "trunkline doctor checks the node"))
     };
     let late = |_| {

@@ -70,7 +70,7 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
             fingerprint,
             source: &peer.cookie_source,
         });
-        report(peer.node.as_str(), result, differs, &args)
+        report(&peer, result, differs, &args)
     })
 }
 
@@ -116,14 +116,14 @@ impl fmt::Display for OwnCookie<'_> {
 }
 
 fn report(
-    node: &str,
+    peer: &Peer,
     result: Result<Option<u64>, Reason>,
     differs: Option<OwnCookie<'_>>,
     args: &Args,
 ) -> Result<ExitCode, Failure> {
     if args.output.json {
         let fingerprint = differs.map(|differs| differs.fingerprint);
-        output::json(&answer(node, &result, fingerprint))?;
+        output::json(&answer(peer.node.as_str(), &result, fingerprint))?;
     } else {
         let colon = if args.syntax.elixir { ":" } else { "" };
         output::text(&match &result {
@@ -132,7 +132,7 @@ fn report(
             Err(why) => {
                 let differs = differs.map(|differs| format!(" · {differs}"));
                 let (code, differs) = (why.code(), differs.unwrap_or_default());
-                format!("{colon}pang: {code}: {why}{differs} · {}\n", why.cure())
+                format!("{colon}pang: {code}: {why}{differs} · {}\n", peer.cure(why))
             }
         })?;
     }

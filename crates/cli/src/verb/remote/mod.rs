@@ -4,7 +4,6 @@
 
 mod completion;
 mod editor;
-pub(super) mod forms;
 mod history;
 mod pipe;
 mod shell;

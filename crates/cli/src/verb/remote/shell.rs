@@ -3,8 +3,8 @@
 use trunkline_etf::{Pid, Term};
 use trunkline_node::{Message, Node, Process, RpcError};
 
-use super::forms;
 use crate::failure::Failure;
+use crate::forms;
 use crate::output::visible;
 use crate::peer::Peer;
 

@@ -40,7 +40,7 @@ pub(super) enum Outcome {
 impl Expression<'_> {
     /// Connects to `peer` and evaluates it there. The node ends it after the time-out.
     pub(super) async fn on(self, peer: &Peer) -> Result<Evaluated, Failure> {
-        self.through(&peer.open().await?, peer, peer).await
+        self.through(&peer.open().await?.node, peer, peer).await
     }
 
     /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`.

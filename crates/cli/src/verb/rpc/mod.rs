@@ -72,7 +72,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             join_all(
                 peers
                     .iter()
-                    .map(|peer| expression.through(&me, first, peer)),
+                    .map(|peer| expression.through(&me.node, first, peer)),
             )
             .await
         } else {

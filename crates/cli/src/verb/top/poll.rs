@@ -28,7 +28,7 @@ impl Poller<'_> {
     /// Reads each member once.
     pub(super) async fn once(&self) -> Result<(), Failure> {
         let me = self.peer.open().await?;
-        self.poll(&me, None)
+        self.poll(&me.node, None)
             .await
             .map_err(|why| self.peer.unanswered(&why))
     }

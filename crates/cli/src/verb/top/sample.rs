@@ -6,8 +6,8 @@ use serde::Serialize;
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
 
+use crate::forms::{bindings, parse};
 use crate::peer::Peer;
-use crate::verb::remote::forms::{bindings, parse};
 
 /// Above this many processes mailboxes are read only on request, because that visits every process.
 const SCAN_LIMIT: u64 = 100_000;

@@ -9,11 +9,7 @@ use trunkline_node::{Node, RpcError};
 use crate::peer::Peer;
 
 /// The expressions of `program`, for `erl_eval:exprs/2`. Their variables are in lower case.
-pub(in crate::verb) async fn parse(
-    me: &Node,
-    peer: &Peer,
-    program: &str,
-) -> Result<Term, RpcError> {
+pub(crate) async fn parse(me: &Node, peer: &Peer, program: &str) -> Result<Term, RpcError> {
     let call = async |module, function, argument| {
         let answer = me.erpc(&peer.node, module, function, vec![argument], peer.timeout);
         let answer = answer.await?;
@@ -27,7 +23,7 @@ pub(in crate::verb) async fn parse(
 }
 
 /// The variables that a program has from the start, named in lower case.
-pub(in crate::verb) fn bindings<const N: usize>(mut values: [(&'static str, Term); N]) -> Term {
+pub(crate) fn bindings<const N: usize>(mut values: [(&'static str, Term); N]) -> Term {
     // An `orddict` is sorted.
     values.sort_by_key(|(name, _)| *name);
     Term::list(values.map(|(name, value)| Term::tuple([Term::atom(name), value])))
