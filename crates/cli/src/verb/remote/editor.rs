@@ -165,7 +165,7 @@ impl Drop for Editor {
 }
 
 fn edit(readline: &mut Readline, prompt: &Prompt, history: Option<&Path>) -> Input {
-    let line = match readline.readline(&prompt.text) {
+    let line = match readline.readline(&(text::without_colours(&prompt.text), &prompt.text)) {
         Ok(line) => line,
         Err(ReadlineError::Interrupted) => return Input::Interrupt,
         // A key that is not UTF-8 costs the line, not the shell.
