@@ -45,16 +45,7 @@ pub(crate) fn measure() -> Result<Rpc> {
         command(workspace::trunkline(), &["rpc", NODE, "lists:sum([1, 2])"]),
         command(
             Path::new("/usr/bin/erl_call"),
-            &[
-                "-name",
-                NODE,
-                "-c",
-                COOKIE,
-                "-h",
-                "call@127.0.0.1",
-                "-a",
-                "lists sum [[1, 2]]",
-            ],
+            &["-name", NODE, "-c", COOKIE, "-a", "lists sum [[1, 2]]"],
         ),
     ];
     let elixir = [

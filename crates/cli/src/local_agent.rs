@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::peer::parse_name;
 
-/// The argument of these verbs.
+// The argument of these verbs.
 #[derive(clap::Args)]
 pub(crate) struct AgentArgs {
     /// The node whose agent is asked, where several run on this host

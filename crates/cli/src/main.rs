@@ -70,6 +70,19 @@ fn main() -> ExitCode {
 mod tests {
     use clap::CommandFactory as _;
 
+    /// The flags of a verb are defined when it is used. A doc comment on one of their structs would then replace its description.
+    #[test]
+    fn verbs_keep_their_descriptions_when_they_are_built() {
+        let descriptions = |command: &clap::Command| {
+            let verbs = command.get_subcommands();
+            Vec::from_iter(verbs.map(|verb| verb.get_about().map(ToString::to_string)))
+        };
+        let mut command = super::Cli::command();
+        let before = descriptions(&command);
+        command.build();
+        assert_eq!(descriptions(&command), before);
+    }
+
     #[test]
     fn definitions_of_the_verbs_are_consistent() {
         super::Cli::command().debug_assert();

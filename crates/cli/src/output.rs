@@ -11,7 +11,7 @@ use trunkline_etf::Atom;
 
 use crate::failure::Failure;
 
-/// The flag of every verb that prints data.
+// The flag of every verb that prints data.
 #[derive(clap::Args, Debug, Clone, Copy)]
 pub(crate) struct JsonFlag {
     /// Print JSON
@@ -19,7 +19,7 @@ pub(crate) struct JsonFlag {
     pub(crate) json: bool,
 }
 
-/// The flag of every verb that prints names of nodes.
+// The flag of every verb that prints names of nodes.
 #[derive(clap::Args, Debug, Clone, Copy)]
 pub(crate) struct SyntaxFlag {
     /// Print names as Elixir terms, to be pasted into iex

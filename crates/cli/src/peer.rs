@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::flags::duration;
 use crate::via::Via;
 
-/// The flags of every verb that connects to a node.
+// The flags of every verb that connects to a node.
 #[derive(clap::Args, Debug)]
 pub(crate) struct PeerArgs {
     /// The node, name@host [default: the one that `exec` or `run` on this host serves]
@@ -29,7 +29,7 @@ pub(crate) struct PeerArgs {
     pub(crate) connection: ConnectionArgs,
 }
 
-/// The flags that say how to connect.
+// The flags that say how to connect.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ConnectionArgs {
     /// File that holds the cookie [default: the configuration, RELEASE_COOKIE, the release's

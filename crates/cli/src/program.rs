@@ -29,7 +29,8 @@ pub(crate) async fn run(
 /// `exprs/3` doesn't run the linter, which takes longer than most programs.
 pub(crate) fn eval_args(program: &str, bindings: &[(&'static str, Term)]) -> Vec<Term> {
     let variable = |name| form("var", [Term::atom(name)]);
-    let tokens = second(call("erl_scan", "string", [variable("Text")]));
+    let text = call("unicode", "characters_to_list", [variable("Text")]);
+    let tokens = second(call("erl_scan", "string", [text]));
     let forms = second(call("erl_parse", "parse_exprs", [tokens]));
     let value = second(call(
         "erl_eval",
@@ -38,7 +39,7 @@ pub(crate) fn eval_args(program: &str, bindings: &[(&'static str, Term)]) -> Vec
     ));
     let outer = [
         ("Bindings", orddict(bindings)),
-        ("Text", Term::string(program)),
+        ("Text", Term::binary(program.as_bytes().to_vec())),
     ];
     let none = || Term::atom("none");
     vec![value, orddict(&outer), none(), none(), Term::atom("value")]

@@ -73,7 +73,9 @@ fn valid_values(error: &Error) -> Option<String> {
 
 /// The verb in the arguments, such as `trunkline cookie check`. Not every error of clap has it.
 fn verb(command: &Command) -> String {
-    let mut command = command;
+    let mut built = command.clone();
+    built.build();
+    let mut command = &built;
     let mut path = vec![command.get_name().to_owned()];
     let arguments = std::env::args_os()
         .skip(1)

@@ -87,6 +87,18 @@ fn leave_and_join(args: &[&str]) -> Result<()> {
         r#"{"node":"a@127.0.0.1","membership":"left","peers":["b@127.0.0.1"]}"#
     );
     b.until_logged("cannot connect (left)");
+    assert!(
+        a.order(&["drain"])
+            .is_err_and(|why| why.to_string().contains("it has left"))
+    );
+    let checks = a
+        .desk
+        .say(&["doctor", NAMES[0], NAMES[1], "--json", "--timeout", "120s"])?
+        .out;
+    assert!(
+        checks.contains(r#""code":"left""#) && !checks.contains("partitioned"),
+        "{checks}"
+    );
 
     // The order holds for agents that start later, its own included.
     a.agent.signal(rustix::process::Signal::TERM);

@@ -3,8 +3,9 @@
 use anyhow::Result;
 use trunkline_interop::otp::{Epmd, Otp, Release};
 use trunkline_interop::verb::Desk;
+use trunkline_interop::wait;
 
-use crate::COOKIE;
+use crate::{COOKIE, PATIENCE};
 
 #[test]
 fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
@@ -40,11 +41,35 @@ fn erlang(release: Release) -> Result<()> {
     let late = say(&[
         "--timeout",
         "3s",
-        "register(slow, self()), timer:sleep(infinity)",
+        "register(slow, self()), io:put_chars(\"begun\"), timer:sleep(infinity)",
     ])?;
-    assert_eq!(late.code, 1, "{late:?}");
+    assert_eq!((late.code, late.out.as_str()), (1, "begun\n"), "{late:?}");
     assert!(late.err.contains("no value after 3s"), "{late:?}");
     assert_eq!(otp.eval("whereis(slow)")?, "undefined");
+
+    say(&[
+        "register(linked, spawn_link(timer, sleep, [infinity]))",
+        "--timeout",
+        "120s",
+    ])?;
+    let large = say(&["binary:copy(<<1>>, 100000)", "--timeout", "120s"])?.out;
+    assert_eq!(
+        (large.lines().count(), large.matches('1').count()),
+        (1, 100_000)
+    );
+    assert_eq!(otp.eval("is_pid(whereis(linked))")?, "true");
+    assert_eq!(say(&[])?.code, 2);
+
+    let endless = "register(endless, self()), timer:sleep(infinity)";
+    let command = desk.start(&["rpc", otp.name(), endless, "--timeout", "1h"], "rpc.log")?;
+    let runs = |wanted| {
+        otp.eval("is_pid(whereis(endless))")
+            .ok()
+            .filter(|runs| runs == wanted)
+    };
+    wait::until("it runs", PATIENCE, || runs("true"));
+    drop(command);
+    wait::until("it ends with the command", PATIENCE, || runs("false"));
     Ok(())
 }
 
@@ -106,6 +131,11 @@ fn all_nodes_of_a_cluster_answer_side_by_side() -> Result<()> {
     assert_eq!(said["result"]["json"]["tuple"][1]["n"], 1);
 
     let gone = "gone@127.0.0.1";
+    let (code, said) = desk.json(&["rpc", gone, "--json", "1"])?;
+    assert!(
+        code == 1 && said["error"].to_string().contains("not_registered"),
+        "{said}"
+    );
     let said = desk.say(&["rpc", one.name(), gone, "1"])?;
     assert_eq!(said.code, 1, "{said:?}");
     assert!(

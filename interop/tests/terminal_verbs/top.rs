@@ -146,7 +146,7 @@ fn members_and_the_first_node_die_and_come_back() -> Result<()> {
     lists(&pty, &both)?;
     drop(web);
     lists(&pty, &["app up 0/0", "web gone"])?;
-    pty.shows("web@127.0.0.1 left")?;
+    pty.shows("web@127.0.0.1 is gone")?;
     let web = site.member(Release::Otp25, "web@127.0.0.1", &site.node)?;
     lists(&pty, &both)?;
 

@@ -9,7 +9,7 @@ use trunkline_proto::{Basename, NodeName};
 use crate::context::Context;
 use crate::failure::Failure;
 
-/// Flags that name the node.
+// Flags that name the node.
 #[derive(clap::Args, Debug, Clone)]
 pub(crate) struct NameArgs {
     /// The node's name, like app@10.0.0.5 [default: RELEASE_NODE, else the platform's]
@@ -105,7 +105,7 @@ fn warn_of_two_names(config: Option<&NodeName>, env: &Env) {
     }
 }
 
-/// Flags about the release.
+// Flags about the release.
 #[derive(clap::Args, Debug, Clone)]
 pub(crate) struct ReleaseArgs {
     /// What starts the node

@@ -29,6 +29,7 @@ use crate::failure::Failure;
 
 /// All verbs.
 #[derive(clap::Subcommand)]
+#[command(defer = true)]
 pub(crate) enum Verb {
     /// Make a strong cookie, or say what is wrong with the one that is used here
     Cookie(cookie::Args),

@@ -208,3 +208,10 @@ pub(super) fn names(answer: &Term) -> BTreeSet<NodeName> {
     list.filter_map(|node| node.as_atom()?.as_str().parse().ok())
         .collect()
 }
+
+/// The nodes in a list, without shells and other tools that connect for a while.
+pub(super) fn members(answer: &Term) -> BTreeSet<NodeName> {
+    let mut nodes = names(answer);
+    nodes.retain(|node| !trunkline_reconcile::is_helper(node));
+    nodes
+}

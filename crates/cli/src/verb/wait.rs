@@ -7,9 +7,8 @@ use serde::Serialize;
 use tokio::time::{sleep, timeout};
 use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
 use trunkline_node::{Node, RpcError};
-use trunkline_proto::NodeName;
-use trunkline_reconcile::is_helper;
 
+use super::nodes::members;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{self, JsonFlag};
@@ -101,13 +100,7 @@ async fn enough_peers(
         let nodes = me
             .erpc(&peer.node, "erlang", "nodes", vec![], peer.timeout)
             .await?;
-        let nodes = nodes.as_list().unwrap_or_default().iter();
-        let mut peers: Vec<_> = nodes
-            .filter_map(|node| node.as_atom()?.as_str().parse::<NodeName>().ok())
-            .filter(|node| !is_helper(node))
-            .map(|node| node.to_string())
-            .collect();
-        peers.sort();
+        let peers: Vec<_> = members(&nodes).iter().map(ToString::to_string).collect();
         let node = peer.node.to_string();
         if peers.len() >= args.min_peers {
             return Ok(Out { node, peers });

@@ -14,7 +14,7 @@ use super::mesh::Programs;
 use crate::MemberError;
 
 /// The limit for a call that the node answers from memory.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 /// A dial inside a BEAM can't be cancelled. It ends by itself after `net_setuptime` (at most 120 s)
 /// for each of its two stages.

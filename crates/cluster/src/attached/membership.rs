@@ -14,7 +14,7 @@ use trunkline_node::{Node, Target};
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::Membership;
 
-use super::beam::Beam;
+use super::beam::{ANSWER_LIMIT, Beam};
 use super::{databases, watcher};
 use crate::MemberError;
 
@@ -34,6 +34,12 @@ pub async fn set(
     let beam = beam(caller, node);
     if membership == Membership::Left {
         check_can_leave(&beam).await?;
+    }
+    if membership == Membership::Draining
+        && read(caller, node, ANSWER_LIMIT).await == Some(Membership::Left)
+    {
+        let why = "it has left, and other agents would dial a draining node: only trunkline join ends that";
+        return Err(MemberError::Failed(why.to_owned()));
     }
     let links = beam.nodes("visible").await?;
     beam.set_env(KEY, Term::atom(membership.as_str())).await?;

@@ -75,6 +75,7 @@
     end,
     lists:foldl(Collect, #{
         nodes => nodes(),
+        membership => application:get_env(trunkline, membership, joined),
         hidden => init:get_argument(hidden) =/= error,
         release => erlang:system_info(otp_release),
         proto_dist => Flag(proto_dist, "inet_tcp"),

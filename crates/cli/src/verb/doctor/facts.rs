@@ -7,12 +7,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 
-use crate::verb::nodes::names;
+use crate::verb::nodes::{members, names};
 
 /// `None` is a fact that the member could not read in time.
 pub(super) struct Facts {
     /// Its visible connections.
     pub(super) nodes: BTreeSet<NodeName>,
+    /// `joined`, `draining` or `left`.
+    pub(super) membership: String,
     pub(super) is_hidden: bool,
     pub(super) release: String,
     pub(super) proto_dist: String,
@@ -56,7 +58,8 @@ impl Facts {
         };
         let locks = get("locks").and_then(Term::as_list).unwrap_or_default();
         Some(Self {
-            nodes: names(get("nodes")?),
+            nodes: members(get("nodes")?),
+            membership: get("membership")?.to_text()?,
             is_hidden: get("hidden")?.as_bool()?,
             release: get("release")?.to_text()?,
             proto_dist: get("proto_dist")?.to_text()?,

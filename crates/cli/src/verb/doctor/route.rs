@@ -90,5 +90,5 @@ fn failure(why: &Reason, peer: &Peer) -> Finding {
         Reason::TlsRequired | Reason::TlsNotSpoken | Reason::TlsFailed { .. } => tls::TLS,
         _ => handshake::HANDSHAKE,
     };
-    check.fail_for(why)
+    check.fail(why.code(), why, peer.cure(why))
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use rustix::termios::{Winsize, tcgetwinsize};
 use tokio::signal::unix::{SignalKind, signal};
-use trunkline_node::Node;
+use trunkline_node::{Node, RpcError};
 
 use self::completion::Completion;
 use self::editor::Editor;
@@ -63,7 +63,14 @@ async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitC
     let colours = is_terminal
         && cx.env.get("NO_COLOR").is_none_or(|value| value.is_empty())
         && cx.env.get("TERM").is_none_or(|name| name != "dumb");
-    let unanswered = |why| peer.unanswered(&why);
+    let unanswered = |why| match why {
+        RpcError::Timeout if !args.erlang => {
+            let cure =
+                "try --erlang, whose shell needs neither global nor the application controller";
+            Failure::operation("the shell did not start in time", peer.node.as_str(), cure)
+        }
+        why => peer.unanswered(&why),
+    };
     let language = if args.erlang {
         Language::Erlang
     } else {

@@ -1,14 +1,13 @@
-%% Evaluates the Elixir text Code. rpc.erl follows.
-Evaluate = fun() ->
-    case code:ensure_loaded('Elixir.Code') of
-        {module, _} ->
-            try
-                {Value, _} = 'Elixir.Code':eval_string(Code, [], []),
-                {value, Value, 'Elixir.Kernel':inspect(Value, [{pretty, true}, {limit, infinity}, {printable_limit, infinity}])}
-            catch Class:Reason:Stack ->
-                Frames = [Frame || Frame <- Stack, not lists:member(element(1, Frame), [erl_eval, erpc])],
-                {failed, 'Elixir.Exception':format(Class, Reason, Frames)}
-            end;
-        _ -> {failed, <<"this node has no Elixir">>}
-    end
-end,
+%% As erlang.erl, for the Elixir text Code.
+Leader = group_leader(),
+Leader ! {outcome, case code:ensure_loaded('Elixir.Code') of
+    {module, _} ->
+        try
+            {Value, _} = 'Elixir.Code':eval_string(Code, [], []),
+            Options = [{pretty, true}, {limit, infinity}, {printable_limit, infinity}],
+            {value, Value, erlang:external_size(Value) =< Largest andalso 'Elixir.Kernel':inspect(Value, Options)}
+        catch Class:Reason:Stack ->
+            {failed, 'Elixir.Exception':format(Class, Reason, [Frame || Frame <- Stack, element(1, Frame) =/= erl_eval])}
+        end;
+    _ -> {failed, <<"this node has no Elixir">>}
+end}.

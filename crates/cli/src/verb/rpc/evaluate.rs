@@ -9,9 +9,14 @@ use crate::failure::Failure;
 use crate::peer::Peer;
 use crate::program;
 
-const ERLANG: &str = concat!(include_str!("erlang.erl"), include_str!("rpc.erl"));
-const ELIXIR: &str = concat!(include_str!("elixir.erl"), include_str!("rpc.erl"));
+const RPC: &str = include_str!("rpc.erl");
+const ERLANG: &str = include_str!("erlang.erl");
+const ELIXIR: &str = include_str!("elixir.erl");
+const GROUP_LEADER: &str = include_str!("group_leader.erl");
 const RELAY: &str = include_str!("relay.erl");
+
+/// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
+const LARGEST_FORMATTED: u32 = 64 << 10;
 
 /// How long the node has to report that the time-out ended the evaluation.
 const GRACE: Duration = Duration::from_secs(1);
@@ -51,17 +56,32 @@ impl Expression<'_> {
         peer: &Peer,
     ) -> Result<Evaluated, Failure> {
         let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
-        let bindings = [("Code", self.code()), ("Limit", limit.into())];
-        let text = if self.is_elixir { ELIXIR } else { ERLANG };
+        let evaluate = if self.is_elixir { ELIXIR } else { ERLANG };
+        let evaluate = program::eval_args(
+            evaluate,
+            &[("Code", self.code()), ("Largest", LARGEST_FORMATTED.into())],
+        );
+        let bindings = [
+            ("Evaluate", Term::list(evaluate)),
+            (
+                "GroupLeader",
+                Term::list(program::eval_args(GROUP_LEADER, &[])),
+            ),
+            ("Limit", limit.into()),
+        ];
         let longest = peer.timeout + GRACE;
         let answer = if peer.node == first.node {
-            program::run(me, first, text, &bindings, longest).await
+            program::run(me, first, RPC, &bindings, longest).await
         } else {
             let at = Atom::new(peer.node.as_str()).map_or_else(|_| Term::nil(), Term::from);
-            let args = Term::list(program::eval_args(text, &bindings));
+            let args = Term::list(program::eval_args(RPC, &bindings));
             program::run(me, first, RELAY, &[("At", at), ("Args", args)], longest).await
         };
-        read(answer.map_err(|why| peer.unanswered(&why))?, peer)
+        read(
+            answer.map_err(|why| peer.unanswered(&why))?,
+            peer,
+            self.is_elixir,
+        )
     }
 
     /// Erlang's parser needs a full stop.
@@ -77,26 +97,26 @@ impl Expression<'_> {
     }
 }
 
-fn read(answer: Term, peer: &Peer) -> Result<Evaluated, Failure> {
+fn read(answer: Term, peer: &Peer, is_elixir: bool) -> Result<Evaluated, Failure> {
     let odd = || peer.unanswered(&RpcError::Exit(Term::atom("no_answer")));
     let [printed, outcome] =
         <[Term; 2]>::try_from(answer.into_tuple().unwrap_or_default()).map_err(|_| odd())?;
     let text =
         |term: &Term| String::from_utf8_lossy(term.as_binary().unwrap_or_default()).into_owned();
     let outcome = match outcome.as_tuple() {
-        Some([_, value, written]) => Outcome::Value(value.clone(), text(written)),
-        Some([_, why]) => Outcome::Failed(text(why)),
-        _ if outcome.is_atom("late") => {
-            let what = format!(
-                "no value after {:?}, the evaluation was ended",
-                peer.timeout
-            );
-            return Err(Failure::operation(
-                what,
-                peer.node.to_string(),
-                "give a longer --timeout",
-            ));
+        Some([_, value, written]) => {
+            let written = match written.as_binary() {
+                Some(_) => text(written),
+                None if is_elixir => value.elixir().to_string(),
+                None => value.to_string(),
+            };
+            Outcome::Value(value.clone(), written)
         }
+        Some([_, why]) => Outcome::Failed(text(why)),
+        _ if outcome.is_atom("late") => Outcome::Failed(format!(
+            "no value after {:?}, the evaluation was ended · give a longer --timeout",
+            peer.timeout
+        )),
         _ => return Err(odd()),
     };
     Ok(Evaluated {

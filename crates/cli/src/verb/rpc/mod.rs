@@ -9,8 +9,10 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
 use trunkline_etf::Term;
+use trunkline_proto::NodeName;
 
 use self::evaluate::{Evaluated, Expression, Outcome};
+use super::nodes::members;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{self, JsonFlag};
@@ -61,6 +63,16 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let Some((text, nodes)) = args.words.split_last() else {
         return Err(Failure::usage("there is no expression", "EXPR", "add one"));
     };
+    let is_plain = text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "@.-_:".contains(c));
+    if is_plain && text.parse::<NodeName>().is_ok() {
+        return Err(Failure::usage(
+            format!("no expression follows {text}"),
+            "EXPR",
+            "add one, like 'node()'",
+        ));
+    }
     let expression = Expression {
         text,
         is_elixir: args.elixir,
@@ -87,6 +99,17 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             is_good &= match (answer, width) {
                 (Ok(answer), _) if args.json.json => json_line(peer, &answer)?,
                 (Ok(answer), _) => text_lines(peer, width, &answer)?,
+                (Err(failure), _) if args.json.json && !failure.is_usage() => {
+                    failure.report();
+                    let outcome = Outcome::Failed(failure.to_string());
+                    json_line(
+                        peer,
+                        &Evaluated {
+                            printed: String::new(),
+                            outcome,
+                        },
+                    )?
+                }
                 (Err(failure), None) => return Err(failure),
                 // The others go on.
                 (Err(failure), Some(_)) => {
@@ -121,15 +144,14 @@ impl Args {
         }
         if self.all {
             let nodes = Expression {
-                text: "lists:sort(nodes())",
+                text: "nodes()",
                 is_elixir: false,
             };
             let seen = match nodes.on(&peers[0]).await?.outcome {
                 Outcome::Value(seen, _) => seen,
                 Outcome::Failed(_) => Term::nil(),
             };
-            let seen = seen.as_list().unwrap_or_default().iter();
-            for node in seen.filter_map(Term::as_atom) {
+            for node in members(&seen) {
                 if peers.iter().all(|peer| peer.node.as_str() != node.as_str()) {
                     peers.push(find(Some(node.as_str().to_owned())).await?);
                 }
@@ -165,6 +187,9 @@ fn json_line(peer: &Peer, answer: &Evaluated) -> Result<bool, Failure> {
 /// whether there is a value.
 fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<bool, Failure> {
     output::text(&output::on_terminal(&answer.printed))?;
+    if !answer.printed.is_empty() && !answer.printed.ends_with('\n') {
+        output::text("\n")?;
+    }
     let (text, is_good) = match &answer.outcome {
         Outcome::Value(_, text) => (text, true),
         Outcome::Failed(why) => (why, false),

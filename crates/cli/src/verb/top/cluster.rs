@@ -203,7 +203,7 @@ impl Cluster {
                 }
                 (false, false) => {
                     member.state = State::Gone(Instant::now());
-                    changes.push(format!("{name} left"));
+                    changes.push(format!("{name} is gone"));
                 }
                 _ => {}
             }

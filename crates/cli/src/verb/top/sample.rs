@@ -8,6 +8,7 @@ use trunkline_node::{Node, RpcError};
 
 use crate::forms::{bindings, parse};
 use crate::peer::Peer;
+use crate::verb::nodes::members;
 
 /// Above this many processes mailboxes are read only on request, because that visits every process.
 const SCAN_LIMIT: u64 = 100_000;
@@ -103,6 +104,8 @@ fn unwrap_relayed(error: RpcError) -> RpcError {
         reason = inner;
     }
     match reason.as_tuple() {
+        // A Rust node has no `erl_eval`.
+        None if reason.is_atom("undef") => RpcError::NotSupported,
         Some([_, why]) if why.is_atom("timeout") => RpcError::Timeout,
         Some([_, why]) if why.is_atom("noconnection") => RpcError::Disconnected,
         Some([_, why]) if why.is_atom("notsup") => RpcError::NotSupported,
@@ -152,7 +155,7 @@ impl Sample {
             _ => None,
         };
         Some(Self {
-            links: links.as_list()?.iter().filter_map(Term::to_text).collect(),
+            links: members(links).iter().map(ToString::to_string).collect(),
             otp: otp.to_text()?,
             uptime_s: uptime.as_u64()?,
             memory: memory.as_list()?.iter().filter_map(kind).collect(),

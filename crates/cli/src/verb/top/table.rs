@@ -9,7 +9,7 @@ use crate::output::visible;
 /// The members to show, with their names.
 pub(super) type Members<'a> = [(&'a String, &'a Member)];
 
-/// Which members are shown, in which order.
+// Which members are shown, in which order.
 #[derive(clap::Args, Clone)]
 pub(super) struct Selection {
     /// The column to sort by; numbers go from large to small

@@ -12,6 +12,15 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     let mut partitions = Vec::new();
     for answers in cluster.partitions() {
         let nodes = list(answers.iter().map(|(node, _)| node));
+        for (node, facts) in &answers {
+            let (code, verb) = match facts.membership.as_str() {
+                "left" => ("left", "leave"),
+                "draining" => ("draining", "drain"),
+                _ => continue,
+            };
+            let text = format!("{node} is out of service by trunkline {verb}");
+            findings.push(PATHS.warn(code, text, format!("trunkline join {node} ends that")));
+        }
         if answers.iter().all(|(_, facts)| facts.is_hidden) {
             let text = format!("{nodes} is hidden, so nodes() never lists it");
             findings.push(PATHS.warn(
@@ -19,7 +28,7 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
                 text,
                 "start it without -hidden if it should be a member",
             ));
-        } else {
+        } else if answers.iter().any(|(_, facts)| facts.membership != "left") {
             partitions.push(format!("[{nodes}]"));
         }
     }

@@ -22,7 +22,7 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
         Reason::PortUnreachable { refused: true, .. } => {
             "see that the node listens there (inet_dist_use_interface), and that no firewall rejects the port"
         }
-        _ => why.cure(),
+        _ => peer.cure(why),
     };
     PORT.fail(why.code(), why, cure)
 }
