@@ -34,6 +34,7 @@
 //!   parts.
 //! - [`RawTerm::visit`] and [`Visit`]: read and check all values in one pass without building a
 //!   term. [`RawTerm::walk`] and [`Walk`]: check first, then read parts.
+//! - [`to_term`], [`from_term`], [`from_raw`] and [`from_bytes`]: your own types, through serde.
 //! - [`Limits`] and [`DecodeError`]: how much memory a peer can make us use.
 //! - [`Sink`]: the destination of encoded bytes.
 //!
@@ -104,6 +105,7 @@ pub mod tag;
 mod term;
 mod term_macro;
 mod text;
+mod typed;
 mod walk;
 
 pub use atom::{Atom, AtomError};
@@ -121,6 +123,7 @@ pub use raw::RawTerm;
 pub use term::{NotFinite, Term, View};
 #[doc(hidden)]
 pub use term_macro::__literal_term;
+pub use typed::{ConvertError, from_bytes, from_raw, from_term, to_term};
 pub use walk::{AtomRef, Encoded, PidRef, PortRef, ReferenceRef, Token, Visit, Walk};
 #[cfg(test)]
 mod size {

@@ -1,0 +1,249 @@
+//! Hands the parts of tuples, lists and maps to serde.
+
+use serde_core::{
+    de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor, value::BorrowedStrDeserializer},
+    forward_to_deserialize_any,
+};
+
+use super::{
+    ConvertError, STRUCT_KEY,
+    de::{Deserializer, Result},
+    is_elixir_module,
+};
+use crate::{AtomRef, Token, Walk};
+
+/// Reads the next `count` values.
+#[inline]
+pub(super) fn elements<'de, V: Visitor<'de>>(
+    from: &mut Deserializer<'de>,
+    count: usize,
+    visitor: V,
+) -> Result<V::Value> {
+    Elements::new(from, count, &[], false).visit(visitor)
+}
+
+/// Reads a list, or a binary as the list of its bytes.
+#[inline]
+pub(super) fn list<'de, V: Visitor<'de>>(
+    from: &mut Deserializer<'de>,
+    visitor: V,
+) -> Result<V::Value> {
+    let (count, bytes) = match from.walk.list() {
+        Some(count) => (count, [].as_slice()),
+        None => match from.walk.token() {
+            Some(Token::String(bytes) | Token::Binary(bytes)) => (0, bytes),
+            other => return Err(ConvertError::expected("a list", other)),
+        },
+    };
+    Elements::new(from, count, bytes, count > 0).visit(visitor)
+}
+
+struct Elements<'a, 'de> {
+    from: &'a mut Deserializer<'de>,
+    /// Elements that follow in the walk.
+    left: usize,
+    /// Packed elements.
+    bytes: &'de [u8],
+    has_tail: bool,
+    index: usize,
+}
+
+impl<'a, 'de> Elements<'a, 'de> {
+    #[inline]
+    fn new(from: &'a mut Deserializer<'de>, left: usize, bytes: &'de [u8], has_tail: bool) -> Self {
+        Self {
+            from,
+            left,
+            bytes,
+            has_tail,
+            index: 0,
+        }
+    }
+
+    #[inline]
+    fn visit<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value> {
+        let value = visitor.visit_seq(&mut self)?;
+        self.follow_tail()?;
+        match self.left == 0 && self.bytes.is_empty() {
+            true => Ok(value),
+            false => Err(ConvertError::new("too many elements")),
+        }
+    }
+
+    /// A list may arrive in pieces: `[1 | [2]]`.
+    #[inline]
+    fn follow_tail(&mut self) -> Result<()> {
+        if self.left > 0 || !self.has_tail {
+            return Ok(());
+        }
+        match self.from.walk.list() {
+            Some(count) => self.left = count,
+            None => {
+                let improper = || ConvertError::new("expected a list, got an improper list");
+                self.bytes = self.from.walk.string().ok_or_else(improper)?;
+            }
+        }
+        self.has_tail = self.left > 0;
+        Ok(())
+    }
+}
+
+impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
+    type Error = ConvertError;
+
+    #[inline]
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
+        self.follow_tail()?;
+        let index = self.index;
+        self.index = index.wrapping_add(1);
+        let element = if let Some(left) = self.left.checked_sub(1) {
+            self.left = left;
+            seed.deserialize(&mut *self.from)
+        } else if let Some(&value) = self.bytes.split_off_first() {
+            seed.deserialize(Byte { value, depth: 0 })
+        } else {
+            return Ok(None);
+        };
+        element.map(Some).map_err(|error| error.at_index(index))
+    }
+
+    #[inline]
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.left.max(self.bytes.len()))
+    }
+}
+
+/// An element of a packed list. Unlike serde's `U8Deserializer`, it also fills options and newtypes.
+struct Byte {
+    value: u8,
+    depth: u8,
+}
+
+impl Byte {
+    fn nested(self) -> Result<Self> {
+        let depth = self
+            .depth
+            .checked_add(1)
+            .ok_or_else(ConvertError::too_deep)?;
+        Ok(Self { depth, ..self })
+    }
+}
+
+impl<'de> de::Deserializer<'de> for Byte {
+    type Error = ConvertError;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        visitor.visit_u8(self.value)
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        visitor.visit_some(self.nested()?)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value> {
+        visitor.visit_newtype_struct(self.nested()?)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
+        unit_struct seq tuple tuple_struct map struct enum identifier ignored_any
+    }
+}
+
+/// Reads a map. `name` and `fields` describe the struct that it becomes, if any.
+#[inline]
+pub(super) fn map<'de, V: Visitor<'de>>(
+    from: &mut Deserializer<'de>,
+    name: Option<&'static str>,
+    fields: &'static [&'static str],
+    visitor: V,
+) -> Result<V::Value> {
+    let Some(left) = from.walk.map() else {
+        return from.refuse("a map");
+    };
+    let mut pairs = Pairs {
+        key: from.walk,
+        from,
+        left,
+        name,
+        fields,
+    };
+    let value = visitor.visit_map(&mut pairs)?;
+    match pairs.left {
+        0 => Ok(value),
+        _ => Err(ConvertError::new("too many keys")),
+    }
+}
+
+struct Pairs<'a, 'de> {
+    from: &'a mut Deserializer<'de>,
+    left: usize,
+    /// The last key, for the path of an error.
+    key: Walk<'de>,
+    name: Option<&'static str>,
+    fields: &'static [&'static str],
+}
+
+impl Pairs<'_, '_> {
+    /// Reads a key that names a field. Comparing is cheaper than checking UTF-8.
+    #[inline]
+    fn field(&mut self) -> Option<&'static str> {
+        let mut ahead = self.from.walk;
+        let key = ahead.atom().and_then(AtomRef::as_bytes)?;
+        let field = self.fields.iter().find(|field| {
+            field.len() == key.len() && field.bytes().zip(key).all(|(a, b)| a == *b)
+        })?;
+        self.from.walk = ahead;
+        Some(field)
+    }
+
+    /// Checks and skips the pair with `__struct__`, if it is next.
+    fn skip_module(&mut self, name: &str) -> Result<bool> {
+        let walk = &mut self.from.walk;
+        if !walk.is_atom(STRUCT_KEY) {
+            return Ok(false);
+        }
+        if !is_elixir_module(name) {
+            walk.part();
+        } else if !walk.is_atom(name) {
+            return Err(ConvertError::new(format_args!(
+                "expected the struct {name}, got another struct"
+            )));
+        }
+        Ok(true)
+    }
+}
+
+impl<'de> MapAccess<'de> for Pairs<'_, 'de> {
+    type Error = ConvertError;
+
+    #[inline]
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
+        while let Some(left) = self.left.checked_sub(1) {
+            self.left = left;
+            self.key = self.from.walk;
+            if let Some(name) = self.name {
+                if let Some(field) = self.field() {
+                    return seed
+                        .deserialize(BorrowedStrDeserializer::new(field))
+                        .map(Some);
+                }
+                if self.skip_module(name)? {
+                    continue;
+                }
+            }
+            return seed.deserialize(&mut *self.from).map(Some);
+        }
+        Ok(None)
+    }
+
+    #[inline]
+    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value> {
+        seed.deserialize(&mut *self.from)
+            .map_err(|error| error.at_key(self.key.peek()))
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.left)
+    }
+}
