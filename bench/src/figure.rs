@@ -20,6 +20,8 @@ pub(crate) enum Figure {
     Call,
     /// Calls of a `gen_server` from eight processes.
     Call8,
+    /// Calls of a `gen_server` from 100 processes.
+    Call100,
     /// Connections, one after another.
     Connect,
     /// Round trips while another process sends binaries of 100 MB.
@@ -61,6 +63,7 @@ impl Figure {
         Self::Bin16m,
         Self::Call,
         Self::Call8,
+        Self::Call100,
         Self::Connect,
         Self::Transfer,
         Self::Idle,
@@ -76,6 +79,7 @@ impl Figure {
             Self::Bin16m => "bin16m",
             Self::Call => "call",
             Self::Call8 => "call8",
+            Self::Call100 => "call100",
             Self::Connect => "connect",
             Self::Transfer => "transfer",
             Self::Idle => "idle",
@@ -92,6 +96,7 @@ impl Figure {
             Self::Bin16m => "Binaries of 16 MiB",
             Self::Call => "Calls of a `gen_server`",
             Self::Call8 => "Calls by 8 callers",
+            Self::Call100 => "Calls by 100 callers",
             Self::Connect => "Connect and handshake",
             Self::Transfer => "Round trip (p99) during transfers of 100 MB",
             Self::Idle => "Memory of an idle connection",
@@ -103,7 +108,7 @@ impl Figure {
             Self::OneWay | Self::OneWay8 => "M/s",
             Self::PingPong | Self::Connect => "µs",
             Self::Bin64k | Self::Bin16m => "GB/s",
-            Self::Call | Self::Call8 => "k/s",
+            Self::Call | Self::Call8 | Self::Call100 => "k/s",
             Self::Transfer => "× that without",
             Self::Idle => "KiB",
         }
@@ -137,6 +142,7 @@ impl Figure {
             Self::PingPong => Kind::RoundTrip,
             Self::Call => Kind::Call { callers: 1 },
             Self::Call8 => Kind::Call { callers: 8 },
+            Self::Call100 => Kind::Call { callers: 100 },
             Self::Connect => Kind::Connect,
             Self::Transfer => Kind::Transfer,
             Self::Idle => Kind::Idle,
@@ -153,6 +159,7 @@ impl Figure {
             Self::Bin16m => (6, 240),
             Self::Call => (2_000, 100_000),
             Self::Call8 => (500, 25_000),
+            Self::Call100 => (100, 5_000),
             Self::Connect => (20, 100),
             // Round trips before the transfers.
             Self::Transfer => (3_000, 3_000),

@@ -19,6 +19,8 @@ struct Line {
 #[derive(Clone, Copy, PartialEq)]
 enum Compared {
     ToOtp,
+    /// OTP sends in both pairs, and only the receiver differs.
+    ToOtpReceiver,
     ToTokio,
     /// The figure itself.
     Alone,
@@ -30,6 +32,7 @@ const LINES: &[Line] = &[
     plain(Figure::PingPong, Compared::ToTokio, Some(1.25)),
     plain(Figure::Call, Compared::ToOtp, Some(1.5)),
     plain(Figure::Call8, Compared::ToOtp, Some(1.5)),
+    plain(Figure::Call100, Compared::ToOtpReceiver, Some(1.0)),
     plain(Figure::Bin64k, Compared::ToOtp, Some(1.0)),
     plain(Figure::Bin16m, Compared::ToOtp, Some(2.0)),
     plain(Figure::Transfer, Compared::ToOtp, None),
@@ -76,26 +79,28 @@ pub(crate) fn table(report: &Report) -> (String, String) {
 
 impl Line {
     fn write(&self, table: &Table, text: &mut String) {
-        let (own, otp, tls) = match self.tls {
+        let otp_sends = self.compared == Compared::ToOtpReceiver;
+        let (own, otp, suffix) = match self.tls {
             true => ("rust-tls", "otp-tls", " over TLS 1.3"),
+            false if otp_sends => ("otp-rust", "otp", " on OTP"),
             false => ("rust", "otp", ""),
         };
         let Some(ours) = best(table, &[own]) else {
             return;
         };
         let (otp, tokio) = (best(table, &[otp]), best(table, &["tokio"]));
-        let other = match self.tls {
+        let other = match self.tls || otp_sends {
             true => None,
             false => best(table, &["libei", "erl_dist", "ractor"]),
         };
         let theirs = match self.compared {
-            Compared::ToOtp => otp.map(|row| (row.values.as_slice(), " × OTP")),
+            Compared::ToOtp | Compared::ToOtpReceiver => otp.map(|row| (row.values.as_slice(), " × OTP")),
             Compared::ToTokio => tokio.map(|row| (row.values.as_slice(), " × tokio")),
             Compared::Alone => Some((&[1.0][..], "")),
         };
         let ratio = theirs.map(|(theirs, name)| (Ratio::of(&ours.values, theirs), name));
         let cells = [
-            format!("{}{tls}, {}", self.figure.title(), self.figure.unit()),
+            format!("{}{suffix}, {}", self.figure.title(), self.figure.unit()),
             figure(best(table, &[&format!("{own} multi")])),
             figure(best(table, &[&format!("{own} current")])),
             figure(otp),

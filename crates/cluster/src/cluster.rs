@@ -100,6 +100,11 @@ impl Cluster {
         }
     }
 
+    /// See [`Engine::allow_guest`].
+    pub(crate) fn allow_guest(&self) {
+        self.shared.engine().allow_guest();
+    }
+
     /// The present state.
     pub fn status(&self) -> ClusterStatus {
         let now = self.shared.now();
@@ -329,6 +334,6 @@ impl Shared {
 }
 
 /// No code panics halfway through a change under these locks, so a poisoned one is still valid.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -18,6 +18,21 @@ enum MissingSelf {
 }
 
 impl Engine {
+    /// Lets our node be a guest: a service that joins an application without being listed with it.
+    ///
+    /// A topology then raises no [`Alarm::WithoutSelf`] if it never listed our node, and lists no
+    /// node with the same name before the `@`.
+    pub fn allow_guest(&mut self) {
+        self.guest_allowed = true;
+    }
+
+    fn is_guest_of(&self, topology: &Topology) -> bool {
+        let mut members = topology.members.keys();
+        self.guest_allowed
+            && !topology.ever_held_self()
+            && members.all(|name| name.alive() != self.me.alive())
+    }
+
     /// Judges the answers of every topology, because one may explain another.
     pub(crate) fn judge_all_answers(&mut self) {
         let topologies: Vec<_> = self.topologies.keys().cloned().collect();
@@ -41,7 +56,7 @@ impl Engine {
         } else if topology.doubted && topology.own.is_missing() {
             // A few more answers decide between that alarm and none.
             topology.alarm
-        } else if topology.lacks_self(misses) {
+        } else if topology.lacks_self(misses) && !self.is_guest_of(topology) {
             match self.missing_self(id, topology) {
                 MissingSelf::Wrong => Some(Alarm::WithoutSelf),
                 MissingSelf::Foreign(other) => {

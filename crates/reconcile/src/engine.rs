@@ -30,6 +30,8 @@ pub struct Engine {
     /// Our node is up, so links can be made.
     pub(crate) up: bool,
     pub(crate) dialling: bool,
+    /// See [`Engine::allow_guest`].
+    pub(crate) guest_allowed: bool,
     pub(crate) membership: Membership,
     pub(crate) topologies: BTreeMap<TopologyId, Topology>,
     pub(crate) sources: BTreeMap<SourceId, TopologyId>,
@@ -77,6 +79,7 @@ impl Engine {
             own_names: BTreeSet::new(),
             up: false,
             dialling: true,
+            guest_allowed: false,
             membership: Membership::Joined,
             topologies: BTreeMap::new(),
             sources: BTreeMap::new(),

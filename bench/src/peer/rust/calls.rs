@@ -2,31 +2,31 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
+use serde::Deserialize;
+use trunkline::{Context, GenServer, Reply};
 use trunkline_etf::{atom, term};
-use trunkline_node::{Message, Node, Process, Target};
+use trunkline_node::{Node, Target};
 use trunkline_proto::NodeName;
 
 use super::{done, say};
 use crate::line::Line;
 
 /// The server `adder`: answers `{add, N}` with `N + 1`.
-pub(super) async fn serve(mut process: Process) -> Result<()> {
-    process.register(&atom!("adder"));
-    loop {
-        let message = match process.recv().await {
-            Some(Message::Term(term)) => term,
-            Some(_) => continue,
-            None => return Ok(()),
-        };
-        let Some([_, from, request]) = message.as_tuple() else {
-            bail!("{message} is no call");
-        };
-        let Some([_, number]) = request.as_tuple() else {
-            bail!("{message} is no call");
-        };
-        let sum = number.as_u64().context("no number")? + 1;
-        process.reply(from, sum).await?;
+pub(super) struct Adder;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Request {
+    Add(u64),
+}
+
+impl GenServer for Adder {
+    type Call = Request;
+    type Cast = ();
+
+    async fn call(&mut self, Request::Add(number): Request, _: &mut Context) -> Reply {
+        (number + 1).into()
     }
 }
 

@@ -16,13 +16,16 @@ use super::{commands, done, quantiles, say};
 use crate::line::Line;
 
 pub(super) async fn run(name: &str) -> Result<()> {
-    let node = builder(name)?
-        .listen([Ipv4Addr::LOCALHOST.into()], 0)
-        .start()
-        .await?;
+    let mut facade = trunkline::Node::builder(name).cookie(cookie()?);
+    if let Some(tls) = tls()? {
+        facade = facade.tls(tls);
+    }
+    let facade = facade.hidden().start_epmd(false);
+    let facade = facade.listen([Ipv4Addr::LOCALHOST.into()]).start().await?;
+    let node = facade.core();
     tokio::spawn(echo(node.process(), atom!("echo")));
     tokio::spawn(echo(node.process(), atom!("store")));
-    tokio::spawn(calls::serve(node.process()));
+    facade.start_server("adder", calls::Adder).await?;
     say(&Line::new("ready"))?;
     let mut commands = commands();
     let mut dialled = Vec::new();
@@ -34,15 +37,23 @@ pub(super) async fn run(name: &str) -> Result<()> {
     Ok(())
 }
 
-/// The settings of every node.
+fn cookie() -> Result<String> {
+    std::env::var("BENCH_COOKIE").context("BENCH_COOKIE")
+}
+
+fn tls() -> Result<Option<Tls>> {
+    let options = std::env::var_os("BENCH_TLS");
+    Ok(options.map(Tls::from_optfile).transpose()?)
+}
+
+/// The settings of the nodes that only dial.
 fn builder(name: &str) -> Result<NodeBuilder<Cookie>> {
-    let cookie = std::env::var("BENCH_COOKIE").context("BENCH_COOKIE")?;
     let epmd_port = std::env::var("ERL_EPMD_PORT").context("ERL_EPMD_PORT")?;
     let builder = Node::builder(name.parse()?)
-        .cookie(Cookie::new(cookie)?)
+        .cookie(Cookie::new(cookie()?)?)
         .epmd_port(epmd_port.parse()?);
-    Ok(match std::env::var_os("BENCH_TLS") {
-        Some(options) => builder.tls(Tls::from_optfile(options)?),
+    Ok(match tls()? {
+        Some(tls) => builder.tls(tls),
         None => builder,
     })
 }

@@ -97,6 +97,26 @@ fn single_node_raises_no_alarm_unless_more_are_expected() {
 }
 
 #[test]
+fn guest_raises_no_alarm_unless_nodes_of_its_own_name_are_listed() {
+    let cases = [
+        (true, "web@10.0.0.2", 0),
+        (true, "app@10.0.0.2", 1),
+        (false, "web@10.0.0.2", 1),
+    ];
+    for (guest, listed, alarms) in cases {
+        let mut world = World::new();
+        if guest {
+            world.engine.allow_guest();
+        }
+        world.source("web", "dns", Kind::Sampling);
+        let peer = trunkline_reconcile::evidence::Peer::named(listed.parse().unwrap());
+        world.list_peers("dns", [peer]);
+        world.run(120);
+        assert_eq!(world.count(is_alarm(Alarm::WithoutSelf)), alarms, "{listed}");
+    }
+}
+
+#[test]
 fn sample_may_sometimes_lack_our_node() {
     let mut world = World::new();
     world.source("fly", "a", Kind::Sampling);

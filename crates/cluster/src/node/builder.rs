@@ -1,0 +1,215 @@
+//! The settings of a [`Node`].
+
+use std::marker::PhantomData;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use trunkline_discovery::config::BuildCx;
+use trunkline_node::Tls;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_proto::{Cookie, NodeName};
+
+use super::{Node, port_mapper};
+use crate::Error;
+
+/// The settings of a node. They apply to connections, probes and discovery alike.
+///
+/// Only the cookie has no default. Without it the program does not compile:
+///
+/// ```compile_fail,E0277
+/// let node = trunkline::Node::builder("rust@127.0.0.1").start();
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct NodeBuilder<C = NoCookie> {
+    settings: Settings,
+    cookie: PhantomData<C>,
+}
+
+/// The state of a [`NodeBuilder`] before [`cookie`](NodeBuilder::cookie).
+#[derive(Clone, Copy, Debug)]
+pub struct NoCookie(());
+
+/// The state of a [`NodeBuilder`] that can start.
+#[diagnostic::on_unimplemented(
+    message = "this node has no cookie",
+    label = "call `.cookie(…)` before `.start()`",
+    note = "all nodes of a cluster share one cookie; an Elixir release has it in RELEASE_COOKIE"
+)]
+pub trait HasCookie {}
+
+impl HasCookie for Cookie {}
+
+#[derive(Clone, Debug)]
+struct Settings {
+    name: String,
+    cookie: Result<Cookie, String>,
+    hidden: bool,
+    addresses: Option<Vec<IpAddr>>,
+    port: u16,
+    epmd_port: u16,
+    start_epmd: bool,
+    /// Set in a cluster without EPMD.
+    peer_port: Option<u16>,
+    tls: Option<Tls>,
+    tick_time: Option<Duration>,
+    connect_timeout: Option<Duration>,
+}
+
+impl NodeBuilder {
+    pub(super) fn new(name: String) -> Self {
+        let settings = Settings {
+            name,
+            cookie: Err("it is not set".to_owned()),
+            hidden: false,
+            addresses: None,
+            port: 0,
+            epmd_port: BuildCx::from_process().epmd_port,
+            start_epmd: true,
+            peer_port: None,
+            tls: None,
+            tick_time: None,
+            connect_timeout: None,
+        };
+        Self {
+            settings,
+            cookie: PhantomData,
+        }
+    }
+}
+
+impl<C> NodeBuilder<C> {
+    /// The cookie of the cluster. White space at its end is dropped, such as the line end of a file.
+    pub fn cookie(mut self, cookie: impl AsRef<[u8]>) -> NodeBuilder<Cookie> {
+        let cookie = Cookie::new(cookie.as_ref().trim_ascii_end());
+        self.settings.cookie = cookie.map_err(|why| why.to_string());
+        NodeBuilder {
+            settings: self.settings,
+            cookie: PhantomData,
+        }
+    }
+
+    /// Keeps the node out of `Node.list()`, `global`, `pg` and Phoenix.PubSub, as `erl -hidden`.
+    /// Use it for clients that come and go.
+    pub const fn hidden(mut self) -> Self {
+        self.settings.hidden = true;
+        self
+    }
+
+    /// The addresses to listen on. With none, the node only dials. Default: all addresses, or only
+    /// loopback if the node's name has a loopback host.
+    pub fn listen(mut self, addresses: impl Into<Vec<IpAddr>>) -> Self {
+        self.settings.addresses = Some(addresses.into());
+        self
+    }
+
+    /// The port to listen on. Default: a free one.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.settings.port = port;
+        self
+    }
+
+    /// The port of EPMD on all hosts. Default: `ERL_EPMD_PORT`, else 4369.
+    pub const fn epmd_port(mut self, port: u16) -> Self {
+        self.settings.epmd_port = port;
+        self
+    }
+
+    /// Whether the node runs a port mapper itself whenever the host has none. Default: yes.
+    pub const fn start_epmd(mut self, start: bool) -> Self {
+        self.settings.start_epmd = start;
+        self
+    }
+
+    /// For a cluster without EPMD, where every node listens on `port`: OTP's
+    /// `-start_epmd false -erl_epmd_port PORT`.
+    pub const fn without_epmd(mut self, port: u16) -> Self {
+        self.settings.peer_port = Some(port);
+        self.settings.port = port;
+        self
+    }
+
+    /// Uses TLS for all connections, as `-proto_dist inet_tls`. Default: plain TCP.
+    pub fn tls(mut self, tls: Tls) -> Self {
+        self.settings.tls = Some(tls);
+        self
+    }
+
+    /// OTP's `net_ticktime`, for peers that don't report their own. Default: 60 s.
+    pub const fn tick_time(mut self, tick_time: Duration) -> Self {
+        self.settings.tick_time = Some(tick_time);
+        self
+    }
+
+    /// The time limit of an attempt to connect. Default: 5 s.
+    pub const fn connect_timeout(mut self, limit: Duration) -> Self {
+        self.settings.connect_timeout = Some(limit);
+        self
+    }
+
+    /// Starts the node.
+    ///
+    /// # Errors
+    /// If the name or the cookie is not valid, or the name or the port is taken.
+    // The box keeps the bound out of the future's type, so a missing cookie is reported once.
+    pub fn start(self) -> std::pin::Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
+    where
+        C: HasCookie,
+    {
+        Box::pin(self.settings.start())
+    }
+}
+
+impl Settings {
+    async fn start(self) -> Result<Node, Error> {
+        let name: NodeName = (self.name.parse())
+            .map_err(|why| Error::Invalid(format!("{:?} is not a node name: {why}", self.name)))?;
+        let cookie = (self.cookie)
+            .map_err(|why| Error::Invalid(format!("the cookie is not valid: {why}")))?;
+        let mut probing = ProbeConfig {
+            cookie: Some(cookie.clone()),
+            epmd_port: self.epmd_port,
+            peer_port: self.peer_port,
+            tls: self.tls.clone(),
+            ..ProbeConfig::new(format!("trunkline-probe-{name}").parse()?)
+        };
+        let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
+        let core = trunkline_node::Node::builder(name).cookie(cookie);
+        let mut core = core.epmd_port(self.epmd_port);
+        if !self.hidden {
+            core = core.visible();
+        }
+        if let Some(tls) = self.tls {
+            core = core.tls(tls);
+        }
+        if let Some(tick_time) = self.tick_time {
+            core = core.tick_time(tick_time);
+        }
+        if let Some(limit) = self.connect_timeout {
+            core = core.connect_timeout(limit);
+            probing.timeout = limit;
+        }
+        if let Some(port) = self.peer_port {
+            core = core.epmd(None).peer_port(port);
+        }
+        let stopped = CancellationToken::new();
+        let guard = stopped.clone().drop_guard();
+        if !addresses.is_empty() {
+            core = core.listen(addresses, self.port);
+            if self.start_epmd && self.peer_port.is_none() {
+                port_mapper::ensure(self.epmd_port, stopped).await;
+            }
+        }
+        let core = core.start().await?;
+        Ok(Node::new(core, probing, self.hidden, guard.disarm()))
+    }
+}
+
+fn default_addresses(name: &NodeName) -> Vec<IpAddr> {
+    match name.ip() {
+        Some(ip) if ip.is_loopback() => vec![ip],
+        None if name.host() == "localhost" => vec![Ipv4Addr::LOCALHOST.into()],
+        _ => port_mapper::all_addresses(),
+    }
+}

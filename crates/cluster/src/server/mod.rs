@@ -1,0 +1,58 @@
+//! Servers that Elixir's `GenServer` and Erlang's `gen_server` can talk to.
+
+mod context;
+mod lifecycle;
+mod serve;
+mod supervisor;
+mod sys;
+
+use serde::de::DeserializeOwned;
+use trunkline_etf::Term;
+use trunkline_node::Message;
+
+pub use context::{Caller, Context, Reply};
+pub(crate) use lifecycle::Servers;
+pub use supervisor::Restart;
+
+/// A process that handles one request at a time. Start it with
+/// [`Node::start_server`](crate::Node::start_server) or [`Node::supervise`](crate::Node::supervise).
+///
+/// A call that does not fit [`Call`](Self::Call) is answered with `{:error, {:bad_request, text}}`.
+/// A cast that does not fit is logged. The server keeps running in both cases. A panic ends it.
+pub trait GenServer: Sized + Send + 'static {
+    /// The requests of `GenServer.call`. [`Term`] accepts all.
+    type Call: DeserializeOwned + Send;
+    /// The requests of `GenServer.cast`. Use `()` if there are none.
+    type Cast: DeserializeOwned + Send;
+
+    /// Runs before the first request, and after each restart. The name is registered already.
+    /// [`Context::stop`] makes the start fail.
+    fn init(&mut self, _cx: &mut Context) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// `handle_call/3`. Any serializable value becomes a [`Reply`] with `.into()`.
+    fn call(&mut self, request: Self::Call, cx: &mut Context)
+    -> impl Future<Output = Reply> + Send;
+
+    /// `handle_cast/2`. Default: does nothing.
+    fn cast(&mut self, _request: Self::Cast, _cx: &mut Context) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// `handle_info/2`: all other messages, monitors and trapped exits. Default: does nothing.
+    fn info(&mut self, _message: Message, _cx: &mut Context) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// `terminate/2`. Runs after `GenServer.stop`, [`Context::stop`], a panic in a handler, and
+    /// [`Node::shutdown`](crate::Node::shutdown). As in OTP, an exit signal ends the server without it.
+    fn terminate(&mut self, _reason: &Term) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// What `:sys.get_state` and `:sys.get_status` show. Default: the name of the Rust type.
+    fn state(&self) -> Term {
+        std::any::type_name::<Self>().into()
+    }
+}
