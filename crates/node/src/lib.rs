@@ -58,8 +58,8 @@
 //! A message has a sender, which a pid alone cannot name: hence `process.send(&pid, …)`, not `pid.send(…)`. Code that
 //! is no process uses [`Node::send`].
 //!
-//! It does not discover nodes: the crate `trunkline` adds sources and the engine. It spawns nothing for other nodes:
-//! their requests are answered with `notsup`.
+//! It does not discover nodes: the crate `trunkline` adds sources and the engine. Other nodes can call the functions
+//! of [`Node::export`]. Without that or [`Node::serve_calls`], their requests are answered with `notsup`.
 //!
 //! The map: `connect` finds and dials nodes and takes their calls, `connection` runs a connection. `peers` decides which
 //! connection to a node exists, `signals` what links, monitors and exits do; `router` carries out what both decide. `process` is
@@ -103,11 +103,12 @@ pub use events::{DownReason, NodeEvent, NodeEvents, NodeType};
 pub use mailbox::{MaxMailbox, Message, WhenFull};
 pub use node::{ConnectError, Connected, Node};
 pub use nodes::NodeKind;
-pub use process::{ExitReason, Mark, Process, RecvError, SpawnError};
+pub use process::{ExitReason, Mark, Process, RecvError, SpawnError, Typed};
 pub use router::Dest;
 pub use rpc::RpcError;
 pub use shutdown::{Cut, Shutdown, Unreached};
 pub use signals::AliasMode;
 pub use start::StartError;
+pub use system::Exception;
 pub use target::Target;
 pub use trunkline_tls::{Tls, TlsBuilder, TlsError};

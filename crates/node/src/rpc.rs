@@ -4,21 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Reference, Term, atom};
-use trunkline_proto::{Flags, NodeName};
+use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::call::{CallError, call_over};
 use crate::connection::Connection;
 use crate::ids::atom_of;
 use crate::pending::Pending;
 use crate::router::Router;
-use crate::{Message, Node, SendError, SpawnError};
+use crate::system::Call;
+use crate::{Exception, Message, Node, SendError, SpawnError};
 
 impl Node {
     /// Calls a function on another node and waits for its value, at most `limit`: `erpc:call/5`
     /// by way of SPAWN_REQUEST, or the old `rex` where that is not offered. What the function
     /// prints is dropped. After a timeout the call may still run there.
+    /// A node that [serves calls](Self::serve_calls) can also call itself.
     ///
     /// # Errors
     /// How the call failed, told apart as `erpc` does.
@@ -32,6 +35,9 @@ impl Node {
     ) -> Result<Term, RpcError> {
         let (router, from) = (&self.router, self.router.processes.caller());
         let answer = async {
+            if node == self.name() && router.processes.is_serving() {
+                return call_here(router, module, function, args).await;
+            }
             let connection = router.connection_for(&atom_of(node), &from).await?;
             if connection.info.flags.contains(Flags::SPAWN) {
                 call(router, connection, from, module, function, args).await
@@ -42,6 +48,40 @@ impl Node {
         let answer = timeout(limit, answer).await;
         answer.unwrap_or(Err(RpcError::Timeout))
     }
+
+    /// Why the last dial of `peer` failed: the cause of [`SendError::NotConnected`], [`CallError::NodeDown`]
+    /// or [`RpcError::Disconnected`]. `None` if no dial has failed since it was last connected.
+    ///
+    /// The node remembers this for at most 1,024 peers.
+    pub fn last_failure(&self, peer: &NodeName) -> Option<Reason> {
+        self.router.last_failure(peer)
+    }
+}
+
+async fn call_here(
+    router: &Arc<Router>,
+    module: &str,
+    function: &str,
+    args: Vec<Term>,
+) -> Result<Term, RpcError> {
+    let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
+    let name = [name(module)?, name(function)?];
+    let Some(call) = Call { name, args }.admit(router, &router.id.node) else {
+        return Err(RpcError::Refused(atom!("system_limit")));
+    };
+    let (sender, result) = oneshot::channel();
+    call.run(|outcome, stack| {
+        drop(sender.send((outcome, stack)));
+        Term::atom("normal")
+    });
+    let (outcome, stack) = result
+        .await
+        .map_err(|_| RpcError::Exit(Term::atom("killed")))?;
+    outcome.map_err(|exception| match exception {
+        Exception::Error(reason) => RpcError::Error { reason, stack },
+        Exception::Exit(reason) => RpcError::Exit(reason),
+        Exception::Throw(value) => RpcError::Throw(value),
+    })
 }
 
 /// Asks a peer that has just been connected for its `net_ticktime`, and uses that with it. Over this connection only: a peer
@@ -61,13 +101,33 @@ pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connec
         Ok(Ok(answer)) => {
             // `{ongoing_change_to, Seconds}` while it changes.
             let seconds = answer.as_tuple().and_then(|parts| parts.get(1));
-            if let Some(seconds @ 1..) = seconds.unwrap_or(&answer).as_u64() {
+            if let Some(seconds @ 1..) = seconds.unwrap_or(&answer).as_u64()
+                && !leads_tick_time(&router, &connection, seconds).await
+            {
                 connection.set_tick_time(Duration::from_secs(seconds));
             }
         }
         // As a rule a node of this crate. It has the tick time that both were started with.
         _ => tracing::debug!(peer = %connection.node, "its tick time is not known"),
     }
+}
+
+/// Two nodes that follow each other would swap their tick times. So the one with the smaller name keeps its own.
+async fn leads_tick_time(router: &Arc<Router>, connection: &Arc<Connection>, seconds: u64) -> bool {
+    let differs = router.settings.tick_time != Duration::from_secs(seconds);
+    if !(differs && router.processes.is_serving() && router.id.node < connection.node) {
+        return false;
+    }
+    let (from, asked) = (router.processes.caller(), Arc::clone(connection));
+    let follows = call(
+        router,
+        asked,
+        from,
+        "trunkline",
+        "follows_tick_time",
+        vec![],
+    );
+    matches!(timeout(TICK_TIME_LIMIT, follows).await, Ok(Ok(answer)) if answer.is_atom("true"))
 }
 
 /// Questions of the program go first. The shortest tick time is a second.

@@ -92,9 +92,12 @@ impl Budget {
         account
     }
 
+    pub(crate) fn used(&self) -> usize {
+        self.used.load(Ordering::Relaxed)
+    }
+
     fn excess(&self) -> usize {
-        let used = self.used.load(Ordering::Relaxed);
-        used.saturating_sub(self.limit)
+        self.used().saturating_sub(self.limit)
     }
 }
 

@@ -30,6 +30,8 @@ pub(super) struct Queue {
 #[derive(Debug)]
 pub(super) struct Sends {
     pub(super) out: Outbound,
+    /// Messages since the metrics last took this count.
+    pub(super) messages: u64,
     /// Set when the queue accepts no more messages.
     closed: bool,
     /// Senders that wait for room, in order of arrival.
@@ -43,6 +45,7 @@ impl Queue {
         Self {
             sends: Mutex::new(Sends {
                 out,
+                messages: 0,
                 closed: false,
                 waiting: BTreeMap::new(),
                 came: 0,
@@ -58,6 +61,7 @@ impl Queue {
     /// [`SendError::NotConnected`] if the queue is closed, [`SendError::TooLarge`] if no frame can hold the message.
     pub(super) fn push(
         &self,
+        is_message: bool,
         append: impl FnOnce(&mut Outbound) -> Result<Queued, PushError>,
     ) -> Result<(Queued, bool), SendError> {
         let mut sends = self.lock();
@@ -66,6 +70,7 @@ impl Queue {
         }
         let was_empty = sends.out.is_empty();
         let queued = append(&mut sends.out).map_err(|_| SendError::TooLarge)?;
+        sends.messages += u64::from(is_message);
         if queued.bytes > BUSY {
             self.busy.store(true, Ordering::Relaxed);
         }

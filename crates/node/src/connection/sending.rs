@@ -63,6 +63,7 @@ impl Connection {
         control: &Control,
         payload: Payload<'_>,
     ) -> Result<(), SendError> {
+        let is_message = !matches!(payload, Payload::None);
         let append = |out: &mut Outbound| {
             // Reads the clock only if the queue is empty. Otherwise the queued messages show the peer that this node is
             // alive, and no tick has to be postponed.
@@ -77,7 +78,7 @@ impl Connection {
             }
             out.push_of(now, origin, control, payload)
         };
-        let (queued, was_empty) = self.queue.push(append)?;
+        let (queued, was_empty) = self.queue.push(is_message, append)?;
         let has_left = origin.waited && self.answers(queued.bytes);
         if was_empty && !has_left {
             self.wake_writer();
@@ -86,6 +87,11 @@ impl Connection {
             self.stop(DownReason::Overflow);
         }
         Ok(())
+    }
+
+    /// How many messages were queued since the last call.
+    pub(crate) fn take_sent(&self) -> u64 {
+        std::mem::take(&mut self.queue.lock().messages)
     }
 
     /// Flushes the queue if the new message is probably the answer to the last received one. `bytes` are queued.

@@ -189,6 +189,33 @@ impl Queue {
         }
     }
 
+    /// Removes the first message, if it is still encoded.
+    pub(crate) fn pop_encoded(&mut self) -> Option<RawTerm> {
+        while !matches!(self.places.front()?, Place::Local(_) | Place::Signal(_)) {
+            let place = self.places.pop_front()?;
+            self.first += 1;
+            self.size -= place.size();
+            let raw = match place {
+                Place::Small(length, atoms) => {
+                    let bytes = Bytes::copy_from_slice(self.next_small(length));
+                    match atoms {
+                        Some(atoms) => RawTerm::with_atoms(bytes, atoms),
+                        None => RawTerm::new(bytes),
+                    }
+                }
+                Place::Large(raw) => *raw,
+                Place::Charge(charge) => {
+                    self.charge = Some(charge);
+                    continue;
+                }
+                _ => continue,
+            };
+            self.len -= 1;
+            return Some(raw);
+        }
+        None
+    }
+
     /// Takes the charge of the message that was popped last. A process that skips a message calls this: the message is
     /// still queued, so its bytes have to stay charged.
     pub(crate) fn keep_charge(&mut self, taken: &Taken) -> Option<Charge> {

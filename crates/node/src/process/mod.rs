@@ -9,6 +9,7 @@ mod send;
 mod signals;
 mod spawn;
 mod spawned_at;
+mod typed;
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,7 +18,9 @@ use trunkline_etf::{Atom, Pid, Reference, atom};
 
 pub use reason::ExitReason;
 pub use receive::{Mark, RecvError};
+pub(crate) use spawn::{Task, panicked};
 pub use spawned_at::SpawnError;
+pub use typed::Typed;
 
 use self::receive::Received;
 use crate::processes::Inner;
@@ -88,6 +91,10 @@ impl Process {
 
     pub(crate) const fn router(&self) -> &Arc<Router> {
         &self.router
+    }
+
+    pub(crate) const fn inner(&self) -> &Arc<Inner> {
+        &self.inner
     }
 
     /// The process's pid.

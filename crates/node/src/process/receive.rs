@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use thiserror::Error;
 use tokio::time::sleep;
+use trunkline_etf::DecodeError;
 
 use super::Process;
 use crate::Message;
@@ -178,7 +179,11 @@ impl Process {
     }
 
     /// Takes a wanted message that an earlier call has skipped.
-    fn unskip(&mut self, mark: Mark, wanted: impl FnMut(&Message) -> bool) -> Option<Message> {
+    pub(super) fn unskip(
+        &mut self,
+        mark: Mark,
+        wanted: impl FnMut(&Message) -> bool,
+    ) -> Option<Message> {
         if self.inner.is_over() {
             return None;
         }
@@ -194,48 +199,74 @@ impl Process {
         mark: Mark,
         wanted: &mut impl FnMut(&Message) -> bool,
     ) -> Poll<Option<Message>> {
-        loop {
-            if self.inner.is_over() {
-                self.received = Received::default();
-            }
-            let Received { queue, turn, .. } = &mut self.received;
-            if *turn >= TURN && !queue.is_empty() {
-                *turn = 0;
-                cx.waker().wake_by_ref();
-                return Poll::Pending;
-            }
-            let Some((message, taken)) = queue.pop() else {
-                if self.inner.mailbox.poll_take(cx, queue).is_pending() {
-                    *turn = 0;
-                    return Poll::Pending;
-                }
-                if queue.is_empty() {
-                    return Poll::Ready(None);
-                }
-                continue;
-            };
-            *turn += 1;
+        while ready!(self.poll_next(cx)).is_some()
+            && let Some((message, taken)) = self.received.queue.pop()
+        {
             match message {
                 Ok(message) if taken.number >= mark.0 && wanted(&message) => {
-                    if queue.is_empty() {
-                        // Gives back the charge.
-                        queue.clear();
-                    }
-                    self.count();
+                    self.release();
                     return Poll::Ready(Some(message));
                 }
                 Ok(message) => self.received.skip(&taken, message),
-                Err(why) => tracing::warn!(
-                    "a message is dropped: {why} · to {} · look at what its sender sends",
-                    self.inner.pid
-                ),
+                Err(why) => self.warn_undecodable(why),
             }
         }
+        Poll::Ready(None)
     }
 
-    /// Tells the mailbox what waits here, where there is a limit.
+    /// Waits until a message can be popped. `None`: the process has ended.
+    #[inline]
+    pub(super) fn poll_next(&mut self, cx: &Context<'_>) -> Poll<Option<()>> {
+        if self.inner.is_over() {
+            self.received = Received::default();
+        }
+        let Received {
+            queue,
+            turn,
+            skipped,
+            ..
+        } = &mut self.received;
+        if queue.is_empty() {
+            let taken = self.inner.mailbox.poll_take(cx, queue);
+            self.inner.set_held(skipped.len() + queue.len());
+            if taken.is_pending() {
+                *turn = 0;
+                return Poll::Pending;
+            }
+            if queue.is_empty() {
+                return Poll::Ready(None);
+            }
+        }
+        if *turn >= TURN {
+            *turn = 0;
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        *turn += 1;
+        Poll::Ready(Some(()))
+    }
+
+    /// Stops counting the message that was popped last.
+    #[inline]
+    pub(super) fn release(&mut self) {
+        if self.received.queue.is_empty() {
+            // Gives back the charge.
+            self.received.queue.clear();
+        }
+        self.count();
+    }
+
+    pub(super) fn warn_undecodable(&self, why: DecodeError) {
+        tracing::warn!(
+            "a message is dropped: {why} · to {} · look at what its sender sends",
+            self.inner.pid
+        );
+    }
+
+    /// Publishes what waits here, for metrics and for the mailbox's limit.
     #[inline]
     pub(super) fn count(&self) {
+        self.inner.set_held(self.received.held().0);
         if self.inner.is_limited() {
             self.inner.mailbox.set_held(self.received.held());
         }

@@ -2,13 +2,13 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::fmt;
 use std::mem;
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo, catch_unwind};
 use std::sync::{Arc, Once};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{AbortHandle, AbortRegistration, Abortable, Aborted};
+use tracing::Instrument as _;
 use trunkline_etf::{Pid, Reference, Term, atom};
 
 use super::{ExitReason, Process};
@@ -96,7 +96,7 @@ impl Router {
         inner
     }
 
-    fn new_task(self: &Arc<Self>) -> Task {
+    pub(crate) fn new_task(self: &Arc<Self>) -> Task {
         let (abort, aborted) = AbortHandle::new_pair();
         let inner = self.new_process(Some(abort));
         let (router, reason) = (Arc::clone(self), atom!("killed").into());
@@ -115,7 +115,7 @@ impl Router {
 }
 
 /// A process whose future does not exist yet.
-struct Task {
+pub(crate) struct Task {
     end: End,
     aborted: AbortRegistration,
 }
@@ -128,7 +128,11 @@ struct End {
 }
 
 impl Task {
-    fn run<F, R>(self, body: impl FnOnce(Process) -> F) -> Pid
+    pub(crate) fn pid(&self) -> Pid {
+        self.end.inner.pid.clone()
+    }
+
+    pub(crate) fn run<F, R>(self, body: impl FnOnce(Process) -> F) -> Pid
     where
         F: Future<Output = R> + Send + 'static,
         R: ExitReason,
@@ -144,21 +148,23 @@ impl Task {
         match catch_unwind(AssertUnwindSafe(|| body(process))) {
             Ok(body) => {
                 let tasks = end.router.life.processes.clone();
-                tasks.spawn(async move {
+                let span = tracing::debug_span!(parent: None, "process", %pid);
+                let run = async move {
                     let inner = &end.inner;
                     // What becomes of the value is code of the process too.
-                    let ends = async { reason_of(body.await, inner) };
+                    let ends = async { reason_of(body.await, &end.router, inner) };
                     let ends = AssertUnwindSafe(ends).catch_unwind();
                     let reason = match Abortable::new(ends, aborted).await {
                         Ok(Ok(reason)) => reason,
-                        Ok(Err(panic)) => panicked(inner, &*panic),
+                        Ok(Err(panic)) => panicked(&end.router, inner, &*panic),
                         Err(Aborted) => return,
                     };
                     end.with(reason);
-                });
+                };
+                tasks.spawn(run.instrument(span));
             }
             Err(panic) => {
-                let reason = panicked(&end.inner, &*panic);
+                let reason = panicked(&end.router, &end.inner, &*panic);
                 end.with(reason);
             }
         }
@@ -181,38 +187,28 @@ impl Drop for End {
 }
 
 /// The reason for which a process ends that returned this.
-fn reason_of(value: impl ExitReason, inner: &Inner) -> Term {
+fn reason_of(value: impl ExitReason, router: &Router, inner: &Inner) -> Term {
     let is_error = value.is_error();
     let reason = value.into_reason();
     // What ends it already says why.
     if is_error && !inner.is_over() {
         let text = reason.as_tuple().and_then(|parts| parts.last()?.to_text());
-        match text {
-            Some(text) => inner.report(format_args!("a process ended with an error: {text}")),
-            None => inner.report(format_args!("a process ended with an error: {reason}")),
-        }
+        let text = text.unwrap_or_else(|| reason.to_string());
+        router.report_crash(inner, &format!("a process ended with an error: {text}"));
     }
     reason
 }
 
 /// The reason for which a process ends that panicked.
-fn panicked(inner: &Inner, panic: &(dyn Any + Send)) -> Term {
+pub(crate) fn panicked(router: &Router, inner: &Inner, panic: &(dyn Any + Send)) -> Term {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
     let text = text.unwrap_or("a value that is no text");
     let place = PLACE.take();
     let at = place.as_deref().unwrap_or("an unknown place");
-    inner.report(format_args!("a process panicked: {text} · at {at}"));
+    router.report_crash(inner, &format!("a process panicked: {text} · at {at}"));
     let place = place.map_or_else(|| atom!("undefined").into(), |place| Term::from(&*place));
     Term::tuple([atom!("panic").into(), Term::from(text), place])
-}
-
-impl Inner {
-    /// Says what the person on call is to see of a process, as a crash report does in Erlang.
-    fn report(&self, what: fmt::Arguments<'_>) {
-        let label = self.label();
-        tracing::error!("{what} · {label} · whatever is linked to it hears of it");
-    }
 }
 
 thread_local! {

@@ -4,7 +4,7 @@ mod process;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, RwLock};
 
 use futures_util::future::AbortHandle;
@@ -20,6 +20,8 @@ pub(crate) struct Processes {
     id: Identity,
     next_pid: AtomicU64,
     next_reference: AtomicU64,
+    /// Whether the node serves calls, and so has `rex` and `init`.
+    serving: AtomicBool,
     /// A spawned process stays here until its future is dropped, which may run on after
     /// [`Process::end`](crate::Process::end).
     pids: RwLock<FxHashMap<u64, Arc<Inner>>>,
@@ -32,6 +34,7 @@ impl Processes {
             id,
             next_pid: AtomicU64::new(FIRST_PROCESS),
             next_reference: AtomicU64::new(1),
+            serving: AtomicBool::new(false),
             pids: RwLock::default(),
             names: RwLock::default(),
         }
@@ -55,7 +58,20 @@ impl Processes {
         read(&self.pids).get(&number).cloned()
     }
 
+    /// How many messages wait for each process.
+    pub(crate) fn mailbox_lengths(&self) -> Vec<usize> {
+        read(&self.pids).values().map(|it| it.waiting()).collect()
+    }
+
     // ---- names ----
+
+    pub(crate) fn start_serving(&self) {
+        self.serving.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn is_serving(&self) -> bool {
+        self.serving.load(Ordering::Acquire)
+    }
 
     pub(crate) fn find_name(&self, name: &Atom) -> Option<Arc<Inner>> {
         read(&self.names).get(name).cloned()

@@ -1,7 +1,7 @@
 //! The part of a process that the node and senders use.
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 use futures_util::future::AbortHandle;
@@ -24,6 +24,8 @@ pub(crate) struct Inner {
     over: AtomicBool,
     /// The mailbox has a limit.
     limited: AtomicBool,
+    /// Messages that the process has taken out of its mailbox but not received.
+    held: AtomicUsize,
     name: Mutex<Option<Atom>>,
 }
 
@@ -36,6 +38,7 @@ impl Inner {
             future,
             over: AtomicBool::new(false),
             limited: AtomicBool::new(false),
+            held: AtomicUsize::new(0),
             name: Mutex::default(),
         }
     }
@@ -58,6 +61,16 @@ impl Inner {
     #[inline]
     pub(crate) fn is_limited(&self) -> bool {
         self.limited.load(Ordering::Relaxed)
+    }
+
+    #[inline]
+    pub(crate) fn set_held(&self, messages: usize) {
+        self.held.store(messages, Ordering::Relaxed);
+    }
+
+    /// About how many messages wait, for metrics and crash reports.
+    pub(crate) fn waiting(&self) -> usize {
+        self.held.load(Ordering::Relaxed) + self.mailbox.len()
     }
 
     /// The registered name. Only [`Processes`](super::Processes) changes it, under the lock of its table of names.

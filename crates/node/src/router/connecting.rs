@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument as _;
 use trunkline_proto::{Flags, NodeName, Reason};
 
 use super::{Router, Waiting, Work};
 use crate::connection::Connection;
 use crate::lock::write;
-use crate::peers::{Peers, Step};
+use crate::peers::{Peers, Step, closed};
 use crate::{NodeEvent, rpc};
 
 impl Router {
@@ -24,7 +25,10 @@ impl Router {
             let result = act(&mut dialling.peers, self.now());
             while let Some(step) = dialling.peers.step() {
                 match &step {
-                    Step::Up(connection) => self.is_up(connection, &mut work),
+                    Step::Up(connection) => {
+                        dialling.failures.remove(&connection.info.peer);
+                        self.is_up(connection, &mut work);
+                    }
                     Step::Down(connection, why) => {
                         let mut signals = self.lock_signals();
                         signals.node_down(&connection.node, &mut work);
@@ -120,7 +124,11 @@ impl Router {
             self.life.spawn(task, follow);
         }
         let task = format!("the connection to {peer}");
-        self.life.start(task, connection.run(Arc::clone(self)));
+        let span =
+            tracing::debug_span!(parent: None, "connection", node = self.id.node.as_str(), %peer);
+        tracing::debug!(parent: &span, "connected");
+        self.life
+            .start(task, connection.run(Arc::clone(self)).instrument(span));
     }
 
     /// The token that cancels a dial. `None`: the dial was already cancelled.
@@ -136,6 +144,14 @@ impl Router {
         result: Result<Arc<Connection>, Reason>,
     ) -> bool {
         self.lock_peers().dials.remove(&number);
-        self.peers(|peers, now| peers.dialled(now, name, number, result))
+        let failure = result.as_ref().err().filter(|it| **it != closed()).cloned();
+        let accepted = self.peers(|peers, now| peers.dialled(now, name, number, result));
+        // The callers of `connect` may have given up. A node that still counts as dialled is about to dial us.
+        if let Some(reason) = failure
+            && !self.lock_peers().peers.dialled_nodes().any(|it| it == name)
+        {
+            self.note_failure(name, &reason);
+        }
+        accepted
     }
 }

@@ -11,6 +11,8 @@ mod accepting;
 mod connecting;
 mod dest;
 mod dialling;
+mod failures;
+mod metrics;
 mod receiving;
 mod sending;
 mod work;
@@ -77,6 +79,8 @@ pub(crate) struct Router {
     pub(crate) events: Subscribers,
     pub(crate) processes: Arc<Processes>,
     pub(crate) budget: Arc<Budget>,
+    pub(crate) exports: system::Exports,
+    pub(crate) metrics: metrics::Metrics,
     admission: RwLock<Admission>,
     begun: Instant,
     peers: Mutex<Dialling>,
@@ -95,6 +99,7 @@ struct Dialling {
     peers: Peers<Arc<Connection>, Waiting>,
     /// Cancels each dial, by its number.
     dials: HashMap<u64, CancellationToken>,
+    failures: failures::Failures,
 }
 
 impl Router {
@@ -107,12 +112,15 @@ impl Router {
         let dialling = Dialling {
             peers: Peers::new(me.clone(), settings.connect_timeout),
             dials: HashMap::new(),
+            failures: failures::Failures::default(),
         };
-        Arc::new(Self {
+        let router = Arc::new(Self {
             peers: Mutex::new(dialling),
             signals: Mutex::new(Signals::new(id.clone(), settings.auto_connect)),
             processes: Arc::new(Processes::new(id.clone())),
             budget: Budget::new(settings.mailboxes),
+            exports: system::Exports::new(),
+            metrics: metrics::Metrics::new(&id.node),
             settings,
             id,
             life,
@@ -122,7 +130,9 @@ impl Router {
             begun: Instant::now(),
             connections: RwLock::default(),
             changed: watch::Sender::new(()),
-        })
+        });
+        metrics::start_sampling(&router);
+        router
     }
 
     pub(crate) fn admission(&self) -> RwLockReadGuard<'_, Admission> {
@@ -196,6 +206,16 @@ impl Router {
         is_free && self.processes.register(name, process)
     }
 
+    /// Logs a crash report. It has no message of the process, and stays on one line.
+    pub(crate) fn report_crash(&self, process: &Inner, what: &str) {
+        self.metrics.crashes.increment(1);
+        let report = format!("{what} · {}", process.label()).replace(char::is_control, " ");
+        tracing::error!(
+            mailbox = process.waiting(),
+            "{report} · whatever is linked to it hears of it"
+        );
+    }
+
     // ---- connections ----
 
     /// The connection to a node, if it is up.
@@ -227,12 +247,14 @@ impl Router {
     ) -> Result<Arc<Connection>, Reason> {
         let (waiting, answer) = oneshot::channel();
         self.peers(|peers, now| peers.connect(now, target, waiting));
-        answer.await.unwrap_or(Err(closed()))
+        let result = answer.await.unwrap_or(Err(closed()));
+        result.inspect_err(|reason| self.note_failure(&target.name, reason))
     }
 
     /// Makes no new connections from now on. Those that are up stay.
     pub(crate) fn close(self: &Arc<Self>) {
         self.peers(|peers, _| peers.close());
+        self.exports.clear();
     }
 
     pub(crate) fn disconnect_all(self: &Arc<Self>) {

@@ -71,13 +71,17 @@ impl Receive for Router {
         connection.expect_answer(messages == 1);
         let work = batch.work;
         self.finish(work);
+        self.metrics.received.increment(messages.into());
         end.map_or(Ok(messages > large), Err)
     }
 
     fn ended(self: &Arc<Self>, connection: &Arc<Connection>, why: DownReason) {
         self.is_down(connection);
         let peer = &connection.info.peer;
-        self.peers(|peers, _| peers.ended(peer, connection.number, why));
+        self.peers(|peers, _| peers.ended(peer, connection.number, why.clone()));
+        self.metrics.sent.increment(connection.take_sent());
+        self.metrics.disconnects.increment(1);
+        tracing::debug!(?why, "disconnected");
     }
 }
 
@@ -142,6 +146,12 @@ impl Batch<'_> {
                     // OTP ends the connection too (`erts_net_message` in `dist.c`).
                     let why = "a signal of another node's process";
                     return Err(DownReason::Protocol(why.to_owned()));
+                }
+                if matches!(control, Control::SpawnRequest { .. })
+                    && self.router.processes.is_serving()
+                {
+                    system::spawn_request(self.router, control, payload);
+                    return Ok(());
                 }
                 let signal = with_reason(control, payload);
                 self.router.lock_signals().arrives(signal, &mut self.work);

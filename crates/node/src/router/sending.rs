@@ -12,6 +12,8 @@ use crate::mailbox::Queue;
 use crate::processes::Inner;
 use crate::{SendError, Target, system};
 
+const MAILBOX_FULL: &str = "a process exceeded its max_mailbox";
+
 impl Router {
     /// Sends a message from a process, or from the node itself.
     pub(crate) async fn send(
@@ -120,6 +122,7 @@ impl Router {
     pub(super) fn append(&self, to: &Inner, messages: &mut Queue, work: &mut Work) {
         if let Err(full) = to.mailbox.append(messages, &mut work.wakers) {
             self.lock_signals().kill(to.number, full.into(), work);
+            self.report_crash(to, MAILBOX_FULL);
         }
     }
 
@@ -131,6 +134,8 @@ impl Router {
             && let Err(full) = to.mailbox.append(messages, &mut work.wakers)
         {
             signals.kill(to.number, full.into(), work);
+            drop(signals);
+            self.report_crash(&to, MAILBOX_FULL);
         }
     }
 }

@@ -41,7 +41,7 @@ impl Effects for Work {
 
     fn whereis(&self, name: &Atom) -> Option<u64> {
         let process = self.processes.find_name(name).map(|process| process.number);
-        process.or_else(|| system::is_registered(name).then_some(GROUP_LEADER))
+        process.or_else(|| system::find(&self.processes, name).map(|_| GROUP_LEADER))
     }
 
     fn deliver(&mut self, to: &Arc<Inner>, message: Message) {

@@ -66,16 +66,8 @@ impl<E: Effects> Signals<E> {
                 ..
             } => self.down(&to, reference, reason, fx),
             Control::SpawnRequest { request, from, .. } => {
-                // Nothing can be started here from elsewhere.
-                let node = from.node.clone();
-                let reply = Control::SpawnReply {
-                    request,
-                    to: from,
-                    flags: 0,
-                    result: PidOrName::Name(atom!("notsup")),
-                    token: None,
-                };
-                self.send(&node, reply, fx);
+                // A node that serves calls handles the request before it gets here.
+                self.answer_spawn(request, from, 0, PidOrName::Name(atom!("notsup")), fx);
             }
             Control::SpawnReply {
                 request,
@@ -93,6 +85,34 @@ impl<E: Effects> Signals<E> {
             }
             // Messages don't come here, and group leaders mean nothing to processes of this node.
             _ => {}
+        }
+    }
+
+    /// Answers another node's request to spawn, and sets up the link and the monitor that `flags` name.
+    pub(crate) fn answer_spawn(
+        &mut self,
+        request: Reference,
+        from: Pid,
+        flags: u32,
+        result: PidOrName,
+        fx: &mut E,
+    ) {
+        let reply = Control::SpawnReply {
+            request: request.clone(),
+            to: from.clone(),
+            flags,
+            result: result.clone(),
+            token: None,
+        };
+        self.send(&from.node, reply, fx);
+        let PidOrName::Pid(pid) = result else {
+            return;
+        };
+        if flags & Control::SPAWNED_WITH_LINK != 0 {
+            self.link_arrives(from.clone(), pid.clone(), fx);
+        }
+        if flags & Control::SPAWNED_WITH_MONITOR != 0 {
+            self.monitor_arrives(from, pid.into(), request, fx);
         }
     }
 

@@ -1,17 +1,28 @@
 //! Built-in processes that every node has. They have no mailbox: `net_kernel`, the group leader, and the callers, whose
-//! pids stand for calls that no process makes.
+//! pids stand for calls that no process makes. A node that serves calls also has `rex`, `init` and exported functions.
 //!
 //! To add a registered process, add a file here and a row to [`REGISTERED`].
 
+mod apply;
+mod exports;
+mod functions;
 mod group_leader;
+mod init;
 mod net_kernel;
+mod rex;
+mod spawn_request;
 
 use std::sync::Arc;
 
 use trunkline_etf::{Atom, Term};
 
+pub(crate) use self::apply::Call;
+pub use self::exports::Exception;
+pub(crate) use self::exports::Exports;
+pub(crate) use self::spawn_request::spawn_request;
 use crate::Dest;
 use crate::ids::{FIRST_PROCESS, GROUP_LEADER};
+use crate::processes::Processes;
 use crate::router::Router;
 
 /// Handles one message to a built-in process.
@@ -24,11 +35,30 @@ pub(crate) fn is_registered(name: &Atom) -> bool {
     REGISTERED.iter().any(|(registered, _)| name == *registered)
 }
 
+/// Those of a node that serves calls. A process of the program may take their names.
+const SERVING: [(&str, OnMessage); 2] = [("rex", rex::receive), ("init", init::receive)];
+
+/// The built-in process that has this name on this node.
+pub(crate) fn find(processes: &Processes, name: &Atom) -> Option<OnMessage> {
+    let serving = SERVING.iter().filter(|_| processes.is_serving());
+    let found = REGISTERED.iter().chain(serving).find(|(it, _)| name == *it);
+    found.map(|(_, receive)| *receive)
+}
+
+/// Splits `tag` or `{tag, …}` into the tag and the other elements.
+fn tagged(term: &Term) -> Option<(&str, &[Term])> {
+    let (tag, rest) = term
+        .as_tuple()
+        .and_then(<[Term]>::split_first)
+        .unwrap_or((term, &[]));
+    Some((tag.as_atom()?.as_str(), rest))
+}
+
 /// Delivers a message to a built-in process. Returns false if there is no such process.
 pub(crate) fn receive(router: &Arc<Router>, to: &Dest<'_>, message: Term) -> bool {
     match to {
         Dest::Name(name) | Dest::NameAt(name, _) => {
-            let Some((_, receive)) = REGISTERED.iter().find(|(it, _)| name == *it) else {
+            let Some(receive) = find(&router.processes, name) else {
                 // OTP sends some messages unasked: to `rex`, to `global_name_server`, and to `logger_proxy` the error
                 // reports of processes whose group leader is on this node.
                 tracing::debug!(%name, "a message for a name that no process has");

@@ -2,20 +2,23 @@
 
 use std::sync::Arc;
 
-use trunkline_etf::{Term, atom};
+use trunkline_etf::{Term, term};
 
+use super::tagged;
 use crate::router::Router;
 
-/// Answers `net_adm:ping/1`, which sends `{is_auth, Node}` and waits without a deadline.
+/// Answers calls, whose senders wait without a deadline. `net_adm:ping/1` sends `{is_auth, Node}`.
 pub(super) fn receive(router: &Arc<Router>, message: &Term) {
-    let Some([tag, from, request]) = message.as_tuple() else {
+    let Some(("$gen_call", [from, request])) = tagged(message) else {
         return;
     };
-    let asked = request.as_tuple().and_then(|parts| parts.first());
-    if tag.is_atom("$gen_call")
-        && asked.is_some_and(|it| it.is_atom("is_auth"))
-        && let Some((to, reply)) = router.reply(from, atom!("yes").into())
-    {
+    let answer = match tagged(request) {
+        Some(("is_auth", _)) => term!(yes),
+        _ if !router.processes.is_serving() => return,
+        Some(("ticktime", [])) => router.settings.tick_time.as_millis().into(),
+        _ => term!({error, notsup}),
+    };
+    if let Some((to, reply)) = router.reply(from, answer) {
         router.answer(&to, reply);
     }
 }

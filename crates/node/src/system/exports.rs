@@ -1,0 +1,139 @@
+//! The functions that other nodes may call.
+
+use std::collections::HashMap;
+use std::mem;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, RwLock};
+
+use futures_util::future::BoxFuture;
+use trunkline_etf::{Atom, Term};
+
+use crate::lock::{read, write};
+use crate::{Node, Process};
+
+/// How an exported function fails: Erlang's classes of exceptions.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Exception {
+    /// `error(Reason)`, which is `raise` in Elixir.
+    Error(Term),
+    /// `exit(Reason)`.
+    Exit(Term),
+    /// `throw(Value)`.
+    Throw(Term),
+}
+
+pub(super) type Outcome = Result<Term, Exception>;
+
+type Handler = Arc<dyn Fn(Vec<Term>, Process) -> BoxFuture<'static, Outcome> + Send + Sync>;
+
+impl Node {
+    /// Lets other nodes call `module:function` through `erpc`, `rpc`, `spawn` and `ei_rpc`. Implies
+    /// [`serve_calls`](Self::serve_calls).
+    ///
+    /// Each call runs in a new process. The handler gets the arguments, however many there are, and
+    /// that process. A panic reaches the caller as the error `{panic, Text, Place}`.
+    ///
+    /// The handler replaces an earlier or built-in function of that name. If it holds a clone of the
+    /// node, the node runs until [`shutdown`](Self::shutdown).
+    ///
+    /// ```
+    /// # fn export(node: &trunkline_node::Node) {
+    /// use trunkline_etf::term;
+    /// use trunkline_node::Exception;
+    ///
+    /// node.export("Elixir.Pair", "swap", async |args, _process| match &args[..] {
+    ///     [a, b] => Ok(term!({(b), (a)})),
+    ///     _ => Err(Exception::Error(term!(undef))),
+    /// });
+    /// # }
+    /// ```
+    ///
+    /// # Panics
+    /// If a name has more than 255 characters.
+    pub fn export<F>(
+        &self,
+        module: &str,
+        function: &str,
+        handler: impl Fn(Vec<Term>, Process) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = Result<Term, Exception>> + Send + 'static,
+    {
+        let name = [module, function]
+            .map(|name| Atom::new(name).expect("a name has at most 255 characters"));
+        let handler: Handler = Arc::new(move |args, process| Box::pin(handler(args, process)));
+        // Dropping a handler runs code of the program, so it happens after the lock is released.
+        let _replaced = write(&self.router.exports.handlers).insert(name, handler);
+        self.serve_calls();
+    }
+
+    /// Makes the node answer calls as an Erlang node does. Without this it refuses them with `notsup`.
+    ///
+    /// - `rex`, `init` and `net_kernel` answer, and so do the functions that tools call, such as
+    ///   `erlang:nodes/0` and `init:get_status/0`. A process that registers as `rex` or `init`
+    ///   gets the messages for that name instead.
+    /// - A function that is not [exported](Self::export) fails with `undef`, and a fun with
+    ///   `rust_node_cannot_run_funs`.
+    /// - A new [`last_failure`](Self::last_failure) is logged as a warning.
+    pub fn serve_calls(&self) {
+        self.router.processes.start_serving();
+    }
+
+    /// Sets how many calls, casts and spawned functions may run at once. Default: 10,000. Further
+    /// ones fail with `system_limit`; casts are dropped.
+    pub fn set_max_calls(&self, limit: usize) {
+        self.router.exports.limit.store(limit, Relaxed);
+    }
+}
+
+/// The exported functions of a node, and how many calls run.
+pub(crate) struct Exports {
+    handlers: RwLock<HashMap<[Atom; 2], Handler>>,
+    limit: AtomicUsize,
+    running: Arc<AtomicUsize>,
+    warned: AtomicBool,
+}
+
+/// Counts one running call until it is dropped.
+pub(super) struct Permit(Arc<AtomicUsize>);
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
+impl Exports {
+    pub(crate) fn new() -> Self {
+        Self {
+            handlers: RwLock::default(),
+            limit: AtomicUsize::new(10_000),
+            running: Arc::default(),
+            warned: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn find(&self, name: &[Atom; 2]) -> Option<Handler> {
+        read(&self.handlers).get(name).cloned()
+    }
+
+    pub(super) fn permit(&self) -> Option<Permit> {
+        let (others, limit) = (self.running.fetch_add(1, Relaxed), self.limit.load(Relaxed));
+        let permit = Permit(Arc::clone(&self.running));
+        if others >= limit && !self.warned.swap(true, Relaxed) {
+            tracing::warn!(
+                "refusing calls with system_limit · {limit} run already · raise the limit with set_max_calls · logged once"
+            );
+        }
+        (others < limit).then_some(permit)
+    }
+
+    pub(crate) fn running(&self) -> usize {
+        self.running.load(Relaxed)
+    }
+
+    /// Drops the handlers, which may hold handles of the node.
+    pub(crate) fn clear(&self) {
+        let _handlers = mem::take(&mut *write(&self.handlers));
+    }
+}

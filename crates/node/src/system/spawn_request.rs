@@ -1,0 +1,81 @@
+//! Serves SPAWN_REQUEST, which carries `spawn`, `erpc` and `rpc`.
+
+use std::sync::Arc;
+
+use trunkline_etf::{Atom, Limits, RawTerm, Term, atom, term};
+use trunkline_proto::control::{Control, PidOrName};
+
+use super::apply::{Call, NO_FUNS, exit_reason};
+use super::exports::Exception;
+use crate::router::Router;
+
+const SYSTEM_LIMIT: Atom = atom!("system_limit");
+
+/// Starts the process, or refuses. `args` is `None` if they were too long.
+pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option<RawTerm>) {
+    let Control::SpawnRequest {
+        request,
+        from,
+        module,
+        function,
+        options,
+        ..
+    } = control
+    else {
+        return;
+    };
+    let started = parse([module, function], args)
+        .and_then(|(call, tag)| Ok((call.admit(router, &from.node).ok_or(SYSTEM_LIMIT)?, tag)));
+    let (result, flags) = match &started {
+        Ok((call, _)) => (call.pid().into(), flags(&options)),
+        Err(error) => (PidOrName::Name(error.clone()), 0),
+    };
+    router.signals(|signals, fx| signals.answer_spawn(request, from, flags, result, fx));
+    match started {
+        // `erpc` reads the result from the exit reason.
+        Ok((call, Some(tag))) => call.run(move |outcome, stack| match outcome {
+            Ok(value) => term!({(tag), return, (value)}),
+            Err(Exception::Throw(value)) => term!({(tag), throw, (value)}),
+            Err(Exception::Exit(reason)) => term!({(tag), exit, (reason)}),
+            Err(Exception::Error(reason)) => term!({(tag), error, (reason), (stack)}),
+        }),
+        Ok((call, None)) => call.run(exit_reason),
+        Err(_) => {}
+    }
+}
+
+/// The function to run, and the tag of the result if `erpc` waits for one.
+fn parse(name: [Atom; 2], args: Option<RawTerm>) -> Result<(Call, Option<Term>), Atom> {
+    const BADARG: Atom = atom!("badarg");
+    let args = args.ok_or(SYSTEM_LIMIT)?.decode(&Limits::default());
+    let args = args.map_err(|why| if why.is_limit() { SYSTEM_LIMIT } else { BADARG })?;
+    let args = args.as_list().ok_or(BADARG)?.to_vec();
+    let call = Call { name, args };
+    let (inner, tag) = match (call.name(), &call.args[..]) {
+        (["erpc", "execute_call"], [tag, inner @ ..]) => (inner, Some(tag.clone())),
+        (["erpc", "execute_cast"], inner) => (inner, None),
+        // A refusal makes `spawn/2` raise. A process that only exits would go unnoticed.
+        _ if call.is_fun() => return Err(NO_FUNS),
+        _ => return Ok((call, None)),
+    };
+    Ok((Call::parse(inner).ok_or(BADARG)?, tag))
+}
+
+/// Options other than `link` and `monitor` tune the BEAM, and are ignored.
+fn flags(options: &Term) -> u32 {
+    options
+        .as_list()
+        .unwrap_or_default()
+        .iter()
+        .fold(0, |flags, option| {
+            let name = option
+                .as_tuple()
+                .and_then(<[Term]>::first)
+                .unwrap_or(option);
+            match name.as_atom().map(Atom::as_str) {
+                Some("link") => flags | Control::SPAWNED_WITH_LINK,
+                Some("monitor") => flags | Control::SPAWNED_WITH_MONITOR,
+                _ => flags,
+            }
+        })
+}
