@@ -94,7 +94,9 @@ impl Line {
             false => best(table, &["libei", "erl_dist", "ractor"]),
         };
         let theirs = match self.compared {
-            Compared::ToOtp | Compared::ToOtpReceiver => otp.map(|row| (row.values.as_slice(), " × OTP")),
+            Compared::ToOtp | Compared::ToOtpReceiver => {
+                otp.map(|row| (row.values.as_slice(), " × OTP"))
+            }
             Compared::ToTokio => tokio.map(|row| (row.values.as_slice(), " × tokio")),
             Compared::Alone => Some((&[1.0][..], "")),
         };

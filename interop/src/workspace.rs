@@ -56,6 +56,17 @@ pub fn example(name: &str) -> PathBuf {
         .join(name)
 }
 
+/// The folder with the examples of the crate `trunkline`.
+///
+/// # Panics
+/// When they do not build.
+pub fn library_examples() -> &'static Path {
+    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
+    // With this package selected too, dependencies have the features that they are already built with.
+    let what = ["-p", "trunkline", "-p", "trunkline-interop", "--examples"];
+    FOLDER.get_or_init(|| build(&what).join("examples"))
+}
+
 /// Builds a package of the workspace, and gives the folder of what is built.
 fn built(package: &str) -> PathBuf {
     build(&["--package", package])

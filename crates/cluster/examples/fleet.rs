@@ -29,7 +29,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let node = node.cookie(cookie).start().await?;
 
     let server = node.start_server("squares", Squares).await?;
-    node.pg("fleet").join(atom!("squares"), &server);
+    node.pg("fleet").join(atom!("squares"), &server)?;
 
     // On several machines: Topology::dns("fleet.internal"), or any other strategy.
     let this_host = Topology::new("local_epmd").option("polling_interval", "1s");

@@ -4,6 +4,8 @@ use std::fmt;
 
 use trunkline_etf::{Atom, Term};
 use trunkline_node::StartError;
+use trunkline_node::global::GlobalError;
+use trunkline_node::pg::PgError;
 use trunkline_proto::{NameError, NodeName, Reason};
 
 use crate::exception;
@@ -20,6 +22,12 @@ pub enum Error {
     /// The node did not start.
     #[error(transparent)]
     Start(#[from] StartError),
+    /// A process did not join a group.
+    #[error(transparent)]
+    Pg(#[from] PgError),
+    /// An operation of `global` failed.
+    #[error(transparent)]
+    Global(#[from] GlobalError),
     /// The attempt to connect failed.
     #[error("cannot connect to {node} ({}): {reason} · {}", reason.code(), reason.cure())]
     #[non_exhaustive]
@@ -79,6 +87,13 @@ pub enum Error {
     /// The supervisor of this server reached its restart limit.
     #[error("the server {} exited too often and is not restarted", .0.elixir())]
     TooManyRestarts(Atom),
+}
+
+impl Error {
+    pub(crate) fn connect(node: NodeName, reason: Reason) -> Self {
+        let reason = Box::new(reason);
+        Self::Connect { node, reason }
+    }
 }
 
 impl fmt::Debug for Error {

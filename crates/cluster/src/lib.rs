@@ -1,4 +1,31 @@
-//! Finds the members of a distributed-Erlang cluster and keeps them connected.
+//! Makes a Rust program a node of an Elixir, Erlang or Gleam cluster.
+//!
+//! ```no_run
+//! use trunkline::{Node, tokio};
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let cookie = std::env::var("RELEASE_COOKIE")?;
+//!     let node = Node::builder("rust@127.0.0.1").cookie(cookie);
+//!     let node = node.start().await?;
+//!     node.export("Elixir.Calc", "add", async |(a, b): (i64, i64)| a + b);
+//!     Ok(node.run().await?)
+//! }
+//! ```
+//!
+//! | Elixir | here |
+//! |---|---|
+//! | `--name`, `--cookie` | [`Node::builder`] |
+//! | libcluster, `DNSCluster` | [`Node::join`], [`Topology`] |
+//! | `GenServer.call`, `cast`, `send`, `:erpc.call` | [`Node::call`], [`cast`](Node::cast), [`send`](Node::send), [`erpc`](Node::erpc) |
+//! | `def` | [`Node::export`] |
+//! | `use GenServer`, `Supervisor` | [`GenServer`], [`Node::start_server`], [`Node::supervise`] |
+//! | `Phoenix.PubSub` | [`Node::subscribe`], [`Node::broadcast`] |
+//! | `:pg`, `:global` | [`Node::pg`], [`Node::global`] |
+//! | `spawn`, `receive`, links, monitors | [`Node::spawn`], [`Process`] |
+//! | terms | serde types ([`to_term`]), [`term!`], [`atom!`] |
+//!
+//! # The parts underneath
 //!
 //! A [`Member`] is a node of the cluster: an attached BEAM node, or a Rust node of our own.
 //! [`Cluster::start`] gives it sources, which find peers, and the engine of `trunkline-reconcile`,
@@ -62,17 +89,44 @@
 pub mod attached;
 mod change;
 pub mod cluster;
+mod convert;
 mod driver;
 pub mod epmd;
+mod error;
+mod exception;
 pub mod member;
+mod node;
+mod pubsub;
 pub mod rust_node;
+mod server;
 mod sharing;
 mod sources;
+mod topology;
 mod work;
 
 pub use attached::{AttachConfig, AttachError, Attached, Neighbours, NodeEnvironment, ReadCookie};
 pub use change::Change;
 pub use cluster::{Cluster, ClusterConfig, ClusterEvent, ClusterStatus};
 pub use epmd::{Epmd, build_cx};
+pub use error::Error;
 pub use member::{Member, MemberError, MemberEvent, MemberEvents};
+pub use node::{HasCookie, NoCookie, Node, NodeBuilder};
+pub use pubsub::Subscription;
 pub use rust_node::RustNode;
+pub use server::{Caller, Context, GenServer, Reply, Restart};
+pub use topology::Topology;
+
+// With these a program needs no other dependency.
+pub use bytes::Bytes;
+pub use trunkline_etf::{Atom, ConvertError, Pid, Reference, Term, atom, from_term, term, to_term};
+pub use trunkline_node::global::{self, Global};
+pub use trunkline_node::pg::{self, Pg};
+pub use trunkline_node::{
+    Dest, ExitReason, Message, NodeEvent, NodeEvents, Process, Shutdown, StartError, Tls, Typed,
+};
+pub use trunkline_proto::{Cookie, NodeName, Reason};
+pub use {serde, tokio, trunkline_etf as etf, trunkline_node as core_node};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guides/rust.md")]
+struct Guide;

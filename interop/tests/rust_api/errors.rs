@@ -11,27 +11,39 @@ fn says<T: std::fmt::Debug>(result: Result<T, Error>, part: &str) {
 }
 
 pub(crate) async fn exceptions_are_text(app: &App, node: &Node) {
-    let erpc = |module, function, args: Term| node.erpc::<u32>(&app.name, module, function, args, LIMIT);
+    let erpc =
+        |module, function, args: Term| node.erpc::<u32>(&app.name, module, function, args, LIMIT);
     let price = |args| erpc("Elixir.Shop", "price!", args);
     assert_eq!(price(term!(["apples"])).await.unwrap(), 40);
     let escaped = r"(ArgumentError) no price for a\nb · in Shop.price!/1";
     says(price(term!(["a\nb"])).await, escaped);
-    says(price(term!([1, 2])).await, "function Shop.price!/2 is undefined");
+    says(
+        price(term!([1, 2])).await,
+        "function Shop.price!/2 is undefined",
+    );
     says(price(term!("apples")).await, "a tuple");
     let missing = erpc("Elixir.Keyword", "fetch!", term!([[], size]));
     says(missing.await, "(KeyError) key: :size");
     says(erpc("erlang", "throw", term!([up])).await, "threw :up");
-    says(erpc("erlang", "node", term!([])).await, "expected an integer");
+    says(
+        erpc("erlang", "node", term!([])).await,
+        "expected an integer",
+    );
 
     app.run("{:ok, _} = GenServer.start(Counter, 0, name: :crasher)");
     let crash = || node.call::<Term>((atom!("crasher"), &app.name), term!(crash), LIMIT);
-    says(crash().await, "(RuntimeError) boom · in Counter.handle_call/3");
+    says(
+        crash().await,
+        "(RuntimeError) boom · in Counter.handle_call/3",
+    );
     says(crash().await, "no process :crasher on app@127.0.0.1");
 }
 
 pub(crate) fn exports_check_their_arguments(app: &App, node: &Node) {
     node.export("calc", "zero", async |()| 0);
-    node.export("calc", "sum", async |(all,): (Vec<u32>,)| all.iter().sum::<u32>());
+    node.export("calc", "sum", async |(all,): (Vec<u32>,)| {
+        all.iter().sum::<u32>()
+    });
     node.export("calc", "sum", async |(a, b): (u32, u32)| a + b);
     app.run(
         r#"0 = :erpc.call(rust, :calc, :zero, [])

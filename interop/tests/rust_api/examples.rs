@@ -41,7 +41,7 @@ fn hello_is_called_and_stopped_by_elixir() {
     let app = App::start(Release::Otp29);
     let hello = Example::start(&app, "hello", "");
     app.until(":rpc.call(rust, Calc, :add, [1, 2]) == 3");
-    app.run(":rpc.call(rust, :init, :stop, [])");
+    app.until(":rpc.call(rust, :init, :stop, []) == :ok");
     hello.succeeds();
 }
 
@@ -76,7 +76,7 @@ fn fleet_of_five_forms_one_group() {
 fn bridge_turns_orders_into_invoices() {
     let app = App::start(Release::Otp29);
     let bridge = Example::start(&app, "bridge", app.name.as_str());
-    // Repeats the order, because each side learns the other's members at its own time.
+    // Repeats the order until the bridge has joined the group.
     app.until(
         r#"Pool.broadcast(Shop.PubSub.Adapter, "orders", %{item: "apples", count: 3})
         invoice = %{__struct__: Shop.Invoice, item: "apples", cents: 120}
@@ -91,7 +91,10 @@ fn examples_are_short_and_the_readme_shows_hello() {
     let folder = workspace::root().join("crates/cluster");
     let read = |path: &str| std::fs::read_to_string(folder.join(path)).unwrap();
     for name in ["worker", "client", "fleet", "bridge"] {
-        assert!(read(&format!("examples/{name}.rs")).lines().count() < 60, "{name}");
+        assert!(
+            read(&format!("examples/{name}.rs")).lines().count() < 60,
+            "{name}"
+        );
     }
     let hello = read("examples/hello.rs");
     assert!(read("README.md").contains(hello.split_once("\n\n").unwrap().1));

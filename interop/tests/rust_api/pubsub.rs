@@ -1,7 +1,6 @@
 //! The messages of Phoenix.PubSub over a real `:pg`.
 
-use trunkline::{Error, Node, Subscription, atom};
-use trunkline_interop::wait;
+use trunkline::{Error, Node, Subscription};
 
 use crate::{App, LIMIT};
 
@@ -33,12 +32,10 @@ pub(crate) async fn every_pool_group_delivers_once(app: &App, node: &Node) {
     }
 
     drop(first);
-    let pg = node.pg("Elixir.Phoenix.PubSub");
-    wait::until("both members", LIMIT, || {
-        (pg.members(atom!("Elixir.Shop.PubSub.Adapter")).len() == 2).then_some(())
-    });
     node.broadcast("Shop.PubSub", "news", 3).await.unwrap();
     assert_eq!(next(&mut second).await.unwrap(), 3);
-    app.until(r#"Pool.received(Shop.PubSub.Adapter) == [{:forward_to_local, "news", 3, Phoenix.PubSub}]"#);
+    app.until(
+        r#"Pool.received(Shop.PubSub.Adapter) == [{:forward_to_local, "news", 3, Phoenix.PubSub}]"#,
+    );
     app.run("[] = Pool.received(Shop.PubSub.Adapter_2)");
 }

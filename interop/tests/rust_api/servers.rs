@@ -84,7 +84,9 @@ pub(crate) async fn supervisor_restarts_up_to_its_limit(app: &App, node: &Node) 
         5 = Counter.call(pid, {:add, 5})
         {{:panic, "boom", _}, _} = Counter.failure(fn -> Counter.call(pid, :crash) end)"#;
     app.run(crash);
-    app.until("Counter.failure(fn -> Counter.call({:fragile, rust}, :later) end) == {:no_failure, 0}");
+    app.until(
+        "Counter.failure(fn -> Counter.call({:fragile, rust}, :later) end) == {:no_failure, 0}",
+    );
     app.run(crash);
     let down = watcher.recv_timeout(LIMIT).await.unwrap();
     assert!(matches!(down, Message::Down { reason, .. } if reason.is_atom("shutdown")));

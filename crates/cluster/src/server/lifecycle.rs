@@ -20,7 +20,8 @@ impl Node {
     /// # Errors
     /// If the name is taken, or `init` fails.
     pub async fn start_server<S: GenServer>(&self, name: &str, server: S) -> Result<Pid, Error> {
-        self.start_top_level(Some(convert::atom(name)?), server).await
+        self.start_top_level(Some(convert::atom(name)?), server)
+            .await
     }
 
     /// Starts a server that the node stops at its shutdown.

@@ -6,8 +6,8 @@ use trunkline_etf::{Atom, Term, atom, term};
 use trunkline_node::Process;
 use trunkline_proto::NodeName;
 
-use super::{GenServer, Reply};
 use super::serve::Running;
+use super::{GenServer, Reply};
 
 impl<S: GenServer> Running<S> {
     /// Handles `{system, from, request}`.
@@ -15,7 +15,9 @@ impl<S: GenServer> Running<S> {
         let reply = match split(request) {
             ("get_state", []) => {
                 let (from, state) = (from.clone(), self.server.state());
-                self.cx.process.spawn(|process| send_state(process, from, state));
+                self.cx
+                    .process
+                    .spawn(|process| send_state(process, from, state));
                 return Reply::later();
             }
             ("get_status", []) => self.status(),

@@ -109,10 +109,14 @@ fn guest_raises_no_alarm_unless_nodes_of_its_own_name_are_listed() {
             world.engine.allow_guest();
         }
         world.source("web", "dns", Kind::Sampling);
-        let peer = trunkline_reconcile::evidence::Peer::named(listed.parse().unwrap());
+        let peer = Peer::named(listed.parse().unwrap());
         world.list_peers("dns", [peer]);
         world.run(120);
-        assert_eq!(world.count(is_alarm(Alarm::WithoutSelf)), alarms, "{listed}");
+        assert_eq!(
+            world.count(is_alarm(Alarm::WithoutSelf)),
+            alarms,
+            "{listed}"
+        );
     }
 }
 

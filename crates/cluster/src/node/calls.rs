@@ -1,0 +1,135 @@
+//! Sends and calls with Rust values.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use trunkline_etf::{Term, atom};
+use trunkline_node::{CallError, Dest, RpcError, SendError};
+use trunkline_proto::NodeName;
+
+use crate::convert::{decode, encode};
+use crate::{Error, Node};
+
+impl Node {
+    /// `GenServer.call/3`. `to` is `&pid`, `atom!("name")` or `(atom!("name"), &node)`. Connects first
+    /// if necessary, as all of these methods do.
+    ///
+    /// A call can overtake a large [`cast`](Self::cast). Those of one [`process`](Self::process) can't.
+    ///
+    /// # Errors
+    /// If the server can't be reached, exits, does not answer in time, or answers with another type.
+    pub async fn call<'a, R: DeserializeOwned>(
+        &self,
+        to: impl Into<Dest<'a>>,
+        request: impl Serialize,
+        limit: Duration,
+    ) -> Result<R, Error> {
+        let to = to.into();
+        let reply = self.core().call(to.clone(), encode(request)?, limit).await;
+        decode(&reply.map_err(|why| match why {
+            CallError::NoProcess => no_process(&to),
+            CallError::NodeDown => self.send_error(SendError::NotConnected, &to),
+            CallError::Unsendable(why) => self.send_error(why, &to),
+            CallError::Timeout => Error::Timeout,
+            CallError::Exit(reason) => Error::Exit(reason),
+            CallError::Undecodable(why) => Error::Decode(why),
+            other => Error::Refused(other.to_string()),
+        })?)
+    }
+
+    /// `GenServer.cast/2`.
+    ///
+    /// # Errors
+    /// As [`send`](Self::send).
+    pub async fn cast<'a>(
+        &self,
+        to: impl Into<Dest<'a>>,
+        request: impl Serialize,
+    ) -> Result<(), Error> {
+        self.send(to, (atom!("$gen_cast"), request)).await
+    }
+
+    /// `send/2`. Waits while the connection is congested.
+    ///
+    /// # Errors
+    /// If the node can't be reached, or a local name is not registered. As in Elixir, a message to
+    /// any other missing process is dropped silently.
+    pub async fn send<'a>(
+        &self,
+        to: impl Into<Dest<'a>>,
+        message: impl Serialize,
+    ) -> Result<(), Error> {
+        let to = to.into();
+        let sent = self.core().send(to.clone(), encode(message)?).await;
+        sent.map_err(|why| self.send_error(why, &to))
+    }
+
+    /// `:erpc.call/5`. `args` is a tuple, such as `()`, `(a,)` or `(a, b)`, or a list of the
+    /// arguments. Elixir's modules have a prefix: `"Elixir.Enum"`.
+    ///
+    /// # Errors
+    /// If the node can't be reached, or the function fails, takes too long or returns another type.
+    pub async fn erpc<R: DeserializeOwned>(
+        &self,
+        node: &NodeName,
+        module: &str,
+        function: &str,
+        args: impl Serialize,
+        limit: Duration,
+    ) -> Result<R, Error> {
+        let args = arguments(&encode(args)?)?;
+        let value = self.core().erpc(node, module, function, args, limit).await;
+        decode(&value.map_err(|why| match why {
+            RpcError::Error { reason, stack } => Error::Exception { reason, stack },
+            RpcError::Throw(value) => Error::Throw(value),
+            RpcError::Exit(reason) => Error::Exit(reason),
+            RpcError::Timeout => Error::Timeout,
+            RpcError::Disconnected => self.disconnected(node.clone()),
+            RpcError::Unsendable(why) => Error::Encode(why.to_string()),
+            other => Error::Refused(other.to_string()),
+        })?)
+    }
+
+    fn send_error(&self, why: SendError, to: &Dest<'_>) -> Error {
+        let node = match to {
+            Dest::Pid(pid) => pid.node.as_str(),
+            Dest::Name(_) => self.name().as_str(),
+            Dest::NameAt(_, node) => node.as_str(),
+            Dest::Alias(alias) => alias.node().as_str(),
+        };
+        match why {
+            SendError::NotConnected => {
+                (node.parse()).map_or_else(Error::from, |node| self.disconnected(node))
+            }
+            SendError::NotRegistered => no_process(to),
+            other => Error::Encode(other.to_string()),
+        }
+    }
+
+    fn disconnected(&self, node: NodeName) -> Error {
+        match self.core().last_failure(&node) {
+            Some(reason) => Error::connect(node, reason),
+            None => Error::NodeDown(node),
+        }
+    }
+}
+
+fn no_process(to: &Dest<'_>) -> Error {
+    Error::NoProcess(match to {
+        Dest::Pid(pid) => pid.to_string(),
+        Dest::Name(name) => name.elixir().to_string(),
+        Dest::NameAt(name, node) => format!("{} on {node}", name.elixir()),
+        Dest::Alias(alias) => alias.to_string(),
+    })
+}
+
+fn arguments(args: &Term) -> Result<Vec<Term>, Error> {
+    match args.as_tuple().or_else(|| args.as_list()) {
+        Some(args) => Ok(args.to_vec()),
+        None if args.is_atom("nil") => Ok(Vec::new()),
+        None => Err(Error::Invalid(
+            "the arguments must be a tuple · write a single one as (value,)".to_owned(),
+        )),
+    }
+}

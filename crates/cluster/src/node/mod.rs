@@ -1,0 +1,124 @@
+//! A Rust program as a node: the one type that most programs need.
+
+mod builder;
+mod calls;
+mod exports;
+mod peers;
+mod port_mapper;
+mod stopping;
+
+use std::fmt;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use trunkline_etf::{Atom, Pid};
+use trunkline_node::global::Global;
+use trunkline_node::pg::Pg;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{ExitReason, Process};
+use trunkline_proto::NodeName;
+
+pub use builder::{HasCookie, NoCookie, NodeBuilder};
+
+use crate::Cluster;
+use crate::pubsub::PubSubs;
+use crate::server::Servers;
+
+/// A node of an Erlang cluster. Clones share the node. It stops at [`shutdown`](Self::shutdown), or
+/// abruptly when the last clone is dropped.
+#[derive(Clone)]
+pub struct Node {
+    pub(crate) shared: Arc<Shared>,
+}
+
+pub(crate) struct Shared {
+    core: trunkline_node::Node,
+    probing: ProbeConfig,
+    pub(crate) hidden: bool,
+    /// Started by the first `join`.
+    cluster: OnceLock<Cluster>,
+    /// How many topologies were joined.
+    topologies: Mutex<usize>,
+    exports: exports::Exports,
+    pub(crate) servers: Servers,
+    pub(crate) pubsubs: PubSubs,
+    /// The name of a server whose supervisor reached its restart limit.
+    pub(crate) given_up: watch::Sender<Option<Atom>>,
+    stopped: CancellationToken,
+}
+
+impl Node {
+    /// Sets up a node with a name such as `worker@10.0.0.5`.
+    pub fn builder(name: impl Into<String>) -> NodeBuilder {
+        NodeBuilder::new(name.into())
+    }
+
+    fn new(
+        core: trunkline_node::Node,
+        probing: ProbeConfig,
+        hidden: bool,
+        stopped: CancellationToken,
+    ) -> Self {
+        core.serve_calls();
+        exports::export_server_call(&core);
+        let shared = Arc::new(Shared {
+            servers: Servers::new(&core),
+            core,
+            probing,
+            hidden,
+            cluster: OnceLock::new(),
+            topologies: Mutex::default(),
+            exports: exports::Exports::default(),
+            pubsubs: PubSubs::default(),
+            given_up: watch::Sender::new(None),
+            stopped,
+        });
+        Self { shared }
+    }
+
+    /// `Node.self()`.
+    pub fn name(&self) -> &NodeName {
+        self.core().name()
+    }
+
+    /// Runs a future as a process. See [`trunkline_node::Node::spawn`].
+    pub fn spawn<F>(&self, body: impl FnOnce(Process) -> F) -> Pid
+    where
+        F: Future<Output: ExitReason> + Send + 'static,
+    {
+        self.core().spawn(body)
+    }
+
+    /// A pid and a mailbox for the calling code. The process ends when it is dropped.
+    pub fn process(&self) -> Process {
+        self.core().process()
+    }
+
+    /// The process groups of a scope. OTP's default scope is `"pg"`.
+    pub fn pg(&self, scope: &str) -> Pg {
+        self.core().pg(scope)
+    }
+
+    /// The names that are registered in the whole cluster: `:global`.
+    pub fn global(&self) -> Global {
+        self.core().global()
+    }
+
+    /// The node underneath, which works with plain terms and has the rarer operations.
+    pub fn core(&self) -> &trunkline_node::Node {
+        &self.shared.core
+    }
+}
+
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Node").field(self.name()).finish()
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        self.stopped.cancel();
+    }
+}

@@ -1,0 +1,95 @@
+//! Runs a node until it is asked to stop, and stops it.
+
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use trunkline_etf::term;
+use trunkline_node::Shutdown;
+
+use crate::{Error, Node};
+
+impl Node {
+    /// Serves until SIGINT, SIGTERM, a peer's call of `:init.stop` or `System.stop`, or a
+    /// [`shutdown`](Self::shutdown) by another task. Then shuts down within about 10 s.
+    ///
+    /// This is the last line of most programs. One that handles signals itself calls `shutdown`.
+    ///
+    /// # Errors
+    /// [`Error::TooManyRestarts`] if a supervisor gives up. That stops the node too, as it stops an
+    /// Elixir release.
+    pub async fn run(&self) -> Result<(), Error> {
+        let mut given_up = self.shared.given_up.subscribe();
+        tokio::select! {
+            Ok(()) = tokio::signal::ctrl_c() => {}
+            Some(()) = sigterm() => {}
+            Some(()) = self.stop_request() => {}
+            () = self.shared.stopped.cancelled() => {}
+            _ = given_up.wait_for(Option::is_some) => {}
+        }
+        let failed = given_up.borrow().clone();
+        if !self.shared.stopped.is_cancelled() {
+            self.shutdown(SHUTDOWN_LIMIT).await;
+        }
+        failed.map_or(Ok(()), |name| Err(Error::TooManyRestarts(name)))
+    }
+
+    /// Stops discovery, terminates the servers, newest first, sends what is queued and closes the
+    /// connections. The servers share half of `limit`. The result names what was cut short.
+    ///
+    /// Cancel safe: the shutdown goes on.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    pub async fn shutdown(&self, limit: Duration) -> Shutdown {
+        let (node, begun) = (self.clone(), Instant::now());
+        // The caller may be a process, which the shutdown ends.
+        let task = tokio::spawn(async move {
+            if let Some(cluster) = node.cluster() {
+                cluster.shutdown().await;
+            }
+            node.shared
+                .servers
+                .stop_all(node.process(), limit / 2)
+                .await;
+            let rest = limit.saturating_sub(begun.elapsed()).max(limit / 2);
+            let report = node.core().shutdown(rest).await;
+            node.shared.stopped.cancel();
+            report
+        });
+        match task.await {
+            Ok(report) => report,
+            Err(_) => self.core().shutdown(Duration::ZERO).await,
+        }
+    }
+
+    /// Returns when a peer has asked the node to stop and its call is answered.
+    async fn stop_request(&self) -> Option<()> {
+        let (sender, mut requests) = mpsc::channel(1);
+        for module in ["init", "Elixir.System"] {
+            let sender = sender.clone();
+            self.core().export(module, "stop", move |_, process| {
+                sender.try_send(process.pid()).ok();
+                async { Ok(term!(ok)) }
+            });
+        }
+        let call = requests.recv().await?;
+        let mut waiter = self.process();
+        waiter.monitor(&call);
+        waiter.recv().await.map(drop)
+    }
+}
+
+#[cfg(unix)]
+async fn sigterm() -> Option<()> {
+    use tokio::signal::unix::{SignalKind, signal};
+    signal(SignalKind::terminate()).ok()?.recv().await
+}
+
+#[cfg(not(unix))]
+async fn sigterm() -> Option<()> {
+    None
+}
+
+/// Docker's default time between SIGTERM and SIGKILL.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);

@@ -1,0 +1,200 @@
+//! Phoenix.PubSub 2 with its default adapter, `Phoenix.PubSub.PG2`.
+//!
+//! Each node of a PubSub runs a pool of workers, `NAME.Adapter`, `NAME.Adapter_2` and so on. A worker
+//! is registered under its name, and is a member of the `pg` group of that name. A sender picks one
+//! group, so a subscribing node needs a worker in each.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::{Arc, Mutex};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use trunkline_etf::{Atom, Pid, Term, term};
+use trunkline_node::pg::{Event, Pg};
+use trunkline_node::{Process, SendError};
+
+use crate::cluster::lock;
+use crate::convert::{atom, decode, encode};
+use crate::{Error, Node};
+
+/// The subscribers of each PubSub, by the name of its first worker.
+pub(crate) type PubSubs = Mutex<HashMap<Atom, Topics>>;
+
+type Topics = Arc<Mutex<HashMap<Vec<u8>, HashSet<Pid>>>>;
+
+impl Node {
+    /// `Phoenix.PubSub.subscribe/2`, where `pubsub` is a name such as `"MyApp.PubSub"`.
+    ///
+    /// Subscribe before [`join`](Self::join). Peers that are already connected learn of the first
+    /// subscription to a PubSub a moment after this returns.
+    ///
+    /// # Errors
+    /// If the node is hidden, or another process has the name of the PubSub's worker.
+    pub async fn subscribe<M: DeserializeOwned>(
+        &self,
+        pubsub: &str,
+        topic: &str,
+    ) -> Result<Subscription<M>, Error> {
+        if self.shared.hidden {
+            let why = "a hidden node gets no broadcasts · remove .hidden()";
+            return Err(Error::Invalid(why.to_owned()));
+        }
+        let (adapter, process) = (adapter(pubsub)?, self.process());
+        let mut pubsubs = lock(&self.shared.pubsubs);
+        let running = pubsubs.get(&adapter).cloned();
+        let subscription = Subscription {
+            process,
+            topic: topic.to_owned(),
+            topics: running.clone().unwrap_or_default(),
+            message: PhantomData,
+        };
+        let (topics, pid) = (&subscription.topics, subscription.process.pid());
+        lock(topics).entry(topic.into()).or_default().insert(pid);
+        if running.is_none() {
+            let pool = Pool {
+                adapter: adapter.clone(),
+                pg: self.pg(PHOENIX_PUBSUB),
+                topics: Arc::clone(topics),
+            };
+            pool.start_worker(&subscription.process, &adapter)?;
+            self.spawn(|process| pool.follow_size(process));
+            pubsubs.insert(adapter, Arc::clone(topics));
+        }
+        Ok(subscription)
+    }
+
+    /// `Phoenix.PubSub.broadcast/3`: sends to the subscribers on this node and on all visible nodes
+    /// that are connected.
+    ///
+    /// # Errors
+    /// If the message can't be encoded.
+    pub async fn broadcast(
+        &self,
+        pubsub: &str,
+        topic: &str,
+        message: impl Serialize,
+    ) -> Result<(), Error> {
+        let (adapter, message) = (adapter(pubsub)?, encode(message)?);
+        let message = term!({forward_to_local, (topic), (message), (Term::atom(PHOENIX_PUBSUB))});
+        // Every pool has a first worker. Its name works at once, while `pg` needs a moment after a
+        // connection. A node without the PubSub drops the message.
+        for node in self.list().iter().chain([self.name()]) {
+            if let Err(why @ SendError::TooLarge) =
+                self.core().send((&adapter, node), &message).await
+            {
+                return Err(Error::Encode(why.to_string()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The messages of one topic. Dropping it unsubscribes. Unread messages wait without a limit, as in
+/// an Elixir mailbox.
+pub struct Subscription<M> {
+    process: Process,
+    topic: String,
+    topics: Topics,
+    message: PhantomData<fn() -> M>,
+}
+
+impl<M: DeserializeOwned> Subscription<M> {
+    /// The next message, or `None` when the node has stopped. A message that does not fit `M` gives
+    /// [`Error::Decode`], and the subscription goes on. Cancel safe.
+    pub async fn next(&mut self) -> Option<Result<M, Error>> {
+        Some(decode(&self.process.recv().await?.into_term()))
+    }
+}
+
+impl<M> Drop for Subscription<M> {
+    fn drop(&mut self) {
+        let (mut topics, topic) = (lock(&self.topics), self.topic.as_bytes());
+        if let Some(subscribers) = topics.get_mut(topic) {
+            subscribers.remove(&self.process.pid());
+            if subscribers.is_empty() {
+                topics.remove(topic);
+            }
+        }
+    }
+}
+
+impl<M> fmt::Debug for Subscription<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Subscription").field(&self.topic).finish()
+    }
+}
+
+/// Our workers of one PubSub. They run until the node stops.
+struct Pool {
+    adapter: Atom,
+    pg: Pg,
+    topics: Topics,
+}
+
+impl Pool {
+    /// Starts a worker for each group of the pool that appears on any node.
+    async fn follow_size(self, process: Process) {
+        let (groups, mut changes) = self.pg.monitor_scope();
+        for (group, _) in groups {
+            self.ensure_worker(&process, &group);
+        }
+        while let Some(change) = changes.next().await {
+            if let Event::Join { group, .. } = change {
+                self.ensure_worker(&process, &group);
+            }
+        }
+    }
+
+    fn ensure_worker(&self, starter: &Process, group: &Term) {
+        if let Some(name) = group.as_atom()
+            && let Some((adapter, number)) = name.as_str().rsplit_once('_')
+            && self.adapter == adapter
+            && number.parse::<u16>().is_ok()
+            && starter.whereis(name).is_none()
+            && let Err(why) = self.start_worker(starter, name)
+        {
+            tracing::warn!("some broadcasts will be missed: {why} · {name}");
+        }
+    }
+
+    fn start_worker(&self, starter: &Process, name: &Atom) -> Result<(), Error> {
+        let mut result = Err(Error::NameTaken(name.clone()));
+        let worker = starter.spawn(|process| {
+            if process.register(name) {
+                result = self.pg.join(name, &process.pid()).map_err(Error::from);
+            }
+            deliver(process, Arc::clone(&self.topics))
+        });
+        if result.is_err() {
+            starter.exit(&worker, term!(shutdown)).ok();
+        }
+        result
+    }
+}
+
+async fn deliver(mut worker: Process, topics: Topics) {
+    let mut subscribers = Vec::new();
+    while let Some(message) = worker.recv().await {
+        if let Some([tag, topic, message, _dispatcher]) = message.as_term().and_then(Term::as_tuple)
+            && tag.is_atom("forward_to_local")
+            && let Some(topic) = topic.as_binary()
+        {
+            subscribers.extend(lock(&topics).get(topic).into_iter().flatten().cloned());
+            for subscriber in subscribers.drain(..) {
+                // Messages to a local pid don't fail.
+                worker.send(&subscriber, message).await.ok();
+            }
+        }
+    }
+}
+
+/// `Module.concat(pubsub, "Adapter")`, which adds the prefix `Elixir.` to plain atoms too.
+fn adapter(pubsub: &str) -> Result<Atom, Error> {
+    let name = pubsub.strip_prefix("Elixir.").unwrap_or(pubsub);
+    atom(&format!("Elixir.{name}.Adapter"))
+}
+
+/// The `pg` scope, and the default dispatcher.
+const PHOENIX_PUBSUB: &str = "Elixir.Phoenix.PubSub";
