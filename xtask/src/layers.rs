@@ -36,6 +36,8 @@ const LAYERS: &[&str] = &[
     "system",
     "registration",
     "nodes",
+    "global",
+    "pg",
     "start",
     "shutdown",
     "probe",

@@ -39,6 +39,7 @@ pub(crate) struct Options {
     /// Name, creation and port are set when the node starts.
     pub(crate) settings: Settings,
     pub(crate) listen: Option<Listen>,
+    pub(crate) visible: bool,
     pub(crate) epmd: Option<IpAddr>,
     pub(crate) cookies: Vec<(NodeName, Cookie)>,
     pub(crate) allowed: Vec<NodeName>,
@@ -80,6 +81,7 @@ impl Default for Options {
         Self {
             settings,
             listen: None,
+            visible: false,
             epmd: Some(Ipv4Addr::LOCALHOST.into()),
             cookies: Vec::new(),
             allowed: Vec::new(),
@@ -158,6 +160,18 @@ impl<C> NodeBuilder<C> {
             addrs: addrs.into(),
             ports,
         });
+        self
+    }
+
+    /// Makes the node a full member of its cluster: `nodes()` lists it, and it takes part in [`global`](crate::global)
+    /// and [`pg`](crate::pg). Default: hidden.
+    ///
+    /// A visible node connects to every visible node that its peers know, even without
+    /// [`auto_connect`](Self::auto_connect), and they connect to it. So it has to [`listen`](Self::listen), and all
+    /// nodes have to find each other by name: through EPMD, or on one [`peer_port`](Self::peer_port).
+    #[must_use]
+    pub const fn visible(mut self) -> Self {
+        self.options.visible = true;
         self
     }
 
@@ -241,7 +255,7 @@ impl<C, N> NodeBuilder<C, N> {
     }
 
     /// The flags that the node announces. Default: [`Flags::hidden_default`]. With fewer flags it talks like an older
-    /// node. `PUBLISHED` is never announced.
+    /// node. `PUBLISHED` is ignored here: [`visible`](NodeBuilder::visible) sets it.
     #[must_use]
     pub const fn flags(mut self, flags: Flags) -> Self {
         self.options.settings.flags = flags.without(Flags::PUBLISHED);

@@ -143,7 +143,13 @@ impl Stream for NodeEvents {
 
 /// The subscribers. Their queues have no limit: an event is small and costs a handshake.
 #[derive(Debug, Default)]
-pub(crate) struct Subscribers(Mutex<Vec<Weak<Inbox>>>);
+pub(crate) struct Subscribers {
+    inboxes: Mutex<Vec<Weak<Inbox>>>,
+    hooks: Mutex<Vec<Weak<Hook>>>,
+}
+
+/// Runs for each event, under the locks of peers and signals.
+pub(crate) type Hook = dyn Fn(&NodeEvent, &mut Wakers) + Send + Sync;
 
 /// The events that a subscriber has not taken. Not a channel of tokio, which would wake the subscriber under the lock
 /// that keeps events in order.
@@ -167,12 +173,22 @@ impl Subscribers {
             of,
             state: Mutex::default(),
         });
-        lock(&self.0).push(Arc::downgrade(&inbox));
+        lock(&self.inboxes).push(Arc::downgrade(&inbox));
         NodeEvents(inbox)
     }
 
+    /// Calls `hook` until it is dropped.
+    pub(crate) fn add_hook(&self, hook: &Arc<Hook>) {
+        let mut hooks = lock(&self.hooks);
+        hooks.retain(|hook| hook.strong_count() > 0);
+        hooks.push(Arc::downgrade(hook));
+    }
+
     pub(crate) fn publish(&self, event: &NodeEvent, wakers: &mut Wakers) {
-        lock(&self.0).retain(|subscriber| {
+        for hook in lock(&self.hooks).iter().filter_map(Weak::upgrade) {
+            hook(event, wakers);
+        }
+        lock(&self.inboxes).retain(|subscriber| {
             let Some(inbox) = subscriber.upgrade() else {
                 return false;
             };
@@ -190,7 +206,10 @@ impl Subscribers {
 impl Drop for Subscribers {
     fn drop(&mut self) {
         let mut wakers = Wakers::default();
-        for inbox in lock(&self.0).drain(..).filter_map(|one| one.upgrade()) {
+        for inbox in lock(&self.inboxes)
+            .drain(..)
+            .filter_map(|one| one.upgrade())
+        {
             let mut state = lock(&inbox.state);
             state.over = true;
             wakers.add(state.waker.take());

@@ -1,6 +1,8 @@
 //! The handle of a running node.
 
-use std::sync::Arc;
+use std::any::Any;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use thiserror::Error;
@@ -13,12 +15,20 @@ use crate::ids::atom_of;
 use crate::router::Router;
 use crate::{Nameless, NodeBuilder, Target, WantsCookie};
 
-/// A node of an Erlang cluster, hidden from `nodes()` there and outside of `global`. A cheap handle;
+/// A node of an Erlang cluster, hidden unless it was built [`visible`](NodeBuilder::visible). A cheap handle;
 /// the node stops, and its connections end, with the last one.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) router: Arc<Router>,
-    _running: Arc<Running>,
+    pub(crate) services: Arc<Services>,
+    _running: Option<Arc<Running>>,
+}
+
+/// The servers that start at their first use. Their types belong to higher layers.
+#[derive(Debug, Default)]
+pub(crate) struct Services {
+    pub(crate) global: OnceLock<Box<dyn Any + Send + Sync>>,
+    pub(crate) scopes: Mutex<HashMap<Atom, Box<dyn Any + Send + Sync>>>,
 }
 
 /// Ends the node when the last handle goes.
@@ -77,7 +87,17 @@ impl Node {
         };
         Self {
             router,
-            _running: Arc::new(running),
+            services: Arc::default(),
+            _running: Some(Arc::new(running)),
+        }
+    }
+
+    /// A handle for the node's own servers. It does not keep the node running, and has no access to [`Services`].
+    pub(crate) fn unowned(&self) -> Self {
+        Self {
+            router: Arc::clone(&self.router),
+            services: Arc::default(),
+            _running: None,
         }
     }
 

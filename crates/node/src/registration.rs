@@ -26,6 +26,7 @@ pub(crate) struct Claim {
     pub(crate) epmd: SocketAddr,
     pub(crate) alive: String,
     pub(crate) port: u16,
+    pub(crate) node_type: NodeType,
 }
 
 impl Claim {
@@ -94,7 +95,7 @@ impl Claim {
     }
 
     async fn register(&self) -> Result<Held, QueryError> {
-        let registration = Registration::new(self.alive.clone(), self.port, NodeType::HIDDEN);
+        let registration = Registration::new(self.alive.clone(), self.port, self.node_type);
         client::register(self.epmd, registration, LIMIT).await
     }
 }
@@ -161,6 +162,7 @@ mod tests {
             epmd,
             alive: "app".to_owned(),
             port: 9100,
+            node_type: NodeType::HIDDEN,
         };
         let life = Lifetime::begin();
         let creation = claim.start(&life).await.unwrap();

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio_util::sync::DropGuard;
+use trunkline_proto::epmd::NodeType;
 use trunkline_proto::handshake::Local;
-use trunkline_proto::{Cookie, NodeName, Reason};
+use trunkline_proto::{Cookie, Flags, NodeName, Reason};
 
 use crate::builder::{Listen, Nameless};
 use crate::connect::deadline::deadline;
@@ -27,7 +28,7 @@ impl NodeBuilder<Cookie> {
     ///
     /// # Errors
     /// When an address cannot be listened on, or another node has the name, or there is no
-    /// certificate for callers over TLS.
+    /// certificate for callers over TLS, or a visible node does not listen.
     pub async fn start(self) -> Result<Node, StartError> {
         let (mut options, name) = (self.options, self.name);
         let admission = options.admission(self.cookie);
@@ -44,12 +45,20 @@ impl NodeBuilder<Cookie> {
             let port = listener.local_addr().map_err(StartError::Io)?.port();
             settings.port = Some(port);
         }
+        let node_type = if options.visible {
+            settings.port.ok_or(StartError::VisibleWithoutListening)?;
+            settings.flags = settings.flags.with(Flags::PUBLISHED);
+            NodeType::VISIBLE
+        } else {
+            NodeType::HIDDEN
+        };
         let creation = match (settings.port, options.epmd) {
             (Some(port), Some(epmd)) => {
                 let claim = Claim {
                     epmd: SocketAddr::new(epmd, settings.route.epmd_port),
                     alive: name.alive().to_owned(),
                     port,
+                    node_type,
                 };
                 let taken = |_: QueryError| StartError::NameTaken(name.clone());
                 claim.start(&life).await.map_err(taken)?
@@ -59,10 +68,15 @@ impl NodeBuilder<Cookie> {
         settings.creation = creation.unwrap_or_else(random_creation);
         settings.route.me = name;
         let router = Router::new(settings, admission, life);
-        for listener in listeners {
-            accept_all(listener, Arc::clone(&router));
+        let node = Node::new(router, guard);
+        if options.visible {
+            // A peer sends its first message to `global` only once, right after the handshake.
+            node.global();
         }
-        Ok(Node::new(router, guard))
+        for listener in listeners {
+            accept_all(listener, Arc::clone(&node.router));
+        }
+        Ok(node)
     }
 }
 
@@ -158,6 +172,9 @@ pub enum StartError {
         /// Why not.
         why: trunkline_proto::NameError,
     },
+    /// The other nodes of a cluster disconnect from a visible node that they cannot dial.
+    #[error("a visible node has to listen: give it an address with `listen`, or make it hidden")]
+    VisibleWithoutListening,
 }
 
 /// `10.0.0.5, ::1, port 9100`, or `…, any port from 9100 to 9105`.

@@ -1,5 +1,7 @@
 //! The nodes that this one is connected to, and those that are allowed.
 
+pub(crate) mod service;
+
 use trunkline_proto::{Cookie, NodeName};
 
 use crate::{Node, NodeEvents, NodeType};
@@ -22,7 +24,7 @@ pub enum NodeKind {
 
 impl Node {
     /// The visible nodes that this one is connected to, sorted: `nodes()` in Erlang, `Node.list()` in
-    /// Elixir. Nodes of this crate are hidden ones: [`Node::nodes`] lists those.
+    /// Elixir. [`Node::nodes`] also lists hidden ones, which nodes of this crate are by default.
     pub fn list(&self) -> Vec<NodeName> {
         self.nodes(&[NodeKind::Visible])
     }
@@ -68,7 +70,7 @@ impl Node {
         self.monitor_nodes_of(NodeType::Visible)
     }
 
-    /// As [`Node::monitor_nodes`], of these nodes. Nodes of this crate are hidden ones.
+    /// As [`Node::monitor_nodes`], of these nodes. Nodes of this crate are hidden by default.
     pub fn monitor_nodes_of(&self, of: NodeType) -> NodeEvents {
         self.router.events.subscribe(of)
     }

@@ -1,0 +1,258 @@
+//! Names and locks for a whole cluster, shared with OTP's `global`.
+//!
+//! A [visible](crate::NodeBuilder::visible) node takes part from its start. On a hidden node, names and locks are local.
+//!
+//! ```
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let builder = trunkline_node::Node::builder("me@127.0.0.1".parse()?);
+//! # let node = builder.cookie(trunkline_proto::Cookie::new("secret")?).start().await?;
+//! use trunkline_etf::atom;
+//!
+//! let (global, leader) = (node.global(), node.process());
+//! global.sync().await?;
+//! // In Elixir this process is `{:global, :leader}`.
+//! global.register(atom!("leader"), &leader.pid()).await?;
+//! assert_eq!(global.whereis(atom!("leader")), Some(leader.pid()));
+//!
+//! let lock = global.lock(atom!("migration")).await?;
+//! assert!(global.try_lock(atom!("migration")).await?.is_none());
+//! lock.release().await;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! - **Mesh.** When two nodes connect, all nodes that they know connect to each other. A peer that runs with
+//!   `connect_all false` stays connected, and shares locks but neither names nor nodes.
+//! - **Conflicts.** If both sides have the same name, one process keeps it and the other is killed. Erlang code may
+//!   have registered its process with another rule.
+//! - **Partitions.** When two nodes lose their connection, the others disconnect from one or both, as with OTP's
+//!   `prevent_overlapping_partitions`. [`Node::disconnect`] counts as such a loss. [`Global::disconnect`] and
+//!   [`Node::shutdown`] leave the others connected.
+//! - **Limit.** A node keeps at most 512 MiB of names and locks, about a million. It ignores further names and refuses
+//!   further locks.
+
+mod join;
+mod locker;
+mod locks;
+mod partitions;
+mod server;
+mod state;
+mod table;
+mod wire;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thiserror::Error;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use trunkline_etf::{Atom, Pid, Term, term};
+use trunkline_proto::NodeName;
+
+pub use self::locks::Lock;
+use self::locks::Nodes;
+use self::server::Server;
+use self::state::{Peer, State};
+use self::wire::Entry;
+use crate::Node;
+
+const SYNC_LIMIT: Duration = Duration::from_secs(60);
+
+impl Node {
+    /// The names and locks of the cluster.
+    pub fn global(&self) -> Global {
+        let started = self
+            .services
+            .global
+            .get_or_init(|| Box::new(Server::start(self)));
+        Global(started.downcast_ref().cloned().flatten())
+    }
+}
+
+/// The names and locks of the cluster: [`Node::global`]. A cheap handle that does not keep the node running.
+///
+/// A name is any term. A `&str` is a binary, like `"leader"` in Elixir. `:leader` is `atom!("leader")`.
+#[derive(Clone)]
+pub struct Global(Option<Arc<Server>>);
+
+impl Global {
+    /// Gives a process a name on all nodes, until it ends or is unregistered: `global:register_name/2`. Call
+    /// [`sync`](Self::sync) first after connecting, or a name that is in use shows up as a conflict.
+    ///
+    /// Waits for every node's answer. If the future is dropped, the name is registered on all nodes or on none.
+    ///
+    /// # Errors
+    /// When the name is taken, the process has a name already, the table is full, or the node has stopped.
+    pub async fn register(&self, name: impl Into<Term>, pid: &Pid) -> Result<(), GlobalError> {
+        let entry = Entry {
+            name: name.into(),
+            pid: pid.clone(),
+            method: wire::default_method(),
+        };
+        let request = term!({register, (&entry.name), (pid), (&entry.method)});
+        let check = || {
+            if let Some(owner) = self.whereis(&entry.name) {
+                return Err(GlobalError::NameTaken(owner));
+            }
+            self.server()?
+                .read(|state| match state.table.name_of(pid) {
+                    Some(name) => Err(GlobalError::AlreadyNamed(name.clone())),
+                    None if state.table.has_room_for(&entry) => Ok(()),
+                    None => Err(GlobalError::Full),
+                })?
+        };
+        self.change(request, check).await
+    }
+
+    /// Removes a name from all nodes, if it exists: `global:unregister_name/1`.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    pub async fn unregister(&self, name: impl Into<Term>) -> Result<(), GlobalError> {
+        let name: Term = name.into();
+        self.change(term!({unregister, (name)}), || Ok(())).await
+    }
+
+    /// The process with this name: `global:whereis_name/1`. Asks no other node.
+    pub fn whereis(&self, name: impl Into<Term>) -> Option<Pid> {
+        let (server, name) = (self.0.as_ref()?, name.into());
+        let pid = server
+            .read(|state| Some(state.table.get(&name)?.pid.clone()))
+            .ok()??;
+        (pid.node != server.pid.node || server.node.is_alive(&pid)).then_some(pid)
+    }
+
+    /// All names, sorted: `global:registered_names/0`.
+    pub fn names(&self) -> Vec<Term> {
+        let all = |state: &mut State| state.table.entries().map(|it| it.name.clone()).collect();
+        let mut names: Vec<_> = self
+            .server()
+            .and_then(|it| it.read(all))
+            .unwrap_or_default();
+        names.sort();
+        names
+    }
+
+    /// Waits until it gets the lock on this node and all visible ones: `global:set_lock({Resource, self()})`. The lock
+    /// is neither fair nor reentrant. The resource `global` is reserved: it blocks registrations. Cancel safe.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    pub async fn lock(&self, resource: impl Into<Term>) -> Result<Lock, GlobalError> {
+        let (server, resource) = (self.server()?, resource.into());
+        server.catch_up().await;
+        server.lock(&resource, Nodes::Visible).await
+    }
+
+    /// Makes one attempt to [`lock`](Self::lock). `None`: another process holds the lock or is taking it.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    pub async fn try_lock(&self, resource: impl Into<Term>) -> Result<Option<Lock>, GlobalError> {
+        let (server, resource) = (self.server()?, resource.into());
+        server.catch_up().await;
+        server.try_lock(&resource, Nodes::Visible).await
+    }
+
+    /// Waits until this node has the names of all its visible peers and is connected to the rest of their mesh:
+    /// `global:sync/0`. Cancel safe.
+    ///
+    /// # Errors
+    /// When that takes more than 60 s, or the node has stopped.
+    pub async fn sync(&self) -> Result<(), GlobalError> {
+        let server = self.server()?;
+        server.catch_up().await;
+        let synced = server.wait(|state| state.unsynced().is_empty().then_some(()));
+        match timeout(SYNC_LIMIT, synced).await {
+            Ok(result) => result,
+            Err(_) => Err(GlobalError::NotSynced(node_names(
+                &server.read(|state| state.unsynced())?,
+            ))),
+        }
+    }
+
+    /// Disconnects from all visible nodes so that they stay connected to each other, and returns them:
+    /// `global:disconnect/0`. Hidden connections stay. The next connection to a visible node joins its mesh again.
+    pub async fn disconnect(&self) -> Vec<NodeName> {
+        let Ok(server) = self.server() else {
+            return Vec::new();
+        };
+        server.catch_up().await;
+        let nodes = server.update(State::leave);
+        let gone = server.wait(|state| {
+            let is_leaving = |node| matches!(state.peers.get(node), Some(Peer::Leaving));
+            (!nodes.iter().any(is_leaving)).then_some(())
+        });
+        // A node that stops ends its connections too.
+        gone.await.ok();
+        node_names(&nodes)
+    }
+
+    /// Locks the partition, and sends `request` to all its nodes if `check` passes.
+    async fn change(
+        &self,
+        request: Term,
+        check: impl FnOnce() -> Result<(), GlobalError>,
+    ) -> Result<(), GlobalError> {
+        let server = self.server()?;
+        let _turn = server.registrar.lock().await;
+        let lock = server.lock(&term!(global), Nodes::Partition).await?;
+        let (checked, caller) = (check(), Arc::clone(server));
+        let (done, result) = oneshot::channel();
+        // In a task, so that every node gets the request even if this future is dropped.
+        server
+            .node
+            .router
+            .life
+            .spawn("changing a global name", async move {
+                if checked.is_ok() {
+                    caller
+                        .call_all(&lock.held.by, &lock.held.nodes, &request)
+                        .await;
+                }
+                lock.release().await;
+                done.send(checked).ok();
+            });
+        result.await.unwrap_or(Err(GlobalError::Stopped))
+    }
+
+    fn server(&self) -> Result<&Arc<Server>, GlobalError> {
+        self.0.as_ref().ok_or(GlobalError::Stopped)
+    }
+}
+
+impl fmt::Debug for Global {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Global").finish_non_exhaustive()
+    }
+}
+
+fn node_names(nodes: &[Atom]) -> Vec<NodeName> {
+    nodes
+        .iter()
+        .filter_map(|node| node.as_str().parse().ok())
+        .collect()
+}
+
+/// Why a call of [`Global`] failed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum GlobalError {
+    /// This process has the name.
+    #[error("the global name belongs to {0}")]
+    NameTaken(Pid),
+    /// A process has at most one global name, and it has this one.
+    #[error("the process already has the global name {0}")]
+    AlreadyNamed(Term),
+    /// The node keeps no further names.
+    #[error("global names and locks take 512 MiB: unregister some names")]
+    Full,
+    /// These nodes have not exchanged their names with this one in time. The node keeps trying.
+    #[error("no global names after 60 s from {}", .0.iter().map(NodeName::as_str).collect::<Vec<_>>().join(", "))]
+    NotSynced(Vec<NodeName>),
+    /// The node has stopped, or its process `global_name_server` was killed or replaced.
+    #[error("the global name server of this node is not running")]
+    Stopped,
+}
