@@ -36,6 +36,8 @@ const LAYERS: &[&str] = &[
     "rpc",
     "registration",
     "nodes",
+    "global",
+    "pg",
     "start",
     "shutdown",
     "probe",
