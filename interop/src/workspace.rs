@@ -62,9 +62,14 @@ pub fn example(name: &str) -> PathBuf {
 /// When they do not build.
 pub fn library_examples() -> &'static Path {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    // With this package selected too, dependencies have the features that they are already built with.
-    let what = ["-p", "trunkline", "-p", "trunkline-interop", "--examples"];
-    FOLDER.get_or_init(|| build(&what).join("examples"))
+    FOLDER.get_or_init(|| {
+        // `cargo xtask test` has built them with this selection. Another would rebuild dependencies.
+        let mut what = vec!["--workspace", "--exclude", "trunkline-interop"];
+        for name in ["hello", "worker", "client", "fleet", "bridge"] {
+            what.extend(["--example", name]);
+        }
+        build(&what).join("examples")
+    })
 }
 
 /// Builds a package of the workspace, and gives the folder of what is built.
