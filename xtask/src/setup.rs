@@ -183,6 +183,12 @@ const FILES: &[(&str, &str, &str)] = &[
         "libei, to measure beside",
     ),
     (
+        "/usr/share/java/OtpErlang.jar",
+        "erlang-jinterface",
+        "a Java node to be called by",
+    ),
+    ("/usr/bin/javac", "default-jdk-headless", "compiling it"),
+    (
         "/usr/lib/postgresql/*",
         "postgresql",
         "a database to find nodes by",

@@ -1,9 +1,10 @@
 //! Measures several codecs on the same bytes: see README.md.
 //!
 //! `trunkline-bench-codec` prints the figures as JSON, and `--json FILE` writes them to a file. `spin OPERATION SHAPE TIMES` repeats one
-//! operation for a profiler.
+//! operation for a profiler. `typed` compares decoding into structs.
 
 mod peers;
+mod typed;
 
 use std::hint::black_box;
 
@@ -21,8 +22,11 @@ fn main() -> Result<()> {
             let report = peers::measure()?;
             std::fs::write(file, serde_json::to_string_pretty(&report)?)?;
         }
+        ["typed"] => typed::compare()?,
         ["spin", operation, shape, times] => spin(operation, shape, times.parse()?)?,
-        _ => bail!("usage: trunkline-bench-codec [--json FILE | spin OPERATION SHAPE TIMES]"),
+        _ => {
+            bail!("usage: trunkline-bench-codec [--json FILE | typed | spin OPERATION SHAPE TIMES]")
+        }
     }
     Ok(())
 }

@@ -122,7 +122,7 @@ pub use print::elixir::Elixir;
 pub use raw::RawTerm;
 pub use term::{NotFinite, Term, View};
 #[doc(hidden)]
-pub use term_macro::__literal_term;
+pub use term_macro::{__literal_term, __value_term};
 pub use typed::{ConvertError, from_bytes, from_raw, from_term, to_term};
 pub use walk::{AtomRef, Encoded, PidRef, PortRef, ReferenceRef, Token, Visit, Walk};
 #[cfg(test)]

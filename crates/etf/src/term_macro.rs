@@ -44,13 +44,13 @@ macro_rules! term {
         $crate::Term::map::<$crate::Term, $crate::Term>($crate::__term_pairs!([] [] $($pairs)*))
     };
     (( $value:expr )) => {
-        $crate::Term::from($value)
+        $crate::__value_term($value)
     };
     (- $number:literal) => {
         $crate::__literal_term(-$number)
     };
     ($atom:ident) => {
-        $crate::Term::from($crate::atom!(stringify!($atom)))
+        $crate::Term::from($crate::atom!(::core::stringify!($atom)))
     };
     ($literal:literal) => {
         $crate::__literal_term($literal)
@@ -104,6 +104,9 @@ macro_rules! __term_list {
 #[macro_export]
 macro_rules! __term_pairs {
     ([$($done:expr,)*] []) => { [$($done),*] };
+    // The pair is incomplete. These rules make the compiler point at the token where it goes wrong.
+    ([$($done:expr,)*] [$key:tt]) => { $crate::__term_key_needs_value!($key) };
+    ([$($done:expr,)*] [$($key:tt)+]) => { [$crate::term!($($key)+)] };
     ([$($done:expr,)*] [$($key:tt)+] => $($rest:tt)+) => {
         $crate::__term_pairs!(@value [$($done,)*] [$($key)+] [] $($rest)+)
     };
@@ -123,8 +126,16 @@ macro_rules! __term_pairs {
     };
 }
 
+/// Accepts no token, so that the compiler underlines the one that it gets.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __term_key_needs_value {
+    () => {};
+}
+
 /// Converts a Rust literal to a term.
 #[doc(hidden)]
+#[diagnostic::on_unimplemented(message = "`term!` takes no literal of type `{Self}`")]
 pub trait Literal {
     fn term(self) -> Term;
 }
@@ -132,6 +143,15 @@ pub trait Literal {
 #[doc(hidden)]
 pub fn __literal_term(literal: impl Literal) -> Term {
     literal.term()
+}
+
+/// With this function a type error points at the value. With `Term::from` it covers the whole macro.
+#[doc(hidden)]
+pub fn __value_term<T>(value: T) -> Term
+where
+    Term: From<T>,
+{
+    Term::from(value)
 }
 
 macro_rules! literals {

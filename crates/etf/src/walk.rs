@@ -5,6 +5,7 @@ mod encoded;
 mod expect;
 mod ids;
 mod place;
+mod quick;
 mod read;
 mod seldom;
 mod token;

@@ -10,6 +10,9 @@ use crate::{AtomRef, BigInt, DecodeError, RawTerm, Token, Walk};
 
 pub(super) type Result<T> = core::result::Result<T, ConvertError>;
 
+/// The fields of a struct, or the variants of an enum.
+pub(super) type Names = &'static [&'static str];
+
 /// Each method moves past one whole value, even if it fails. So a type may ignore the error of a
 /// field.
 pub(super) struct Deserializer<'de> {
@@ -26,7 +29,7 @@ impl<'de> Deserializer<'de> {
     /// Reads the next value, which has parts.
     #[inline]
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let (start, depth) = (self.walk, self.depth);
+        let (start, depth) = (self.walk.bookmark(), self.depth);
         self.depth = depth.saturating_add(1);
         let result = match depth < MAX_DEPTH {
             true => read(self),
@@ -51,14 +54,24 @@ impl<'de> Deserializer<'de> {
     /// Moves past `nil` or `undefined`.
     #[inline]
     fn skip_nil(&mut self) -> bool {
-        let mut ahead = self.walk;
-        let found = ahead
-            .atom()
-            .is_some_and(|atom| atom == "nil" || atom == "undefined");
+        let mut ahead = self.walk.bookmark();
+        let found = matches!(ahead.quick_atom(), Some(b"nil" | b"undefined"));
         if found {
             self.walk = ahead;
         }
         found
+    }
+
+    /// Reads an atom that is one of `names`, and returns it with the names after it. Comparing is
+    /// cheaper than checking UTF-8.
+    #[inline(always)]
+    pub(super) fn one_of(&mut self, names: Names) -> Option<(&'static str, Names)> {
+        let mut ahead = self.walk.bookmark();
+        let text = ahead.quick_atom()?;
+        let mut names = names.iter();
+        let name = names.find(|name| name.as_bytes() == text)?;
+        self.walk = ahead;
+        Some((name, names.as_slice()))
     }
 
     fn big(&mut self, expected: &str) -> Result<BigInt<'de>> {
@@ -138,7 +151,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
             Token::Atom(atom) if atom == "undefined" => self.deserialize_option(visitor),
             Token::Atom(_) => self.deserialize_identifier(visitor),
             Token::Binary(bytes) => {
-                self.walk.binary();
+                self.walk.quick_binary();
                 match str::from_utf8(bytes) {
                     Ok(text) => visitor.visit_borrowed_str(text),
                     Err(_) => visitor.visit_borrowed_bytes(bytes),
@@ -153,8 +166,8 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        let mut ahead = self.walk;
-        let value = match ahead.atom().and_then(AtomRef::as_bytes) {
+        let mut ahead = self.walk.bookmark();
+        let value = match ahead.quick_atom() {
             Some(b"true") => true,
             Some(b"false") => false,
             _ => return self.refuse("true or false"),
@@ -165,7 +178,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.walk.int() {
+        match self.walk.quick_int() {
             Some(value @ 0..) => visitor.visit_u64(value.cast_unsigned()),
             Some(value) => visitor.visit_i64(value),
             None => visit_big(self.big("an integer")?, visitor),
@@ -174,7 +187,10 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        let number = self.walk.float().or_else(|| Some(self.walk.int()? as f64));
+        let number = self
+            .walk
+            .quick_float()
+            .or_else(|| Some(self.walk.int()? as f64));
         visitor.visit_f64(match number {
             Some(value) => value,
             None => big_to_float(self.big("a number")?)?,
@@ -183,7 +199,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        if let Some(bytes) = self.walk.binary() {
+        if let Some(bytes) = self.walk.quick_binary() {
             let text =
                 str::from_utf8(bytes).map_err(|_| ConvertError::new("the binary is not UTF-8"))?;
             return visitor.visit_borrowed_str(text);
@@ -209,7 +225,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.walk.binary().or_else(|| self.walk.string()) {
+        match self.walk.quick_binary().or_else(|| self.walk.string()) {
             Some(bytes) => visitor.visit_borrowed_bytes(bytes),
             None if { self.walk }.list().is_some() => self.deserialize_seq(visitor),
             None => self.refuse("a binary"),
@@ -275,8 +291,8 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
     #[inline]
     fn deserialize_tuple<V: Visitor<'de>>(self, size: usize, visitor: V) -> Result<V::Value> {
         self.nested(|inner| {
-            let start = inner.walk;
-            match inner.walk.tuple() == Some(size) {
+            let start = inner.walk.bookmark();
+            match inner.walk.quick_tuple() == Some(size) {
                 true => parts::elements(inner, size, visitor),
                 false => Err(ConvertError::expected(
                     format_args!("a tuple of {size}"),
@@ -303,7 +319,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         name: &'static str,
-        fields: &'static [&'static str],
+        fields: Names,
         visitor: V,
     ) -> Result<V::Value> {
         self.nested(|inner| parts::map(inner, Some(name), fields, visitor))
@@ -312,7 +328,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         name: &str,
-        variants: &'static [&'static str],
+        variants: Names,
         visitor: V,
     ) -> Result<V::Value> {
         let is_result = name == "Result" && variants == ["Ok", "Err"];

@@ -7,10 +7,10 @@ use serde_core::{
 
 use super::{
     ConvertError, STRUCT_KEY,
-    de::{Deserializer, Result},
+    de::{Deserializer, Names, Result},
     is_elixir_module,
 };
-use crate::{AtomRef, Token, Walk};
+use crate::{Token, Walk};
 
 /// Reads the next `count` values.
 #[inline]
@@ -19,7 +19,38 @@ pub(super) fn elements<'de, V: Visitor<'de>>(
     count: usize,
     visitor: V,
 ) -> Result<V::Value> {
-    Elements::new(from, count, &[], false).visit(visitor)
+    let mut tuple = Tuple {
+        from,
+        indices: 0..count,
+    };
+    let value = visitor.visit_seq(&mut tuple)?;
+    match tuple.indices.is_empty() {
+        true => Ok(value),
+        false => Err(ConvertError::new("too many elements")),
+    }
+}
+
+struct Tuple<'a, 'de> {
+    from: &'a mut Deserializer<'de>,
+    indices: core::ops::Range<usize>,
+}
+
+impl<'de> SeqAccess<'de> for Tuple<'_, 'de> {
+    type Error = ConvertError;
+
+    #[inline(always)]
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
+        let Some(index) = self.indices.next() else {
+            return Ok(None);
+        };
+        seed.deserialize(&mut *self.from)
+            .map(Some)
+            .map_err(|error| error.at_index(index))
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.indices.len())
+    }
 }
 
 /// Reads a list, or a binary as the list of its bytes.
@@ -35,7 +66,14 @@ pub(super) fn list<'de, V: Visitor<'de>>(
             other => return Err(ConvertError::expected("a list", other)),
         },
     };
-    Elements::new(from, count, bytes, count > 0).visit(visitor)
+    let elements = Elements {
+        from,
+        left: count,
+        bytes,
+        has_tail: count > 0,
+        index: 0,
+    };
+    elements.visit(visitor)
 }
 
 struct Elements<'a, 'de> {
@@ -48,18 +86,7 @@ struct Elements<'a, 'de> {
     index: usize,
 }
 
-impl<'a, 'de> Elements<'a, 'de> {
-    #[inline]
-    fn new(from: &'a mut Deserializer<'de>, left: usize, bytes: &'de [u8], has_tail: bool) -> Self {
-        Self {
-            from,
-            left,
-            bytes,
-            has_tail,
-            index: 0,
-        }
-    }
-
+impl<'de> Elements<'_, 'de> {
     #[inline]
     fn visit<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value> {
         let value = visitor.visit_seq(&mut self)?;
@@ -71,11 +98,15 @@ impl<'a, 'de> Elements<'a, 'de> {
     }
 
     /// A list may arrive in pieces: `[1 | [2]]`.
-    #[inline]
+    #[inline(always)]
     fn follow_tail(&mut self) -> Result<()> {
         if self.left > 0 || !self.has_tail {
             return Ok(());
         }
+        self.read_tail()
+    }
+
+    fn read_tail(&mut self) -> Result<()> {
         match self.from.walk.list() {
             Some(count) => self.left = count,
             None => {
@@ -155,7 +186,7 @@ impl<'de> de::Deserializer<'de> for Byte {
 pub(super) fn map<'de, V: Visitor<'de>>(
     from: &mut Deserializer<'de>,
     name: Option<&'static str>,
-    fields: &'static [&'static str],
+    fields: Names,
     visitor: V,
 ) -> Result<V::Value> {
     let Some(left) = from.walk.map() else {
@@ -167,6 +198,7 @@ pub(super) fn map<'de, V: Visitor<'de>>(
         left,
         name,
         fields,
+        later: fields,
     };
     let value = visitor.visit_map(&mut pairs)?;
     match pairs.left {
@@ -181,19 +213,20 @@ struct Pairs<'a, 'de> {
     /// The last key, for the path of an error.
     key: Walk<'de>,
     name: Option<&'static str>,
-    fields: &'static [&'static str],
+    fields: Names,
+    /// The fields after the last one read.
+    later: Names,
 }
 
 impl Pairs<'_, '_> {
-    /// Reads a key that names a field. Comparing is cheaper than checking UTF-8.
-    #[inline]
+    /// Reads a key that names a field. Keys often come in the order of the fields.
+    #[inline(always)]
     fn field(&mut self) -> Option<&'static str> {
-        let mut ahead = self.from.walk;
-        let key = ahead.atom().and_then(AtomRef::as_bytes)?;
-        let field = self.fields.iter().find(|field| {
-            field.len() == key.len() && field.bytes().zip(key).all(|(a, b)| a == *b)
-        })?;
-        self.from.walk = ahead;
+        let (field, later) = self
+            .from
+            .one_of(self.later)
+            .or_else(|| self.from.one_of(self.fields))?;
+        self.later = later;
         Some(field)
     }
 
@@ -221,7 +254,7 @@ impl<'de> MapAccess<'de> for Pairs<'_, 'de> {
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         while let Some(left) = self.left.checked_sub(1) {
             self.left = left;
-            self.key = self.from.walk;
+            self.key = self.from.walk.bookmark();
             if let Some(name) = self.name {
                 if let Some(field) = self.field() {
                     return seed

@@ -7,7 +7,7 @@ use serde_core::de::{
 
 use super::{
     ConvertError,
-    de::{Deserializer, Result},
+    de::{Deserializer, Names, Result},
     parts,
 };
 use crate::{Token, Walk};
@@ -15,19 +15,18 @@ use crate::{Token, Walk};
 pub(super) fn read<'de, V: Visitor<'de>>(
     from: &mut Deserializer<'de>,
     is_result: bool,
-    variants: &'static [&'static str],
+    variants: Names,
     visitor: V,
 ) -> Result<V::Value> {
-    let start = from.walk;
+    let start = from.walk.bookmark();
     let values = from
         .walk
-        .tuple()
+        .quick_tuple()
         .map_or(Some(0), |size| size.checked_sub(1));
-    let name = from.walk;
-    let is_name = match name.peek() {
-        Some(Token::Atom(atom)) => !is_result || atom == "ok" || atom == "error",
-        Some(Token::Binary(_)) => !is_result,
-        _ => false,
+    let name = from.walk.bookmark();
+    let is_name = match name.bookmark().quick_atom() {
+        Some(text) => !is_result || matches!(text, b"ok" | b"error"),
+        None => !is_result && matches!(name.peek(), Some(Token::Atom(_) | Token::Binary(_))),
     };
     let Some(values) = values.filter(|_| is_name) else {
         let expected = match is_result {
@@ -51,10 +50,11 @@ struct Variant<'a, 'de> {
     /// How many values follow the name.
     values: usize,
     is_result: bool,
-    variants: &'static [&'static str],
+    variants: Names,
 }
 
 impl<'de> Variant<'_, 'de> {
+    #[inline]
     fn values<T>(
         self,
         count: usize,
@@ -84,10 +84,13 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
     type Error = ConvertError;
     type Variant = Self;
 
+    #[inline]
     fn variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<(T::Value, Self)> {
         let variant = if self.is_result {
             let is_ok = self.from.walk.atom().is_some_and(|atom| atom == "ok");
             seed.deserialize(StrDeserializer::new(if is_ok { "Ok" } else { "Err" }))
+        } else if let Some((name, _)) = self.from.one_of(self.variants) {
+            seed.deserialize(StrDeserializer::new(name))
         } else {
             seed.deserialize(&mut *self.from)
         };
@@ -98,6 +101,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
 impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
     type Error = ConvertError;
 
+    #[inline]
     fn unit_variant(self) -> Result<()> {
         if self.values == 0 || !self.is_other() {
             return self.values(0, |_| Ok(()));
@@ -119,11 +123,7 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
         self.values(count, |from| parts::elements(from, count, visitor))
     }
 
-    fn struct_variant<V: Visitor<'de>>(
-        self,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value> {
+    fn struct_variant<V: Visitor<'de>>(self, fields: Names, visitor: V) -> Result<V::Value> {
         self.values(1, |from| from.deserialize_struct("", fields, visitor))
     }
 }
