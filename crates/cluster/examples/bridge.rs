@@ -36,7 +36,7 @@ async fn bill(node: &Node, app: &NodeName, order: Result<Order, Error>) -> Resul
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let app = std::env::args().nth(1).ok_or("usage: bridge NODE")?;
-    let app: NodeName = app.parse()?;
+    let app: NodeName = app.parse().map_err(Error::from)?;
     let cookie = std::env::var("RELEASE_COOKIE")?;
     let node = Node::builder("bridge@127.0.0.1").cookie(cookie);
     let node = node.start().await?;

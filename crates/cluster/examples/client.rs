@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use trunkline::{Node, NodeName, atom};
+use trunkline::{Error, Node, NodeName, atom};
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -25,7 +25,7 @@ enum Refusal {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let app = std::env::args().nth(1).ok_or("usage: client NODE")?;
-    let app: NodeName = app.parse()?;
+    let app: NodeName = app.parse().map_err(Error::from)?;
     let cookie = std::env::var("RELEASE_COOKIE")?;
     let node = Node::builder("client@127.0.0.1").cookie(cookie);
     let node = node.hidden().start().await?;

@@ -3,6 +3,7 @@
 
 mod errors;
 mod examples;
+mod joining;
 mod pubsub;
 mod servers;
 

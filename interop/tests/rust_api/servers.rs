@@ -101,7 +101,12 @@ pub(crate) async fn global_name_and_erl_call_reach_a_server(app: &App, node: &No
 
     let address = format!("127.0.0.1:{}", node.core().port().unwrap());
     let mut erl_call = Command::new("erl_call");
-    erl_call.args(["-address", &address, "-c", COOKIE, "-h", "tool@127.0.0.1"]);
-    erl_call.args(["-timeout", "90", "-a", "gen_server call [shared, {add, 1}]"]);
+    erl_call.args(["-address", &address, "-c", COOKIE, "-h", "tool"]);
+    erl_call.args([
+        "-timeout",
+        "90",
+        "-a",
+        "gen_server call [shared, {add, 1}, infinity]",
+    ]);
     assert_eq!(run(&mut erl_call).unwrap(), "42");
 }

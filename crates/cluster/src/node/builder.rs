@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 use std::net::{IpAddr, Ipv4Addr};
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -97,7 +98,7 @@ impl<C> NodeBuilder<C> {
         self
     }
 
-    /// The addresses to listen on. With none, the node only dials. Default: all addresses, or only
+    /// The addresses to listen on. A hidden node may have none. Default: all addresses, or only
     /// loopback if the node's name has a loopback host.
     pub fn listen(mut self, addresses: impl Into<Vec<IpAddr>>) -> Self {
         self.settings.addresses = Some(addresses.into());
@@ -153,7 +154,7 @@ impl<C> NodeBuilder<C> {
     /// # Errors
     /// If the name or the cookie is not valid, or the name or the port is taken.
     // The box keeps the bound out of the future's type, so a missing cookie is reported once.
-    pub fn start(self) -> std::pin::Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
+    pub fn start(self) -> Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
     where
         C: HasCookie,
     {

@@ -11,7 +11,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 async fn alone() -> Node {
     let node = Node::builder("alone@127.0.0.1").cookie("secret");
-    node.listen([]).start().await.unwrap()
+    node.without_epmd(0).start().await.unwrap()
 }
 
 /// Stops for the reason that it is called with, and reports its `terminate`.
