@@ -1,5 +1,6 @@
 //! The settings of a node reach its discovery.
 
+use tokio::net::UdpSocket;
 use trunkline::{Node, Tls, Topology};
 use trunkline_interop::certificates::{Certificates, arguments};
 use trunkline_interop::otp::{Epmd, Otp, Release};
@@ -8,7 +9,7 @@ use trunkline_interop::wait;
 use crate::{COOKIE, LIMIT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn guest_joins_over_tls_without_an_alarm() -> anyhow::Result<()> {
+async fn guest_joins_by_dns_over_tls_without_an_alarm() -> anyhow::Result<()> {
     let (epmd, certificates) = (Epmd::start()?, Certificates::new("test")?);
     certificates.issue("node", "127.0.0.1")?;
     let optfile = certificates.mutual("node", "")?;
@@ -19,7 +20,17 @@ async fn guest_joins_over_tls_without_an_alarm() -> anyhow::Result<()> {
     let node = Node::builder("guest@127.0.0.1").cookie(COOKIE);
     let node = node.epmd_port(epmd.port).tls(Tls::from_optfile(optfile)?);
     let node = node.start().await?;
-    node.join(Topology::nodes([app.name()])).await?;
+    let name_server = UdpSocket::bind("127.0.0.1:0").await?;
+    let dns = Topology::dns("app.internal.")
+        .option("node_basename", "app")
+        .option("nameservers", [name_server.local_addr()?])
+        .option("resource_types", ["a"])
+        .option("polling_interval", "100ms");
+    node.join(dns).await?;
+    // An alarm would need four answers.
+    for _ in 0..8 {
+        tokio::time::timeout(LIMIT, answer_with_loopback(&name_server)).await??;
+    }
     node.wait_for_nodes(1, LIMIT).await?;
     wait::until("the app lists the guest", LIMIT, || {
         (app.eval("nodes()").ok()? == "['guest@127.0.0.1']").then_some(())
@@ -27,4 +38,17 @@ async fn guest_joins_over_tls_without_an_alarm() -> anyhow::Result<()> {
     let topology = &node.cluster().unwrap().status().engine.topologies[0];
     assert_eq!((topology.lists_self, topology.alarm), (false, None));
     Ok(())
+}
+
+/// Answers one query with the record `A 127.0.0.1` (RFC 1035, section 4.1).
+async fn answer_with_loopback(socket: &UdpSocket) -> std::io::Result<usize> {
+    let mut query = [0; 512];
+    let (_, client) = socket.recv_from(&mut query).await?;
+    let (id, body) = (&query[..2], &query[12..]);
+    let question = &body[..body.iter().position(|byte| *byte == 0).unwrap() + 5];
+    let header = [0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0];
+    let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1];
+    socket
+        .send_to(&[id, &header, question, &record].concat(), client)
+        .await
 }
