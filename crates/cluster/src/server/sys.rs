@@ -45,7 +45,7 @@ impl<S: GenServer> Running<S> {
             true => atom!("suspended"),
             false => atom!("running"),
         };
-        let module = Atom::new(std::any::type_name::<S>()).unwrap_or_else(|_| atom!("gen_server"));
+        let module = Atom::new(std::any::type_name::<S>()).unwrap_or(atom!("gen_server"));
         let dictionary = term!([
             {(atom!("$initial_call")), {(module), init, 1}},
             {(atom!("$ancestors")), [(&self.parent)]}
