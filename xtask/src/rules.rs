@@ -102,6 +102,7 @@ const CORE_DEPENDENCIES: &[&str] = &[
     "md-5",
     "miniz_oxide",
     "once_cell",
+    "serde",
     "serde_core",
     "subtle",
     "thiserror",

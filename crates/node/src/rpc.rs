@@ -272,3 +272,36 @@ impl From<SendError> for RpcError {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use trunkline_proto::Cookie;
+
+    use super::*;
+    use crate::Target;
+
+    #[tokio::test]
+    async fn only_the_smaller_of_two_followers_keeps_its_tick_time() {
+        let start = async |name: &str, follows| {
+            let node = Node::builder(name.parse().unwrap()).cookie(Cookie::new("monster").unwrap());
+            let node = node
+                .listen([[127, 0, 0, 1].into()], 0)
+                .epmd(None)
+                .connect_timeout(Duration::from_secs(60));
+            let node = node.follow_tick_time(follows).start().await.unwrap();
+            node.serve_calls();
+            node
+        };
+        let me = start("b@127.0.0.1", true).await;
+        for (name, follows, leads) in [
+            ("a@127.0.0.1", true, false),
+            ("c@127.0.0.1", true, true),
+            ("d@127.0.0.1", false, false),
+        ] {
+            let peer = start(name, follows).await;
+            let target = Target::new(peer.name().clone()).on_port(peer.port().unwrap());
+            let connection = me.router.connect(&target).await.unwrap();
+            assert_eq!(leads_tick_time(&me.router, &connection, 4).await, leads);
+        }
+    }
+}

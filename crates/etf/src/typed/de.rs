@@ -27,9 +27,9 @@ impl<'de> Deserializer<'de> {
     }
 
     /// Reads the next value, which has parts.
-    #[inline]
+    #[inline(always)]
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let (start, depth) = (self.walk.bookmark(), self.depth);
+        let (start, depth) = (self.walk.position(), self.depth);
         self.depth = depth.saturating_add(1);
         let result = match depth < MAX_DEPTH {
             true => read(self),
@@ -37,7 +37,7 @@ impl<'de> Deserializer<'de> {
         };
         self.depth = depth;
         if result.is_err() {
-            self.walk = start;
+            self.walk = self.walk.at(start);
             self.walk.part();
         }
         result
@@ -52,9 +52,9 @@ impl<'de> Deserializer<'de> {
     }
 
     /// Moves past `nil` or `undefined`.
-    #[inline]
+    #[inline(always)]
     fn skip_nil(&mut self) -> bool {
-        let mut ahead = self.walk.bookmark();
+        let mut ahead = self.walk;
         let found = matches!(ahead.quick_atom(), Some(b"nil" | b"undefined"));
         if found {
             self.walk = ahead;
@@ -66,14 +66,15 @@ impl<'de> Deserializer<'de> {
     /// cheaper than checking UTF-8.
     #[inline(always)]
     pub(super) fn one_of(&mut self, names: Names) -> Option<(&'static str, Names)> {
-        let mut ahead = self.walk.bookmark();
+        let mut ahead = self.walk;
         let text = ahead.quick_atom()?;
         let mut names = names.iter();
-        let name = names.find(|name| name.as_bytes() == text)?;
+        let name = names.find(|name| same(name.as_bytes(), text))?;
         self.walk = ahead;
         Some((name, names.as_slice()))
     }
 
+    #[cold]
     fn big(&mut self, expected: &str) -> Result<BigInt<'de>> {
         let Some(Token::Big(value)) = self.walk.peek() else {
             return self.refuse(expected);
@@ -93,6 +94,7 @@ impl<'de> Deserializer<'de> {
     }
 }
 
+#[cold]
 fn visit_big<'de, V: Visitor<'de>>(value: BigInt<'_>, visitor: V) -> Result<V::Value> {
     if let Some(value) = value.to_u64() {
         return visitor.visit_u64(value);
@@ -120,9 +122,25 @@ fn text_of(atom: AtomRef<'_>) -> Option<&str> {
     str::from_utf8(atom.as_bytes()?).ok()
 }
 
+/// `a == b`, without a call of `memcmp` for short names.
+#[inline(always)]
+fn same(a: &[u8], b: &[u8]) -> bool {
+    #[inline(always)]
+    fn ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+        a.first_chunk::<N>() == b.first_chunk() && a.last_chunk::<N>() == b.last_chunk()
+    }
+    a.len() == b.len()
+        && match a.len() {
+            2..4 => ends::<2>(a, b),
+            4..8 => ends::<4>(a, b),
+            8..=16 => ends::<8>(a, b),
+            _ => a == b,
+        }
+}
+
 macro_rules! forward {
     ($target:ident: $($method:ident)*) => {$(
-        #[inline]
+        #[inline(always)]
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
             self.$target(visitor)
         }
@@ -166,7 +184,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        let mut ahead = self.walk.bookmark();
+        let mut ahead = self.walk;
         let value = match ahead.quick_atom() {
             Some(b"true") => true,
             Some(b"false") => false,
@@ -176,7 +194,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         visitor.visit_bool(value)
     }
 
-    #[inline]
+    #[inline(always)]
     fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.walk.quick_int() {
             Some(value @ 0..) => visitor.visit_u64(value.cast_unsigned()),
@@ -185,7 +203,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         let number = self
             .walk
@@ -288,15 +306,15 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         self.nested(|inner| parts::list(inner, visitor))
     }
 
-    #[inline]
+    #[inline(always)]
     fn deserialize_tuple<V: Visitor<'de>>(self, size: usize, visitor: V) -> Result<V::Value> {
         self.nested(|inner| {
-            let start = inner.walk.bookmark();
+            let start = inner.walk.position();
             match inner.walk.quick_tuple() == Some(size) {
                 true => parts::elements(inner, size, visitor),
                 false => Err(ConvertError::expected(
                     format_args!("a tuple of {size}"),
-                    start.peek(),
+                    inner.walk.at(start).peek(),
                 )),
             }
         })

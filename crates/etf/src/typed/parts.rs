@@ -10,21 +10,21 @@ use super::{
     de::{Deserializer, Names, Result},
     is_elixir_module,
 };
-use crate::{Token, Walk};
+use crate::Token;
 
 /// Reads the next `count` values.
-#[inline]
+#[inline(always)]
 pub(super) fn elements<'de, V: Visitor<'de>>(
     from: &mut Deserializer<'de>,
     count: usize,
     visitor: V,
 ) -> Result<V::Value> {
-    let mut tuple = Tuple {
+    let mut indices = 0..count;
+    let value = visitor.visit_seq(Tuple {
         from,
-        indices: 0..count,
-    };
-    let value = visitor.visit_seq(&mut tuple)?;
-    match tuple.indices.is_empty() {
+        indices: &mut indices,
+    })?;
+    match indices.is_empty() {
         true => Ok(value),
         false => Err(ConvertError::new("too many elements")),
     }
@@ -32,7 +32,7 @@ pub(super) fn elements<'de, V: Visitor<'de>>(
 
 struct Tuple<'a, 'de> {
     from: &'a mut Deserializer<'de>,
-    indices: core::ops::Range<usize>,
+    indices: &'a mut core::ops::Range<usize>,
 }
 
 impl<'de> SeqAccess<'de> for Tuple<'_, 'de> {
@@ -193,7 +193,7 @@ pub(super) fn map<'de, V: Visitor<'de>>(
         return from.refuse("a map");
     };
     let mut pairs = Pairs {
-        key: from.walk,
+        key: 0,
         from,
         left,
         name,
@@ -210,8 +210,8 @@ pub(super) fn map<'de, V: Visitor<'de>>(
 struct Pairs<'a, 'de> {
     from: &'a mut Deserializer<'de>,
     left: usize,
-    /// The last key, for the path of an error.
-    key: Walk<'de>,
+    /// The position of the last key, for the path of an error.
+    key: usize,
     name: Option<&'static str>,
     fields: Names,
     /// The fields after the last one read.
@@ -250,11 +250,11 @@ impl Pairs<'_, '_> {
 impl<'de> MapAccess<'de> for Pairs<'_, 'de> {
     type Error = ConvertError;
 
-    #[inline]
+    #[inline(always)]
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         while let Some(left) = self.left.checked_sub(1) {
             self.left = left;
-            self.key = self.from.walk.bookmark();
+            self.key = self.from.walk.position();
             if let Some(name) = self.name {
                 if let Some(field) = self.field() {
                     return seed
@@ -270,10 +270,10 @@ impl<'de> MapAccess<'de> for Pairs<'_, 'de> {
         Ok(None)
     }
 
-    #[inline]
+    #[inline(always)]
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value> {
         seed.deserialize(&mut *self.from)
-            .map_err(|error| error.at_key(self.key.peek()))
+            .map_err(|error| error.at_key(self.from.walk.at(self.key).peek()))
     }
 
     fn size_hint(&self) -> Option<usize> {

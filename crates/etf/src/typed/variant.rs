@@ -18,13 +18,13 @@ pub(super) fn read<'de, V: Visitor<'de>>(
     variants: Names,
     visitor: V,
 ) -> Result<V::Value> {
-    let start = from.walk.bookmark();
+    let start = from.walk;
     let values = from
         .walk
         .quick_tuple()
         .map_or(Some(0), |size| size.checked_sub(1));
-    let name = from.walk.bookmark();
-    let is_name = match name.bookmark().quick_atom() {
+    let name = from.walk;
+    let is_name = match { name }.quick_atom() {
         Some(text) => !is_result || matches!(text, b"ok" | b"error"),
         None => !is_result && matches!(name.peek(), Some(Token::Atom(_) | Token::Binary(_))),
     };

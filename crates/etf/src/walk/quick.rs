@@ -64,13 +64,20 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// A copy, field by field. A wide load of fields that were just stored stalls the processor.
+    /// How many bytes are left. This is cheaper to keep than a copy of the cursor.
     #[inline(always)]
-    pub(crate) fn bookmark(&self) -> Self {
-        Self {
-            rest: self.rest,
-            raw: self.raw,
-        }
+    pub(crate) fn position(&self) -> usize {
+        self.rest.len()
+    }
+
+    /// The cursor at an earlier [`position`](Self::position). Only for a walk over a whole `RawTerm`.
+    #[cold]
+    pub(crate) fn at(&self, position: usize) -> Self {
+        let bytes = self.raw.bytes();
+        let rest = bytes
+            .get(bytes.len().saturating_sub(position)..)
+            .unwrap_or_default();
+        Self { rest, ..*self }
     }
 
     #[inline(always)]
@@ -82,7 +89,7 @@ impl<'a> Walk<'a> {
     /// Passes a copy of the cursor, so that this one stays in registers.
     #[inline(always)]
     fn general<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
-        self.advance(self.bookmark().out_of_line(read)?)
+        self.advance(self.out_of_line(read)?)
     }
 
     #[cold]

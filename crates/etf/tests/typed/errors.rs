@@ -25,6 +25,7 @@ fn errors_give_the_path_and_no_values() {
         "#{width => 256}",
         "width: expected u8, got an integer that does not fit",
     );
+    fails::<Size>("#{widtx => 1, xidth => 1}", "missing field `width`");
     fails::<Ask>("{add, 1, 2}", "add: expected 1 value after the name, got 2");
     fails::<Ask>("{get, 1}", "get: expected 0 values after the name, got 1");
     fails::<Ask>(
