@@ -3,7 +3,7 @@
 %%
 %% `erl -name driver@127.0.0.1 ... -s conform start -launcher PORT [-groups NAME...]`
 -module(conform).
--export([start/0]).
+-export([start/0, start_visible/0]).
 
 %% Lanes run side by side, the groups of a lane one after another.
 lanes() ->
@@ -20,11 +20,15 @@ lanes() ->
 %% A case that takes longer is stuck.
 -define(LIMIT, 300000).
 
-start() ->
+start() -> run(lanes()).
+
+start_visible() -> run([[global_cases], [conflicts_cases], [partitions_cases], [pg_cases]]).
+
+run(All) ->
     {Main, _} = launcher:start(main),
     true = net_kernel:connect_node(Main),
     Wanted = wanted(),
-    Lanes = [[Group || Group <- Lane, Wanted(Group)] || Lane <- lanes()],
+    Lanes = [[Group || Group <- Lane, Wanted(Group)] || Lane <- All],
     Running = [spawn_monitor(fun() -> exit({ran, lane(Lane, Main)}) end) || Lane <- Lanes],
     Failed = lists:sum([ended(Runner) || Runner <- Running]),
     io:format("done ~b failed~n", [Failed]),

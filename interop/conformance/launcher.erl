@@ -7,6 +7,7 @@ start(Prefix) -> start(Prefix, []).
 
 %% Options: {cookie, C}, {dial, Node}, {ticktime, Seconds}, {setuptime, Seconds}, {tls, File}, {min, Port}, {max, Port},
 %% {atoms, cached}: through the atom cache, which OTP does always.
+%% {visible, mesh}, or {visible, alone} for OTP with `connect_all false`. {otp, Release}: an OTP node, whatever the subject is.
 start(Prefix, Options) ->
     Node = name(Prefix),
     {Node, launch(Node, Options)}.

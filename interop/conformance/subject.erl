@@ -116,6 +116,25 @@ do({spawn, Node, M, F, Args, Options}) ->
         {spawn_reply, Request, ok, Pid} -> {ok, Pid, Request};
         {spawn_reply, Request, error, Reason} -> {error, Reason}
     end;
+%% -- global and pg --
+do({global, register, Name}) -> global:register_name(Name, self()) =:= yes;
+do({global, register, Name, Method}) -> global:register_name(Name, self(), Method) =:= yes;
+do({global, unregister, Name}) -> global:unregister_name(Name);
+do({global, whereis, Name}) -> global:whereis_name(Name);
+do({global, names}) -> lists:sort(global:registered_names());
+do({global, try_lock, Resource}) -> global:set_lock({Resource, self()}, [node() | nodes()], 0);
+do({global, unlock, Resource}) -> global:del_lock({Resource, self()});
+do({global, sync}) -> global:sync();
+do({global, disconnect}) -> lists:sort(global:disconnect());
+do({global, nodes}) -> lists:sort(nodes());
+do({pg, start, Scope}) -> {ok, _} = pg:start(Scope), ok;
+do({pg, join, Scope, Group}) -> pg:join(Scope, Group, self());
+do({pg, leave, Scope, Group}) -> pg:leave(Scope, Group, self()) =:= ok;
+do({pg, members, Scope, Group}) -> lists:sort(pg:get_members(Scope, Group));
+do({pg, local_members, Scope, Group}) -> lists:sort(pg:get_local_members(Scope, Group));
+do({pg, groups, Scope}) -> lists:sort(pg:which_groups(Scope));
+do({pg, monitor, Scope, Group}) -> element(2, pg:monitor(Scope, Group));
+do({pg, monitor, Scope}) -> element(2, pg:monitor_scope(Scope));
 %% -- the node --
 do({connect, Node}) -> net_kernel:connect_node(Node) =:= true;
 do({disconnect, Node}) -> erlang:disconnect_node(Node) =:= true;
@@ -123,6 +142,7 @@ do(nodes) -> lists:sort(nodes(connected));
 do({monitor_node, Node, Bool}) -> monitor_node(Node, Bool), ok;
 do({monitor_nodes, Bool}) ->
     net_kernel:monitor_nodes(Bool, [nodedown_reason, {node_type, all}]);
+do(is_otp) -> true;
 do(stop) -> spawn(fun() -> init:stop() end), ok;
 do(halt) -> spawn(fun() -> timer:sleep(20), halt(0) end), ok.
 
@@ -181,4 +201,5 @@ arriving(Deadline, S) ->
 %% What a node says of its connections, in the words that both kinds of subject have.
 tidy({nodeup, Node, _}) -> {nodeup, Node};
 tidy({nodedown, Node, Info}) -> {nodedown, Node, proplists:get_value(nodedown_reason, Info)};
+tidy({Ref, Verb, Group, Pids}) when is_reference(Ref), Verb =:= join orelse Verb =:= leave -> {Verb, Group, Pids};
 tidy(Message) -> Message.

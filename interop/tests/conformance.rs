@@ -16,7 +16,17 @@ use anyhow::Result;
 use trunkline_interop::otp::Release::{Otp25, Otp27};
 
 use subject::Kind;
-use world::run;
+use world::{run, run_visible};
+
+#[test]
+fn visible_rust_in_mixed_meshes() -> Result<()> {
+    run_visible(Kind::Rust)
+}
+
+#[test]
+fn visible_otp27_in_mixed_meshes() -> Result<()> {
+    run_visible(Kind::Otp(Otp27))
+}
 
 #[test]
 fn rust_judged_by_otp25() -> Result<()> {

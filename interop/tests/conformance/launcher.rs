@@ -102,10 +102,11 @@ impl Launcher {
     }
 
     fn start(&self, order: Order<'_>) -> Result<usize> {
-        let command = self.kind.command(order, &self.beams, self.epmd_port)?;
+        let kind = self.kind.or_ordered(order);
+        let command = kind.command(order, &self.beams, self.epmd_port)?;
         let log = tempfile::Builder::new().tempfile_in(self.logs.path())?;
         let (_, log) = log.keep()?;
-        let _turn = match self.kind {
+        let _turn = match kind {
             Kind::Otp(_) => Some(Turn::of(1)?),
             Kind::Rust => None,
         };

@@ -43,6 +43,16 @@ impl<'a> Order<'a> {
 }
 
 impl Kind {
+    /// The option `otp` asks for a node of that release instead of a subject.
+    pub(crate) fn or_ordered(self, order: Order<'_>) -> Self {
+        match order.get("otp") {
+            Some("25") => Self::Otp(Release::Otp25),
+            Some("27") => Self::Otp(Release::Otp27),
+            Some("29") => Self::Otp(Release::Otp29),
+            _ => self,
+        }
+    }
+
     /// The command that starts it, registered with the port mapper on `epmd_port`.
     pub(crate) fn command(self, order: Order<'_>, beams: &Path, epmd_port: u16) -> Result<Command> {
         let Self::Otp(release) = self else {
@@ -50,8 +60,13 @@ impl Kind {
         };
         let mut command = erl(release, beams, epmd_port)?;
         let cookie = order.get("cookie").unwrap_or("monster");
+        match order.get("visible") {
+            None => command.args(["-hidden", "-connect_all", "false"]),
+            Some("alone") => command.args(["-connect_all", "false"]),
+            Some(_) => &mut command,
+        };
         command
-            .args(["-hidden", "-name", order.name(), "-setcookie", cookie])
+            .args(["-name", order.name(), "-setcookie", cookie])
             .args(["-s", "subject", "start"]);
         for (key, parameter) in [
             ("ticktime", "net_ticktime"),
@@ -92,7 +107,7 @@ pub(crate) fn erl(release: Release, beams: &Path, epmd_port: u16) -> Result<Comm
     ];
     let mut command = release.command("erl", &shared).context("an erl")?;
     command
-        .args(["-noinput", "-start_epmd", "false", "-connect_all", "false"])
+        .args(["-noinput", "-start_epmd", "false"])
         .arg("-pa")
         .arg(beams)
         .env("ERL_EPMD_PORT", epmd_port.to_string())

@@ -21,6 +21,15 @@ const SUITE: Duration = Duration::from_secs(1200);
 
 /// Runs the suite on `driver` against `kind`.
 pub(crate) fn run(kind: Kind, driver: Release) -> Result<()> {
+    run_lanes("start", kind, driver)
+}
+
+/// Runs the groups for visible nodes. They start nodes of all releases themselves.
+pub(crate) fn run_visible(kind: Kind) -> Result<()> {
+    run_lanes("start_visible", kind, Release::Otp25)
+}
+
+fn run_lanes(function: &str, kind: Kind, driver: Release) -> Result<()> {
     let start = Instant::now();
     let epmd = Epmd::start()?;
     let launcher = launcher::start(kind, beams()?, epmd.port)?;
@@ -30,7 +39,7 @@ pub(crate) fn run(kind: Kind, driver: Release) -> Result<()> {
     let mut command = erl(driver, &beams()?, epmd.port)?;
     command
         .args(["-name", "driver@127.0.0.1", "-setcookie", "monster"])
-        .args(["-s", "conform", "start"])
+        .args(["-connect_all", "false", "-s", "conform", function])
         .args(["-launcher", &launcher.port.to_string()])
         .arg("-vectors")
         .arg(workspace::root().join("crates/etf/tests/vectors"))

@@ -39,6 +39,8 @@ mod partitions;
 mod server;
 mod state;
 mod table;
+#[cfg(test)]
+mod tests;
 mod wire;
 
 use std::fmt;
@@ -180,6 +182,11 @@ impl Global {
             return Vec::new();
         };
         server.catch_up().await;
+        // A dial in progress would join the mesh again.
+        server
+            .wait(|state| state.dialled.is_empty().then_some(()))
+            .await
+            .ok();
         let nodes = server.update(State::leave);
         let gone = server.wait(|state| {
             let is_leaving = |node| matches!(state.peers.get(node), Some(Peer::Leaving));

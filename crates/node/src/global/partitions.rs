@@ -89,10 +89,12 @@ impl State {
             // The other node disconnects, so that it doesn't report this connection as lost.
             self.send(node, term!({remove_connection, (&self.me.node)}));
             self.forget(node);
-            self.effects.extend([
-                Effect::ExpectDisconnect(node.clone()),
-                Effect::Excluded(node.clone()),
-            ]);
+            if self.peers.contains_key(node) && self.asked_to_leave.insert(node.clone()) {
+                self.effects.extend([
+                    Effect::ExpectDisconnect(node.clone()),
+                    Effect::Excluded(node.clone()),
+                ]);
+            }
         }
         Some(())
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Term, atom};
+use trunkline_proto::Flags;
 
 use super::GlobalError;
 use super::state::{Effect, State};
@@ -59,6 +60,17 @@ impl Server {
             });
         }
         self.update_both(|_, service| service.stop());
+        // On a node that is stopping, a new process ends at once.
+        let was_killed = self.node.is_alive(&self.node.process().pid());
+        let router = &self.node.router;
+        if was_killed && router.settings.flags.contains(Flags::PUBLISHED) {
+            // Otherwise `global:sync()` would hang on every new peer. OTP halts in this case.
+            tracing::error!(
+                "the node closes all its connections · global_name_server was killed · restart the node"
+            );
+            router.close();
+            router.disconnect_all();
+        }
     }
 
     /// Calls `look`, which must cause no effects.

@@ -54,6 +54,8 @@ pub(super) struct State {
     pub(super) peers: BTreeMap<Atom, Peer>,
     /// The other nodes of this partition, with their protocol versions. Each is connected or dialled.
     pub(super) known: BTreeMap<Atom, u64>,
+    /// The peers for which an [`Effect::ExpectDisconnect`] runs.
+    pub(super) asked_to_leave: HashSet<Atom>,
     pub(super) exchange: Option<Exchange>,
     pub(super) losses: Losses,
     pub(super) last_tag: u64,
@@ -70,6 +72,7 @@ impl State {
             dialled: HashSet::new(),
             peers: BTreeMap::new(),
             known: BTreeMap::new(),
+            asked_to_leave: HashSet::new(),
             exchange: None,
             losses: Losses::new(incarnation),
             // A peer may still answer a tag of an earlier run.
@@ -112,6 +115,7 @@ impl State {
             self.report_loss(node);
         }
         self.connected.remove(node);
+        self.asked_to_leave.remove(node);
         self.known.remove(node);
         self.peers.remove(node);
         self.cancel_exchange(node);

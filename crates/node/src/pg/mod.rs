@@ -24,6 +24,8 @@ mod groups;
 mod monitor;
 mod scope;
 mod server;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 

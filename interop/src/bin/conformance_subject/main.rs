@@ -7,6 +7,7 @@ mod kept;
 mod node_commands;
 mod process_commands;
 mod puppet;
+mod visible_commands;
 mod words;
 
 use std::collections::HashMap;
@@ -63,9 +64,12 @@ async fn start(
         Ok(given.transpose()?.unwrap_or(default))
     };
     let ports = port("min", 0)?..=port("max", 0)?;
-    let builder = Node::builder(name)
+    let mut builder = Node::builder(name)
         .cookie(cookie)
         .listen_range([Ipv4Addr::LOCALHOST.into()], ports);
+    if options.contains_key("visible") {
+        builder = builder.visible();
+    }
     Ok(set_up(builder, options)?.start().await?)
 }
 

@@ -11,6 +11,10 @@ use crate::words;
 /// How long a node that stops in order may take.
 const SHUTDOWN: Duration = Duration::from_secs(5);
 
+fn failed(why: anyhow::Error) -> Term {
+    term!({failed, (&*why.to_string())})
+}
+
 impl Puppet {
     pub(crate) async fn node_command(&mut self, word: &str, args: &[Term]) -> Term {
         match (word, args) {
@@ -34,6 +38,8 @@ impl Puppet {
                 }
                 term!(true)
             }
+            ("global", [verb, args @ ..]) => self.global(verb, args).await.unwrap_or_else(failed),
+            ("pg", [verb, scope, args @ ..]) => self.pg(verb, scope, args).unwrap_or_else(failed),
             ("nodes", []) => {
                 let nodes = self.node.connected();
                 Term::list(nodes.iter().map(words::node_atom))
@@ -63,6 +69,7 @@ impl Puppet {
                 });
                 term!(ok)
             }
+            ("is_otp", []) => term!(false),
             ("halt", []) => std::process::exit(0),
             _ => term!({failed, unknown_command, (word)}),
         }

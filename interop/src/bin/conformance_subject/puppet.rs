@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout_at};
 use trunkline_etf::{Pid, Term, term};
+use trunkline_node::global::Lock;
 use trunkline_node::{Message, Node, NodeEvent, NodeEvents, Process};
 
 use crate::words;
@@ -24,6 +25,8 @@ pub(crate) struct Puppet {
     later: VecDeque<Term>,
     pub(crate) events: Option<NodeEvents>,
     pub(crate) serves: bool,
+    /// A process holds at most one global lock.
+    pub(crate) lock: Option<Lock>,
 }
 
 impl Puppet {
@@ -44,6 +47,7 @@ impl Puppet {
                 later: VecDeque::new(),
                 events: None,
                 serves: false,
+                lock: None,
             };
             puppet.run()
         })
