@@ -56,6 +56,22 @@ pub fn example(name: &str) -> PathBuf {
         .join(name)
 }
 
+/// The folder with the examples of the crate `trunkline`.
+///
+/// # Panics
+/// When they do not build.
+pub fn library_examples() -> &'static Path {
+    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
+    FOLDER.get_or_init(|| {
+        // `cargo xtask test` has built them with this selection. Another would rebuild dependencies.
+        let mut what = vec!["--workspace", "--exclude", "trunkline-interop"];
+        for name in ["hello", "worker", "client", "fleet", "bridge"] {
+            what.extend(["--example", name]);
+        }
+        build(&what).join("examples")
+    })
+}
+
 /// Builds a package of the workspace, and gives the folder of what is built.
 fn built(package: &str) -> PathBuf {
     build(&["--package", package])
