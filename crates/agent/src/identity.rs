@@ -14,7 +14,7 @@ use trunkline_discovery::strategies::{self, Names};
 use trunkline_node::epmd;
 use trunkline_proto::{Cookie, NodeName};
 
-use crate::config::{AgentConfig, ConfigError, NodeOptions};
+use crate::config::{AgentConfig, ConfigError, Mode, NodeOptions};
 use crate::erl_flags::ErlFlags;
 use crate::registered::visible_nodes;
 
@@ -65,11 +65,21 @@ impl Identity {
     /// 3. the name that the topologies or the platform give this host
     /// 4. the only visible node in the EPMD of this host
     ///
-    /// `Ok(None)` when none of them does.
+    /// `Ok(None)` when none of them does. A member is named as `trunkline env` names a release.
     ///
     /// # Errors
     /// A malformed name, a platform that doesn't answer, or several registered nodes.
     pub async fn find(config: &AgentConfig, env: &Env) -> Result<Option<Self>, ConfigError> {
+        if config.node.mode == Mode::Member {
+            return match platform::name(env, &config.own_name(env)).await {
+                Ok(named) => Ok(Some(named.into())),
+                Err(why) => Err(ConfigError::new(
+                    platform_error(&why).what,
+                    "mode = \"member\"",
+                    "name the member: [node] name, or RELEASE_NODE",
+                )),
+            };
+        }
         let options = NameOptions {
             // The node chose its name when it started, so don't make one up from this host's address.
             host_basename: None,

@@ -35,6 +35,7 @@ mod live_status;
 pub mod look;
 mod metrics;
 pub mod name;
+mod own_node;
 pub mod registered;
 mod reload;
 pub mod service;

@@ -165,6 +165,9 @@ fn keys_that_need_a_restart(old: &AgentConfig, new: &AgentConfig) -> Vec<&'stati
     if new.node.name != old.node.name {
         keys.push("[node] name");
     }
+    if new.node.mode != old.node.mode {
+        keys.push("[node] mode");
+    }
     if new.node.cookie != old.node.cookie {
         keys.push("[node] cookie");
     }

@@ -10,18 +10,19 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use trunkline::{AttachConfig, Attached, Cluster, ClusterConfig, ReadCookie};
+use trunkline::{AttachConfig, Cluster, ClusterConfig};
 use trunkline_discovery::platform::{Env, FoundCookie};
 use zeroize::Zeroizing;
 
 use crate::admin::{self, Guard, View};
-use crate::config::{AdminOptions, AgentConfig, ConfigError};
+use crate::config::{AdminOptions, AgentConfig, ConfigError, Mode};
 use crate::cookie::NodeCookie;
 use crate::error::AgentError;
 use crate::hosts::HostResolver;
 use crate::identity::{self, Identity};
 use crate::live_status::{LiveStatus, strategies};
 use crate::metrics::LinkCounters;
+use crate::own_node::OwnNode;
 use crate::reload::{self, Reloaded, Reloader};
 use crate::socket::{self, Claim, Folders, Secrets};
 use crate::start_log::{log_start, port_in_flags, warn_of_missing_socket, warn_of_two_names};
@@ -35,6 +36,7 @@ const ANSWERS_TIMEOUT: Duration = Duration::from_millis(500);
 /// what they announced. In both cases the node keeps its links, and the application notices nothing.
 #[derive(Debug)]
 pub struct Agent {
+    node: OwnNode,
     cluster: Cluster,
     status: Arc<LiveStatus>,
     reloader: Arc<Reloader>,
@@ -78,20 +80,15 @@ impl Agent {
             tls,
             ..AttachConfig::new(identity.node.clone(), cookie.current())
         };
-        let source = Arc::clone(&cookie) as Arc<dyn ReadCookie>;
-        let attached = Attached::start_with_cookie_source(attach, source).await;
-        let (attached, events) = attached.map_err(|error| {
-            let cure = "correct the node's name, [node] name";
-            AgentError::operation(error.to_string(), identity.node.to_string(), cure)
-        })?;
         let strategies = strategies(&topologies);
-        let environment = attached.environment();
         let cluster = ClusterConfig {
             engine: config.engine.clone(),
-            resolver: attached.resolver(),
             ..ClusterConfig::new(topologies)
         };
-        let cluster = Cluster::start(identity.node.clone(), attached, events, cluster);
+        let (node, cluster) = match config.node.mode {
+            Mode::Attach => OwnNode::attach(attach, cookie.clone(), cluster).await?,
+            Mode::Member => OwnNode::member(attach, cluster).await?,
+        };
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: identity.node.to_string(),
@@ -108,8 +105,8 @@ impl Agent {
         let stop = CancellationToken::new();
         let mut servers = JoinSet::new();
         servers.spawn(Arc::clone(&status).count_links(stop.clone()));
-        if status.release().is_none() {
-            servers.spawn(Arc::clone(&status).learn_release(environment, stop.clone()));
+        if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
+            servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }
         let view = Arc::clone(&status) as Arc<dyn View>;
         let guard = guard(&tcp, &config.admin)?;
@@ -132,6 +129,7 @@ impl Agent {
             servers.spawn(log_failure("the unix socket", unix));
         }
         Ok(Self {
+            node,
             cluster,
             status,
             reloader,
@@ -165,7 +163,7 @@ impl Agent {
         self.cluster.stop_dialling();
     }
 
-    /// Ends the agent within two seconds. The node keeps its links.
+    /// Ends the agent within two seconds. An attached node keeps its links.
     pub async fn shutdown(mut self) {
         self.cluster.stop_dialling();
         self.stop.cancel();
@@ -174,7 +172,7 @@ impl Agent {
         let servers = timeout(ANSWERS_TIMEOUT, async {
             while self.servers.join_next().await.is_some() {}
         });
-        let ((), _) = tokio::join!(cluster, servers);
+        let ((), (), _) = tokio::join!(cluster, self.node.shutdown(), servers);
     }
 }
 
@@ -226,7 +224,12 @@ async fn serve(
         }
     }
     systemd.tell("STOPPING=1");
-    tracing::info!("stopping, the node's links stay · {}", agent.status.node);
+    match agent.node {
+        OwnNode::Attached(_) => {
+            tracing::info!("stopping, the node's links stay · {}", agent.status.node)
+        }
+        OwnNode::Member(_) => tracing::info!("stopping · {}", agent.status.node),
+    }
     agent.shutdown().await;
     Ok(())
 }

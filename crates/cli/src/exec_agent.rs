@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use trunkline_agent::Agent;
+use trunkline_agent::config::Mode;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::Identity;
 use trunkline_discovery::platform::{Env, FoundCookie, Named};
@@ -21,6 +22,10 @@ pub(crate) async fn start(
     env: &Env,
 ) -> Result<Agent, Failure> {
     let mut config = cx.agent_config(env)?;
+    if config.node.mode == Mode::Member {
+        let what = "mode = \"member\" is for trunkline run: with exec, CMD is the node";
+        return Err(Failure::usage(what, "[node]", "leave the key out"));
+    }
     config.flags = flags;
     let identity = Identity {
         node: named.node.clone(),

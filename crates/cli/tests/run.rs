@@ -250,7 +250,6 @@ fn mistakes_are_reported_with_their_cure() {
     all += &said("", |c| c.env("ERL_EPMD_PORT", "0"));
     all += &said("[node]\ncookie = { env = 'UNSET' }", |c| c);
     all += &said("[node]\ncookie = { file = '/nonexistent' }", |c| c);
-    all += &said("[node]\nmode = 'member'", |c| c);
     all += &said(
         "[admin]\nlisten = '192.0.2.1:1'\ntoken = { env = 'ADMIN_TOKEN' }",
         |c| c,
@@ -270,8 +269,6 @@ fn mistakes_are_reported_with_their_cure() {
     stderr: trunkline: cookie is to come from $UNSET, which is not set · [node] · set UNSET
     exit 2
     stderr: trunkline: cookie is to come from /nonexistent: no such file · [node] · make it a file that this user can read
-    exit 2
-    stderr: trunkline: mode = "member" is not built yet · trunkline.toml:2 [node] · leave it out, or set it to "attach"
     exit 1
     stderr: trunkline: cannot listen on the admin address 192.0.2.1:1: Cannot assign requested address (os error 99) · [admin] listen · use an address of this host and a port above 1023
     exit 2

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
+use trunkline_etf::atom;
 use trunkline_node::probe::{ProbeConfig, probe};
 use trunkline_node::{Node, NodeEvent, NodeEvents, NodeType, Target};
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
+use crate::attached::membership;
 use crate::{Member, MemberError, MemberEvent, MemberEvents};
 
 /// A [`Node`] of this program, kept connected by the engine.
@@ -47,6 +49,24 @@ impl RustNode {
     pub fn node(&self) -> &Node {
         &self.node
     }
+
+    /// Fails for a peer that has left, which a visible node would bring back into its mesh, and for
+    /// one that is too slow to be dialled twice.
+    async fn check_membership(&self, target: &Target) -> Result<(), Reason> {
+        let is_hidden = self.node.whereis(&atom!("global_name_server")).is_none();
+        if is_hidden {
+            return Ok(());
+        }
+        match membership::check_peer(&self.probing, target).await {
+            Err(
+                why @ (Reason::Left
+                | Reason::Timeout { .. }
+                | Reason::EpmdUnreachable { .. }
+                | Reason::PortUnreachable { .. }),
+            ) => Err(why),
+            _ => Ok(()),
+        }
+    }
 }
 
 async fn forward(mut links: NodeEvents, events: mpsc::UnboundedSender<MemberEvent>) {
@@ -66,7 +86,11 @@ impl Member for RustNode {
     /// Our own dial is a full handshake, so it always proves the cookie.
     fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
         async move {
-            let connected = self.node.connect(&to_target(target)).await;
+            let target = to_target(target);
+            if let Err(why) = self.check_membership(&target).await {
+                return Err(why).into();
+            }
+            let connected = self.node.connect(&target).await;
             Attempt {
                 creation: connected.as_ref().ok().map(|peer| peer.creation),
                 result: connected.map(drop).map_err(|error| error.reason().clone()),
@@ -97,9 +121,10 @@ impl Member for RustNode {
         async move { Ok(self.node.connected().into_iter().collect()) }.boxed()
     }
 
-    /// A hidden node belongs to no mesh that could be torn, so its links are closed one by one.
+    /// Visible links end first and together, so that the mesh of the others stays whole.
     fn leave(&self) -> BoxFuture<'_, Result<(), MemberError>> {
         async move {
+            self.node.global().disconnect().await;
             for peer in self.node.connected() {
                 self.node.disconnect(&peer);
             }

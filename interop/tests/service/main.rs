@@ -6,6 +6,7 @@
 )]
 
 mod hidden_nodes;
+mod member;
 mod memory;
 mod metrics;
 mod new_cookie;

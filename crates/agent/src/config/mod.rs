@@ -31,7 +31,7 @@ pub use engine::FIELDS as ENGINE_FIELDS;
 pub use error::ConfigError;
 pub use example::example;
 pub use module_name::nearest_strategy;
-pub use node::{FIELDS as NODE_FIELDS, NodeOptions};
+pub use node::{FIELDS as NODE_FIELDS, Mode, NodeOptions};
 pub use tls::{FIELDS as TLS_FIELDS, TlsOptions};
 
 use document::Document;

@@ -19,7 +19,7 @@ pub const FIELDS: &[Field] = &[
         "the node to serve; by default the release's environment, the platform or the local EPMD names it",
     )
     .example("\"my_app@10.0.0.5\""),
-    Field::new("mode", "\"attach\"", "stand beside a BEAM node").default("\"attach\""),
+    Field::new("mode", "\"attach\" or \"member\"", "run beside a BEAM node, or be a visible node").default("\"attach\""),
     Field::new(
         "cookie",
         "{ env = \"NAME\" } or { file = \"/path\" }",
@@ -46,6 +46,8 @@ pub const FIELDS: &[Field] = &[
 pub struct NodeOptions {
     /// Its name. `None`: the environment, the platform or the local EPMD names it.
     pub name: Option<NodeName>,
+    /// Whether the agent is that node itself.
+    pub mode: Mode,
     /// Where its cookie is. `None`: in the usual places of OTP and releases.
     pub cookie: Option<Secret>,
     /// The TLS files for connections to it. `None`: those in the node's flags, else plain TCP.
@@ -74,14 +76,6 @@ impl NodeOptions {
 
     pub(super) fn read(table: &Table) -> Result<Self, ConfigError> {
         let raw: Raw = read("node", table, FIELDS)?;
-        if let Some(Mode::Member) = raw.mode {
-            return Err(ConfigError::new(
-                "node",
-                Some("mode"),
-                "mode = \"member\" is not built yet",
-                "leave it out, or set it to \"attach\"",
-            ));
-        }
         if let Some(Secret::Text(_)) = raw.cookie {
             return Err(ConfigError::bad_value(
                 "node",
@@ -97,6 +91,7 @@ impl NodeOptions {
         }
         Ok(Self {
             name,
+            mode: raw.mode,
             cookie: raw.cookie,
             tls: raw.tls.as_ref().map(TlsOptions::read).transpose()?,
             port: raw.port.map(NonZeroU16::get),
@@ -108,16 +103,21 @@ impl NodeOptions {
 #[serde(default, deny_unknown_fields)]
 struct Raw {
     name: Option<Name>,
-    mode: Option<Mode>,
+    mode: Mode,
     cookie: Option<Secret>,
     port: Option<NonZeroU16>,
     tls: Option<Table>,
 }
 
-#[derive(Debug, Deserialize)]
+/// What the agent is to its node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Mode {
+#[non_exhaustive]
+pub enum Mode {
+    /// It runs beside a BEAM node.
+    #[default]
     Attach,
+    /// It is a visible node itself.
     Member,
 }
 

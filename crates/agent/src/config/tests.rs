@@ -108,7 +108,6 @@ fn bad_values_name_what_is_allowed() {
         "[node]\nname = 'app@10.0.0.300'",
         "[node]\nname = 5",
         "[node]\nmode = 'both'",
-        "[node]\nmode = 'member'",
         "[node]\ncookie = 'dop_v1_hush'",
         "[node]\ncookie = { evn = 'RELEASE_COOKIE' }",
         "[node]\ncookie = { env = '' }",
@@ -134,8 +133,7 @@ fn bad_values_name_what_is_allowed() {
     name = "app" is not allowed · trunkline.toml:2 [node] · allowed is a node name, "name@host"
     10.0.0.300 looks like an IP address, but is none · trunkline.toml:2 [node] · correct the address
     name = 5 is not allowed · trunkline.toml:2 [node] · allowed is a node name, "name@host"
-    mode = "both" is not allowed · trunkline.toml:2 [node] · allowed is "attach"
-    mode = "member" is not built yet · trunkline.toml:2 [node] · leave it out, or set it to "attach"
+    mode = "both" is not allowed · trunkline.toml:2 [node] · allowed is "attach" or "member"
     cookie = (hidden) is not allowed · trunkline.toml:2 [node] · allowed is { env = "NAME" } or { file = "/path" }
     cookie = (hidden) is not allowed · trunkline.toml:2 [node] · allowed is { env = "NAME" } or { file = "/path" }
     cookie = (hidden) is not allowed · trunkline.toml:2 [node] · allowed is { env = "NAME" } or { file = "/path" }

@@ -83,7 +83,7 @@ pub(super) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Opt
 
 /// Connects to a peer under the name of our probes, and fails with [`Reason::Left`] if it has left.
 /// The agent's own name would make the peer's agent dial our node.
-pub(super) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result<(), Reason> {
+pub(crate) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result<(), Reason> {
     let Some(caller) = start_caller(probing).await else {
         return Ok(());
     };
@@ -105,6 +105,9 @@ async fn start_caller(probing: &ProbeConfig) -> Option<Node> {
         .follow_tick_time(false);
     if let Some(tls) = &probing.tls {
         caller = caller.tls(tls.clone());
+    }
+    if let Some(port) = probing.peer_port {
+        caller = caller.peer_port(port);
     }
     caller.start().await.ok()
 }

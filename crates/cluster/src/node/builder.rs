@@ -3,12 +3,13 @@
 use std::marker::PhantomData;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use trunkline_discovery::config::BuildCx;
-use trunkline_node::Tls;
 use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::{Cookie, NodeName};
 
 use super::{Node, port_mapper};
@@ -54,6 +55,7 @@ struct Settings {
     /// Set in a cluster without EPMD.
     peer_port: Option<u16>,
     tls: Option<Tls>,
+    resolver: Arc<dyn Resolve>,
     tick_time: Option<Duration>,
     connect_timeout: Option<Duration>,
 }
@@ -70,6 +72,7 @@ impl NodeBuilder {
             start_epmd: true,
             peer_port: None,
             tls: None,
+            resolver: Arc::new(SystemResolver),
             tick_time: None,
             connect_timeout: None,
         };
@@ -137,6 +140,12 @@ impl<C> NodeBuilder<C> {
         self
     }
 
+    /// Resolves the hosts in the names of peers. Default: the operating system.
+    pub fn resolver(mut self, resolver: Arc<dyn Resolve>) -> Self {
+        self.settings.resolver = resolver;
+        self
+    }
+
     /// OTP's `net_ticktime`, for peers that don't report their own. Default: 60 s.
     pub const fn tick_time(mut self, tick_time: Duration) -> Self {
         self.settings.tick_time = Some(tick_time);
@@ -173,11 +182,12 @@ impl Settings {
             epmd_port: self.epmd_port,
             peer_port: self.peer_port,
             tls: self.tls.clone(),
+            resolver: Arc::clone(&self.resolver),
             ..ProbeConfig::new(format!("trunkline-probe-{name}").parse()?)
         };
         let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
         let core = trunkline_node::Node::builder(name).cookie(cookie);
-        let mut core = core.epmd_port(self.epmd_port);
+        let mut core = core.epmd_port(self.epmd_port).resolver(self.resolver);
         if !self.hidden {
             core = core.visible();
         }

@@ -31,9 +31,15 @@ impl Node {
         Ok(())
     }
 
+    /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
+    pub fn member(&self) -> (RustNode, crate::MemberEvents) {
+        RustNode::new(self.core().clone(), self.shared.probing.clone())
+    }
+
     fn start_cluster(&self) -> Cluster {
-        let (member, events) = RustNode::new(self.core().clone(), self.shared.probing.clone());
+        let (member, events) = self.member();
         let mut config = ClusterConfig::new(Vec::new());
+        config.resolver = std::sync::Arc::clone(&self.shared.probing.resolver);
         config.engine.connect_timeout = self.shared.probing.timeout;
         let cluster = Cluster::start(self.name().clone(), member, events, config);
         cluster.allow_guest();

@@ -1,0 +1,73 @@
+//! The node that the agent keeps connected: a BEAM node beside it, or with `mode = "member"` a node of its own.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use trunkline::{
+    AttachConfig, Attached, Cluster, ClusterConfig, Node, NodeEnvironment, ReadCookie,
+};
+
+use crate::error::AgentError;
+
+/// How long a member has to close its connections.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(crate) enum OwnNode {
+    Attached(NodeEnvironment),
+    Member(Node),
+}
+
+impl OwnNode {
+    /// Attaches to a BEAM node, now or when it starts.
+    pub(crate) async fn attach(
+        settings: AttachConfig,
+        cookie: Arc<dyn ReadCookie>,
+        mut cluster: ClusterConfig,
+    ) -> Result<(Self, Cluster), AgentError> {
+        let name = settings.node.clone();
+        let attached = Attached::start_with_cookie_source(settings, cookie).await;
+        let (attached, events) = attached.map_err(|error| {
+            let cure = "correct the node's name, [node] name";
+            AgentError::operation(error.to_string(), name.to_string(), cure)
+        })?;
+        cluster.resolver = attached.resolver();
+        let own = Self::Attached(attached.environment());
+        Ok((own, Cluster::start(name, attached, events, cluster)))
+    }
+
+    /// Starts a visible node with the same settings.
+    pub(crate) async fn member(
+        settings: AttachConfig,
+        mut cluster: ClusterConfig,
+    ) -> Result<(Self, Cluster), AgentError> {
+        cluster.resolver = Arc::clone(&settings.resolver);
+        let mut node = Node::builder(settings.node.as_str())
+            .cookie(settings.cookie.expose())
+            .epmd_port(settings.epmd_port)
+            .connect_timeout(settings.connect_timeout)
+            .resolver(settings.resolver);
+        if let Some(port) = settings.port {
+            node = node.without_epmd(port);
+        }
+        if let Some(tls) = settings.tls {
+            node = node.tls(tls);
+        }
+        let node = node.start().await.map_err(|error| {
+            let cure = "give the member a name and a port that no other node on this host has";
+            AgentError::operation(error.to_string(), settings.node.to_string(), cure)
+        })?;
+        let (member, events) = node.member();
+        Ok((
+            Self::Member(node),
+            Cluster::start(settings.node, member, events, cluster),
+        ))
+    }
+
+    /// Stops a member. An attached node goes on.
+    pub(crate) async fn shutdown(&self) {
+        if let Self::Member(node) = self {
+            node.shutdown(SHUTDOWN_LIMIT).await;
+        }
+    }
+}
