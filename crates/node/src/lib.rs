@@ -1,6 +1,6 @@
 //! A live node of a distributed-Erlang cluster.
 //!
-//! To OTP 25 and newer a [`Node`] is a hidden peer: it dials and listens over TCP or TLS ([`Tls`]),
+//! To OTP 25 and newer a [`Node`] is a peer: it dials and listens over TCP or TLS ([`Tls`]),
 //! IPv4 and IPv6, with EPMD or without, keeps its connections alive, calls servers ([`Node::call`]) and
 //! functions ([`Node::erpc`]), and runs processes ([`Node::spawn`]) that send, receive, link, monitor
 //! and end as Erlang's do. [`probe`] says why a node cannot be reached. [`epmd`] asks port mappers,
