@@ -81,10 +81,11 @@ impl Child {
     }
 
     /// Reaps all dead processes, also those that PID 1 of a container inherits. Returns how the child ended when it
-    /// is among them.
+    /// is among them. Must run on the main thread, which is the parent of the child and of orphans. The agent starts
+    /// its programs on other threads, and waits for them itself.
     pub(crate) fn reap(&self) -> Option<Ended> {
         let mut ours = None;
-        while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
+        while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG | THIS_THREAD_ONLY) {
             match ended(status) {
                 Some(ended) if pid == self.pid => ours = Some(ended),
                 _ => tracing::debug!("reaped pid {}", pid.as_raw_nonzero()),
@@ -93,6 +94,9 @@ impl Child {
         ours
     }
 }
+
+/// `__WNOTHREAD` of wait(2).
+const THIS_THREAD_ONLY: WaitOptions = WaitOptions::from_bits_retain(0x2000_0000);
 
 fn command(program: &Program, env: &Env) -> Command {
     let mut command = Command::new(&program.path);
