@@ -11,13 +11,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use serde::Serialize;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use toml::{Table, Value};
 use trunkline::{Change, Cluster};
 use trunkline_discovery::platform::Env;
 use trunkline_reconcile::Config;
 
-use crate::config::{AdminOptions, AgentConfig, ConfigError, TopologyOptions};
+use crate::config::{AdminOptions, AgentConfig, ConfigError, HookOptions, TopologyOptions};
 use crate::identity;
 use crate::live_status::LiveStatus;
 
@@ -27,6 +27,7 @@ pub(crate) struct Reloader {
     env: Env,
     cluster: Cluster,
     status: Arc<LiveStatus>,
+    hooks: watch::Sender<HookOptions>,
     running: Mutex<Running>,
 }
 
@@ -39,7 +40,7 @@ pub struct Reloaded {
     pub changed: Vec<String>,
     /// Removed topologies. Links to their nodes stay.
     pub removed: Vec<String>,
-    /// Whether `[engine]` or `min_nodes` changed.
+    /// Whether `[engine]`, `[hooks]` or `min_nodes` changed.
     pub settings: bool,
     /// Changed keys that take effect only after a restart of the agent.
     pub restart: Vec<&'static str>,
@@ -84,6 +85,7 @@ impl Reloader {
         cluster: Cluster,
         status: Arc<LiveStatus>,
     ) -> Self {
+        let hooks = watch::Sender::new(config.hooks.clone());
         let hasher = RandomState::new();
         let running = Running {
             topologies: fingerprints(&config, &hasher),
@@ -95,8 +97,14 @@ impl Reloader {
             env: env.clone(),
             cluster,
             status,
+            hooks,
             running: Mutex::new(running),
         }
+    }
+
+    /// The hooks that are in force.
+    pub(crate) fn hooks(&self) -> watch::Receiver<HookOptions> {
+        self.hooks.subscribe()
     }
 
     /// Reads the file again and applies what changed. No link ends by it.
@@ -139,6 +147,7 @@ impl Reloader {
         };
         let old = &running.config;
         reloaded.settings = engine != old.engine || new.admin.min_nodes != old.admin.min_nodes;
+        reloaded.settings |= self.hooks.send_replace(new.hooks.clone()) != new.hooks;
         self.status.set_min_nodes(new.admin.min_nodes);
         self.cluster
             .change(Change {

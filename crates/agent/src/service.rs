@@ -5,6 +5,7 @@ use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use axum::Router;
+use futures_util::FutureExt as _;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -18,6 +19,7 @@ use crate::admin::{self, Guard, View};
 use crate::config::{AdminOptions, AgentConfig, ConfigError, Mode};
 use crate::cookie::NodeCookie;
 use crate::error::AgentError;
+use crate::hooks::Hooks;
 use crate::hosts::HostResolver;
 use crate::identity::{self, Identity};
 use crate::live_status::{LiveStatus, strategies};
@@ -89,6 +91,7 @@ impl Agent {
             Mode::Attach => OwnNode::attach(attach, cookie.clone(), cluster).await?,
             Mode::Member => OwnNode::member(attach, cluster).await?,
         };
+        let hook_events = cluster.events();
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: identity.node.to_string(),
@@ -113,6 +116,16 @@ impl Agent {
         let has_token = config.admin.token.is_some();
         let reloader = Reloader::new(config, env, cluster.clone(), Arc::clone(&status));
         let reloader = Arc::new(reloader);
+        let hooks = Hooks {
+            node: identity.node.to_string(),
+            events: hook_events,
+            options: reloader.hooks(),
+        };
+        servers.spawn(
+            stop.clone()
+                .run_until_cancelled_owned(hooks.run())
+                .map(drop),
+        );
         let orders = reload::route(Arc::clone(&reloader));
         // Over TCP only the holder of a token may change something.
         let tcp_orders = if has_token {

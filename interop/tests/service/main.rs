@@ -6,11 +6,13 @@
 )]
 
 mod hidden_nodes;
+mod hooks;
 mod member;
 mod memory;
 mod metrics;
 mod new_cookie;
 mod node_goes;
 mod open_files;
+mod prometheus;
 mod release;
 mod site;

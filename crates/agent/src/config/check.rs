@@ -290,6 +290,10 @@ fn replacement(error: &OptionError, key: &str, table: &Table) -> Option<Value> {
     if error.place.starts_with("topologies.") && key == "strategy" {
         return nearest_strategy(table.get(key)?.as_str()?).map(Into::into);
     }
+    // Every hook is optional, and the placeholder is no URL.
+    if error.place == "hooks" {
+        return None;
+    }
     let field = fields(&error.place, table).find(|field| field.name == key)?;
     let takes_variable = field.allowed.contains("{ env =");
     if takes_variable && (error.is_elsewhere() || field.secret) {
@@ -313,6 +317,7 @@ fn fields(place: &str, table: &Table) -> impl Iterator<Item = &'static Field> {
         "" => (SECTIONS, &[][..]),
         "node" => (NODE_FIELDS, &[][..]),
         "engine" => (ENGINE_FIELDS, &[][..]),
+        "hooks" => (super::hooks::FIELDS, &[][..]),
         "admin" => (ADMIN_FIELDS, &[][..]),
         _ => (of_strategy(table), COMMON),
     };

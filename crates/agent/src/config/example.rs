@@ -7,7 +7,7 @@ use trunkline_discovery::config::Field;
 use trunkline_discovery::platform::CHOSEN_BY;
 use trunkline_discovery::strategies::{COMMON, Strategy, TABLE};
 
-use super::{ADMIN_FIELDS, ENGINE_FIELDS, NODE_FIELDS};
+use super::{ADMIN_FIELDS, ENGINE_FIELDS, NODE_FIELDS, hooks};
 
 /// A file with every section and every key. Each of `strategies` becomes a topology. When there are none, all
 /// built-in strategies are shown as comments. The file passes [`check`](super::check) as it is, without its
@@ -45,6 +45,12 @@ pub fn example(strategies: &[&'static Strategy]) -> String {
         "admin",
         "where the agent answers, and to whom",
         ADMIN_FIELDS,
+    );
+    section(
+        &mut out,
+        "hooks",
+        "what learns of joins, losses and alarms",
+        hooks::FIELDS,
     );
     out
 }
@@ -177,7 +183,13 @@ mod tests {
     #[test]
     fn example_has_every_key_with_its_default() {
         let text = example(&[]);
-        let fields = [NODE_FIELDS, ENGINE_FIELDS, ADMIN_FIELDS, COMMON];
+        let fields = [
+            NODE_FIELDS,
+            ENGINE_FIELDS,
+            ADMIN_FIELDS,
+            hooks::FIELDS,
+            COMMON,
+        ];
         let own = TABLE.iter().map(|row| row.fields);
         for field in fields.into_iter().chain(own).flatten() {
             assert!(text.contains(field.summary), "{}", field.name);

@@ -10,6 +10,7 @@ mod engine;
 mod environment;
 mod error;
 mod example;
+mod hooks;
 mod module_name;
 mod node;
 mod suspicious;
@@ -30,6 +31,7 @@ pub use check::{Checked, Finding, check};
 pub use engine::FIELDS as ENGINE_FIELDS;
 pub use error::ConfigError;
 pub use example::example;
+pub(crate) use hooks::HookOptions;
 pub use module_name::nearest_strategy;
 pub use node::{FIELDS as NODE_FIELDS, Mode, NodeOptions};
 pub use tls::{FIELDS as TLS_FIELDS, TlsOptions};
@@ -48,6 +50,11 @@ const SECTIONS: &[Field] = &[
         "who is out there",
     ),
     Field::new("admin", "a table", "where the agent answers, and to whom"),
+    Field::new(
+        "hooks",
+        "a table",
+        "what learns of joins, losses and alarms",
+    ),
 ];
 
 /// The agent's configuration.
@@ -67,6 +74,7 @@ pub struct AgentConfig {
     pub file: Option<PathBuf>,
     /// The node's flags, as far as the environment or its command shows them.
     pub flags: ErlFlags,
+    pub(crate) hooks: HookOptions,
     document: Option<Document>,
 }
 
@@ -94,7 +102,7 @@ impl AgentConfig {
         Self::complete(written, file, document, env)
     }
 
-    /// Reads `file` without `[admin]`, for commands that need only the node's name: the admin token may be
+    /// Reads `file` without `[admin]` and `[hooks]`, for commands that need only the node's name: their secrets may be
     /// readable only for the agent.
     ///
     /// # Errors
@@ -102,6 +110,7 @@ impl AgentConfig {
     pub fn load_for_name(file: &Path, env: &Env) -> Result<Self, ConfigError> {
         let mut document = open(file)?;
         document.root.remove("admin");
+        document.root.remove("hooks");
         let written = FileConfig::read(&document.root, env);
         let written = written.map_err(|error| locate(Some(&document), error))?;
         Self::complete(written, Some(file), Some(document), env)
@@ -139,6 +148,7 @@ impl AgentConfig {
             engine: written.engine,
             topologies,
             admin: written.admin,
+            hooks: written.hooks,
             chosen,
             file: file.map(Path::to_owned),
             flags: ErlFlags::of(env),
@@ -211,6 +221,7 @@ struct FileConfig {
     engine: Config,
     topologies: Vec<TopologyOptions>,
     admin: AdminOptions,
+    hooks: HookOptions,
 }
 
 impl FileConfig {
@@ -221,6 +232,7 @@ impl FileConfig {
             engine: engine.config()?,
             node: NodeOptions::read(&sections.node)?,
             admin: AdminOptions::read(&sections.admin, env)?,
+            hooks: HookOptions::read(&sections.hooks, env)?,
             topologies: topologies(sections.topologies)?,
         })
     }
@@ -233,6 +245,7 @@ struct Sections {
     engine: Table,
     topologies: Table,
     admin: Table,
+    hooks: Table,
 }
 
 /// The largest configuration, in bytes. A wrong path must not fill the memory.

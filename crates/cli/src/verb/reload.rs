@@ -56,7 +56,9 @@ struct Changed {
 
 impl Changed {
     fn text(&self) -> String {
-        let settings = self.settings.then(|| "[engine] or min_nodes".to_owned());
+        let settings = self
+            .settings
+            .then(|| "[engine], [hooks] or min_nodes".to_owned());
         let settings = settings.into_iter().collect();
         let lists = [
             ("new topologies", &self.added),

@@ -1,0 +1,148 @@
+//! The events that hooks get at once.
+
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use trunkline::ClusterEvent;
+use trunkline_reconcile::Event;
+
+/// At most this many events of each kind are kept, so that many joins can't displace an alarm. Further ones are counted.
+const MAX_OF_A_KIND: usize = 100;
+
+/// The text has at most this many events, of at most [`MAX_CHARS`] each. It must fit into a chat message and a variable.
+const MAX_LINES: usize = 20;
+const MAX_CHARS: usize = 500;
+
+/// What happened, the most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Kind {
+    Alarm,
+    Loss,
+    Recovery,
+    Join,
+}
+
+impl Kind {
+    pub(crate) const ALL: [Self; 4] = [Self::Join, Self::Loss, Self::Alarm, Self::Recovery];
+
+    fn of(event: &ClusterEvent) -> Option<Self> {
+        match event {
+            ClusterEvent::Engine(Event::Connected { .. }) => Some(Self::Join),
+            ClusterEvent::Engine(Event::Lost { .. }) => Some(Self::Loss),
+            ClusterEvent::Engine(
+                Event::SourceRecovered { .. }
+                | Event::AlarmOver { .. }
+                | Event::Healthy { .. }
+                | Event::Returned { .. },
+            ) => Some(Self::Recovery),
+            other => other.is_warning().then_some(Self::Alarm),
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Batch {
+    events: Vec<Entry>,
+    omitted: usize,
+}
+
+#[derive(Serialize)]
+struct Entry {
+    time: String,
+    kind: Kind,
+    peer: Option<String>,
+    text: String,
+}
+
+impl Batch {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
+    /// Adds the event if its kind is wanted.
+    pub(super) fn add(&mut self, event: &ClusterEvent, wanted: &[Kind]) {
+        let Some(kind) = Kind::of(event).filter(|kind| wanted.contains(kind)) else {
+            return;
+        };
+        if self.events.iter().filter(|it| it.kind == kind).count() >= MAX_OF_A_KIND {
+            self.omitted += 1;
+            return;
+        }
+        let line = event.to_string().replace(char::is_control, " ");
+        self.events.push(Entry {
+            time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
+            kind,
+            peer: peer(event),
+            text: line.chars().take(MAX_CHARS).collect(),
+        });
+    }
+
+    /// A line for each event. When there are too many, the urgent ones come first.
+    pub(super) fn text(&self, node: &str) -> String {
+        let mut events: Vec<_> = self.events.iter().collect();
+        if events.len() > MAX_LINES {
+            events.sort_by_key(|event| event.kind);
+        }
+        let shown = events.iter().take(MAX_LINES);
+        let mut lines: Vec<_> = shown
+            .map(|event| format!("{node}: {}", event.text))
+            .collect();
+        if let more @ 1.. = events.len() + self.omitted - lines.len() {
+            lines.push(format!("{node}: and {more} more events"));
+        }
+        lines.join("\n")
+    }
+
+    /// Slack shows the key `text`, in which `&`, `<` and `>` are markup.
+    pub(super) fn json(&self, node: &str) -> Value {
+        let text = self
+            .text(node)
+            .replace('&', "&amp;")
+            .replace('<', "&lt;")
+            .replace('>', "&gt;");
+        json!({ "node": node, "text": text, "events": self.events, "omitted": self.omitted })
+    }
+}
+
+fn peer(event: &ClusterEvent) -> Option<String> {
+    match event {
+        ClusterEvent::Engine(
+            Event::Connected { peer }
+            | Event::Lost { peer, .. }
+            | Event::CannotConnect { peer, .. }
+            | Event::Unhealthy { peer, .. }
+            | Event::Healthy { peer, .. }
+            | Event::UnlistedButConnected { peer }
+            | Event::ConnectedAfterLeave { peer },
+        ) => Some(peer.to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alarm_among_many_joins_is_kept_and_stays_text() {
+        let mut batch = Batch::default();
+        let join = ClusterEvent::Engine(Event::Connected {
+            peer: "b@h".parse().unwrap(),
+        });
+        batch.add(&join, &[Kind::Alarm]);
+        assert!(batch.is_empty());
+        (0..5000).for_each(|_| batch.add(&join, &Kind::ALL));
+        batch.add(&ClusterEvent::Alert("<!channel>\n\0".into()), &Kind::ALL);
+        let json = batch.json("a@h");
+        assert_eq!(json["omitted"], 4900);
+        assert_eq!(json["events"][100]["kind"], "alarm");
+        let text = json["text"].as_str().unwrap();
+        assert!(
+            text.starts_with("a@h: &lt;!channel&gt;  \na@h: connected · b@h\n"),
+            "{text}"
+        );
+        assert!(text.ends_with("and 4981 more events"), "{text}");
+    }
+}

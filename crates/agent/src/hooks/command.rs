@@ -1,0 +1,58 @@
+//! `on_change`: a command line for the shell.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::Value;
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+use trunkline_discovery::config::SecretText;
+
+/// Runs the command. Events reach it as data, never as a part of its line. The error is one clause.
+pub(super) async fn run(
+    line: &SecretText,
+    text: &str,
+    json: &Value,
+    limit: Duration,
+) -> Result<(), String> {
+    // The line may contain a token, and every user can read an argument list.
+    let shell = Command::new("/bin/sh")
+        .args(["-c", "eval \"$TRUNKLINE_HOOK\""])
+        .env("TRUNKLINE_HOOK", line.expose())
+        .env("TRUNKLINE_TEXT", text)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .process_group(0)
+        .spawn();
+    let mut shell = Shell(shell.map_err(|why| format!("cannot start /bin/sh: {why}"))?);
+    let running = async {
+        if let Some(mut stdin) = shell.0.stdin.take() {
+            // The command need not read it.
+            stdin.write_all(format!("{json}\n").as_bytes()).await.ok();
+        }
+        shell.0.wait().await
+    };
+    match timeout(limit, running).await {
+        Ok(Ok(status)) if status.success() => Ok(()),
+        Ok(Ok(status)) => Err(format!("it ended with {status}")),
+        Ok(Err(why)) => Err(why.to_string()),
+        Err(_) => Err(format!("it was killed after {limit:?}")),
+    }
+}
+
+/// Kills a shell that still runs, with the programs that it started.
+struct Shell(Child);
+
+impl Drop for Shell {
+    fn drop(&mut self) {
+        if let Some(group) = self
+            .0
+            .id()
+            .and_then(|id| Pid::from_raw(id.try_into().ok()?))
+        {
+            kill_process_group(group, Signal::KILL).ok();
+        }
+    }
+}

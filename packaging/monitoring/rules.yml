@@ -1,0 +1,53 @@
+# Example alerts for agents that Prometheus scrapes in the job "trunkline".
+groups:
+  - name: trunkline
+    rules:
+      - alert: TrunklineAgentDown
+        expr: up{job="trunkline"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The agent at {{ $labels.instance }} does not answer
+          description: Its node keeps its links, but lost ones may not be repaired. Start the agent.
+      - alert: TrunklineNodeNotAttached
+        expr: trunkline_node_attached == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The agent at {{ $labels.instance }} cannot reach its node
+          description: Run trunkline status on that host.
+      - alert: TrunklinePeersAway
+        expr: trunkline_peers_listed - trunkline_peers_connected > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The node at {{ $labels.instance }} lacks {{ $value }} peers of {{ $labels.topology }}
+          description: Run trunkline status on that host for the reason and the cure.
+      - alert: TrunklineBrokenPath
+        expr: trunkline_broken_paths > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Two living nodes cannot connect, so the cluster stays split
+          description: Run trunkline status at {{ $labels.instance }}, and open the ports between the two hosts.
+      - alert: TrunklineLinksFlap
+        expr: increase(trunkline_reconnects_total[10m]) / trunkline_cluster_nodes > 3
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The links of the node at {{ $labels.instance }} keep ending
+          description: Run trunkline doctor, and look for overload or a different net_ticktime.
+      - alert: TrunklineSourceFails
+        expr: trunkline_source_up == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The source {{ $labels.source }} fails at {{ $labels.instance }}
+          description: New nodes are not found. Run trunkline discover on that host.
+      - alert: TrunklineTopologyAlarm
+        expr: trunkline_topology_alarm > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The answers of {{ $labels.topology }} look wrong at {{ $labels.instance }}
+          description: Run trunkline status on that host.
