@@ -36,6 +36,7 @@ pub mod look;
 mod metrics;
 pub mod name;
 mod own_node;
+mod page;
 pub mod registered;
 mod reload;
 pub mod service;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use trunkline::attached::Sampler;
 use trunkline::{
     AttachConfig, Attached, Cluster, ClusterConfig, Node, NodeEnvironment, ReadCookie,
 };
@@ -62,6 +63,14 @@ impl OwnNode {
             Self::Member(node),
             Cluster::start(settings.node, member, events, cluster),
         ))
+    }
+
+    /// Reads the cluster through this node.
+    pub(crate) fn sampler(&self) -> Sampler {
+        match self {
+            Self::Attached(node) => Sampler::attached(node.clone()),
+            Self::Member(node) => Sampler::rust(node.core().clone()),
+        }
     }
 
     /// Stops a member. An attached node goes on.

@@ -4,7 +4,6 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
-use axum::Router;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -108,6 +107,7 @@ impl Agent {
         if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
             servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }
+        let page = crate::page::start(&status, node.sampler(), &mut servers, &stop);
         let view = Arc::clone(&status) as Arc<dyn View>;
         let guard = guard(&tcp, &config.admin)?;
         let has_token = config.admin.token.is_some();
@@ -115,12 +115,12 @@ impl Agent {
         let reloader = Arc::new(reloader);
         let orders = reload::route(Arc::clone(&reloader));
         // Over TCP only the holder of a token may change something.
-        let tcp_orders = if has_token {
-            orders.clone()
+        let tcp_routes = if has_token {
+            page.merge(orders.clone())
         } else {
-            Router::new()
+            page
         };
-        let tcp = admin::serve(tcp, Arc::clone(&view), tcp_orders, guard, stop.clone());
+        let tcp = admin::serve(tcp, Arc::clone(&view), tcp_routes, guard, stop.clone());
         servers.spawn(log_failure("the admin address", tcp));
         if let Ok(unix) = unix {
             let cookie = move || cookie.current();

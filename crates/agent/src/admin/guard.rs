@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, http::Uri};
@@ -13,17 +13,32 @@ use serde_json::json;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
+use super::session::{self, Sessions};
+use crate::page;
+
 /// Decides which requests are answered.
 pub struct Guard {
     loopback: bool,
     token: Option<Zeroizing<Vec<u8>>>,
+    sessions: Sessions,
 }
 
 impl Guard {
     /// For a listener on `ip`. A token, when there is one, is required on loopback, too.
     pub fn new(ip: IpAddr, token: Option<Zeroizing<Vec<u8>>>) -> Self {
         let loopback = ip.to_canonical().is_loopback();
-        Self { loopback, token }
+        Self {
+            loopback,
+            token,
+            sessions: Sessions::default(),
+        }
+    }
+
+    /// Whether the request reads a file of the page, or reads within a session.
+    fn needs_no_token(&self, request: &Request) -> bool {
+        matches!(*request.method(), Method::GET | Method::HEAD)
+            && (page::files::contains(request.uri().path())
+                || self.sessions.admits(request.headers()))
     }
 
     fn refusal(&self, headers: &HeaderMap) -> Option<(StatusCode, &'static str)> {
@@ -61,8 +76,14 @@ pub(super) async fn check(
     next: Next,
 ) -> Response {
     let Some((code, what)) = guard.refusal(request.headers()) else {
+        if request.method() == Method::POST && request.uri().path() == session::PATH {
+            return guard.sessions.open(request.headers());
+        }
         return next.run(request).await;
     };
+    if code == StatusCode::UNAUTHORIZED && guard.needs_no_token(&request) {
+        return next.run(request).await;
+    }
     let mut response = (code, Json(json!({ "error": what }))).into_response();
     if code == StatusCode::UNAUTHORIZED {
         let scheme = header::HeaderValue::from_static("Bearer");

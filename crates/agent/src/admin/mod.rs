@@ -6,6 +6,7 @@
 
 mod bind;
 mod guard;
+mod session;
 
 use std::sync::Arc;
 use std::task::Context;
@@ -47,7 +48,7 @@ pub fn routes(view: Arc<dyn View>) -> Router {
         .with_state(view)
 }
 
-/// Answers on `listener` until `stop`. `orders` are routes that change something. At most 32
+/// Answers on `listener` until `stop`. `orders` are further routes, also guarded. At most 32
 /// connections are open at once: a new one closes the oldest.
 ///
 /// # Errors

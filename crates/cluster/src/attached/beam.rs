@@ -281,7 +281,7 @@ fn address(answer: &Term) -> Option<IpAddr> {
 }
 
 /// The second element of `{ok, Value}` and `{ok, Value, _}`.
-fn second(answer: &Term) -> Option<Term> {
+pub(super) fn second(answer: &Term) -> Option<Term> {
     match answer.as_tuple()? {
         [ok, value, ..] if ok.is_atom("ok") => Some(value.clone()),
         _ => None,

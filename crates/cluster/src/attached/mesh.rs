@@ -142,7 +142,7 @@ async fn eval(
 }
 
 /// The value in `{value, Value, Bindings}`.
-fn value(answer: &Term) -> Option<Term> {
+pub(super) fn value(answer: &Term) -> Option<Term> {
     match answer.as_tuple()? {
         [tag, value, _] if tag.is_atom("value") => Some(value.clone()),
         _ => None,
@@ -150,7 +150,7 @@ fn value(answer: &Term) -> Option<Term> {
 }
 
 /// Binds a variable of a program.
-fn bind(variable: &'static str, value: Term) -> Term {
+pub(super) fn bind(variable: &'static str, value: Term) -> Term {
     Term::tuple([Term::atom(variable), value])
 }
 

@@ -12,6 +12,7 @@ mod joining;
 pub mod membership;
 mod mesh;
 mod resolver;
+mod sampler;
 mod session;
 mod watcher;
 mod watching;
@@ -36,6 +37,7 @@ use self::beam::Beam;
 pub use self::environment::NodeEnvironment;
 use self::joining::{BrokenPaths, Joining};
 use self::resolver::NodeResolver;
+pub use self::sampler::{Sample, Sampler};
 use crate::{Member, MemberError, MemberEvent, MemberEvents};
 
 /// Which node to attach to, and how.

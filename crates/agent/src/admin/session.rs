@@ -1,0 +1,66 @@
+//! Sessions of browsers that have shown the token. A session only reads.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use subtle::ConstantTimeEq;
+use tokio::time::Instant;
+
+pub(super) const PATH: &str = "/api/v1/session";
+const LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// A further session ends the oldest.
+const MAX_SESSIONS: usize = 64;
+
+/// The `name=value` of each cookie, and when it was made.
+#[derive(Default)]
+pub(super) struct Sessions(Mutex<VecDeque<(String, Instant)>>);
+
+impl Sessions {
+    /// Answers an authorized request with a new cookie.
+    pub(super) fn open(&self, headers: &HeaderMap) -> Response {
+        let mut random = [0; 16];
+        if getrandom::fill(&mut random).is_err() {
+            return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+        }
+        let uri = |name| {
+            headers
+                .get::<header::HeaderName>(name)?
+                .to_str()
+                .ok()?
+                .parse::<Uri>()
+                .ok()
+        };
+        // Browsers share cookies between the ports of a host, and a host can have several agents.
+        let port = uri(header::HOST)
+            .and_then(|host| host.port_u16())
+            .unwrap_or(0);
+        let pair = format!("trunkline_{port}={:032x}", u128::from_le_bytes(random));
+        let mut cookie = format!(
+            "{pair}; HttpOnly; SameSite=Strict; Max-Age={}",
+            LIFETIME.as_secs()
+        );
+        if uri(header::ORIGIN).is_some_and(|origin| origin.scheme_str() == Some("https")) {
+            cookie.push_str("; Secure");
+        }
+        let mut sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        sessions.push_front((pair, Instant::now()));
+        sessions.truncate(MAX_SESSIONS);
+        (StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response()
+    }
+
+    /// Whether a GET has a valid cookie. Browsers add `Origin` to a GET only for another origin.
+    pub(super) fn admits(&self, headers: &HeaderMap) -> bool {
+        let sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_valid = |given: &[u8]| {
+            sessions.iter().any(|(pair, made)| {
+                made.elapsed() < LIFETIME && given.trim_ascii().ct_eq(pair.as_bytes()).into()
+            })
+        };
+        let lines = headers.get_all(header::COOKIE).iter();
+        let mut pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        !headers.contains_key(header::ORIGIN) && pairs.any(is_valid)
+    }
+}

@@ -1,0 +1,104 @@
+// Keeps the latest events, and draws the page when they or the controls change.
+
+import { byId, show } from "./dom.js";
+import { drawGraph } from "./graph.js";
+import { drawMatrix } from "./matrix.js";
+import { combine } from "./model.js";
+import { drawNodes, drawSummary } from "./nodes.js";
+import { connect, signIn } from "./stream.js";
+import { drawTimeline } from "./timeline.js";
+
+const MAX_ENTRIES = 50000;
+const ENTRIES_PER_PAGE = 50;
+const SCROLL_PAUSE_MS = 150;
+
+let status;
+let mesh = [];
+let entries = [];
+let shownEntries = ENTRIES_PER_PAGE;
+let isStale = false;
+let isDrawing = false;
+let scrolledAt = -Infinity;
+
+// The next frame in which the user isn't scrolling.
+async function idleFrame() {
+  do await new Promise(requestAnimationFrame);
+  while (performance.now() - scrolledAt < SCROLL_PAUSE_MS);
+}
+
+// Draws one part in each frame, so that an update doesn't delay input.
+async function draw() {
+  isStale = true;
+  if (isDrawing) return;
+  isDrawing = true;
+  try {
+    while (isStale) {
+      await idleFrame();
+      if (!status) break;
+      isStale = false;
+      byId("cluster").hidden = false;
+      const cluster = combine(status, mesh);
+      for (const part of [drawSummary, drawGraph, drawMatrix, () => drawTimeline(entries, shownEntries), drawNodes]) {
+        await idleFrame();
+        if (status) part(cluster);
+      }
+    }
+  } finally {
+    isDrawing = false;
+  }
+}
+
+function showConnection(text, tone) {
+  show("connection", text);
+  byId("connection").className = `badge ${tone}`;
+  byId("cluster").classList.toggle("stale", tone === "bad");
+}
+
+const handlers = {
+  open() {
+    // Each stream starts with the whole timeline.
+    entries = [];
+    byId("login").hidden = true;
+    showConnection("Live", "good");
+  },
+  event(name, data) {
+    if (name === "status") status = data;
+    if (name === "mesh") mesh = data;
+    if (name === "timeline") entries = entries.concat(data).slice(-MAX_ENTRIES);
+    draw();
+  },
+  lost: () => showConnection("Agent lost, retrying", "bad"),
+  unauthorized() {
+    status = undefined;
+    showConnection("Signed out", "muted");
+    byId("cluster").hidden = true;
+    byId("login").hidden = false;
+    byId("token").focus();
+  },
+};
+
+byId("login").onsubmit = async (event) => {
+  event.preventDefault();
+  const refusal = await signIn(byId("token").value);
+  byId("token").value = "";
+  show("refusal", refusal);
+  if (!refusal) connect(handlers);
+};
+
+byId("graph").onclick = ({ target }) => {
+  const name = target.closest("[data-node]")?.dataset.node;
+  if (name) byId("selected").value = name;
+  draw();
+};
+
+byId("older").onclick = () => {
+  shownEntries *= 2;
+  draw();
+};
+
+byId("cluster").addEventListener("input", draw);
+addEventListener("scroll", () => (scrolledAt = performance.now()));
+addEventListener("resize", draw);
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
+document.addEventListener("visibilitychange", () => connect(handlers));
+connect(handlers);

@@ -1,0 +1,57 @@
+// Reads the agent's events. EventSource can't tell a missing session from a lost agent, so this uses fetch.
+
+const SILENCE_MS = 15000;
+const RETRY_MS = 2000;
+
+let current;
+
+// Calls `on.open`, `on.event`, `on.lost` and `on.unauthorized`. Ends the previous stream.
+// A hidden tab has no stream, so that the agent stops reading the cluster.
+export async function connect(on) {
+  current?.abort();
+  const request = (current = new AbortController());
+  if (document.hidden) return;
+  const silence = () => setTimeout(() => request.abort(), SILENCE_MS);
+  let timer = silence();
+  try {
+    const response = await fetch("api/v1/events", { signal: request.signal, cache: "no-store" });
+    if (response.status === 401) return on.unauthorized();
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    on.open();
+    for await (const [, name, data] of events(response.body)) {
+      clearTimeout(timer);
+      timer = silence();
+      on.event(name, JSON.parse(data));
+    }
+  } catch (error) {
+    console.debug("the stream ended", error);
+  } finally {
+    clearTimeout(timer);
+  }
+  if (request !== current) return;
+  on.lost();
+  setTimeout(() => request === current && connect(on), RETRY_MS);
+}
+
+async function* events(body) {
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const blocks = (rest + chunk.value).split("\n\n");
+    rest = blocks.pop();
+    yield* blocks.map((block) => block.match(/^event: (\w+)\ndata: (.*)$/s)).filter(Boolean);
+  }
+}
+
+// Trades the token for a session cookie. Returns why that failed, or "".
+export async function signIn(token) {
+  // A header holds bytes.
+  const bytes = String.fromCharCode(...new TextEncoder().encode(token.trim()));
+  try {
+    const response = await fetch("api/v1/session", { method: "POST", headers: { Authorization: `Bearer ${bytes}` } });
+    if (response.status === 401) return "The agent does not accept this token.";
+    return response.ok ? "" : `Signing in failed with status ${response.status}.`;
+  } catch {
+    return "The agent does not answer.";
+  }
+}

@@ -1,0 +1,162 @@
+//! The page at `/`, and `/api/v1/events`, the stream that feeds it.
+
+pub(crate) mod files;
+mod history;
+mod mesh;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use axum::Router;
+use axum::body::{Body, Bytes};
+use axum::extract::State;
+use axum::response::IntoResponse;
+use axum::routing::get;
+use futures_util::stream;
+use serde::Serialize;
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
+use trunkline::ClusterEvent;
+use trunkline::attached::Sampler;
+
+use self::history::History;
+use crate::admin::View as _;
+use crate::live_status::LiveStatus;
+use crate::status::millis;
+
+/// The pause between two events `status`, and the shortest one between two events `mesh`.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Large clusters are read less often: 200 nodes every 5 s.
+const PAUSE_PER_NODE: Duration = Duration::from_millis(25);
+
+/// What all open streams share.
+struct Feed {
+    status: Arc<LiveStatus>,
+    history: watch::Sender<History>,
+    /// The latest event `mesh`. Empty while no stream is open.
+    mesh: watch::Sender<Bytes>,
+    opened: Notify,
+    stop: CancellationToken,
+}
+
+/// Starts to record events, and returns the routes of the page.
+pub(crate) fn start(
+    status: &Arc<LiveStatus>,
+    sampler: Sampler,
+    tasks: &mut JoinSet<()>,
+    stop: &CancellationToken,
+) -> Router {
+    let events = status.cluster.events();
+    let feed = Arc::new(Feed {
+        status: Arc::clone(status),
+        history: watch::Sender::default(),
+        mesh: watch::Sender::default(),
+        opened: Notify::new(),
+        stop: stop.clone(),
+    });
+    let routes = files::routes().route("/api/v1/events", get(open).with_state(Arc::clone(&feed)));
+    tasks.spawn(async move {
+        tokio::select! {
+            () = feed.record(events) => {}
+            () = feed.sample(&sampler) => {}
+            () = feed.stop.cancelled() => {}
+        }
+    });
+    routes
+}
+
+impl Feed {
+    async fn record(&self, mut events: mpsc::UnboundedReceiver<ClusterEvent>) {
+        while let Some(event) = events.recv().await {
+            self.history
+                .send_modify(|history| history.push(now_ms(), &event));
+        }
+    }
+
+    /// Reads the cluster while at least one stream is open. Otherwise no timer runs.
+    async fn sample(&self, sampler: &Sampler) {
+        loop {
+            self.opened.notified().await;
+            while !self.mesh.is_closed() {
+                let mesh = mesh::read(sampler, &self.status.node).await;
+                self.mesh.send_replace(json_event("mesh", &mesh));
+                sleep(INTERVAL.max(PAUSE_PER_NODE * mesh.len() as u32)).await;
+            }
+            self.mesh.send_replace(Bytes::new());
+        }
+    }
+}
+
+/// One open stream. It has no queue: a slow client gets the latest state when it reads again.
+struct Subscriber {
+    feed: Arc<Feed>,
+    history: watch::Receiver<History>,
+    mesh: watch::Receiver<Bytes>,
+    next_entry: u64,
+    next_status: Instant,
+}
+
+impl Subscriber {
+    async fn next(&mut self) -> Option<Bytes> {
+        loop {
+            let batch = self
+                .history
+                .borrow_and_update()
+                .batch(&mut self.next_entry, now_ms());
+            if let Some(batch) = batch {
+                return Some(event("timeline", &batch));
+            }
+            tokio::select! {
+                () = self.feed.stop.cancelled() => return None,
+                () = sleep_until(self.next_status) => {
+                    self.next_status = Instant::now() + INTERVAL;
+                    return Some(json_event("status", &self.feed.status.status()));
+                }
+                _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
+                _ = self.history.changed() => {}
+            }
+        }
+    }
+}
+
+async fn open(State(feed): State<Arc<Feed>>) -> impl IntoResponse {
+    let mut mesh = feed.mesh.subscribe();
+    if !mesh.borrow().is_empty() {
+        mesh.mark_changed();
+    }
+    feed.opened.notify_one();
+    let subscriber = Subscriber {
+        history: feed.history.subscribe(),
+        mesh,
+        feed,
+        next_entry: 0,
+        next_status: Instant::now(),
+    };
+    let events = stream::unfold(subscriber, |mut subscriber| async move {
+        Some((Ok::<_, Infallible>(subscriber.next().await?), subscriber))
+    });
+    let headers = [
+        ("content-type", "text/event-stream"),
+        ("cache-control", "no-store"),
+    ];
+    (headers, Body::from_stream(events))
+}
+
+fn json_event(name: &str, data: &impl Serialize) -> Bytes {
+    event(
+        name,
+        &serde_json::to_string(data).expect("all keys are strings"),
+    )
+}
+
+fn event(name: &str, json: &str) -> Bytes {
+    format!("event: {name}\ndata: {json}\n\n").into()
+}
+
+fn now_ms() -> u64 {
+    millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
+}
