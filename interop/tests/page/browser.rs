@@ -31,6 +31,12 @@ impl Browser {
     pub(crate) fn start(host: &Host) -> Result<Self> {
         installed("chromedriver", "chromium-driver")?;
         installed("curl", "curl")?;
+        // Chromium aborts its requests when an address of the host changes.
+        wait::until("settled addresses", PATIENCE, || {
+            host.run("ip", &["addr"])
+                .ok()
+                .filter(|all| !all.contains("tentative"))
+        });
         let mut command = host.command("chromedriver");
         command.arg("--port=9515");
         let mut browser = Self {

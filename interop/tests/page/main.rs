@@ -79,7 +79,6 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     browser.shows(&cell(e, "sees", b), "")?;
     browser.shows(&cell(a, "has no link to", d), "")?;
     browser.shows("#nodes tr:nth-child(4)", "MiB")?;
-    browser.shows("#events .source", "")?;
     assert_ne!(reads()?, "0");
 
     victim.signal(Signal::KILL);
@@ -99,6 +98,10 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     c.open_firewall()?;
     browser.shows(&cell(c, "sees", a), "")?;
     assert_eq!(far.eval("nodes(connected)")?, "['app@10.20.0.2']");
+
+    Place::new(a, &name(a), COOKIE).list(&[&name(a), &name(b), &name(c), "new@10.20.0.2"])?;
+    first.process().signal(Signal::HUP);
+    browser.shows("#events .source + p", "new@10.20.0.2")?;
 
     first.kill();
     browser.shows("#connection", "Agent lost")?;
