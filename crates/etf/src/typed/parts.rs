@@ -59,10 +59,11 @@ pub(super) fn list<'de, V: Visitor<'de>>(
     from: &mut Deserializer<'de>,
     visitor: V,
 ) -> Result<V::Value> {
-    let (count, bytes) = match from.walk.list() {
-        Some(count) => (count, [].as_slice()),
+    let (count, bytes, is_binary) = match from.walk.list() {
+        Some(count) => (count, [].as_slice(), false),
         None => match from.walk.token() {
-            Some(Token::String(bytes) | Token::Binary(bytes)) => (0, bytes),
+            Some(Token::String(bytes)) => (0, bytes, false),
+            Some(Token::Binary(bytes)) => (0, bytes, true),
             other => return Err(ConvertError::expected("a list", other)),
         },
     };
@@ -70,6 +71,7 @@ pub(super) fn list<'de, V: Visitor<'de>>(
         from,
         left: count,
         bytes,
+        is_binary,
         has_tail: count > 0,
         index: 0,
     };
@@ -82,6 +84,7 @@ struct Elements<'a, 'de> {
     left: usize,
     /// Packed elements.
     bytes: &'de [u8],
+    is_binary: bool,
     has_tail: bool,
     index: usize,
 }
@@ -131,7 +134,11 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
             self.left = left;
             seed.deserialize(&mut *self.from)
         } else if let Some(&value) = self.bytes.split_off_first() {
-            seed.deserialize(Byte { value, depth: 0 })
+            seed.deserialize(Byte {
+                value,
+                depth: 0,
+                is_binary: self.is_binary,
+            })
         } else {
             return Ok(None);
         };
@@ -148,6 +155,8 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
 struct Byte {
     value: u8,
     depth: u8,
+    /// A binary fills only `u8`. Packed floats, for example, would give wrong numbers.
+    is_binary: bool,
 }
 
 impl Byte {
@@ -164,6 +173,13 @@ impl<'de> de::Deserializer<'de> for Byte {
     type Error = ConvertError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        match self.is_binary {
+            true => Err(ConvertError::new("expected a list, got a binary")),
+            false => visitor.visit_u8(self.value),
+        }
+    }
+
+    fn deserialize_u8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         visitor.visit_u8(self.value)
     }
 
@@ -176,7 +192,7 @@ impl<'de> de::Deserializer<'de> for Byte {
     }
 
     forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
+        bool i8 i16 i32 i64 i128 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
         unit_struct seq tuple tuple_struct map struct enum identifier ignored_any
     }
 }

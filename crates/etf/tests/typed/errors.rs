@@ -34,6 +34,7 @@ fn errors_give_the_path_and_no_values() {
     );
     fails::<Result<u8, u8>>("{}", "expected {ok, _} or {error, _}, got a tuple of 0");
     fails::<(u8, u8)>("{1,2,3}", "expected a tuple of 2, got a tuple of 3");
+    fails::<Vec<f32>>("<<63,128,0,0>>", "[0]: expected a list, got a binary");
     fails::<Vec<u8>>("[1|2]", "expected a list, got an improper list");
     fails::<String>("<<255>>", "the binary is not UTF-8");
     fails::<Atom>("<<97>>", "expected an atom, got a binary");
