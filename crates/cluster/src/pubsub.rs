@@ -82,7 +82,7 @@ impl Node {
         // connection. A node without the PubSub drops the message.
         for node in self.list().iter().chain([self.name()]) {
             if let Err(why @ SendError::TooLarge) =
-                self.core().send((&adapter, node), &message).await
+                self.client().send((&adapter, node), &message).await
             {
                 return Err(Error::Encode(why.to_string()));
             }

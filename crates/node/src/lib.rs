@@ -6,6 +6,9 @@
 //! and end as Erlang's do. [`probe`] says why a node cannot be reached. [`epmd`] asks port mappers,
 //! and can be one.
 //!
+//! A node is hidden unless it is built with [`visible`](NodeBuilder::visible). A visible node is in its peers' `nodes()`,
+//! and shares names and locks ([`global`]) and process groups ([`pg`]) with them.
+//!
 //! Two nodes that talk, in one program:
 //!
 //! ```

@@ -14,6 +14,14 @@ defmodule Shop.Stock do
   end
 end
 
+defmodule Upload do
+  use GenServer
+  def init(size), do: {:ok, size}
+  def handle_cast(data, size), do: {:noreply, size + byte_size(data)}
+  def handle_call(:size, _from, size), do: {:reply, size, size}
+  def handle_call(:kill_me, {pid, _}, size), do: {:reply, Process.exit(pid, :kill), size}
+end
+
 # The twin of Counter in servers.rs.
 defmodule Counter do
   use GenServer

@@ -3,7 +3,7 @@
 use tokio::net::UdpSocket;
 use trunkline::{Node, Tls, Topology};
 use trunkline_interop::certificates::{Certificates, arguments};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp, Release, free_port};
 use trunkline_interop::wait;
 
 use crate::{COOKIE, LIMIT};
@@ -37,6 +37,28 @@ async fn guest_joins_by_dns_over_tls_without_an_alarm() -> anyhow::Result<()> {
     });
     let topology = &node.cluster().unwrap().status().engine.topologies[0];
     assert_eq!((topology.lists_self, topology.alarm), (false, None));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_without_epmd_dial_each_other() -> anyhow::Result<()> {
+    let (epmd, port) = (Epmd::start()?, free_port()?);
+    let args = format!("-erl_epmd_port {port} -kernel inet_dist_use_interface {{127,0,0,1}}");
+    let args: Vec<_> = args.split(' ').collect();
+    let app = Otp::of_release(Release::Otp27, &epmd, "app@127.0.0.1", COOKIE, &args)?;
+    let start = |name| {
+        let node = Node::builder(name).cookie(COOKIE).connect_timeout(LIMIT);
+        // No port mapper can answer on port 0.
+        node.epmd_port(0).without_epmd(port).start()
+    };
+    let (dialling, dialled) = (start("a@127.0.0.2").await?, start("b@127.0.0.3").await?);
+    dialling.join(Topology::nodes([app.name()])).await?;
+    dialling.wait_for_nodes(1, LIMIT).await?;
+    wait::until("the app reaches b", LIMIT, || {
+        (app.eval("net_adm:ping('b@127.0.0.3')").ok()? == "pong").then_some(())
+    });
+    // `global` completes the mesh.
+    dialled.wait_for_nodes(2, LIMIT).await?;
     Ok(())
 }
 

@@ -1,13 +1,15 @@
 //! Sends and calls with Rust values.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use trunkline_etf::{Term, atom};
-use trunkline_node::{CallError, Dest, RpcError, SendError};
+use trunkline_node::{CallError, Dest, MaxMailbox, Process, RpcError, SendError, WhenFull};
 use trunkline_proto::NodeName;
 
+use crate::cluster::lock;
 use crate::convert::{decode, encode};
 use crate::{Error, Node};
 
@@ -15,7 +17,8 @@ impl Node {
     /// `GenServer.call/3`. `to` is `&pid`, `atom!("name")` or `(atom!("name"), &node)`. Connects first
     /// if necessary, as all of these methods do.
     ///
-    /// A call can overtake a large [`cast`](Self::cast). Those of one [`process`](Self::process) can't.
+    /// Calls, casts and sends come from one pid, so they arrive in order. Messages to that pid are
+    /// dropped. To receive them, call from a [`process`](Self::process).
     ///
     /// # Errors
     /// If the server can't be reached, exits, does not answer in time, or answers with another type.
@@ -26,15 +29,22 @@ impl Node {
         limit: Duration,
     ) -> Result<R, Error> {
         let to = to.into();
-        let reply = self.core().call(to.clone(), encode(request)?, limit).await;
-        decode(&reply.map_err(|why| match why {
-            CallError::NoProcess => no_process(&to),
-            CallError::NodeDown => self.send_error(SendError::NotConnected, &to),
-            CallError::Unsendable(why) => self.send_error(why, &to),
-            CallError::Timeout => Error::Timeout,
-            CallError::Exit(reason) => Error::Exit(reason),
-            CallError::Undecodable(why) => Error::Decode(why),
-            other => Error::Refused(other.to_string()),
+        let reply = self
+            .client()
+            .call(to.clone(), encode(request)?, limit)
+            .await;
+        decode(&reply.map_err(|why| {
+            match why {
+                CallError::NoProcess => no_process(&to),
+                CallError::NodeDown => self.send_error(SendError::NotConnected, &to),
+                CallError::Unsendable(why) => self.send_error(why, &to),
+                CallError::Timeout => self
+                    .node_of(&to)
+                    .map_or(Error::Timeout, |node| self.timeout(node)),
+                CallError::Exit(reason) => Error::Exit(reason),
+                CallError::Undecodable(why) => Error::Decode(why),
+                other => Error::Refused(other.to_string()),
+            }
         })?)
     }
 
@@ -61,12 +71,14 @@ impl Node {
         message: impl Serialize,
     ) -> Result<(), Error> {
         let to = to.into();
-        let sent = self.core().send(to.clone(), encode(message)?).await;
+        let sent = self.client().send(to.clone(), encode(message)?).await;
         sent.map_err(|why| self.send_error(why, &to))
     }
 
     /// `:erpc.call/5`. `args` is a tuple, such as `()`, `(a,)` or `(a, b)`, or a list of the
     /// arguments. Elixir's modules have a prefix: `"Elixir.Enum"`.
+    ///
+    /// The request can overtake a large message that was sent before it.
     ///
     /// # Errors
     /// If the node can't be reached, or the function fails, takes too long or returns another type.
@@ -84,27 +96,47 @@ impl Node {
             RpcError::Error { reason, stack } => Error::Exception { reason, stack },
             RpcError::Throw(value) => Error::Throw(value),
             RpcError::Exit(reason) => Error::Exit(reason),
-            RpcError::Timeout => Error::Timeout,
+            RpcError::Timeout => self.timeout(node.clone()),
             RpcError::Disconnected => self.disconnected(node.clone()),
             RpcError::Unsendable(why) => Error::Encode(why.to_string()),
             other => Error::Refused(other.to_string()),
         })?)
     }
 
-    fn send_error(&self, why: SendError, to: &Dest<'_>) -> Error {
+    /// The process that sends and calls for the node. A peer can end it through a link.
+    pub(crate) fn client(&self) -> Arc<Process> {
+        let mut client = lock(&self.shared.client);
+        if !self.core().is_alive(&client.pid()) {
+            *client = new_client(self.core());
+        }
+        Arc::clone(&client)
+    }
+
+    fn node_of(&self, to: &Dest<'_>) -> Result<NodeName, Error> {
         let node = match to {
             Dest::Pid(pid) => pid.node.as_str(),
             Dest::Name(_) => self.name().as_str(),
             Dest::NameAt(_, node) => node.as_str(),
             Dest::Alias(alias) => alias.node().as_str(),
         };
+        Ok(node.parse()?)
+    }
+
+    fn send_error(&self, why: SendError, to: &Dest<'_>) -> Error {
         match why {
-            SendError::NotConnected => {
-                (node.parse()).map_or_else(Error::from, |node| self.disconnected(node))
-            }
+            SendError::NotConnected => match self.node_of(to) {
+                Ok(node) => self.disconnected(node),
+                Err(invalid) => invalid,
+            },
             SendError::NotRegistered => no_process(to),
             other => Error::Encode(other.to_string()),
         }
+    }
+
+    /// A dial of a silent host outlasts most calls. The previous dial has the cause.
+    fn timeout(&self, node: NodeName) -> Error {
+        let failure = self.core().last_failure(&node);
+        failure.map_or(Error::Timeout, |reason| Error::connect(node, reason))
     }
 
     fn disconnected(&self, node: NodeName) -> Error {
@@ -113,6 +145,17 @@ impl Node {
             None => Error::NodeDown(node),
         }
     }
+}
+
+pub(super) fn new_client(core: &trunkline_node::Node) -> Arc<Process> {
+    let client = core.process();
+    // Nothing reads this mailbox. Replies to calls bypass it.
+    client.max_mailbox(Some(MaxMailbox {
+        messages: 0,
+        bytes: 0,
+        when_full: WhenFull::DropNew,
+    }));
+    Arc::new(client)
 }
 
 fn no_process(to: &Dest<'_>) -> Error {

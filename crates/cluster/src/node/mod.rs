@@ -34,6 +34,7 @@ pub struct Node {
 
 pub(crate) struct Shared {
     core: trunkline_node::Node,
+    client: Mutex<Arc<Process>>,
     probing: ProbeConfig,
     pub(crate) hidden: bool,
     /// Started by the first `join`.
@@ -64,6 +65,7 @@ impl Node {
         exports::export_server_call(&core);
         let shared = Arc::new(Shared {
             servers: Servers::new(&core),
+            client: Mutex::new(calls::new_client(&core)),
             core,
             probing,
             hidden,

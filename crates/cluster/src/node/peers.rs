@@ -32,6 +32,8 @@ impl Node {
     }
 
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
+    // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
+    #[doc(hidden)]
     pub fn member(&self) -> (RustNode, crate::MemberEvents) {
         RustNode::new(self.core().clone(), self.shared.probing.clone())
     }

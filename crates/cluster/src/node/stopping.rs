@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use trunkline_etf::term;
-use trunkline_node::Shutdown;
+use trunkline_etf::{atom, term};
+use trunkline_node::global::GlobalError;
+use trunkline_node::{Message, Shutdown};
 
 use crate::{Error, Node};
 
@@ -17,25 +18,28 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::TooManyRestarts`] if a supervisor gives up. That stops the node too, as it stops an
-    /// Elixir release.
+    /// Elixir release. [`Error::Global`] if `global_name_server` is killed, which halts OTP too.
     pub async fn run(&self) -> Result<(), Error> {
         let mut given_up = self.shared.given_up.subscribe();
+        let mut failure = None;
         tokio::select! {
+            Some(error) = self.global_failure() => failure = Some(error),
             Ok(()) = tokio::signal::ctrl_c() => {}
             Some(()) = sigterm() => {}
             Some(()) = self.stop_request() => {}
             () = self.shared.stopped.cancelled() => {}
             _ = given_up.wait_for(Option::is_some) => {}
         }
-        let failed = given_up.borrow().clone();
+        let failure = failure.or_else(|| given_up.borrow().clone().map(Error::TooManyRestarts));
         if !self.shared.stopped.is_cancelled() {
             self.shutdown(SHUTDOWN_LIMIT).await;
         }
-        failed.map_or(Ok(()), |name| Err(Error::TooManyRestarts(name)))
+        failure.map_or(Ok(()), Err)
     }
 
     /// Stops discovery, terminates the servers, newest first, sends what is queued and closes the
-    /// connections. The servers share half of `limit`. The result names what was cut short.
+    /// connections. A server that still runs at half of `limit` is killed, and the older ones get
+    /// another quarter. The result names what was cut short.
     ///
     /// Cancel safe: the shutdown goes on.
     ///
@@ -52,7 +56,7 @@ impl Node {
                 .servers
                 .stop_all(node.process(), limit / 2)
                 .await;
-            let rest = limit.saturating_sub(begun.elapsed()).max(limit / 2);
+            let rest = limit.saturating_sub(begun.elapsed()).max(limit / 4);
             let report = node.core().shutdown(rest).await;
             node.shared.stopped.cancel();
             report
@@ -61,6 +65,20 @@ impl Node {
             Ok(report) => report,
             Err(_) => self.core().shutdown(Duration::ZERO).await,
         }
+    }
+
+    /// Returns an error when a visible node loses its name server, and with it all connections.
+    async fn global_failure(&self) -> Option<Error> {
+        if self.shared.hidden {
+            return None;
+        }
+        let mut waiter = self.process();
+        waiter.monitor(atom!("global_name_server"));
+        while !matches!(waiter.recv().await?, Message::Down { .. }) {}
+        // A shutdown ends all processes at once.
+        self.core()
+            .is_alive(&self.process().pid())
+            .then(|| GlobalError::Stopped.into())
     }
 
     /// Returns when a peer has asked the node to stop and its call is answered.

@@ -37,6 +37,13 @@ impl Context {
         }
     }
 
+    /// `GenServer.reply/2` from the server's own process. The reply arrives in order with the
+    /// server's messages, and before its exit.
+    pub async fn reply(&self, caller: Caller, reply: impl Into<Reply>) {
+        let reply: Reply = reply.into();
+        reply.send(&self.process, &caller.from).await;
+    }
+
     /// Stops the server when the handler returns. A call still gets its reply. `()` is `:normal`.
     pub fn stop(&mut self, reason: impl ExitReason) {
         self.stop = Some(reason.into_reason());
@@ -56,7 +63,8 @@ impl Caller {
         self.from.as_tuple()?.first()?.as_pid()
     }
 
-    /// `GenServer.reply/2`. The reply is dropped if the client is gone.
+    /// `GenServer.reply/2` from another task. The reply is dropped if the client is gone. In a
+    /// handler use [`Context::reply`], which keeps the order of the server's messages.
     pub async fn reply(self, reply: impl Into<Reply>) {
         let reply: Reply = reply.into();
         reply.send(&self.replier, &self.from).await;

@@ -59,11 +59,18 @@ impl Servers {
         }
     }
 
-    /// Stops the newest server first, because it may depend on older ones.
+    /// Stops the newest server first, because it may depend on older ones. If one uses up `limit`,
+    /// the rest share half as much again, so that their `terminate` still runs.
     pub(crate) async fn stop_all(&self, mut stopper: Process, limit: Duration) {
         let (pids, begun) = (lock(&self.top_level).clone(), Instant::now());
         for pid in pids.iter().rev() {
-            stop(&mut stopper, pid, limit.saturating_sub(begun.elapsed())).await;
+            let elapsed = begun.elapsed();
+            let end = if elapsed < limit {
+                limit
+            } else {
+                limit + limit / 2
+            };
+            stop(&mut stopper, pid, end.saturating_sub(elapsed)).await;
         }
     }
 }

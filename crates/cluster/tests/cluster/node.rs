@@ -177,3 +177,57 @@ async fn subscription_ends_with_the_node() {
     drop(node);
     assert!(timeout(LIMIT, news.next()).await.unwrap().is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn stuck_server_leaves_older_ones_time_to_terminate() {
+    /// Its `terminate` takes this many seconds.
+    struct Slow(u64, mpsc::UnboundedSender<u64>);
+
+    impl GenServer for Slow {
+        type Call = ();
+        type Cast = ();
+
+        async fn call(&mut self, (): (), _: &mut Context) -> Reply {
+            ().into()
+        }
+
+        async fn terminate(&mut self, _: &Term) {
+            sleep(Duration::from_secs(self.0)).await;
+            self.1.send(self.0).ok();
+        }
+    }
+
+    let (node, (log, mut done)) = (alone().await, mpsc::unbounded_channel());
+    node.start_server("db", Slow(1, log.clone())).await.unwrap();
+    node.start_server("stuck", Slow(1000, log)).await.unwrap();
+    node.shutdown(Duration::from_secs(10)).await;
+    assert_eq!(done.try_recv(), Ok(1));
+}
+
+#[tokio::test]
+async fn run_fails_without_the_global_name_server_but_not_at_a_shutdown() {
+    let node = alone().await;
+    let server = node.core().whereis(&atom!("global_name_server")).unwrap();
+    node.process().exit(&server, term!(kill)).unwrap();
+    let result = timeout(LIMIT, node.run()).await.unwrap();
+    assert!(matches!(result, Err(Error::Global(_))));
+
+    let node = alone().await;
+    tokio::join!(node.run(), node.shutdown(LIMIT)).0.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_that_is_shorter_than_the_dial_names_the_cause() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let node = Node::builder("caller@127.0.0.1").cookie("secret").hidden();
+    let node = node
+        .listen([])
+        .epmd_port(silent.local_addr().unwrap().port());
+    let (node, peer) = (
+        node.start().await.unwrap(),
+        "app@127.0.0.1".parse().unwrap(),
+    );
+    node.connect(&peer).await.unwrap_err();
+    let call = node.call::<()>((atom!("any"), &peer), (), Duration::from_millis(1));
+    assert!(matches!(call.await, Err(Error::Connect { .. })));
+}
