@@ -146,6 +146,16 @@ const NEEDS: &[Need] = &[
         purpose: "a node whose clock differs",
     },
     Need {
+        program: "chromium",
+        package: "chromium",
+        purpose: "showing the page",
+    },
+    Need {
+        program: "chromedriver",
+        package: "chromium-driver",
+        purpose: "using it",
+    },
+    Need {
         program: "psql",
         package: "postgresql-client",
         purpose: "talking to a database",

@@ -128,8 +128,8 @@ impl View for LiveStatus {
                 epmd_port: Some(self.epmd_port),
                 port: self.port,
                 release: self.release(),
-                membership: (engine.membership != Membership::Joined)
-                    .then(|| engine.membership.as_str().to_owned()),
+                membership: (status.membership != Membership::Joined)
+                    .then(|| status.membership.as_str().to_owned()),
             },
             topologies: topologies.collect(),
             unlisted: unlisted(&engine.peers),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use trunkline::attached::Sampler;
+use trunkline::cluster::Paused;
 use trunkline::{
     AttachConfig, Attached, Cluster, ClusterConfig, Node, NodeEnvironment, ReadCookie,
 };
@@ -25,7 +26,7 @@ impl OwnNode {
         settings: AttachConfig,
         cookie: Arc<dyn ReadCookie>,
         mut cluster: ClusterConfig,
-    ) -> Result<(Self, Cluster), AgentError> {
+    ) -> Result<(Self, (Cluster, Paused)), AgentError> {
         let name = settings.node.clone();
         let attached = Attached::start_with_cookie_source(settings, cookie).await;
         let (attached, events) = attached.map_err(|error| {
@@ -34,14 +35,14 @@ impl OwnNode {
         })?;
         cluster.resolver = attached.resolver();
         let own = Self::Attached(attached.environment());
-        Ok((own, Cluster::start(name, attached, events, cluster)))
+        Ok((own, Cluster::start_paused(name, attached, events, cluster)))
     }
 
     /// Starts a visible node with the same settings.
     pub(crate) async fn member(
         settings: AttachConfig,
         mut cluster: ClusterConfig,
-    ) -> Result<(Self, Cluster), AgentError> {
+    ) -> Result<(Self, (Cluster, Paused)), AgentError> {
         cluster.resolver = Arc::clone(&settings.resolver);
         let mut node = Node::builder(settings.node.as_str())
             .cookie(settings.cookie.expose())
@@ -61,7 +62,7 @@ impl OwnNode {
         let (member, events) = node.member();
         Ok((
             Self::Member(node),
-            Cluster::start(settings.node, member, events, cluster),
+            Cluster::start_paused(settings.node, member, events, cluster),
         ))
     }
 

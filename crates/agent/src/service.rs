@@ -86,11 +86,10 @@ impl Agent {
             engine: config.engine.clone(),
             ..ClusterConfig::new(topologies)
         };
-        let (node, cluster) = match config.node.mode {
+        let (node, (cluster, paused)) = match config.node.mode {
             Mode::Attach => OwnNode::attach(attach, cookie.clone(), cluster).await?,
             Mode::Member => OwnNode::member(attach, cluster).await?,
         };
-        let hook_events = cluster.events();
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: identity.node.to_string(),
@@ -118,7 +117,7 @@ impl Agent {
         let reloader = Arc::new(reloader);
         let hooks = Hooks {
             node: identity.node.to_string(),
-            events: hook_events,
+            events: cluster.events(),
             options: reloader.hooks(),
         };
         servers.spawn(
@@ -126,6 +125,8 @@ impl Agent {
                 .run_until_cancelled_owned(hooks.run())
                 .map(drop),
         );
+        // The page and the hooks have subscribed.
+        drop(paused);
         let orders = reload::route(Arc::clone(&reloader));
         // Over TCP only the holder of a token may change something.
         let tcp_routes = if has_token {

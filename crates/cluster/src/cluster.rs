@@ -15,7 +15,7 @@ use trunkline_node::{Resolve, SystemResolver};
 use trunkline_proto::{Instant, NodeName, Reason};
 use trunkline_reconcile::evidence::SourceId;
 use trunkline_reconcile::healing::Path;
-use trunkline_reconcile::{Config, Engine, Event, Status};
+use trunkline_reconcile::{Config, Engine, Event, Membership, Status};
 
 use crate::change::{self, Change};
 use crate::driver::Driver;
@@ -60,6 +60,12 @@ pub struct Cluster {
     _stop: Arc<DropGuard>,
 }
 
+/// Keeps a new [`Cluster`] from starting, until it is dropped.
+#[derive(Debug)]
+pub struct Paused {
+    _resume: oneshot::Sender<()>,
+}
+
 impl Cluster {
     /// Keeps `member`, whose name is `me`, connected. Returns at once, even if the member is not up
     /// yet.
@@ -71,6 +77,17 @@ impl Cluster {
         events: MemberEvents,
         config: ClusterConfig,
     ) -> Self {
+        Self::start_paused(me, member, events, config).0
+    }
+
+    /// As [`start`](Self::start), but nothing happens until the second result is dropped. A
+    /// subscriber of [`events`](Self::events) from before that misses none.
+    pub fn start_paused(
+        me: NodeName,
+        member: impl Member,
+        events: MemberEvents,
+        config: ClusterConfig,
+    ) -> (Self, Paused) {
         let mut engine = Engine::new(me, config.engine, config.seed);
         for topology in &config.topologies {
             enter(&mut engine, topology);
@@ -90,14 +107,19 @@ impl Cluster {
         let work = Work::new(member, &config.topologies, config.resolver);
         let (changes, changed) = mpsc::unbounded_channel();
         let driver = Driver::new(Arc::clone(&shared), work, events, changed);
-        let task = tokio::spawn(driver.run(config.topologies));
-        Self {
+        let (_resume, resumed) = oneshot::channel();
+        let task = tokio::spawn(async move {
+            resumed.await.ok();
+            driver.run(config.topologies).await;
+        });
+        let cluster = Self {
             shared,
             member: there,
             changes,
             task: Arc::new(Mutex::new(Some(task))),
             _stop: Arc::new(stop.drop_guard()),
-        }
+        };
+        (cluster, Paused { _resume })
     }
 
     /// See [`Engine::allow_guest`].
@@ -108,7 +130,9 @@ impl Cluster {
     /// The present state.
     pub fn status(&self) -> ClusterStatus {
         let now = self.shared.now();
+        let membership = self.shared.engine().membership();
         ClusterStatus {
+            membership,
             engine: self.shared.engine().status(now),
             detached: self.shared.detached(),
             broken_paths: self
@@ -188,6 +212,8 @@ fn enter(engine: &mut Engine, topology: &Topology) {
 pub struct ClusterStatus {
     /// Peers, topologies, sources, links.
     pub engine: Status,
+    /// What an operator ordered for the member.
+    pub membership: Membership,
     /// Why we are not attached to the member now. Also `None` before the first attempt.
     pub detached: Option<Reason>,
     /// Pairs of living nodes that can't connect, so that their meshes stay apart.

@@ -29,6 +29,11 @@ impl Membership {
 }
 
 impl Engine {
+    /// What an operator ordered for our own node.
+    pub const fn membership(&self) -> Membership {
+        self.membership
+    }
+
     /// Sets the membership of our own node. Only a joined node dials. The links of a node that has
     /// left are ended by the caller, and their end is not reported.
     pub fn set_membership(&mut self, now: Instant, membership: Membership) {

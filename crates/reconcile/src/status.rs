@@ -23,8 +23,6 @@ pub struct Status {
     pub up: bool,
     /// Whether new links are made.
     pub dialling: bool,
-    /// What an operator ordered for our own node.
-    pub membership: Membership,
     /// All topologies, by name.
     pub topologies: Vec<TopologyStatus>,
     /// All peers, by name.
@@ -176,7 +174,6 @@ impl Engine {
             me: self.me.clone(),
             up: self.up,
             dialling: self.dialling && self.membership == Membership::Joined,
-            membership: self.membership,
             topologies: topologies.map(|(id, t)| topology(id, t, now)).collect(),
             peers: peers
                 .map(|(name, peer)| self.peer(name, peer, now))
