@@ -7,6 +7,16 @@ pub(crate) struct Report {
     cost: Cost,
     formation: Formation,
     rpc: Rpc,
+    #[serde(default)]
+    epmd: Vec<Epmd>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Epmd {
+    program: String,
+    names: u32,
+    lookups_per_second: f64,
+    resident_kib: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -40,6 +50,7 @@ pub(crate) fn table(
         cost,
         formation,
         rpc,
+        epmd,
     }: &Report,
 ) -> String {
     let resident = cost.resident_kib.iter().max().copied().unwrap_or_default();
@@ -69,7 +80,27 @@ pub(crate) fn table(
         seconds(&formation.fast),
         hosts = cost.hosts,
         nodes = formation.hosts,
-    )
+    ) + &epmd_rows(epmd)
+}
+
+fn epmd_rows(cases: &[Epmd]) -> String {
+    let of = |program: &'static str| cases.iter().filter(move |case| case.program == program);
+    let figures = |case: &Epmd| {
+        format!(
+            "{:.0} lookups/s, {} KiB",
+            case.lookups_per_second, case.resident_kib
+        )
+    };
+    let row = |ours: &Epmd| {
+        let otp = of("otp").find(|otp| otp.names == ours.names);
+        let otp = otp.map_or_else(|| "too many names".to_owned(), figures);
+        format!(
+            "| `trunkline epmd serve` (OTP's `epmd`), {} registered | {} ({otp}) |\n",
+            ours.names,
+            figures(ours)
+        )
+    };
+    of("trunkline").map(row).collect()
 }
 
 #[cfg(test)]
@@ -81,9 +112,12 @@ mod tests {
         let report = r#"{"cost": {"hosts": 3, "resident_kib": [1, 3, 2], "cpu_ms": 3, "starts": 40,
             "version_ms": 1.1, "erl_version_ms": 12.1, "binary_bytes": 1048576},
             "rpc": {"erlang_ms": 2.0, "erl_call_ms": 2.1, "elixir_ms": 2.5, "release_ms": 300.0},
+            "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": 9.0, "resident_kib": 5},
+                {"program": "otp", "names": 500, "lookups_per_second": 4.0, "resident_kib": 2}],
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.3]}}"#;
         let table = table(&serde_json::from_str(report).unwrap());
         for line in [
+            "| `trunkline epmd serve` (OTP's `epmd`), 500 registered | 9 lookups/s, 5 KiB (4 lookups/s, 2 KiB) |",
             "| resident memory, largest of 3 hosts | 3 KiB |",
             "| `trunkline --version` (`erl -version`) | 1.1 ms (12.1 ms) |",
             "| 5 nodes form a cluster, polling every 5 s (default) | 0.20, 0.30 s |",

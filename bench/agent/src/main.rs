@@ -1,8 +1,10 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
-//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures.
+//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `epmd` or `rpc` it runs only
+//! that part. `TRUNKLINE_BINARY` names the binary.
 
 mod cost;
+mod epmd;
 mod formation;
 mod process;
 mod rpc;
@@ -15,14 +17,24 @@ struct Agent {
     cost: cost::Cost,
     formation: formation::Formation,
     rpc: rpc::Rpc,
+    epmd: Vec<epmd::Case>,
 }
 
 fn main() -> Result<()> {
-    let agent = Agent {
-        cost: cost::measure()?,
-        formation: formation::measure()?,
-        rpc: rpc::measure()?,
-    };
-    println!("{}", serde_json::to_string_pretty(&agent)?);
+    match std::env::args().nth(1).as_deref() {
+        None => print(&Agent {
+            cost: cost::measure()?,
+            formation: formation::measure()?,
+            rpc: rpc::measure()?,
+            epmd: epmd::measure()?,
+        }),
+        Some("epmd") => print(&epmd::measure()?),
+        Some("rpc") => print(&rpc::measure()?),
+        Some(other) => anyhow::bail!("unknown part {other:?}: give epmd, rpc, or nothing for all"),
+    }
+}
+
+fn print(report: &impl Serialize) -> Result<()> {
+    println!("{}", serde_json::to_string_pretty(report)?);
     Ok(())
 }

@@ -29,6 +29,16 @@ const FILES: &[(&str, &str, &str)] = &[
         "usr/lib/systemd/system/trunkline@.service",
         "0644",
     ),
+    (
+        "packaging/systemd/trunkline-epmd.service",
+        "usr/lib/systemd/system/trunkline-epmd.service",
+        "0644",
+    ),
+    (
+        "packaging/systemd/trunkline-epmd.socket",
+        "usr/lib/systemd/system/trunkline-epmd.socket",
+        "0644",
+    ),
     ("LICENSE-MIT", "usr/share/doc/trunkline/copyright", "0644"),
 ];
 

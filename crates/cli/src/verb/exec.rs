@@ -38,6 +38,9 @@ pub(crate) struct Args {
     /// What CMD gets for the first SIGTERM or SIGINT [default: TERM]
     #[arg(long, value_name = "SIGNAL")]
     stop_signal: Option<StopSignal>,
+    /// Be the port mapper too, in place of OTP's epmd. It reads the variables of `trunkline epmd serve`
+    #[arg(long)]
+    epmd: bool,
     /// The program and its arguments, like bin/my_app start
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<OsString>,
@@ -68,6 +71,9 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         exports,
         env,
     } = prepared?;
+    if args.epmd {
+        super::epmd::serve_in_background(&env).await?;
+    }
     let agent = exec_agent::start(cx, &named, cookie, flags, &env).await?;
     // After the agent has started: otherwise another agent may own the file.
     write_exports(&named.node, &env, &exports);

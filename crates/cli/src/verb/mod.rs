@@ -7,6 +7,7 @@ mod demo;
 mod discover;
 mod doctor;
 pub(crate) mod env;
+mod epmd;
 mod exec;
 mod help;
 mod man;
@@ -72,6 +73,8 @@ pub(crate) enum Verb {
     Join(membership::Args),
     /// Print a commented configuration, check one, or import that of libcluster or dns_cluster
     Config(config::Args),
+    /// Run a port mapper in place of OTP's epmd, or ask one
+    Epmd(epmd::Args),
     /// Show what is built in to find peers, and with NAME every option of one
     Strategies(strategies::Args),
     /// Print what a shell needs to complete trunkline's verbs and flags
@@ -89,6 +92,7 @@ impl Verb {
     pub(crate) fn default_log_level(&self) -> &'static str {
         match self {
             Self::Exec(_) | Self::Run(_) => "info",
+            Self::Epmd(args) => args.log_level(),
             _ => "warn",
         }
     }
@@ -122,6 +126,7 @@ impl Verb {
         match self {
             Self::Cookie(args) => cookie::run(args, cx),
             Self::Env(args) => env::run(args, cx),
+            Self::Epmd(args) => epmd::run(&args, cx),
             Self::Demo(args) => demo::run(args, cx),
             Self::DemoNode => demo::node::run(),
             Self::Discover(args) => discover::run(args, cx),

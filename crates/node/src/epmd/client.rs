@@ -43,8 +43,44 @@ pub async fn port_please(
 /// # Errors
 /// Why there is no answer.
 pub async fn names(addr: SocketAddr, limit: Duration) -> Result<Vec<NameEntry>, QueryError> {
+    Ok(NamesResponse::decode(&whole_answer(addr, &Request::Names, limit).await?)?.names)
+}
+
+/// Asks the mapper to exit. Returns whether it does: it refuses while nodes are registered.
+///
+/// # Errors
+/// Why there is no answer.
+pub async fn kill(addr: SocketAddr, limit: Duration) -> Result<bool, QueryError> {
+    match whole_answer(addr, &Request::Kill, limit).await?.as_slice() {
+        b"OK" => Ok(true),
+        b"NO" => Ok(false),
+        _ => Err(EpmdError::BadLine.into()),
+    }
+}
+
+/// Unregisters a node by force.
+///
+/// # Errors
+/// [`QueryError::Closed`] when the mapper has no relaxed command check, [`QueryError::NotRegistered`], or why there is no answer.
+pub async fn stop(addr: SocketAddr, alive: &str, limit: Duration) -> Result<(), QueryError> {
+    let request = Request::Stop {
+        alive: alive.to_owned(),
+    };
+    match whole_answer(addr, &request, limit).await?.as_slice() {
+        b"STOPPED" => Ok(()),
+        other if other.starts_with(b"NOEXIST") => Err(QueryError::NotRegistered),
+        _ => Err(EpmdError::BadLine.into()),
+    }
+}
+
+/// Sends one request and reads until the mapper closes the connection.
+async fn whole_answer(
+    addr: SocketAddr,
+    request: &Request,
+    limit: Duration,
+) -> Result<Vec<u8>, QueryError> {
     let whole = within(limit, async {
-        let mut stream = ask(addr, &Request::Names).await?;
+        let mut stream = ask(addr, request).await?;
         let mut bytes = Vec::new();
         let mut limited = (&mut stream).take(MAX_ANSWER as u64);
         limited.read_to_end(&mut bytes).await.map_err(broken)?;
@@ -54,7 +90,7 @@ pub async fn names(addr: SocketAddr, limit: Duration) -> Result<Vec<NameEntry>, 
     if bytes.is_empty() {
         return Err(QueryError::Closed);
     }
-    Ok(NamesResponse::decode(&bytes)?.names)
+    Ok(bytes)
 }
 
 /// A name held at a port mapper for as long as this lives.

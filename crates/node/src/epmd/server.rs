@@ -1,40 +1,75 @@
 //! A port mapper that can replace OTP's `epmd`: the registry of `trunkline-proto` behind sockets.
 
 use std::io;
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::time::Duration;
 
-use bytes::BytesMut;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+pub use ipnet::IpNet;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
-use trunkline_proto::epmd::{Access, NameEntry, Registered, Registry, Request, Then};
+use trunkline_proto::epmd::NameEntry;
 
+use super::listener::Listener;
+use super::table::Table;
 use crate::socket;
 
-/// How long a client may take for its request, and for reading the answer; OTP's `-packet_timeout`.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// At most this many clients of a listener wait for their answer at once. Further ones wait to be accepted. Registered
-/// nodes do not count.
-const MAX_ASKING: usize = 512;
-
-/// A running port mapper; it ends, with all its registrations, when this is dropped.
-#[derive(Debug)]
-pub struct Server {
-    shared: Arc<Shared>,
-    addrs: Vec<SocketAddr>,
-    tasks: JoinSet<()>,
+/// The settings of a port mapper. The defaults are those of OTP's `epmd`.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// The networks that may look up and list names, besides this host. `None` allows all.
+    pub allow: Option<Vec<IpNet>>,
+    /// How long a client may take for its request and for reading the answer.
+    pub packet_timeout: Duration,
+    /// Allows STOP_REQ, and KILL_REQ while nodes are registered.
+    pub relaxed_command_check: bool,
+    /// Answers every KILL_REQ with `NO`, for a program that doesn't wait for [`Server::killed`].
+    pub refuse_kill: bool,
 }
 
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            allow: None,
+            packet_timeout: Duration::from_secs(60),
+            relaxed_command_check: false,
+            refuse_kill: false,
+        }
+    }
+}
+
+/// What a port mapper has done since its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stats {
+    /// Names that are registered now.
+    pub names: usize,
+    /// Successful registrations.
+    pub registered: u64,
+    /// Registrations of a name that was taken.
+    pub taken: u64,
+    /// Lookups of a registered name.
+    pub found: u64,
+    /// Lookups of an unknown name.
+    pub unknown: u64,
+    /// Connections from outside [`Options::allow`].
+    pub not_allowed: u64,
+    /// Registrations, dumps, stops and kills from other hosts.
+    pub not_local: u64,
+    /// Malformed or oversized requests.
+    pub malformed: u64,
+    /// Connections that exceeded [`Options::packet_timeout`].
+    pub timed_out: u64,
+    /// Idle connections that were closed to make room for newer ones.
+    pub evicted: u64,
+}
+
+/// A running port mapper; it ends, with all its registrations, when this is dropped. Other hosts can only look up and list names.
 #[derive(Debug)]
-struct Shared {
-    registry: Mutex<Registry>,
-    epmd_port: u16,
-    killed: Notify,
+pub struct Server {
+    table: Arc<Table>,
+    addrs: Vec<SocketAddr>,
+    tasks: JoinSet<()>,
 }
 
 impl Server {
@@ -44,24 +79,43 @@ impl Server {
     /// # Errors
     /// What the operating system says when an address cannot be bound.
     pub fn bind(addrs: &[SocketAddr]) -> io::Result<Self> {
-        let listeners = socket::listen(addrs.iter().copied())?;
-        let bound = listeners.iter().map(TcpListener::local_addr);
-        let bound: Vec<SocketAddr> = bound.collect::<io::Result<_>>()?;
-        let epmd_port = bound.first().map_or(super::DEFAULT_PORT, SocketAddr::port);
-        let shared = Arc::new(Shared {
-            registry: Mutex::new(Registry::new(seconds_since_1970())),
-            epmd_port,
-            killed: Notify::new(),
-        });
+        Self::bind_with(addrs, Options::default())
+    }
+
+    /// As [`Server::bind`], with options.
+    ///
+    /// # Errors
+    /// What the operating system says when an address cannot be bound.
+    pub fn bind_with(addrs: &[SocketAddr], options: Options) -> io::Result<Self> {
+        let listeners = socket::listen(addrs.iter().copied())?.into_iter();
+        let listeners = listeners.map(tokio::net::TcpListener::into_std);
+        Self::from_listeners(listeners.collect::<io::Result<_>>()?, options)
+    }
+
+    /// Serves on sockets that are already bound, such as those from systemd. Must be called inside a tokio runtime.
+    ///
+    /// # Errors
+    /// When one of them is not a TCP listener, or no file descriptor is left.
+    pub fn from_listeners(listeners: Vec<TcpListener>, options: Options) -> io::Result<Self> {
+        let addrs = listeners.iter().map(TcpListener::local_addr);
+        let addrs: Vec<SocketAddr> = addrs.collect::<io::Result<_>>()?;
+        let port = addrs.first().map_or(super::DEFAULT_PORT, SocketAddr::port);
+        let table = Arc::new(Table::new(port, options)?);
         let mut tasks = JoinSet::new();
+        tasks.spawn(Arc::clone(&table).watch_registrations());
         for listener in listeners {
-            tasks.spawn(accept_loop(listener, Arc::clone(&shared)));
+            tasks.spawn(Listener::new(listener, Arc::clone(&table))?.run());
         }
         Ok(Self {
-            shared,
-            addrs: bound,
+            table,
+            addrs,
             tasks,
         })
+    }
+
+    /// Its counters.
+    pub fn stats(&self) -> Stats {
+        self.table.stats()
     }
 
     /// Where it listens.
@@ -71,17 +125,17 @@ impl Server {
 
     /// The port of the first address.
     pub fn port(&self) -> u16 {
-        self.shared.epmd_port
+        self.table.port
     }
 
     /// The registered nodes, newest first.
     pub fn names(&self) -> Vec<NameEntry> {
-        self.shared.registry().names(self.port()).names
+        self.table.names()
     }
 
-    /// Waits for a KILL_REQ from this host while no node is registered.
+    /// Waits until it has accepted a KILL_REQ.
     pub async fn killed(&self) {
-        self.shared.killed.notified().await;
+        self.table.killed.notified().await;
     }
 
     /// Ends it and every registration.
@@ -90,98 +144,9 @@ impl Server {
     }
 }
 
-impl Shared {
-    fn registry(&self) -> MutexGuard<'_, Registry> {
-        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Low 32 bits of the clock: where creations begin, so that a restarted mapper gives new ones.
-fn seconds_since_1970() -> u32 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.map_or(1, |d| u32::try_from(d.as_secs() & 0xffff_ffff).unwrap_or(1))
-}
-
-async fn accept_loop(listener: TcpListener, shared: Arc<Shared>) {
-    let mut clients = JoinSet::new();
-    let asking = Arc::new(Semaphore::new(MAX_ASKING));
-    while let Ok(permit) = Arc::clone(&asking).acquire_owned().await {
-        let (stream, from) = socket::accept(&listener, "the port mapper").await;
-        let shared = Arc::clone(&shared);
-        clients.spawn(async move {
-            if let Err(why) = serve(stream, from, &shared, permit).await {
-                tracing::debug!(%from, %why, "epmd client failed");
-            }
-        });
-        while clients.try_join_next().is_some() {}
-    }
-}
-
-async fn serve(
-    mut stream: TcpStream,
-    from: SocketAddr,
-    shared: &Shared,
-    asking: OwnedSemaphorePermit,
-) -> io::Result<()> {
-    socket::keep_alive(&stream);
-    let asked = timeout(REQUEST_TIMEOUT, read_request(&mut stream)).await?;
-    let Some(request) = asked? else {
-        return Ok(());
-    };
-    let access = Access {
-        epmd_port: shared.epmd_port,
-        loopback: from.ip().to_canonical().is_loopback(),
-        relaxed: false,
-    };
-    let answer = shared.registry().answer(request, access);
-    // Frees the name at the end, also when the task is cancelled.
-    let _held = match answer.then {
-        Then::Hold(registered) => Some(Holder { shared, registered }),
-        Then::Close | Then::Exit => None,
-    };
-    timeout(REQUEST_TIMEOUT, stream.write_all(&answer.bytes)).await??;
-    drop(asking);
-    match answer.then {
-        // The registration ends with the connection.
-        Then::Hold(_) => socket::ended(&mut stream).await,
-        Then::Exit => shared.killed.notify_one(),
-        Then::Close => {}
-    }
-    Ok(())
-}
-
-struct Holder<'a> {
-    shared: &'a Shared,
-    registered: Registered,
-}
-
-impl Drop for Holder<'_> {
-    fn drop(&mut self) {
-        self.shared.registry().unregister(self.registered.id);
-    }
-}
-
-/// The first request. `None`: the client has left, or sent something else. Then the connection is closed without an
-/// answer, as OTP's epmd does.
-async fn read_request(stream: &mut TcpStream) -> io::Result<Option<Request>> {
-    let mut bytes = BytesMut::with_capacity(256);
-    loop {
-        match Request::decode_prefix(&bytes) {
-            Ok(Some((request, _))) => return Ok(Some(request)),
-            Ok(None) => {}
-            Err(why) => {
-                tracing::debug!(%why, "not an epmd request");
-                return Ok(None);
-            }
-        }
-        if stream.read_buf(&mut bytes).await? == 0 {
-            return Ok(None);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use tokio::time::timeout;
     use trunkline_proto::epmd::{NodeType, Registration};
 
     use super::*;

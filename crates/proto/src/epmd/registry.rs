@@ -32,6 +32,8 @@ const CREATION_OF_AN_ERROR: Creation = Creation(99);
 pub struct Registry {
     /// Newest last.
     entries: Vec<Entry>,
+    /// Indexes into `entries`, sorted by name. A map would hold each name a second time.
+    by_name: Vec<usize>,
     /// Unregistered names with their creations, the oldest first.
     gone: VecDeque<(String, Creation)>,
     /// The creation for a name that is not in `gone`.
@@ -97,6 +99,7 @@ impl Registry {
     pub fn new(seed: u32) -> Self {
         Self {
             entries: Vec::new(),
+            by_name: Vec::new(),
             gone: VecDeque::new(),
             fresh: Creation(seed.max(1)),
             next_id: 1,
@@ -105,9 +108,10 @@ impl Registry {
 
     /// Registers a node. A name that was registered before gets the creation after its last one.
     pub fn register(&mut self, registration: Registration) -> Result<Registered, NameTaken> {
-        if self.lookup(&registration.alive).is_some() {
+        let Err(rank) = self.rank(&registration.alive) else {
             return Err(NameTaken);
-        }
+        };
+        self.by_name.insert(rank, self.entries.len());
         let creation = self
             .recall(&registration.alive)
             .map_or(self.fresh, following);
@@ -123,7 +127,11 @@ impl Registry {
 
     /// Ends a registration. Does nothing if it has already ended.
     pub fn unregister(&mut self, id: u64) {
-        if let Some(at) = self.entries.iter().position(|entry| entry.id == id) {
+        if let Ok(at) = self.entries.binary_search_by_key(&id, |entry| entry.id) {
+            self.by_name.retain(|index| *index != at);
+            for index in self.by_name.iter_mut().filter(|index| **index > at) {
+                *index = index.saturating_sub(1);
+            }
             let entry = self.entries.remove(at);
             self.remember(entry.registration.alive, entry.creation);
         }
@@ -131,8 +139,23 @@ impl Registry {
 
     /// The node with this alive part.
     pub fn lookup(&self, alive: &str) -> Option<&Registration> {
-        self.registrations()
-            .find(|registration| registration.alive == alive)
+        self.entry(alive).map(|entry| &entry.registration)
+    }
+
+    /// The id of the registration with this alive part.
+    pub fn id_of(&self, alive: &str) -> Option<u64> {
+        self.entry(alive).map(|entry| entry.id)
+    }
+
+    fn entry(&self, alive: &str) -> Option<&Entry> {
+        self.entries.get(*self.by_name.get(self.rank(alive).ok()?)?)
+    }
+
+    /// Where the name is in `by_name`, or where it belongs.
+    fn rank(&self, alive: &str) -> Result<usize, usize> {
+        self.by_name.binary_search_by_key(&Some(alive), |index| {
+            Some(self.entries.get(*index)?.registration.alive.as_str())
+        })
     }
 
     /// All registered nodes, the newest first.
@@ -229,13 +252,8 @@ impl Registry {
         if !(access.loopback && access.relaxed) {
             return Vec::new();
         }
-        match self
-            .entries
-            .iter()
-            .find(|entry| entry.registration.alive == alive)
-        {
-            Some(entry) => {
-                let id = entry.id;
+        match self.id_of(alive) {
+            Some(id) => {
                 self.unregister(id);
                 b"STOPPED".to_vec()
             }

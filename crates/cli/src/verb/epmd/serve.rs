@@ -1,0 +1,145 @@
+//! Runs the port mapper: in the foreground, as a daemon, or inside `exec`.
+
+use std::io::{self, Read as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use trunkline_discovery::Env;
+use trunkline_node::epmd::client;
+use trunkline_node::epmd::server::Server;
+
+use super::settings::{Flags, Settings};
+use super::{metrics, systemd};
+use crate::child::Signals;
+use crate::failure::Failure;
+use crate::{open_files, output, runtime};
+
+/// Set for the process that `--daemon` starts.
+const IS_DAEMON: &str = "TRUNKLINE_EPMD_IS_DAEMON";
+
+/// How long `exec --epmd` waits for the answer of a program that has the port.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) fn run(flags: &Flags, env: &Env) -> Result<(), Failure> {
+    if flags.daemon && flags.systemd {
+        return Err(Failure::usage(
+            "--daemon cannot be used with --systemd",
+            "epmd serve",
+            "leave --daemon out",
+        ));
+    }
+    let inherited = flags.systemd.then(|| systemd::listeners(env)).transpose()?;
+    let settings = Settings::new(flags, env)?;
+    if flags.daemon && env.get(IS_DAEMON).is_none() {
+        return start_daemon().map_err(no_daemon);
+    }
+    open_files::raise_limit();
+    runtime::block_on_this_thread(async {
+        let mut signals = Signals::listen()?;
+        let server = start(&settings, inherited)?;
+        let metrics = metrics::bind(settings.metrics).await?;
+        log_start(&server);
+        if flags.daemon {
+            detach().map_err(no_daemon)?;
+            output::text("\n")?;
+        }
+        tokio::select! {
+        _ = signals.stop() => {}
+        () = server.killed() => tracing::info!("epmd ends at the request of a client"),
+        () = metrics::serve(metrics, &server) => {}
+        }
+        Ok(())
+    })
+}
+
+/// Serves until the runtime ends. The `epmd -daemon` that `erl` starts finds the port taken, and exits.
+pub(crate) async fn serve_in_background(env: &Env) -> Result<(), Failure> {
+    let mut settings = Settings::new(&Flags::default(), env)?;
+    settings.options.refuse_kill = true;
+    let server = match start(&settings, None) {
+        Ok(server) => server,
+        // Another port mapper would not enforce the allowed networks.
+        Err(failure) if settings.options.allow.is_some() => return Err(failure),
+        Err(failure) => {
+            let addr = (Ipv4Addr::LOCALHOST, settings.port).into();
+            client::names(addr, PROBE_TIMEOUT)
+                .await
+                .map_err(|_| failure)?;
+            tracing::warn!(
+                "another port mapper is running, and the node uses it · {addr} · end it, or leave --epmd out"
+            );
+            return Ok(());
+        }
+    };
+    let metrics = metrics::bind(settings.metrics).await?;
+    log_start(&server);
+    tokio::spawn(async move { metrics::serve(metrics, &server).await });
+    Ok(())
+}
+
+fn start(settings: &Settings, inherited: Option<Vec<TcpListener>>) -> Result<Server, Failure> {
+    let options = settings.options.clone();
+    if let Some(listeners) = inherited {
+        return Server::from_listeners(listeners, options).map_err(|error| {
+            Failure::usage(
+                format!("cannot use systemd's sockets: {error}"),
+                "--systemd",
+                "use ListenStream= with a TCP port, and Accept=no",
+            )
+        });
+    }
+    Server::bind_with(&settings.addrs, options).map_err(|error| {
+        let cure = match error.kind() {
+            io::ErrorKind::AddrInUse => {
+                "end the other port mapper (trunkline epmd stop), or choose another port"
+            }
+            io::ErrorKind::AddrNotAvailable => "list only addresses of this host",
+            _ => "choose another address or port",
+        };
+        Failure::operation(
+            format!("epmd cannot listen: {error}"),
+            list(&settings.addrs),
+            cure,
+        )
+    })
+}
+
+fn log_start(server: &Server) {
+    tracing::info!("epmd listens · {}", list(server.addrs()));
+}
+
+fn list(addrs: &[SocketAddr]) -> String {
+    Vec::from_iter(addrs.iter().map(ToString::to_string)).join(", ")
+}
+
+/// Runs this command again, and waits for the byte that the new process prints when it listens.
+fn start_daemon() -> io::Result<()> {
+    let (mut reader, writer) = io::pipe()?;
+    let mut daemon = Command::new(std::env::current_exe()?)
+        .args(std::env::args_os().skip(1))
+        .env(IS_DAEMON, "1")
+        .current_dir("/")
+        .stdin(Stdio::null())
+        .stdout(writer)
+        .spawn()?;
+    if reader.read_exact(&mut [0]).is_err() {
+        // The daemon has printed its failure.
+        std::process::exit(daemon.wait()?.code().unwrap_or(1));
+    }
+    Ok(())
+}
+
+fn detach() -> io::Result<()> {
+    rustix::process::setsid()?;
+    let null = std::fs::File::options().write(true).open("/dev/null")?;
+    Ok(rustix::stdio::dup2_stderr(null)?)
+}
+
+fn no_daemon(error: io::Error) -> Failure {
+    Failure::operation(
+        format!("cannot run in the background: {error}"),
+        "--daemon",
+        "leave the flag out",
+    )
+}
