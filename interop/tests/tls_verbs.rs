@@ -5,9 +5,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Epmd, Otp, Release};
-use trunkline_interop::process::{Process, run};
-use trunkline_interop::verb::Desk;
+use trunkline_interop::process::Process;
+use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::{wait, workspace};
 
 const COOKIE: &str = "tls-guide-0123456789-abcdefghij";
@@ -20,28 +23,194 @@ fn block(fence: &str) -> Result<String> {
         .split_once(&format!("```{fence}\n"))
         .context("the fence")?;
     let (text, _) = rest.split_once("```").context("its end")?;
-    Ok(text.to_owned())
+    // The hosts of a lab share /etc, and each has its own /run.
+    Ok(text.replace("/etc/trunkline", "/run/etc-trunkline"))
 }
 
-/// What the guide says, done for hosts of this machine, with everything in `dir`.
-fn follow(dir: &Path) -> Result<String> {
-    for fence in ["sh authority", "sh host"] {
-        let script = block(fence)?.replace("10.0.0.5", "127.0.0.1");
-        run(Command::new("sh").args(["-ec", &script]).current_dir(dir))?;
-    }
-    let here = dir.display().to_string();
-    let there = "/etc/my_app/ssl";
-    let options = block("erlang ssl_dist.conf")?.replace(there, &here);
-    std::fs::write(dir.join("ssl_dist.conf"), options)?;
-    let flags = block("sh flags")?.replace(there, &here);
-    let flags = flags.trim().strip_prefix("export ELIXIR_ERL_OPTIONS=");
-    Ok(flags.context("the variable")?.trim_matches('"').to_owned())
+/// Runs a script with the command in its `PATH`.
+fn shell(mut sh: Command, script: &str) -> Result<Said> {
+    let bin = workspace::trunkline().parent().context("its folder")?;
+    sh.env(
+        "PATH",
+        format!("{}:{}", bin.display(), std::env::var("PATH")?),
+    );
+    Said::of(sh.env("RELEASE_COOKIE", COOKIE).args(["-ec", script]))
+}
+
+/// Runs a script in `dir`, which must exit with `code`. Returns all that it prints.
+fn exits(dir: &Path, code: i32, script: &str) -> Result<String> {
+    let mut sh = Command::new("sh");
+    sh.env_clear().current_dir(dir);
+    let said = shell(sh, script)?;
+    ensure!(said.code == code, "{script}: {said:?}");
+    Ok(said.out + &said.err)
+}
+
+/// Makes the files for 127.0.0.1 in `dir`, and returns the flags.
+fn issue(dir: &Path) -> Result<String> {
+    exits(dir, 0, "umask 0; trunkline tls init")?;
+    let add =
+        "umask 0; trunkline tls add a@127.0.0.1 --install-dir $PWD --json; cp -p tls/127.0.0.1/* .";
+    let added: Value = serde_json::from_str(&exits(dir, 0, add)?)?;
+    Ok(added["hosts"][0]["flags"].as_str().context("flags")?.into())
+}
+
+/// Types a block of the guide on a host.
+fn type_on(host: &Host, script: &str) -> Result<String> {
+    let mut sh = host.command("sh");
+    sh.env("HOST", host.private().to_string())
+        .env("OWNER", "root");
+    let said = shell(sh, script)?;
+    ensure!(said.code == 0, "{script}: {said:?}");
+    Ok(said.out)
 }
 
 #[test]
-fn nodes_of_the_guide_and_the_command() -> Result<()> {
+fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
+    let lab = Lab::new()?;
+    let hosts = (5..=8).map(|n| lab.host(n)).collect::<Result<Vec<_>>>()?;
+    let name = |host: &Host| format!("my_app@{}", host.private());
+    let folder = format!("{}/tls/$HOST", lab.dir().display());
+    exits(lab.dir(), 0, &block("sh issue")?)?;
+    for host in &hosts {
+        type_on(
+            host,
+            &format!("cp -rp {folder} .\n{}", block("sh install")?),
+        )?;
+    }
+    let export = block("sh flags")?;
+    let flags = type_on(&hosts[0], &format!("{export}echo $ERL_FLAGS"))?;
+    let arguments: Vec<_> = flags.split_whitespace().collect();
+    let mut nodes = Vec::new();
+    for (host, release) in hosts.iter().zip(Release::ALL) {
+        nodes.push(Otp::on(host, release, &name(host), COOKIE, &arguments)?);
+    }
+    let rust = &hosts[3];
+    std::fs::write(rust.dir().join("trunkline.toml"), block("toml member")?)?;
+    let mut member = rust.command(workspace::trunkline());
+    member
+        .arg("run")
+        .env("ERL_FLAGS", &flags)
+        .env("RELEASE_COOKIE", COOKIE);
+    let _member = rust.start(member, "run.log")?;
+    wait::until("a full mesh", SOON, || {
+        nodes
+            .iter()
+            .all(|node| node.eval("length(nodes())").is_ok_and(|n| n == "3"))
+            .then_some(())
+    });
+    for host in &hosts {
+        let check = export.clone() + &block("sh check")?;
+        wait::until("the guide's check passes", SOON, || {
+            type_on(host, &check)
+                .inspect_err(|why| eprintln!("{why}"))
+                .ok()
+        });
+    }
+
+    let links = || -> Result<Vec<_>> {
+        let ask = "lists:sort([L || {N, _} = L <- erlang:system_info(dist_ctrl), lists:member(N, nodes())])";
+        nodes.iter().map(|node| node.eval(ask)).collect()
+    };
+    let before = links()?;
+    let renewed = exits(lab.dir(), 0, &block("sh renew")?)?;
+    for host in &hosts {
+        type_on(
+            host,
+            &format!("cp {folder}/cert.pem .\n{}", block("sh replace")?),
+        )?;
+    }
+    // OTP's timer sends this message every two minutes. It makes the cache compare modification times.
+    for node in &nodes {
+        node.eval("ssl_pem_cache_dist ! clear_pem_cache")?;
+    }
+    for host in &hosts {
+        let prefix = format!("{}: ", host.private());
+        let end = renewed
+            .lines()
+            .find_map(|line| line.strip_prefix(&prefix))
+            .context("the new date")?;
+        wait::until(
+            format!("{} shows the new certificate", name(host)),
+            SOON,
+            || {
+                let said =
+                    type_on(rust, &format!("{export}trunkline tls check {}", name(host))).ok()?;
+                said.lines()
+                    .any(|line| line.contains("that it shows") && line.ends_with(end))
+                    .then_some(())
+            },
+        );
+    }
+    assert_eq!(links()?, before);
+    Ok(())
+}
+
+#[test]
+fn keys_are_private_and_never_overwritten() -> Result<()> {
     let dir = tempfile::tempdir()?;
-    let flags = follow(dir.path())?;
+    let sh = |code, script: &str| exits(dir.path(), code, script);
+    sh(2, "trunkline tls add a.example")?;
+    issue(dir.path())?;
+    assert_eq!(
+        sh(0, "stat -c %a tls tls/ca.key tls/*/key.pem")?,
+        "700\n600\n600\n"
+    );
+    sh(0, "openssl verify -x509_strict -CAfile ca.pem cert.pem")?;
+    let keys = || sh(0, "sha256sum tls/ca.key tls/*/key.pem");
+    let before = keys()?;
+    for words in [
+        "init",
+        "add 127.0.0.0 127.0.0.1",
+        "add --renew new",
+        "add ../x",
+        "add '*.x'",
+        "add x --days 0",
+        "add x --install-dir here",
+    ] {
+        sh(2, &format!("trunkline tls {words}"))?;
+    }
+    sh(0, "trunkline tls add --renew 127.0.0.1")?;
+    assert_eq!(keys()?, before);
+    sh(
+        2,
+        "trunkline tls init --dir other; cp other/ca.pem tls; trunkline tls add x",
+    )?;
+    Ok(())
+}
+
+#[test]
+fn check_names_each_fault() -> Result<()> {
+    let old = Certificates::new("old")?;
+    old.issue_expired("a", "127.0.0.1")?;
+    let expired = format!("cp {} ssl_dist.conf", old.mutual("a", "")?.display());
+    for (fault, found) in [
+        ("chmod 644 key.pem", "key_permissions"),
+        ("rm cert.pem", "unusable_file"),
+        ("cp tls/ca.key key.pem", "unusable_file"),
+        ("trunkline tls add x; cp tls/x/*.pem .", "wrong_host"),
+        ("trunkline tls init --dir x; cp x/ca.pem .", "no authority"),
+        (
+            "trunkline tls add --renew --days 3 127.0.0.1; cp tls/*/cert.pem .",
+            "certificate_expires",
+        ),
+        ("sed -i s/true/false/ ssl_dist.conf", "not_mutual"),
+        (&expired, "certificate_expired"),
+    ] {
+        let dir = tempfile::tempdir()?;
+        issue(dir.path())?;
+        let check = "trunkline tls check --optfile ssl_dist.conf --host 127.0.0.1 --strict --json";
+        exits(dir.path(), 0, &format!("{check}; {fault}"))?;
+        let said = exits(dir.path(), 1, check)?;
+        ensure!(said.contains(found), "{fault}: {said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn verbs_find_the_tls_options() -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    let flags = issue(dir.path())?;
     let arguments: Vec<&str> = flags.split(' ').collect();
     for release in [Release::Otp25, Release::Otp27] {
         let epmd = Epmd::start()?;
@@ -57,7 +226,7 @@ fn nodes_of_the_guide_and_the_command() -> Result<()> {
         );
         // The flags in the environment do.
         let mut ping = desk.command(&["ping", one.name()]);
-        let said = trunkline_interop::verb::Said::of(ping.env("ELIXIR_ERL_OPTIONS", &flags))?;
+        let said = Said::of(ping.env("ELIXIR_ERL_OPTIONS", &flags))?;
         ensure!(said.out.starts_with("pong ("), "{said:?}");
         // So do the same options one by one.
         let here = dir.path().display();
@@ -66,7 +235,7 @@ fn nodes_of_the_guide_and_the_command() -> Result<()> {
              -ssl_dist_opt client_certfile {here}/cert.pem client_keyfile {here}/key.pem"
         );
         let mut ping = desk.command(&["ping", one.name()]);
-        let said = trunkline_interop::verb::Said::of(ping.env("ERL_FLAGS", &options))?;
+        let said = Said::of(ping.env("ERL_FLAGS", &options))?;
         ensure!(said.out.starts_with("pong ("), "{said:?}");
         // And the configuration.
         let section = format!(

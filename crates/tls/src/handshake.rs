@@ -63,7 +63,7 @@ pub fn may_call(
     })
 }
 
-fn setup(why: impl ToString) -> Reason {
+pub(crate) fn setup(why: impl ToString) -> Reason {
     Reason::TlsFailed {
         fault: TlsFault::Setup,
         detail: why.to_string(),

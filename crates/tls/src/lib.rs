@@ -8,6 +8,7 @@ mod config;
 mod fault;
 mod files;
 mod handshake;
+mod inspect;
 mod names;
 mod options;
 mod reload;

@@ -2,6 +2,7 @@
 
 mod api;
 mod droplet;
+mod firewalls;
 pub mod metadata;
 pub mod schema;
 mod server;
@@ -9,4 +10,5 @@ mod tls;
 
 pub use api::{Api, Fault, Request, Trouble};
 pub use droplet::{Droplet, Status};
+pub use firewalls::Firewalls;
 pub use tls::Authority;

@@ -8,6 +8,7 @@ mod discover;
 mod doctor;
 pub(crate) mod env;
 mod exec;
+mod firewall;
 mod help;
 mod man;
 mod membership;
@@ -19,6 +20,7 @@ mod rpc;
 mod run;
 mod status;
 mod strategies;
+mod tls;
 mod top;
 mod wait;
 
@@ -74,6 +76,10 @@ pub(crate) enum Verb {
     Config(config::Args),
     /// Show what is built in to find peers, and with NAME every option of one
     Strategies(strategies::Args),
+    /// Make and check the certificates for distribution over TLS
+    Tls(tls::Args),
+    /// Print or apply the rules that open the ports of the cluster to members only
+    Firewall(firewall::Args),
     /// Print what a shell needs to complete trunkline's verbs and flags
     Completions(completions::Args),
     /// Print the manual page, or write one page per verb
@@ -136,6 +142,8 @@ impl Verb {
             Self::Exec(args) => exec::run(args, cx),
             Self::Config(args) => config::run(args, cx),
             Self::Completions(args) => completions::run(&args),
+            Self::Tls(args) => tls::run(&args, cx),
+            Self::Firewall(args) => firewall::run(&args, cx),
             Self::Man(args) => man::run(&args),
             Self::Help(args) => Ok(help::run(&args)),
             Self::Version => help::version(),

@@ -37,6 +37,7 @@ mod nomad;
 mod options;
 mod own_name;
 mod postgres;
+pub mod provider;
 mod redis;
 mod registry;
 mod sources;

@@ -11,12 +11,12 @@ const LISTED: usize = 10;
 /// One line of the output. No field holds a secret.
 #[derive(Debug, Serialize)]
 pub(crate) struct Finding {
-    pub(super) check: Check,
-    pub(super) status: Status,
+    pub(crate) check: Check,
+    pub(crate) status: Status,
     /// The stable name of the problem.
     code: Option<&'static str>,
-    pub(super) text: String,
-    pub(super) cure: Option<String>,
+    pub(crate) text: String,
+    pub(crate) cure: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -29,10 +29,10 @@ pub(crate) enum Status {
 
 /// The name of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Check(pub(super) &'static str);
+pub(crate) struct Check(pub(crate) &'static str);
 
 impl Check {
-    pub(super) fn ok(self, text: impl Display) -> Finding {
+    pub(crate) fn ok(self, text: impl Display) -> Finding {
         Finding {
             check: self,
             status: Status::Ok,
@@ -42,7 +42,7 @@ impl Check {
         }
     }
 
-    pub(super) fn warn(
+    pub(crate) fn warn(
         self,
         code: &'static str,
         text: impl Display,
@@ -51,7 +51,7 @@ impl Check {
         self.fail(code, text, cure).warning_if(true)
     }
 
-    pub(super) fn fail(
+    pub(crate) fn fail(
         self,
         code: &'static str,
         text: impl Display,
@@ -65,12 +65,12 @@ impl Check {
         }
     }
 
-    pub(super) fn fail_for(self, why: &Reason) -> Finding {
+    pub(crate) fn fail_for(self, why: &Reason) -> Finding {
         self.fail(why.code(), why, why.cure())
     }
 
     /// The problems, or one line that says that there is none.
-    pub(super) fn or_ok(self, problems: Vec<Finding>, text: impl Display) -> Vec<Finding> {
+    pub(crate) fn or_ok(self, problems: Vec<Finding>, text: impl Display) -> Vec<Finding> {
         if problems.is_empty() {
             vec![self.ok(text)]
         } else {
@@ -81,7 +81,7 @@ impl Check {
 
 impl Finding {
     /// Turns a failure into a warning.
-    pub(super) fn warning_if(mut self, is_tolerable: bool) -> Self {
+    pub(crate) fn warning_if(mut self, is_tolerable: bool) -> Self {
         if is_tolerable && self.status == Status::Failed {
             self.status = Status::Warning;
         }
@@ -90,7 +90,7 @@ impl Finding {
 }
 
 /// `a, b, c`, `a, b and 7 more`, or `none`.
-pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     let mut items = items.into_iter().fuse();
     let first = items.by_ref().take(LISTED).map(|item| item.to_string());
     let first = first.collect::<Vec<_>>().join(", ");
@@ -102,6 +102,6 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 }
 
 /// `1 node`, `2 nodes`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
+pub(crate) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

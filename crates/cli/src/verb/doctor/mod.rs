@@ -1,9 +1,9 @@
 //! `trunkline doctor`: checks this host, the route to each node, and the cluster. It changes nothing.
 
-mod checks;
+pub(super) mod checks;
 mod cluster;
 mod facts;
-mod finding;
+pub(super) mod finding;
 mod local_nodes;
 mod report;
 mod route;

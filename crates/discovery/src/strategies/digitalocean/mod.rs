@@ -5,6 +5,7 @@ mod api;
 mod config;
 mod listing;
 mod own;
+pub(super) mod scope;
 
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;

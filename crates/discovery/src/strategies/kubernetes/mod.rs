@@ -9,6 +9,7 @@ mod kubeconfig;
 mod names;
 mod objects;
 mod refusal;
+pub(super) mod scope;
 mod server;
 mod siblings;
 mod view;

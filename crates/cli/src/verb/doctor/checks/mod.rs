@@ -16,7 +16,7 @@ mod release;
 pub(super) mod resolver;
 mod settings;
 pub(super) mod sources;
-pub(super) mod tls;
+pub(crate) mod tls;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

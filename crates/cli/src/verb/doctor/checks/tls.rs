@@ -25,8 +25,8 @@ pub(crate) async fn check(config: &ProbeConfig, target: &Target) -> Result<Vec<F
     Ok(theirs.into_iter().chain(ours).collect())
 }
 
-/// The handshake has succeeded, so an expired certificate is one that this connection does not verify.
-fn expiry(which: &str, names: &Names) -> Finding {
+/// An expired certificate is only a warning here: a handshake that verifies it reports the failure.
+pub(crate) fn expiry(which: &str, names: &Names) -> Finding {
     let end = names.not_after().unwrap_or("an unknown date");
     let text = format!("{which} is for {}, valid until {end}", names.shown());
     let now = SystemTime::now();

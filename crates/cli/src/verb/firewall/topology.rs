@@ -1,0 +1,67 @@
+//! The topology whose provider has the firewall.
+
+use toml::{Table, Value};
+use trunkline_discovery::strategies::{self, provider::ApiError};
+
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::visible;
+
+/// Its place in the configuration, and its keys. Without topologies the strategy's defaults count.
+pub(super) fn find(
+    strategy: &str,
+    wanted: Option<&str>,
+    cx: &Context,
+) -> Result<(String, Table), Failure> {
+    let mut root = Table::new();
+    if let Some(file) = cx.config_file()? {
+        let text = std::fs::read_to_string(file).ok();
+        let parsed = text.and_then(|text| text.trim_start_matches('\u{feff}').parse().ok());
+        root = parsed.ok_or_else(|| {
+            Failure::usage(
+                "cannot read the configuration",
+                file.display().to_string(),
+                "run trunkline config check",
+            )
+        })?;
+    }
+    let all = root.get("topologies").and_then(Value::as_table);
+    let mut matching = all.into_iter().flatten().filter_map(|(name, table)| {
+        let table = table.as_table()?;
+        let matches = strategies::find(strategies::name_of(table)?)?.name == strategy
+            && table.get("enabled") != Some(&Value::Boolean(false))
+            && wanted.is_none_or(|wanted| wanted == name);
+        matches.then(|| (format!("topologies.{name}"), table.clone()))
+    });
+    match (matching.next(), matching.next()) {
+        (Some(only), None) => Ok(only),
+        (Some(_), Some(_)) => Err(Failure::usage(
+            format!("several topologies have the strategy {strategy}"),
+            "",
+            "choose one with --topology",
+        )),
+        _ if all.is_none() && wanted.is_none() => {
+            Ok((format!("topologies.{strategy}"), Table::new()))
+        }
+        _ => Err(Failure::usage(
+            format!("found no topology with the strategy {strategy}"),
+            "",
+            "add one to the configuration, or correct --topology",
+        )),
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        let what = visible(&error.to_string());
+        match error {
+            ApiError::Config(_) => Self::usage(what, "", ""),
+            ApiError::Request(error) => Self::operation(what, "", error.cure()),
+            _ => Self::operation(
+                what,
+                "",
+                "check that the topology's credentials may read and change firewalls or network policies",
+            ),
+        }
+    }
+}
