@@ -156,6 +156,16 @@ const NEEDS: &[Need] = &[
         purpose: "using it",
     },
     Need {
+        program: "systemd-socket-activate",
+        package: "systemd",
+        purpose: "passing sockets to the port mapper",
+    },
+    Need {
+        program: "ufw",
+        package: "ufw",
+        purpose: "applying firewall rules in a namespace",
+    },
+    Need {
         program: "psql",
         package: "postgresql-client",
         purpose: "talking to a database",

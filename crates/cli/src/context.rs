@@ -27,7 +27,7 @@ pub(crate) struct Globals {
     #[arg(long, value_name = "FILE", global = true)]
     pub(crate) config: Option<PathBuf>,
     /// What is logged on stderr: error, warn, info, debug, trace, or a filter like
-    /// `info,trunkline_node=debug` [env: TRUNKLINE_LOG; default: info for run and exec, else warn]
+    /// `info,trunkline_node=debug` [env: TRUNKLINE_LOG; default: info for run, exec and epmd serve, else warn]
     #[arg(long, value_name = "LEVEL", global = true)]
     pub(crate) log_level: Option<String>,
     /// How a line of the log is written [env: TRUNKLINE_LOG_FORMAT; default: text]
