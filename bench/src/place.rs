@@ -96,6 +96,9 @@ impl Place {
         if let Some(watched) = watched {
             command = watched.wrap(&command);
         }
+        if [pair.sender, pair.receiver].contains(&Peer::Otp) {
+            command.env("BENCH_ATOM_CACHE", "1");
+        }
         if let Some(options) = self.tls.as_ref().filter(|_| pair.tls) {
             if peer == Peer::Otp {
                 command.args(["-proto_dist", "inet_tls", "-ssl_dist_optfile"]);

@@ -83,7 +83,8 @@ impl Names {
     #[must_use]
     pub fn shown(&self) -> String {
         let mut all = self.dns.clone();
-        all.extend(self.addresses.iter().map(ToString::to_string));
+        let addresses = self.addresses.iter().map(ToString::to_string);
+        all.extend(addresses.filter(|address| !self.dns.contains(address)));
         if all.is_empty() && !self.others {
             all.extend(self.common.iter().cloned());
         }

@@ -20,6 +20,7 @@ pub(super) async fn run(name: &str) -> Result<()> {
     if let Some(tls) = tls()? {
         facade = facade.tls(tls);
     }
+    let facade = facade.atom_cache(std::env::var_os("BENCH_ATOM_CACHE").is_some());
     let facade = facade.hidden().start_epmd(false);
     let facade = facade.listen([Ipv4Addr::LOCALHOST.into()]).start().await?;
     let node = facade.core();

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use trunkline_discovery::config::BuildCx;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, SystemResolver, Tls};
+use trunkline_proto::conn::Sending;
 use trunkline_proto::{Cookie, NodeName};
 
 use super::{Node, port_mapper};
@@ -48,6 +49,7 @@ struct Settings {
     name: String,
     cookie: Result<Cookie, String>,
     hidden: bool,
+    atom_cache: bool,
     addresses: Option<Vec<IpAddr>>,
     port: u16,
     epmd_port: u16,
@@ -66,6 +68,7 @@ impl NodeBuilder {
             name,
             cookie: Err("it is not set".to_owned()),
             hidden: false,
+            atom_cache: true,
             addresses: None,
             port: 0,
             epmd_port: BuildCx::from_process().epmd_port,
@@ -146,6 +149,13 @@ impl<C> NodeBuilder<C> {
         self
     }
 
+    /// Whether atoms are sent through the protocol's cache, as OTP sends them. Default: yes, because
+    /// BEAM nodes then read small messages about twice as fast. Rust nodes alone are faster without.
+    pub const fn atom_cache(mut self, cache: bool) -> Self {
+        self.settings.atom_cache = cache;
+        self
+    }
+
     /// OTP's `net_ticktime`, for peers that don't report their own. Default: 60 s.
     pub const fn tick_time(mut self, tick_time: Duration) -> Self {
         self.settings.tick_time = Some(tick_time);
@@ -188,6 +198,7 @@ impl Settings {
         let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
         let core = trunkline_node::Node::builder(name).cookie(cookie);
         let mut core = core.epmd_port(self.epmd_port).resolver(self.resolver);
+        core = core.sending(Sending::default().with_atom_cache(self.atom_cache));
         if !self.hidden {
             core = core.visible();
         }
