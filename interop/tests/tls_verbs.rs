@@ -176,6 +176,10 @@ fn keys_are_private_and_never_overwritten() -> Result<()> {
         2,
         "trunkline tls init --dir other; cp other/ca.pem tls; trunkline tls add x",
     )?;
+    sh(
+        2,
+        "cp other/ca.key tls; trunkline tls add --renew 127.0.0.1",
+    )?;
     Ok(())
 }
 

@@ -58,6 +58,7 @@ fn mistakes_in_flags_change_nothing() -> Result<()> {
     for flags in [
         "--port 0",
         "--port 9-1",
+        "--port 10-9110",
         "--port 1 --allow 10.0.0.1/8",
         "--port 1 --allow ::/0",
         "--port 1 --no-discovery",
@@ -66,6 +67,24 @@ fn mistakes_in_flags_change_nothing() -> Result<()> {
         firewall(&host, 2, &format!("nftables --apply {flags}"))?;
     }
     assert!(!host.run("nft", &["list", "ruleset"])?.contains("trunkline"));
+    Ok(())
+}
+
+#[test]
+fn port_of_another_node_is_not_covered() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let fixed = ["-kernel", "inet_dist_listen_min", "25672"];
+    let _other = Otp::on(&host, Release::Otp25, "rabbit@10.20.0.1", COOKIE, &fixed)?;
+    list(&host, &lab.host(2)?)?;
+    let off = "\n[topologies.off]\nstrategy = 'local_epmd'\nenabled = false";
+    let file = host.dir().join("trunkline.toml");
+    fs::write(&file, fs::read_to_string(&file)? + off)?;
+    let said = firewall(&host, 0, "nftables --port 9100")?;
+    assert!(
+        !said.out.contains("25672") && said.err.contains("port 25672 of rabbit"),
+        "{said:?}"
+    );
     Ok(())
 }
 
@@ -126,6 +145,7 @@ fn admits_members_only(
             "strategy = 'epmd'\nhosts = ['a@10.20.0.1']",
             "no other host",
         ),
+        ("strategy = 'dns'\nquery = { env = 'UNSET' }", "is off here"),
     ] {
         configure(host, topology)?;
         let said = firewall(host, 1, &apply)?;

@@ -98,6 +98,19 @@ pub(super) async fn find(
                 &source.to_string(),
             ));
         }
+        // A variable that only the agent has can switch a topology off.
+        if let Some(why) = look.off.as_ref().filter(|why| *why != "enabled is false") {
+            return Err(incomplete(
+                &format!("a topology is off here: {why}"),
+                &look.topology,
+            ));
+        }
+        if let Some(note) = look.notes.first() {
+            return Err(incomplete(
+                &format!("discovery may have left out a member: {note}"),
+                &look.topology,
+            ));
+        }
         if look.off.is_none() && look.peers.is_empty() {
             return Err(incomplete("discovery found no node", &look.topology));
         }

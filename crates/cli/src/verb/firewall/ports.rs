@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fmt, fs};
 
 use trunkline_agent::{AgentConfig, identity};
-use trunkline_discovery::Env;
+use trunkline_discovery::{Env, platform};
 use trunkline_node::epmd::client;
 
 use crate::failure::Failure;
@@ -43,6 +43,9 @@ impl FromStr for PortRange {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         match (first.parse(), last.parse()) {
+            (Ok(first @ 1..1024), Ok(last)) if first < last => {
+                Err("a range below 1024 could close SSH: name such ports one by one")
+            }
             (Ok(first @ 1..), Ok(last)) if first <= last => Ok(Self { first, last }),
             _ => Err("write a port from 1 to 65535, or a range like 9100-9110"),
         }
@@ -59,7 +62,7 @@ impl fmt::Display for PortRange {
     }
 }
 
-/// EPMD's port and the given, configured and registered distribution ports, sorted and without overlaps.
+/// EPMD's port and the given, configured and registered ports of the own node, sorted and without overlaps.
 pub(super) async fn find(
     given: &[PortRange],
     config: &AgentConfig,
@@ -83,14 +86,31 @@ pub(super) async fn find(
     }
     let epmd = identity::epmd_port(env)?;
     let registered = client::names((Ipv4Addr::LOCALHOST, epmd).into(), EPMD_TIMEOUT).await;
-    for entry in registered.unwrap_or_default() {
+    let registered = match registered {
+        Ok(entries) => entries,
+        Err(client::QueryError::Refused) => Vec::new(),
+        Err(why) => {
+            let what = format!("the ports of the running nodes are unknown: {why}");
+            return Err(Failure::operation(
+                what,
+                "the local EPMD",
+                "the firewall is unchanged; restart EPMD",
+            ));
+        }
+    };
+    let named = platform::given(env, &config.own_name(env)).ok().flatten();
+    let is_alone = registered.len() == 1;
+    for entry in registered {
         let (name, port) = (entry.alive, entry.port);
         if PortRange::from(port).overlaps(&ports) {
             continue;
         }
-        // Any local user can register any port, also that of SSH.
-        if port < 1024 {
-            warnings.push(format!("ignoring the system port {port} of {name} in EPMD · name it with --port if a node listens there"));
+        // Nodes of other clusters register here too, and any local user can register any port, also that of SSH.
+        let is_own = named
+            .as_ref()
+            .map_or(is_alone, |own| own.node.alive() == name);
+        if port < 1024 || !is_own {
+            warnings.push(format!("the rules don't cover port {port} of {name} in EPMD · name it with --port if that node is a member; if not, --allow its peers, which need EPMD"));
         } else {
             warnings.push(format!("{name} listens on port {port}, which may change when it restarts · set inet_dist_listen_min and _max, and give --port"));
             ports.push(port.into());

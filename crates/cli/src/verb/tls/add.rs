@@ -62,6 +62,10 @@ pub(super) fn run(args: &Args) -> Result<ExitCode, Failure> {
                 "add --renew for a new certificate, or remove the folder for a new key",
             ),
             (false, true) => ("has no certificate to renew", "leave out --renew"),
+            (true, true) if !authority.is_in(&files::read(&dir.join("ca.pem"))?) => (
+                "has files of another authority",
+                "remove the folder, and add the host with a new key",
+            ),
             _ => continue,
         };
         return Err(Failure::usage(

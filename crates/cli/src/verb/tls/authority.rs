@@ -70,6 +70,14 @@ impl Authority {
         Ok(Self { issuer, end, pem })
     }
 
+    /// Whether one of these certificates is its own.
+    pub(super) fn is_in(&self, pem: &str) -> bool {
+        let own = subject(self.issuer.key());
+        Names::of_pem(pem.as_bytes())
+            .iter()
+            .any(|names| names.shown() == own)
+    }
+
     /// A certificate in PEM form and its expiry, which is no later than the authority's.
     pub(super) fn issue(
         &self,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use serde_json::json;
-use trunkline_node::probe::{Depth, certificate, probe};
+use trunkline_node::probe::{Depth, certificate};
 use trunkline_tls::{Names, Tls};
 
 use crate::context::Context;
@@ -176,11 +176,15 @@ async fn handshake(args: &Args, tls: Tls, cx: &Context) -> Result<Vec<Finding>, 
         connection: args.connection.clone(),
     };
     let mut peer = Peer::find(&named, cx).await?;
-    peer.cookie()?;
+    let secret_cookie = peer.cookie()?;
     peer.tls = Some(tls);
     let shown = peer.under_free_name(async |me| {
-        let config = probe_config(&peer, me, Depth::Handshake);
-        probe(&config, &peer.target()).await.result?;
+        let config = probe_config(&peer, me.clone(), Depth::Handshake);
+        let me = peer.connect(me, secret_cookie.clone()).await?;
+        // OTP logs a crash if the connection ends before it is set up. Any answer shows that it is.
+        me.erpc(&peer.node, "erlang", "node", vec![], peer.timeout)
+            .await
+            .ok();
         certificate(&config, &peer.target()).await
     });
     Ok(match shown.await {
