@@ -132,6 +132,7 @@ impl Reloader {
 
     async fn apply(&self, running: &mut Running) -> Result<Reloaded, ConfigError> {
         let new = AgentConfig::load(running.config.file.as_deref(), &self.env)?;
+        new.check_hooks()?;
         let mut built = new.build(&identity::build_cx(&self.env)?)?;
         let topologies = fingerprints(&new, &running.hasher);
         let mut reloaded = difference(&running.topologies, &topologies);

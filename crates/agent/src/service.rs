@@ -4,7 +4,6 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -18,7 +17,6 @@ use crate::admin::{self, Guard, View};
 use crate::config::{AdminOptions, AgentConfig, ConfigError, Mode};
 use crate::cookie::NodeCookie;
 use crate::error::AgentError;
-use crate::hooks::Hooks;
 use crate::hosts::HostResolver;
 use crate::identity::{self, Identity};
 use crate::live_status::{LiveStatus, strategies};
@@ -30,8 +28,8 @@ use crate::start_log::{log_start, port_in_flags, warn_of_missing_socket, warn_of
 use crate::status::AgentStatus;
 use crate::systemd::{Notifier, READY};
 
-/// How long [`Agent::shutdown`] waits for HTTP answers that are under way.
-const ANSWERS_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long [`Agent::shutdown`] waits for HTTP answers and hooks that are under way.
+const ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running agent. Dropping it ends it at once; [`shutdown`](Self::shutdown) lets sources withdraw
 /// what they announced. In both cases the node keeps its links, and the application notices nothing.
@@ -59,6 +57,7 @@ impl Agent {
         env: &Env,
     ) -> Result<Self, AgentError> {
         let epmd_port = identity::epmd_port(env)?;
+        config.check_hooks()?;
         let topologies = config.build(&identity::build_cx(env)?)?;
         let folders = Folders::new(env.path("XDG_RUNTIME_DIR"));
         let (tls, tls_files) = crate::tls::of_node(&config.node, &config.flags)?.unzip();
@@ -115,16 +114,7 @@ impl Agent {
         let has_token = config.admin.token.is_some();
         let reloader = Reloader::new(config, env, cluster.clone(), Arc::clone(&status));
         let reloader = Arc::new(reloader);
-        let hooks = Hooks {
-            node: identity.node.to_string(),
-            events: cluster.events(),
-            options: reloader.hooks(),
-        };
-        servers.spawn(
-            stop.clone()
-                .run_until_cancelled_owned(hooks.run())
-                .map(drop),
-        );
+        crate::hooks::start(&status, &reloader.hooks(), &mut servers, &stop);
         // The page and the hooks have subscribed.
         drop(paused);
         let orders = reload::route(Arc::clone(&reloader));
@@ -170,6 +160,11 @@ impl Agent {
     /// Whether the node answers, even when it refuses the agent.
     pub fn node_answers(&self) -> bool {
         self.cluster.member_answers()
+    }
+
+    /// Raises an alarm for the hooks and the page, in the form `what · where · what to do`.
+    pub fn alert(&self, text: String) {
+        self.cluster.alert(text);
     }
 
     /// Dials no more peers and keeps the existing links: for an application that drains before it ends.

@@ -158,6 +158,11 @@ impl Cluster {
         receiver
     }
 
+    /// Sends a [`ClusterEvent::Alert`] of the caller to all subscribers. It is not logged.
+    pub fn alert(&self, text: String) {
+        self.shared.publish(&ClusterEvent::Alert(text));
+    }
+
     /// Makes no new links and leaves existing ones alone, for an application that drains before it
     /// ends. Attempts that have not reached the node yet are given up.
     pub fn stop_dialling(&self) {

@@ -99,3 +99,29 @@ fn programs_of_the_agent_keep_their_exit_status_under_exec() -> Result<()> {
     agent.wait(PATIENCE);
     Ok(())
 }
+
+#[test]
+fn crash_under_exec_reaches_the_hook() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let site = Site::new(
+        &epmd,
+        &format!("[node]\nname = '{A}'\n[hooks]\non_change = 'cat >json'"),
+    )?;
+    // On an overloaded machine the hook can miss its one second.
+    wait::until("the hook has run", PATIENCE, || {
+        site.desk.say(&["exec", "--", "sh", "-c", "exit 3"]).ok()?;
+        read_lossy(&site.desk.dir().join("json")).find("the node ended with exit code 3")
+    });
+    Ok(())
+}
+
+#[test]
+fn only_the_agent_needs_the_url_of_the_webhook() -> Result<()> {
+    let lines = format!("[node]\nname = '{A}'\n[hooks]\nwebhook = {{ env = 'UNSET' }}");
+    let site = Site::new(&Epmd::start()?, &lines)?;
+    for (verb, code) in [("env", 0), ("discover", 0), ("run", 2)] {
+        let said = site.desk.say(&[verb])?;
+        assert_eq!(said.code, code, "{verb}: {said:?}");
+    }
+    Ok(())
+}

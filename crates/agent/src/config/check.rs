@@ -221,6 +221,7 @@ impl<'a> Checker<'a> {
 
     fn read(&mut self) -> Result<FileConfig, Option<OptionError>> {
         let written = FileConfig::read(&self.root, &self.env)?;
+        written.hooks.check()?;
         let cx = match identity::build_cx(&self.env) {
             Ok(cx) => cx,
             Err(error) => {

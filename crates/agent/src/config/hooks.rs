@@ -21,6 +21,7 @@ pub(super) const FIELDS: &[Field] = &[
         COMMAND,
         "runs after joins, losses and alarms, with JSON on its standard input",
     )
+    .secret()
     .example("'logger -t trunkline -- \"$TRUNKLINE_TEXT\"'"),
     Field::new("webhook", URL, "gets the same JSON in a POST request")
         .secret()
@@ -43,12 +44,18 @@ pub(super) const FIELDS: &[Field] = &[
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HookOptions {
     pub(crate) on_change: Option<SecretText>,
-    pub(crate) webhook: Option<SecretText>,
+    /// Only the agent needs it, so other verbs work where it can't be read.
+    pub(crate) webhook: Option<Result<SecretText, ConfigError>>,
     pub(crate) events: Vec<Kind>,
     pub(crate) timeout: Duration,
 }
 
 impl HookOptions {
+    /// Fails if the webhook's URL can't be read.
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        self.webhook.clone().transpose().map(drop)
+    }
+
     pub(super) fn read(table: &Table, env: &Env) -> Result<Self, ConfigError> {
         let raw: Raw = read("hooks", table, FIELDS)?;
         let bad = |key, value, allowed| Err(ConfigError::bad_value("hooks", key, value, allowed));
@@ -63,14 +70,10 @@ impl HookOptions {
         if timeout.is_zero() {
             return bad("timeout", "0", TIMEOUT);
         }
-        let webhook = raw
-            .webhook
-            .map(|url| url.token(env, "hooks", "webhook"))
-            .transpose()?;
+        let webhook = raw.webhook.map(|url| url.token(env, "hooks", "webhook"));
         let is_http = |url: Url| matches!(url.scheme(), "http" | "https");
-        if webhook
-            .as_ref()
-            .is_some_and(|url| !url.expose().parse().is_ok_and(is_http))
+        if let Some(Ok(url)) = &webhook
+            && !url.expose().parse().is_ok_and(is_http)
         {
             return bad("webhook", "(hidden)", URL);
         }

@@ -102,7 +102,7 @@ impl AgentConfig {
         Self::complete(written, file, document, env)
     }
 
-    /// Reads `file` without `[admin]` and `[hooks]`, for commands that need only the node's name: their secrets may be
+    /// Reads `file` without `[admin]`, for commands that need only the node's name: the admin token may be
     /// readable only for the agent.
     ///
     /// # Errors
@@ -110,7 +110,6 @@ impl AgentConfig {
     pub fn load_for_name(file: &Path, env: &Env) -> Result<Self, ConfigError> {
         let mut document = open(file)?;
         document.root.remove("admin");
-        document.root.remove("hooks");
         let written = FileConfig::read(&document.root, env);
         let written = written.map_err(|error| locate(Some(&document), error))?;
         Self::complete(written, Some(file), Some(document), env)
@@ -154,6 +153,13 @@ impl AgentConfig {
             flags: ErlFlags::of(env),
             document,
         })
+    }
+
+    /// Fails if an agent could not run the hooks.
+    pub(crate) fn check_hooks(&self) -> Result<(), ConfigError> {
+        self.hooks
+            .check()
+            .map_err(|error| locate(self.document.as_ref(), error))
     }
 
     /// Builds every topology, in order. It sends nothing.

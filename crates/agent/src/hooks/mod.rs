@@ -8,79 +8,129 @@ use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 use trunkline::ClusterEvent;
+use trunkline_discovery::config::SecretText;
 
 use self::batch::Batch;
 pub(crate) use self::batch::Kind;
 use crate::config::HookOptions;
+use crate::live_status::LiveStatus;
 
 /// Events within this time are delivered together: one fault often ends many links. Slack takes one message a second.
 const GATHERING: Duration = Duration::from_secs(1);
 
-/// The task that runs the hooks.
-pub(crate) struct Hooks {
-    pub(crate) node: String,
-    pub(crate) events: mpsc::UnboundedReceiver<ClusterEvent>,
-    pub(crate) options: watch::Receiver<HookOptions>,
+/// Starts a task for each hook, so that a slow one doesn't delay the other.
+pub(crate) fn start(
+    status: &LiveStatus,
+    options: &watch::Receiver<HookOptions>,
+    tasks: &mut JoinSet<()>,
+    stop: &CancellationToken,
+) {
+    for hook in [Hook::Command, Hook::Webhook] {
+        let queue = Queue {
+            hook,
+            events: status.cluster.events(),
+            options: options.clone(),
+            next: Batch::default(),
+            was_detached: false,
+        };
+        tasks.spawn(queue.run(status.node.clone(), stop.clone()));
+    }
 }
 
-impl Hooks {
-    /// Delivers one batch at a time, until the cluster ends.
-    pub(crate) async fn run(mut self) {
-        let mut next = Batch::default();
-        loop {
-            while next.is_empty() {
-                let Some(event) = self.events.recv().await else {
-                    return;
-                };
-                self.add(&mut next, &event);
-            }
-            self.gather_during(sleep(GATHERING), &mut next).await;
-            let options = self.options.borrow().clone();
-            let delivery = deliver(std::mem::take(&mut next), self.node.clone(), options);
-            self.gather_during(delivery, &mut next).await;
+#[derive(Clone, Copy)]
+enum Hook {
+    Command,
+    Webhook,
+}
+
+impl Hook {
+    /// The command line or the URL, if it is configured.
+    fn target(self, options: &HookOptions) -> Option<&SecretText> {
+        match self {
+            Self::Command => options.on_change.as_ref(),
+            Self::Webhook => options.webhook.as_ref()?.as_ref().ok(),
         }
     }
 
-    /// Keeps reading events, so that a slow hook doesn't make their queue grow.
-    async fn gather_during(&mut self, work: impl Future<Output = ()>, batch: &mut Batch) {
+    async fn deliver(self, batch: Batch, node: &str, options: HookOptions) {
+        let Some(target) = self.target(&options) else {
+            return;
+        };
+        let json = batch.json(node);
+        let (result, cure) = match self {
+            Self::Command => (
+                command::run(target, &batch.text(node), &json, options.timeout).await,
+                "on_change · run it by hand, as the user of this agent",
+            ),
+            Self::Webhook => (
+                webhook::post(target, &json, options.timeout).await,
+                "webhook · check the URL and its server",
+            ),
+        };
+        if let Err(why) = result {
+            tracing::warn!("the hook failed: {why} · [hooks] {cure}");
+        }
+    }
+}
+
+/// The events that wait for one hook.
+struct Queue {
+    hook: Hook,
+    events: mpsc::UnboundedReceiver<ClusterEvent>,
+    options: watch::Receiver<HookOptions>,
+    next: Batch,
+    was_detached: bool,
+}
+
+impl Queue {
+    /// Delivers one batch at a time. After `stop` it delivers what waits, and ends.
+    async fn run(mut self, node: String, stop: CancellationToken) {
+        loop {
+            while self.next.is_empty() {
+                tokio::select! {
+                    biased;
+                    Some(event) = self.events.recv() => self.add(&event),
+                    () = stop.cancelled() => return,
+                }
+            }
+            self.gather_during(stop.run_until_cancelled(sleep(GATHERING)))
+                .await;
+            let options = self.options.borrow().clone();
+            let delivery = self
+                .hook
+                .deliver(std::mem::take(&mut self.next), &node, options);
+            self.gather_during(delivery).await;
+        }
+    }
+
+    /// Keeps reading events, so that a slow hook doesn't make their channel grow.
+    async fn gather_during(&mut self, work: impl Future) {
         let mut work = pin!(work);
         loop {
             tokio::select! {
-                () = &mut work => return,
-                Some(event) = self.events.recv() => self.add(batch, &event),
+                biased;
+                Some(event) = self.events.recv() => self.add(&event),
+                _ = &mut work => return,
             }
         }
     }
 
-    fn add(&self, batch: &mut Batch, event: &ClusterEvent) {
+    fn add(&mut self, event: &ClusterEvent) {
+        match event {
+            ClusterEvent::Detached { .. } | ClusterEvent::CookieRefused { .. } => {
+                self.was_detached = true
+            }
+            // The first attachment is no recovery.
+            ClusterEvent::Attached { .. } if !self.was_detached => return,
+            _ => {}
+        }
         let options = self.options.borrow();
-        if options.on_change.is_some() || options.webhook.is_some() {
-            batch.add(event, &options.events);
+        if self.hook.target(&options).is_some() {
+            self.next.add(event, &options.events);
         }
     }
-}
-
-async fn deliver(batch: Batch, node: String, options: HookOptions) {
-    let (text, json) = (batch.text(&node), batch.json(&node));
-    let command = async {
-        if let Some(line) = &options.on_change
-            && let Err(why) = command::run(line, &text, &json, options.timeout).await
-        {
-            tracing::warn!(
-                "the hook failed: {why} · [hooks] on_change · run it by hand, as the user of this agent"
-            );
-        }
-    };
-    let webhook = async {
-        if let Some(url) = &options.webhook
-            && let Err(why) = webhook::post(url, &json, options.timeout).await
-        {
-            tracing::warn!(
-                "the hook failed: {why} · [hooks] webhook · check the URL and its server"
-            );
-        }
-    };
-    tokio::join!(command, webhook);
 }

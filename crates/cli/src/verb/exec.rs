@@ -92,6 +92,17 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         args.stop_signal.unwrap_or_default(),
     )
     .await;
+    let crash = match ended {
+        Ended::Exited(0) => None,
+        Ended::Exited(code) => Some(format!("exit code {code}")),
+        Ended::Killed(signal) => Some(format!("signal {signal}")),
+    };
+    if let Some(cause) = crash {
+        agent.alert(format!(
+            "the node ended with {cause} · {} · look at its log",
+            named.node
+        ));
+    }
     if timeout(AGENT_SHUTDOWN_TIMEOUT, agent.shutdown())
         .await
         .is_err()
