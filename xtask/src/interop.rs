@@ -86,7 +86,8 @@ fn first() -> (Vec<String>, Option<Child>) {
 /// it cannot be begun, the stories that need it build it.
 fn build_ahead() -> Option<Child> {
     let log = root().join("target/dist.log");
-    let mut build = standing_back(Command::new(env::current_exe().ok()?).arg("dist"));
+    // Not by `current_exe`: the build of the tests has replaced this program's file.
+    let mut build = standing_back(Command::new(env::args_os().next()?).arg("dist"));
     build.stdout(Stdio::null()).stdin(Stdio::null());
     build.stderr(File::create(log).ok()?).spawn().ok()
 }

@@ -19,7 +19,7 @@ const WANTED: [(&str, &str); 5] = [
 ];
 
 /// All programs that a package of the real list brings.
-const PROGRAMS: &str = "cc curl erl openssl elixir ip nft script mmdebstrap unshare knotd kdig unbound promtool perf valgrind objdump podman runc iptables etcd redis-server avahi-daemon avahi-browse dbus-daemon psql";
+const PROGRAMS: &str = "cc curl erl openssl elixir ip nft script mmdebstrap unshare knotd kdig unbound promtool perf valgrind objdump podman runc iptables etcd redis-server avahi-daemon avahi-browse dbus-daemon psql faketime chromium chromedriver systemd-socket-activate ufw";
 
 /// PATH has this folder and nothing else.
 fn setup(path: &Path) -> Output {

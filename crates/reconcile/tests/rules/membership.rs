@@ -21,6 +21,7 @@ fn node_that_left_dials_no_peer_until_it_joins() {
 #[test]
 fn links_after_a_leave_are_reported_once() {
     let mut world = World::fleet(3);
+    world.run(21);
     world.engine.set_membership(world.at(), Membership::Left);
     world.cut(2);
     world.cut(3);
