@@ -6,7 +6,7 @@ use std::time::Duration;
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names, port_please};
 use trunkline_node::probe::{Depth, Greeting, ProbeConfig, probe};
-use trunkline_proto::epmd::NodeType;
+use trunkline_proto::epmd::{NameEntry, NodeType};
 use trunkline_proto::{Basename, Flags, NameError, NodeName, Reason};
 
 /// How long to wait for EPMD and for each node. Both are on this host.
@@ -33,7 +33,15 @@ pub async fn visible_nodes(epmd_port: u16) -> Result<Vec<NodeName>, QueryError> 
         if registration.node_type != NodeType::VISIBLE {
             continue;
         }
-        match greeting(mapper.ip(), &entry.alive, registration.port).await {
+        let me = format!("trunkline-probe-{}", entry.alive);
+        let mut answer = greeting(&me, &entry, TIMEOUT).await;
+        // It may still be starting. If it were left out, another node would seem to be the only one.
+        for _ in 1..TRIES {
+            if matches!(answer, Err(Reason::Timeout { .. })) {
+                answer = greeting(&me, &entry, TIMEOUT).await;
+            }
+        }
+        match answer {
             Ok(node) if trunkline_reconcile::is_helper(&node.name) => {}
             Ok(node) if node.flags.contains(Flags::PUBLISHED) => found.push(node.name),
             Ok(node) => tracing::debug!("{} is registered, and a hidden node", node.name),
@@ -44,7 +52,7 @@ pub async fn visible_nodes(epmd_port: u16) -> Result<Vec<NodeName>, QueryError> 
     Ok(found)
 }
 
-async fn ask(port: u16) -> Result<(SocketAddr, Vec<trunkline_proto::epmd::NameEntry>), QueryError> {
+async fn ask(port: u16) -> Result<(SocketAddr, Vec<NameEntry>), QueryError> {
     let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     match names(v4, TIMEOUT).await {
         Ok(entries) => Ok((v4, entries)),
@@ -57,32 +65,55 @@ async fn ask(port: u16) -> Result<(SocketAddr, Vec<trunkline_proto::epmd::NameEn
     }
 }
 
-/// The greeting of the node on this port. The host in its name is unknown at first. A node that is asked for under another
-/// name answers only with its right name, and is then asked again.
-async fn greeting(ip: IpAddr, alive: &str, port: u16) -> Result<Greeting, Reason> {
+/// The greeting of a node on this host, which has its full name. `me` is the part before the `@` of the name that asks.
+///
+/// With `inet_dist_use_interface` a node listens on only one address, so the host's other addresses are tried after loopback.
+///
+/// # Errors
+/// When the node doesn't greet on any of them.
+pub async fn greeting(me: &str, entry: &NameEntry, timeout: Duration) -> Result<Greeting, Reason> {
+    let is_elsewhere = |answer: &Result<_, _>| {
+        matches!(
+            answer,
+            Err(Reason::PortUnreachable { refused: true, .. } | Reason::FamilyMismatch { .. })
+        )
+    };
+    let first = greeting_at(Ipv4Addr::LOCALHOST.into(), me, entry, timeout).await;
+    if is_elsewhere(&first) {
+        for interface in if_addrs::get_if_addrs().unwrap_or_default() {
+            let answer = greeting_at(interface.ip(), me, entry, timeout).await;
+            if !is_elsewhere(&answer) {
+                return answer;
+            }
+        }
+    }
+    first
+}
+
+/// The first probe guesses the node's name. If the node has another one, the second probe uses that.
+async fn greeting_at(
+    ip: IpAddr,
+    me: &str,
+    entry: &NameEntry,
+    timeout: Duration,
+) -> Result<Greeting, Reason> {
     let bad = |detail: NameError| Reason::BadName {
         detail: detail.to_string(),
     };
-    let me = Basename::sanitize(&format!("trunkline-probe-{alive}")).map_err(bad)?;
+    let me = Basename::sanitize(me).map_err(bad)?;
     let ask = async |name: NodeName| {
         // A node with a short name accepts only short names.
         let me = NodeName::from_host(&me, name.host()).map_err(bad)?;
         let config = ProbeConfig {
             depth: Depth::Greeting,
-            timeout: TIMEOUT,
+            timeout,
             ..ProbeConfig::new(me)
         };
-        let target = Target::new(name).at(ip).on_port(port);
-        let mut seen = probe(&config, &target).await.result;
-        // It may still be starting. If it were left out, another node would seem to be the only one.
-        for _ in 1..TRIES {
-            if matches!(seen, Err(Reason::Timeout { .. })) {
-                seen = probe(&config, &target).await.result;
-            }
-        }
+        let target = Target::new(name).at(ip).on_port(entry.port);
+        let seen = probe(&config, &target).await.result;
         Ok(seen?.greeting.expect("a probe of this depth ends with it"))
     };
-    match ask(format!("{alive}@{ip}").parse().map_err(bad)?).await {
+    match ask(format!("{}@{ip}", entry.alive).parse().map_err(bad)?).await {
         Err(Reason::NameMismatch { actual }) => ask(actual).await,
         answer => answer,
     }
