@@ -22,13 +22,6 @@ pub(crate) async fn parse(me: &Node, peer: &Peer, program: &str) -> Result<Term,
     call("erl_parse", "parse_exprs", restore_variables(&tokens)).await
 }
 
-/// The variables that a program has from the start, named in lower case.
-pub(crate) fn bindings<const N: usize>(mut values: [(&'static str, Term); N]) -> Term {
-    // An `orddict` is sorted.
-    values.sort_by_key(|(name, _)| *name);
-    Term::list(values.map(|(name, value)| Term::tuple([Term::atom(name), value])))
-}
-
 /// The program must have no strings with capital letters.
 fn mark_variables(program: &str) -> String {
     let mut marked = String::new();

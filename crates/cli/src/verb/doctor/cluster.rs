@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt as _, stream};
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 
 use super::facts::Facts;
 use crate::peer::Peer;
-use crate::program;
+use crate::syntax_tree::bindings;
+use crate::{program, relay};
 
 /// Locks, syncs and missing connections are normal while nodes join. They count when they last this long.
 pub(super) const SECOND_LOOK: Duration = Duration::from_secs(5);
@@ -58,8 +59,8 @@ impl Cluster {
             if self.members.contains_key(node) {
                 continue;
             }
-            match Programs::parse(session).await {
-                Ok(programs) => self.walk(&programs, partition).await,
+            match Reader::parse(session).await {
+                Ok(reader) => self.walk(&reader, partition).await,
                 Err(why) => {
                     self.members.insert(
                         node.clone(),
@@ -122,13 +123,13 @@ impl Cluster {
     }
 
     /// Breadth first. A round maps each of its nodes to the hops that lead to it.
-    async fn walk(&mut self, programs: &Programs<'_>, partition: usize) {
+    async fn walk(&mut self, reader: &Reader<'_>, partition: usize) {
         let challenge = self.challenge;
-        let mut round = BTreeMap::from([(programs.session.peer.node.clone(), Vec::new())]);
+        let mut round = BTreeMap::from([(reader.session.peer.node.clone(), Vec::new())]);
         while !round.is_empty() {
             let requests = stream::iter(std::mem::take(&mut round));
             let requests = requests.map(|(node, hops)| async move {
-                (programs.facts(&hops, challenge).await, node, hops)
+                (reader.facts(&hops, challenge).await, node, hops)
             });
             let mut answers = requests.buffer_unordered(AT_ONCE);
             while let Some((facts, node, hops)) = answers.next().await {
@@ -155,61 +156,34 @@ fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
     pairs
 }
 
-/// The two programs in the form that `erl_eval` takes. Unlike a fun, that form works across OTP releases.
-struct Programs<'a> {
+/// `facts.erl` in the form that `erl_eval` takes. Unlike a fun, that form works across OTP releases.
+struct Reader<'a> {
     session: &'a Session,
-    facts: Term,
-    relay: Term,
+    forms: Term,
 }
 
-impl<'a> Programs<'a> {
+impl<'a> Reader<'a> {
     async fn parse(session: &'a Session) -> Result<Self, RpcError> {
         const PARSE: &str = "element(2, erl_parse:parse_exprs(element(2, erl_scan:string(Text)))).";
         let Session { me, peer } = session;
-        let parse = async |text| {
-            program::run(
-                me,
-                peer,
-                PARSE,
-                &[("Text", Term::string(text))],
-                peer.timeout,
-            )
-            .await
-        };
-        let (facts, relay) = tokio::try_join!(
-            parse(include_str!("facts.erl")),
-            parse(include_str!("relay.erl"))
-        )?;
-        Ok(Self {
-            session,
-            facts,
-            relay,
-        })
+        let text = Term::string(include_str!("facts.erl"));
+        let args = program::eval_args(PARSE, [("Text", text)]);
+        let forms = relay::erl_eval(me, &peer.node, &[], "expr", args, peer.timeout).await?;
+        Ok(Self { session, forms })
     }
 
     /// The facts of the last node in `hops`, or of the session's node when there is none.
     async fn facts(&self, hops: &[NodeName], challenge: u32) -> Result<Facts, RpcError> {
         let Session { me, peer } = self.session;
         let limit = i64::from(u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX));
-        let bind = |name, value: Term| Term::tuple([Term::atom(name), value]);
-        let bindings = [
-            bind("Challenge", i64::from(challenge).into()),
-            bind("Limit", (limit / 2).into()),
-        ];
-        let mut args = vec![self.facts.clone(), Term::list(bindings)];
-        for next in hops.iter().rev() {
-            let next = Atom::new(next.as_str()).map(Term::from).unwrap_or_default();
-            let bindings = [
-                bind("Args", Term::list(args)),
-                bind("Limit", limit.into()),
-                bind("Next", next),
-            ];
-            args = vec![self.relay.clone(), Term::list(bindings)];
-        }
+        let variables = bindings([
+            ("Challenge", challenge.into()),
+            ("Limit", (limit / 2).into()),
+        ]);
+        let args = vec![self.forms.clone(), variables];
+        let hops = Vec::from_iter(hops.iter().map(NodeName::as_str));
         let asked = SystemTime::now();
-        let answer = me
-            .erpc(&peer.node, "erl_eval", "exprs", args, peer.timeout)
-            .await?;
+        let answer = relay::erl_eval(me, &peer.node, &hops, "exprs", args, peer.timeout).await?;
         let value = answer.as_tuple().and_then(|parts| parts.get(1));
         value
             .and_then(|value| Facts::read(value, asked))

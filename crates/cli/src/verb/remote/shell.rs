@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::forms;
 use crate::output::visible;
 use crate::peer::Peer;
+use crate::syntax_tree;
 
 const IEX_SERVER: &str = "Elixir.IEx.Server";
 
@@ -45,7 +46,7 @@ impl Language {
         };
         let colours = (colours && self == Self::Elixir).then(|| pair("colors", "enabled"));
         let start = Term::tuple([Term::atom(module), Term::atom(function), args]);
-        forms::bindings([
+        syntax_tree::bindings([
             ("application", Term::atom(application)),
             ("user", user.into()),
             ("options", Term::list(colours)),

@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 
 use crate::failure::Failure;
 use crate::peer::Peer;
-use crate::program;
+use crate::{program, relay};
 
 const RPC: &str = include_str!("rpc.erl");
 const ERLANG: &str = include_str!("erlang.erl");
 const ELIXIR: &str = include_str!("elixir.erl");
 const GROUP_LEADER: &str = include_str!("group_leader.erl");
-const RELAY: &str = include_str!("relay.erl");
 
 /// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
 const LARGEST_FORMATTED: u32 = 64 << 10;
@@ -59,24 +58,20 @@ impl Expression<'_> {
         let evaluate = if self.is_elixir { ELIXIR } else { ERLANG };
         let evaluate = program::eval_args(
             evaluate,
-            &[("Code", self.code()), ("Largest", LARGEST_FORMATTED.into())],
+            [("Code", self.code()), ("Largest", LARGEST_FORMATTED.into())],
         );
         let bindings = [
             ("Evaluate", Term::list(evaluate)),
             (
                 "GroupLeader",
-                Term::list(program::eval_args(GROUP_LEADER, &[])),
+                Term::list(program::eval_args(GROUP_LEADER, [])),
             ),
             ("Limit", limit.into()),
         ];
+        let args = program::eval_args(RPC, bindings);
+        let hop = (peer.node != first.node).then_some(peer.node.as_str());
         let longest = peer.timeout + GRACE;
-        let answer = if peer.node == first.node {
-            program::run(me, first, RPC, &bindings, longest).await
-        } else {
-            let at = Atom::new(peer.node.as_str()).map_or_else(|_| Term::nil(), Term::from);
-            let args = Term::list(program::eval_args(RPC, &bindings));
-            program::run(me, first, RELAY, &[("At", at), ("Args", args)], longest).await
-        };
+        let answer = relay::erl_eval(me, &first.node, hop.as_slice(), "expr", args, longest).await;
         read(
             answer.map_err(|why| peer.unanswered(&why))?,
             peer,

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 
-use crate::forms::{bindings, parse};
+use crate::forms::parse;
 use crate::peer::Peer;
+use crate::relay;
+use crate::syntax_tree::bindings;
 use crate::verb::nodes::members;
 
 /// Above this many processes mailboxes are read only on request, because that visits every process.
@@ -45,12 +47,11 @@ pub(super) struct Mailbox {
     pub(super) function: String,
 }
 
-/// The parsed programs. They travel as syntax trees, since a fun runs only on the release that made it.
+/// The parsed program. It travels as a syntax tree, since a fun runs only on the release that made it.
 pub(super) struct Sampler<'a> {
     me: &'a Node,
     peer: &'a Peer,
     sample: Term,
-    relay: Term,
 }
 
 impl<'a> Sampler<'a> {
@@ -59,11 +60,10 @@ impl<'a> Sampler<'a> {
             me,
             peer,
             sample: parse(me, peer, include_str!("sample.erl")).await?,
-            relay: parse(me, peer, include_str!("relay.erl")).await?,
         })
     }
 
-    /// Reads the last member of `route`, or the first node if that is empty. Each member on the route calls the next.
+    /// Reads the last member of `route`, or the first node if that is empty.
     pub(super) async fn read(
         &self,
         route: &[String],
@@ -71,45 +71,13 @@ impl<'a> Sampler<'a> {
     ) -> Result<Sample, RpcError> {
         let (first, timeout) = (&self.peer.node, self.peer.timeout);
         let limit = if force_scan { u64::MAX } else { SCAN_LIMIT };
-        let mut args = vec![self.sample.clone(), bindings([("limit", limit.into())])];
-        for node in route.iter().rev() {
-            let variables = bindings([
-                ("args", Term::list(args)),
-                ("node", Atom::new(node).map(Term::from).unwrap_or_default()),
-                ("timeout", timeout.as_millis().min(u32::MAX.into()).into()),
-            ]);
-            args = vec![self.relay.clone(), variables];
-        }
-        // A dial by `erpc` would ignore `--via` and `--port`.
-        self.me.connection(first).ok_or(RpcError::Disconnected)?;
-        let answer = self
-            .me
-            .erpc(first, "erl_eval", "exprs", args, timeout)
-            .await
-            .map_err(unwrap_relayed)?;
+        let args = vec![self.sample.clone(), bindings([("limit", limit.into())])];
+        let hops = Vec::from_iter(route.iter().map(String::as_str));
+        let answer = relay::erl_eval(self.me, first, &hops, "exprs", args, timeout).await?;
         let sample = answer
             .as_tuple()
             .and_then(|parts| Sample::from_term(parts.get(1)?));
         sample.ok_or_else(|| RpcError::Exit(Term::atom("bad_answer")))
-    }
-}
-
-/// Each relay wraps the error of the next in `{exception, Reason, Stack}`.
-fn unwrap_relayed(error: RpcError) -> RpcError {
-    let RpcError::Error { reason, .. } = &error else {
-        return error;
-    };
-    let mut reason = reason;
-    while let Some([_, inner, _]) = reason.as_tuple() {
-        reason = inner;
-    }
-    match reason.as_tuple() {
-        // A Rust node has no `erl_eval`.
-        None if reason.is_atom("undef") => RpcError::NotSupported,
-        Some([_, why]) if why.is_atom("timeout") => RpcError::Timeout,
-        Some([_, why]) if why.is_atom("noconnection") => RpcError::Disconnected,
-        Some([_, why]) if why.is_atom("notsup") => RpcError::NotSupported,
-        _ => error,
     }
 }
 

@@ -35,7 +35,7 @@ async fn ask(me: &Node, peer: &Peer) -> Result<Term, RpcError> {
     // The rest is for the way there and back.
     let limit = i64::try_from(peer.timeout.as_millis() * 2 / 3).unwrap_or(i64::MAX);
     let limit = [("Limit", limit.into())];
-    program::run(me, peer, include_str!("node.erl"), &limit, peer.timeout).await
+    program::run(me, peer, include_str!("node.erl"), limit, peer.timeout).await
 }
 
 /// An error without the terms of the node, which may hold a secret.

@@ -14,7 +14,7 @@ pub(super) fn check(cluster: &Cluster) -> Vec<Finding> {
             Ok(_) => answered.push(node),
             Err(why) => {
                 tracing::debug!("{node} gives no facts: {why}");
-                if cannot_evaluate(why) {
+                if matches!(why, RpcError::NotSupported) {
                     unable.push(node)
                 } else {
                     silent.push(node)
@@ -37,13 +37,4 @@ pub(super) fn check(cluster: &Cluster) -> Vec<Finding> {
         findings.push(MEMBERS.warn("not_checked", text, "nothing, unless it is a BEAM node"));
     }
     findings
-}
-
-/// A relay wraps the error of the next node in a tuple, as its second element.
-fn cannot_evaluate(why: &RpcError) -> bool {
-    let RpcError::Error { reason, .. } = why else {
-        return matches!(why, RpcError::NotSupported);
-    };
-    let mut causes = std::iter::successors(Some(reason), |reason| reason.as_tuple()?.get(1));
-    causes.any(|cause| cause.is_atom("undef") || cause.is_atom("notsup"))
 }

@@ -1,0 +1,39 @@
+//! Builds expressions in Erlang's abstract format, which `erl_eval` runs without parsing.
+
+use trunkline_etf::Term;
+
+/// The arguments with which `erl_eval:expr/5` returns the value of `expression`.
+pub(crate) fn expr_args(expression: Term, bindings: Term) -> Vec<Term> {
+    let none = || Term::atom("none");
+    vec![expression, bindings, none(), none(), Term::atom("value")]
+}
+
+/// The variables that an expression has from the start.
+pub(crate) fn bindings<const N: usize>(mut values: [(&'static str, Term); N]) -> Term {
+    // An `orddict` is sorted.
+    values.sort_by_key(|(name, _)| *name);
+    Term::list(values.map(|(name, value)| Term::tuple([Term::atom(name), value])))
+}
+
+/// A node of the tree, on line 1.
+pub(crate) fn form<const N: usize>(tag: &'static str, parts: [Term; N]) -> Term {
+    Term::tuple([Term::atom(tag), 1.into()].into_iter().chain(parts))
+}
+
+pub(crate) fn atom(name: &'static str) -> Term {
+    form("atom", [Term::atom(name)])
+}
+
+/// Any atom can name a variable. One in lower case that the node already has adds nothing to its atom table.
+pub(crate) fn variable(name: &'static str) -> Term {
+    form("var", [Term::atom(name)])
+}
+
+pub(crate) fn call<const N: usize>(
+    module: &'static str,
+    function: &'static str,
+    args: [Term; N],
+) -> Term {
+    let function = form("remote", [atom(module), atom(function)]);
+    form("call", [function, Term::list(args)])
+}
