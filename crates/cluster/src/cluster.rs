@@ -256,6 +256,8 @@ pub enum ClusterEvent {
     Note(String),
     /// The same, for something that needs a person.
     Alert(String),
+    /// The same, when the cause of an alert has ended.
+    AlertOver(String),
 }
 
 impl ClusterEvent {
@@ -264,7 +266,7 @@ impl ClusterEvent {
         match self {
             Self::Engine(event) => event.is_warning(),
             Self::Detached { .. } | Self::CookieRefused { .. } | Self::Alert(_) => true,
-            Self::Attached { .. } | Self::Note(_) => false,
+            Self::Attached { .. } | Self::Note(_) | Self::AlertOver(_) => false,
         }
     }
 }
@@ -289,7 +291,7 @@ impl fmt::Display for ClusterEvent {
                 f,
                 "not attached (cookie_mismatch): the node refuses the agent's cookie · {node} · put the node's cookie into {place}"
             ),
-            Self::Note(text) | Self::Alert(text) => f.write_str(text),
+            Self::Note(text) | Self::Alert(text) | Self::AlertOver(text) => f.write_str(text),
         }
     }
 }

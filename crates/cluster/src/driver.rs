@@ -256,6 +256,7 @@ impl Driver {
             }
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
+            MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
             link => match &mut self.attaching {
                 // One more read covers all of them.
                 Some(attaching)
@@ -315,7 +316,8 @@ impl Driver {
             | MemberEvent::CookieRefused { .. }
             | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
-            | MemberEvent::Alert(_) => {}
+            | MemberEvent::Alert(_)
+            | MemberEvent::AlertOver(_) => {}
         }
     }
 

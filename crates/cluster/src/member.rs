@@ -112,6 +112,8 @@ pub enum MemberEvent {
     Note(String),
     /// The same, for something that needs a person.
     Alert(String),
+    /// The same, when the cause of an alert has ended.
+    AlertOver(String),
 }
 
 /// The events of a member.

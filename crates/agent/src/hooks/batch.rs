@@ -37,7 +37,7 @@ impl Kind {
                 | Event::Healthy { .. }
                 | Event::Returned { .. },
             ) => Some(Self::Recovery),
-            ClusterEvent::Attached { .. } => Some(Self::Recovery),
+            ClusterEvent::Attached { .. } | ClusterEvent::AlertOver(_) => Some(Self::Recovery),
             other => other.is_warning().then_some(Self::Alarm),
         }
     }

@@ -285,7 +285,7 @@ impl Joiner {
                 list(&paths),
                 self.beam.name
             )),
-            HealingEvent::Mended(paths) => MemberEvent::Note(format!(
+            HealingEvent::Mended(paths) => MemberEvent::AlertOver(format!(
                 "{} can connect again · {}",
                 list(&paths),
                 self.beam.name
