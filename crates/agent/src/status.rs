@@ -108,6 +108,9 @@ pub struct TopologyStatus {
     pub listed: usize,
     /// Whether it lists the own node.
     pub lists_self: bool,
+    /// What its sources say about the own node, such as the region.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_labels: BTreeMap<String, String>,
     /// Its sources.
     pub sources: Vec<SourceStatus>,
     /// The listed peers, without the own node.
@@ -296,6 +299,7 @@ impl TopologyStatus {
             stays: topology.stays.is_some(),
             listed: topology.listed,
             lists_self: topology.lists_self,
+            own_labels: topology.own_labels.clone(),
             sources: sources.collect(),
             peers: peers.iter().filter(listed).map(PeerStatus::new).collect(),
         }

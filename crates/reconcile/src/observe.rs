@@ -81,6 +81,9 @@ impl Engine {
         if !own.is_empty() {
             topology.own.listed(source, kind);
         }
+        if let Some(labelled) = own.iter().find(|peer| !peer.labels.is_empty()) {
+            topology.own_labels.clone_from(&labelled.labels);
+        }
         let late = !topology.members.is_empty();
         let mut named = BTreeSet::new();
         let (mut added, mut again) = (Vec::new(), Vec::new());

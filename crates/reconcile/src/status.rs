@@ -40,6 +40,8 @@ pub struct TopologyStatus {
     pub left: bool,
     /// Our own node is listed in it now.
     pub lists_self: bool,
+    /// The last labels that its sources gave our own node.
+    pub own_labels: Labels,
     /// What is wrong with its answers.
     pub alarm: Option<Alarm>,
     /// Why our own node stays although it is no longer listed: it could not leave, or a database on it needs the
@@ -272,6 +274,7 @@ fn topology(id: &TopologyId, topology: &Topology, now: Instant) -> TopologyStatu
         topology: id.clone(),
         left: topology.left,
         lists_self: topology.own.is_listed(),
+        own_labels: topology.own_labels.clone(),
         alarm: topology.alarm,
         stays: topology.stays.as_ref().map(|it| it.why.clone()),
         listed: topology.listed(),

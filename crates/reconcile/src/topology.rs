@@ -6,7 +6,7 @@ use alloc::string::String;
 
 use trunkline_proto::{Instant, NodeName};
 
-use crate::evidence::{self, Kind, SourceId, Unknown};
+use crate::evidence::{self, Kind, Labels, SourceId, Unknown};
 use crate::timer::rebased;
 use crate::{Alarm, TopologyRules};
 
@@ -18,6 +18,8 @@ pub(crate) struct Topology {
     pub(crate) members: BTreeMap<NodeName, Member>,
     /// The sources that ever listed our own node.
     pub(crate) own: Presence,
+    /// The last labels that a source gave our own node.
+    pub(crate) own_labels: Labels,
     /// Our own node left because it was no longer listed.
     pub(crate) left: bool,
     /// Our own node was asked to leave and has not answered yet. Meanwhile no peer is dialled.

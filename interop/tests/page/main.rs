@@ -6,7 +6,8 @@ use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 use serde_json::json;
 use trunkline_interop::agent::{Agent, Place};
-use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::digitalocean::{Api, Authority, Droplet};
+use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::otp::{Otp, Release, epmd_on};
 use trunkline_interop::wait;
 
@@ -173,6 +174,25 @@ fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
         );
     }
     Ok(())
+}
+
+#[test]
+fn own_node_is_shown_in_its_region() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = &lab.host(1)?;
+    let authority = Authority::new()?;
+    authority.write(&host.dir().join("ca.pem"))?;
+    let api = Api::start(&lab.host(API_HOST)?, &authority)?;
+    api.put(Droplet::of(host, "app"));
+    let _node = node(host, Release::Otp25)?;
+    let settings = format!(
+        "[topologies.web]\nstrategy = 'digitalocean'\ntoken = '{}'\napi_ca_file = 'ca.pem'",
+        api.token()
+    );
+    let _agent = agent(host, &settings, &[host])?;
+    let browser = Browser::start(host)?;
+    browser.open(PAGE)?;
+    browser.shows("#regions", "nyc3 (1)")
 }
 
 #[test]

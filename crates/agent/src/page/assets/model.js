@@ -28,7 +28,11 @@ export function combine(status, mesh) {
   }
 
   const nodes = [...byName.values()];
-  const regionOf = (node) => node.peer?.labels.region ?? node.peer?.labels.zone;
+  const ownLabels = Object.assign({}, ...status.topologies.map((it) => it.own_labels));
+  const regionOf = (node) => {
+    const labels = node === own ? ownLabels : node.peer?.labels;
+    return labels?.region ?? labels?.zone;
+  };
   const regions = new Map(nodes.filter(regionOf).map((node) => [node.host, regionOf(node)]));
   for (const node of nodes) {
     node.region = regions.get(node.host) ?? "";
