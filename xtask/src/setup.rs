@@ -225,11 +225,18 @@ pub(crate) fn run() -> Result<()> {
 fn conda() -> Result<()> {
     let folder = root().join("target/conda");
     let is_here = |program| find(program).is_some() || folder.join("bin").join(program).exists();
-    if CONDA.iter().all(|(program, _)| is_here(program)) {
-        return Ok(());
+    if !CONDA.iter().all(|(program, _)| is_here(program)) {
+        micromamba("target/conda", CONDA.iter().map(|(_, package)| *package))?;
     }
-    let packages = CONDA.iter().map(|(_, package)| *package);
-    let args = ["create", "-y", "-p", "target/conda", "-c", "conda-forge"];
+    // A node that is too old to connect. It needs an older OpenSSL than the other programs.
+    if !root().join("target/otp22/bin/erl").exists() {
+        micromamba("target/otp22", ["erlang=22"])?;
+    }
+    Ok(())
+}
+
+fn micromamba<'a>(folder: &'a str, packages: impl IntoIterator<Item = &'a str>) -> Result<()> {
+    let args = ["create", "-y", "-p", folder, "-c", "conda-forge"];
     let args: Vec<_> = args.into_iter().chain(packages).collect();
     if find("micromamba").is_none() {
         println!(

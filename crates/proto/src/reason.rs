@@ -249,7 +249,7 @@ impl fmt::Display for Reason {
             Self::TlsNotSpoken => f.write_str("the node speaks no TLS"),
             Self::NotDist { detail } => write!(f, "not an Erlang node on that port: {detail}"),
             Self::NameMismatch { actual } => write!(f, "the node there calls itself {actual}"),
-            Self::Incompatible { detail } => write!(f, "incompatible: {detail}"),
+            Self::Incompatible { detail } => write!(f, "the protocols differ: {detail}"),
             Self::NotAllowed { here: false } => {
                 f.write_str("the node refuses this name (not_allowed)")
             }

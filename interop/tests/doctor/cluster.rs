@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 use rustix::process::Signal;
-use trunkline_interop::otp::Release;
+use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
@@ -51,6 +51,32 @@ fn setting_or_clock_that_differs_fails() -> Result<()> {
         &[a.name(), other.name()],
         &["settings/connect_all", "paths/partitioned"],
     )?;
+    Ok(())
+}
+
+#[test]
+fn name_form_or_address_family_that_differs_fails() -> Result<()> {
+    let site = Site::new()?;
+    let a = site.node("a", "")?;
+    let ipv6 = format!("c@{}", site.server.fly6());
+    for (name, flags, failure, text) in [
+        (
+            "b@host-1",
+            &[][..],
+            "settings/name_form",
+            "long on a@10.20.0.1; short on b@host-1",
+        ),
+        (
+            &ipv6,
+            &["-proto_dist", "inet6_tcp"],
+            "settings/proto_dist",
+            "inet6_tcp on c@",
+        ),
+    ] {
+        let other = Otp::on(&site.server, Release::Otp25, name, COOKIE, flags)?;
+        site.fails(&[a.name(), other.name()], &[failure, "paths/partitioned"])?
+            .says("settings", text);
+    }
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! `trunkline doctor` in a laboratory that breaks one thing at a time.
 
+mod agent;
 mod cluster;
 mod healthy;
 mod route;

@@ -1,10 +1,12 @@
 //! Faults between this host and a node.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use rustix::process::Signal;
 use trunkline_interop::certificates::{Certificates, arguments};
+use trunkline_interop::otp::epmd_on;
+use trunkline_interop::{wait, workspace};
 
-use crate::site::Site;
+use crate::site::{PATIENCE, Site};
 
 const APP: &[&str] = &["app@10.20.0.1"];
 
@@ -57,6 +59,14 @@ fn each_fault_on_the_route_fails_its_check() -> Result<()> {
     )?;
     site.fails(&web_server, &["port/not_dist"])?;
 
+    // `ssh -L` does this when the far end refuses.
+    node.eval(
+        "spawn(fun() -> {ok, L} = gen_tcp:listen(9103, []), (fun Serve() -> {ok, S} = gen_tcp:accept(L),
+           gen_tcp:close(S), Serve() end)() end)",
+    )?;
+    site.fails(&[APP[0], "--via", "10.20.0.1:9103"], &["handshake/closed"])?
+        .says("handshake", "the tunnel ends at");
+
     // An ALIVE2_REQ for the name `old` and port 9101, on which nothing listens.
     node.eval(
         r#"spawn(fun() -> {ok, S} = gen_tcp:connect({127,0,0,1}, 4369, []),
@@ -92,6 +102,23 @@ fn each_fault_on_the_route_fails_its_check() -> Result<()> {
     site.fails(APP, &["handshake/timeout"])?;
     site.desk = site.server.clone();
     site.fails(&[], &["name/timeout", "name/no_node"])?;
+    Ok(())
+}
+
+#[test]
+fn node_of_otp_22_is_incompatible() -> Result<()> {
+    let erl = workspace::root().join("target/otp22/bin/erl");
+    ensure!(erl.exists(), "OTP 22 is missing: run cargo xtask setup");
+    let site = Site::new()?;
+    epmd_on(&site.server)?;
+    let mut command = site.server.command(erl);
+    command.args(["-name", APP[0], "-noinput", "-eval", "io:put_chars(\"up\")"]);
+    let node = site.server.start(command, "erl.log")?;
+    wait::until("the node runs", PATIENCE, || {
+        node.output().ends_with("up").then_some(())
+    });
+    site.fails(APP, &["handshake/incompatible"])?
+        .says("handshake", "OTP 22");
     Ok(())
 }
 

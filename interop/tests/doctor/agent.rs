@@ -1,0 +1,87 @@
+//! Faults that only an agent knows.
+
+use std::fs;
+
+use anyhow::Result;
+use trunkline_interop::netns::Host;
+use trunkline_interop::otp::Release;
+use trunkline_interop::process::Process;
+use trunkline_interop::{wait, workspace};
+
+use crate::site::{COOKIE, PATIENCE, Site, node_on};
+
+/// An agent that finds its node in EPMD and its peers in a file.
+fn agent(host: &Host, listed: &str) -> Result<Process> {
+    let config = "[topologies.web]\nstrategy = 'file'\npath = 'nodes'\n[hooks]\non_change = 'cat >> events'\n";
+    fs::write(host.dir().join("trunkline.toml"), config)?;
+    fs::write(host.dir().join("nodes"), listed)?;
+    let mut run = host.command(workspace::trunkline());
+    run.arg("run").env("RELEASE_COOKIE", COOKIE);
+    host.start(run, "agent.log")
+}
+
+fn until_logged(agent: &Process, text: &str) {
+    let logged = wait::within(PATIENCE, || agent.output().contains(text).then_some(()));
+    assert!(logged.is_some(), "no {text:?} in {}", agent.output());
+}
+
+#[test]
+fn agent_with_an_empty_list_or_without_its_node_fails() -> Result<()> {
+    let mut site = Site::new()?;
+    site.desk = site.server.clone();
+    let node = site.node("app", "-kernel inet_dist_use_interface {10,20,0,1}")?;
+    let agent = agent(&site.server, "[]")?;
+    until_logged(&agent, "attached · app@10.20.0.1");
+    wait::until("the alarm", PATIENCE, || {
+        site.fails(&[], &["source/alarm"]).ok()
+    });
+
+    fs::write(site.server.dir().join("nodes"), node.name())?;
+    wait::until("the alarm ends", PATIENCE, || site.fails(&[], &[]).ok());
+
+    node.eval("[{erlang:set_cookie(N, other), disconnect_node(N)} || N <- nodes(hidden), not lists:prefix(\"trunkline-cli\", atom_to_list(N))]")?;
+    until_logged(&agent, "not attached (cookie_mismatch)");
+    site.fails(&[], &["source/not_attached"])?
+        .says("source", "cookie");
+    Ok(())
+}
+
+#[test]
+fn broken_path_fails_and_hooks_hear_of_its_recovery() -> Result<()> {
+    let mut site = Site::new()?;
+    site.desk = site.server.clone();
+    let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
+    hosts[0].firewall(&["ip saddr 10.20.0.3 tcp dport 9100 reject with tcp reset"])?;
+    hosts[2].firewall(&["ip saddr 10.20.0.1 tcp dport 9100 reject with tcp reset"])?;
+    let start = |host| {
+        node_on(
+            host,
+            Release::Otp25,
+            "app",
+            "-kernel inet_dist_listen_min 9100",
+        )
+    };
+    let _nodes = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
+    let start = |host| agent(host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n");
+    let agents = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
+    until_logged(&agents[0], "not all nodes can be in one cluster");
+    site.fails(&["app@10.20.0.1"], &["paths/path_missing"])?
+        .says(
+            "paths",
+            "the agents cannot connect app@10.20.0.1 - app@10.20.0.3",
+        );
+
+    hosts[0].open_firewall()?;
+    hosts[2].open_firewall()?;
+    let kind = wait::until("the hook runs", PATIENCE, || {
+        let batches = fs::read_to_string(hosts[0].dir().join("events")).ok()?;
+        let is_mended = |text: &str| text.contains("can connect again");
+        let batch: serde_json::Value =
+            batches.lines().find(|line| is_mended(line))?.parse().ok()?;
+        let mut events = batch["events"].as_array()?.iter();
+        Some(events.find(|event| is_mended(&event.to_string()))?["kind"].clone())
+    });
+    assert_eq!(kind, "recovery");
+    wait::until("no check fails", PATIENCE, || site.fails(&[], &[]).ok());
+    Ok(())
+}
