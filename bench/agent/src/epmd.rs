@@ -22,8 +22,9 @@ const CASES: [(Program, usize); 5] = [
     (Program::Otp, 500),
     (Program::Trunkline, 10_000),
 ];
-const ROUNDS: usize = 21;
-const LOOKUPS: usize = 2000;
+/// Many short rounds, so that a change in the load of the machine affects all cases alike.
+const ROUNDS: usize = 401;
+const LOOKUPS: usize = 250;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -54,8 +55,11 @@ pub(crate) fn measure() -> Result<Vec<Case>> {
         .zip(4370..)
         .map(|((program, names), port)| Mapper::start(&host, program, names, port));
     let mut mappers = mappers.collect::<Result<Vec<_>>>()?;
-    for _ in 0..ROUNDS {
-        host.inside(|| mappers.iter_mut().try_for_each(Mapper::round))??;
+    for round in 0..ROUNDS {
+        // The order changes, so that each case follows each other one. The number of cases is prime.
+        let step = 1 + round % (CASES.len() - 1);
+        let mut order = (0..CASES.len()).map(|n| (round + n * step) % CASES.len());
+        host.inside(|| order.try_for_each(|case| mappers[case].round()))??;
     }
     mappers.into_iter().map(Mapper::finish).collect()
 }
@@ -96,8 +100,9 @@ impl Mapper {
     }
 
     fn round(&mut self) -> Result<()> {
+        let first = self.rates.len() * LOOKUPS;
         // A prime step spreads the lookups over the table.
-        let requests = (0..LOOKUPS).map(|n| {
+        let requests = (first..first + LOOKUPS).map(|n| {
             Request::PortPlease2 {
                 alive: name(n * 7919 % self.held.len()),
             }

@@ -32,8 +32,9 @@ const CREATION_OF_AN_ERROR: Creation = Creation(99);
 pub struct Registry {
     /// Newest last.
     entries: Vec<Entry>,
-    /// Indexes into `entries`, sorted by name. A map would hold each name a second time.
-    by_name: Vec<usize>,
+    /// The hash of each name and its index in `entries`, sorted by hash and then by name. A search
+    /// reads only names with the same hash. A map would hold each name a second time.
+    by_name: Vec<(u64, usize)>,
     /// Unregistered names with their creations, the oldest first.
     gone: VecDeque<(String, Creation)>,
     /// The creation for a name that is not in `gone`.
@@ -111,7 +112,8 @@ impl Registry {
         let Err(rank) = self.rank(&registration.alive) else {
             return Err(NameTaken);
         };
-        self.by_name.insert(rank, self.entries.len());
+        self.by_name
+            .insert(rank, (hash(&registration.alive), self.entries.len()));
         let creation = self
             .recall(&registration.alive)
             .map_or(self.fresh, following);
@@ -128,8 +130,8 @@ impl Registry {
     /// Ends a registration. Does nothing if it has already ended.
     pub fn unregister(&mut self, id: u64) {
         if let Ok(at) = self.entries.binary_search_by_key(&id, |entry| entry.id) {
-            self.by_name.retain(|index| *index != at);
-            for index in self.by_name.iter_mut().filter(|index| **index > at) {
+            self.by_name.retain(|(_, index)| *index != at);
+            for (_, index) in self.by_name.iter_mut().filter(|(_, index)| *index > at) {
                 *index = index.saturating_sub(1);
             }
             let entry = self.entries.remove(at);
@@ -148,13 +150,17 @@ impl Registry {
     }
 
     fn entry(&self, alive: &str) -> Option<&Entry> {
-        self.entries.get(*self.by_name.get(self.rank(alive).ok()?)?)
+        self.entries
+            .get(self.by_name.get(self.rank(alive).ok()?)?.1)
     }
 
     /// Where the name is in `by_name`, or where it belongs.
     fn rank(&self, alive: &str) -> Result<usize, usize> {
-        self.by_name.binary_search_by_key(&Some(alive), |index| {
-            Some(self.entries.get(*index)?.registration.alive.as_str())
+        let wanted = hash(alive);
+        let name = |index: usize| Some(self.entries.get(index)?.registration.alive.as_str());
+        self.by_name.binary_search_by(|(hash, index)| {
+            hash.cmp(&wanted)
+                .then_with(|| name(*index).cmp(&Some(alive)))
         })
     }
 
@@ -275,6 +281,13 @@ impl Registry {
             self.fresh = self.fresh.max(following(forgotten));
         }
     }
+}
+
+/// FNV-1a.
+fn hash(alive: &str) -> u64 {
+    alive.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }
 
 impl Answer {
