@@ -70,3 +70,31 @@ fn packaged_unit_starts_when_its_configuration_is_right() -> Result<()> {
     ensure!(!log.out.contains(" WARN "), "{log:?}");
     Ok(())
 }
+
+#[test]
+fn port_mapper_is_started_by_the_commands_of_its_page() -> Result<()> {
+    let systemd = Systemd::boot()?;
+    let read = |path: &str| std::fs::read_to_string(workspace::root().join(path));
+    for unit in ["trunkline-epmd.socket", "trunkline-epmd.service"] {
+        let text = read(&format!("packaging/systemd/{unit}"))?;
+        systemd.write(&format!("/etc/systemd/system/{unit}"), &text)?;
+    }
+    let page = read("docs/commands/epmd.md")?;
+    let mut blocks = page
+        .split("```")
+        .filter_map(|block| block.strip_prefix("sh\n"));
+    let commands = blocks.find(|block| block.contains("systemctl")).unwrap();
+    let names = "trunkline epmd names --timeout 60s";
+    for command in commands
+        .lines()
+        .chain([names, "systemctl restart trunkline-epmd", names])
+    {
+        let said = systemd.sh(command)?;
+        assert_eq!(said.code, 0, "{command}: {said:?}");
+    }
+    assert_eq!(
+        systemd.property("trunkline-epmd", "SubState").as_deref(),
+        Some("running")
+    );
+    Ok(())
+}
