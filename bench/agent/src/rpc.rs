@@ -14,13 +14,12 @@ use trunkline_interop::{wait, workspace};
 const NODE: &str = "fleet_app@127.0.0.1";
 const COOKIE: &str = "bench-0123456789-abcdefghij";
 
-/// Medians in milliseconds. Each command adds two numbers on the same node.
+/// Medians in milliseconds, of our command and of the other one. Each command adds two numbers on the same node.
 #[derive(Debug, Serialize)]
 pub(crate) struct Rpc {
-    erlang_ms: f64,
-    erl_call_ms: f64,
-    elixir_ms: f64,
-    release_ms: f64,
+    direct: [f64; 2],
+    erlang: [f64; 2],
+    elixir: [f64; 2],
 }
 
 pub(crate) fn measure() -> Result<Rpc> {
@@ -39,15 +38,23 @@ pub(crate) fn measure() -> Result<Rpc> {
     let command = |program: &Path, args: &[&str]| {
         let mut command = Command::new(program);
         command.args(args).env("RELEASE_COOKIE", COOKIE);
+        // Cargo sets it, and it would slow down the start of `erl_call`.
+        command.env_remove("LD_LIBRARY_PATH");
         command
     };
-    let erlang = [
-        command(workspace::trunkline(), &["rpc", NODE, "lists:sum([1, 2])"]),
-        command(
-            Path::new("/usr/bin/erl_call"),
-            &["-name", NODE, "-c", COOKIE, "-a", "lists sum [[1, 2]]"],
-        ),
-    ];
+    let beside_erl_call = |flags: &[&str]| {
+        [
+            command(
+                workspace::trunkline(),
+                &[&["rpc", NODE, "lists:sum([1, 2])"], flags].concat(),
+            ),
+            command(
+                Path::new("/usr/bin/erl_call"),
+                &["-name", NODE, "-c", COOKIE, "-a", "lists sum [[1, 2]]"],
+            ),
+        ]
+    };
+    let (direct, erlang) = (beside_erl_call(&["--direct"]), beside_erl_call(&[]));
     let elixir = [
         command(
             workspace::trunkline(),
@@ -55,13 +62,10 @@ pub(crate) fn measure() -> Result<Rpc> {
         ),
         command(&release.script(), &["rpc", "IO.inspect(Enum.sum([1, 2]))"]),
     ];
-    let [erlang_ms, erl_call_ms] = host.inside(|| medians(erlang, 300))??;
-    let [elixir_ms, release_ms] = host.inside(|| medians(elixir, 20))??;
     Ok(Rpc {
-        erlang_ms,
-        erl_call_ms,
-        elixir_ms,
-        release_ms,
+        direct: host.inside(|| medians(direct, 2000))??,
+        erlang: host.inside(|| medians(erlang, 2000))??,
+        elixir: host.inside(|| medians(elixir, 20))??,
     })
 }
 

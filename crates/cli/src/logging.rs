@@ -1,16 +1,17 @@
 //! The log on stderr: `time level what · where · cure`, or JSON.
 
 use std::fmt;
-use std::io::stderr;
+use std::io::{Write as _, stderr};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::fs::fstat;
 use serde::Serialize;
-use tracing::{Event, Level, Subscriber};
+use tracing::{Event, Level, Metadata, Subscriber, span};
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::FmtContext;
-use tracing_subscriber::fmt::format::{FormatEvent, FormatFields, Writer};
+use tracing_subscriber::fmt::format::{DefaultFields, FormatFields as _, Writer};
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
-use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::context::Globals;
 use crate::failure::Failure;
@@ -43,18 +44,8 @@ pub(crate) fn init(globals: &Globals, default: &str) -> Result<(), Failure> {
         Some(format) => format,
         None => format_from_env()?,
     };
-    tracing_subscriber::fmt()
-        .with_env_filter(filter(text, place)?)
-        .with_ansi(false)
-        .with_writer(stderr)
-        // Otherwise tracing reports a failed write on stderr, and panics when that fails. A closed stderr must
-        // end neither the agent nor the release.
-        .log_internal_errors(false)
-        .event_format(OneLine {
-            format,
-            journal: goes_to_journal(),
-        })
-        .init();
+    let journal = goes_to_journal();
+    Log { format, journal }.with(filter(text, place)?).init();
     Ok(())
 }
 
@@ -126,31 +117,51 @@ struct Line<'a> {
     message: &'a str,
 }
 
-/// Formats an event: `2026-11-22T01:27:10.123456Z WARN what · where · cure`.
-struct OneLine {
+/// Writes each event as a line. Only the filter reads spans, so this needs no registry, which is slow to set up.
+struct Log {
     format: LogFormat,
     journal: bool,
 }
 
-impl<S, N> FormatEvent<S, N> for OneLine
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-    N: for<'a> FormatFields<'a> + 'static,
-{
-    fn format_event(
-        &self,
-        cx: &FmtContext<'_, S, N>,
-        mut writer: Writer<'_>,
-        event: &Event<'_>,
-    ) -> fmt::Result {
+impl Subscriber for Log {
+    fn enabled(&self, _: &Metadata<'_>) -> bool {
+        true
+    }
+
+    fn event(&self, event: &Event<'_>) {
+        let mut line = String::new();
+        if self.write(Writer::new(&mut line), event).is_ok() {
+            // A closed stderr must end neither the agent nor the release.
+            stderr().write_all(line.as_bytes()).ok();
+        }
+    }
+
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        static NEXT: AtomicU64 = AtomicU64::new(1);
+        span::Id::from_u64(NEXT.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// Lets the filter forget the span. Our spans are never cloned.
+    fn try_close(&self, _: span::Id) -> bool {
+        true
+    }
+
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+    fn enter(&self, _: &span::Id) {}
+    fn exit(&self, _: &span::Id) {}
+}
+
+impl Log {
+    /// `2026-11-22T01:27:10.123456Z WARN what · where · cure`
+    fn write(&self, mut writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
         let level = *event.metadata().level();
         if self.journal {
             writer.write_str(priority(level))?;
         }
         let (mut time, mut text) = (String::new(), String::new());
         SystemTime.format_time(&mut Writer::new(&mut time))?;
-        cx.field_format()
-            .format_fields(Writer::new(&mut text), event)?;
+        DefaultFields::new().format_fields(Writer::new(&mut text), event)?;
         if self.format == LogFormat::Json {
             let level = level.as_str().to_ascii_lowercase();
             let line = Line {

@@ -11,7 +11,7 @@ use trunkline_agent::hosts::HostResolver;
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::{identity, name};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
-use trunkline_proto::{Cookie, NameForm, NodeName, Reason};
+use trunkline_proto::{Cookie, Flags, NameForm, NodeName, Reason};
 
 use crate::context::Context;
 use crate::cookies;
@@ -149,6 +149,12 @@ impl Peer {
         };
         let mut me = Node::builder(name)
             .cookie(cookie)
+            // A command exchanges too few messages to gain from the atom cache. Fragments need that cache's header.
+            .flags(
+                Flags::hidden_default()
+                    .without(Flags::DIST_HDR_ATOM_CACHE)
+                    .without(Flags::FRAGMENTS),
+            )
             .epmd_port(self.epmd_port)
             .resolver(Arc::clone(&self.resolver))
             .connect_timeout(self.timeout)

@@ -1,8 +1,9 @@
 //! The tokio runtime for verbs.
 
 use std::future::Future;
+use std::mem::ManuallyDrop;
 
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::failure::Failure;
 
@@ -11,31 +12,29 @@ const WORKERS: usize = 2;
 
 /// Runs `future` on a new runtime. At its end all other tasks are dropped, without waiting for blocking ones.
 pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    run(Builder::new_multi_thread().worker_threads(WORKERS), future)
+    let runtime = build(Builder::new_multi_thread().worker_threads(WORKERS))?;
+    let result = runtime.block_on(future);
+    runtime.shutdown_background();
+    result
 }
 
 /// As [`block_on`], without workers: for a verb so short that starting and waking threads is much of its time.
+/// Other tasks are not dropped, so the process must end afterwards.
 pub(crate) fn block_on_this_thread<T>(
     future: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    run(&mut Builder::new_current_thread(), future)
+    ManuallyDrop::new(build(&mut Builder::new_current_thread())?).block_on(future)
 }
 
-fn run<T>(
-    builder: &mut Builder,
-    future: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
+fn build(builder: &mut Builder) -> Result<Runtime, Failure> {
     install_tls_provider();
-    let runtime = builder.enable_all().build().map_err(|error| {
+    builder.enable_all().build().map_err(|error| {
         Failure::operation(
             format!("cannot start: {error}"),
             "runtime",
             "raise the limits on processes and files (ulimit -u, -n)",
         )
-    })?;
-    let result = runtime.block_on(future);
-    runtime.shutdown_background();
-    result
+    })
 }
 
 /// Installs the TLS provider. A second call changes nothing.

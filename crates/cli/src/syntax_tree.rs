@@ -9,10 +9,8 @@ pub(crate) fn expr_args(expression: Term, bindings: Term) -> Vec<Term> {
 }
 
 /// The variables that an expression has from the start.
-pub(crate) fn bindings<const N: usize>(mut values: [(&'static str, Term); N]) -> Term {
-    // An `orddict` is sorted.
-    values.sort_by_key(|(name, _)| *name);
-    Term::list(values.map(|(name, value)| Term::tuple([Term::atom(name), value])))
+pub(crate) fn bindings<const N: usize>(values: [(&'static str, Term); N]) -> Term {
+    Term::map(values.map(|(name, value)| (Term::atom(name), value)))
 }
 
 /// A node of the tree, on line 1.

@@ -1,11 +1,20 @@
 //! `trunkline rpc` against real nodes.
 
+use std::process::Command;
+
 use anyhow::Result;
 use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::process::run;
 use trunkline_interop::verb::Desk;
-use trunkline_interop::wait;
+use trunkline_interop::{wait, workspace};
 
 use crate::{COOKIE, PATIENCE};
+
+#[test]
+fn stored_syntax_trees_match_their_programs() -> Result<()> {
+    let script = workspace::root().join("crates/cli/src/verb/rpc/parse.escript");
+    run(Command::new("escript").arg(script).arg("check")).map(drop)
+}
 
 #[test]
 fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
@@ -19,6 +28,7 @@ fn erlang(release: Release) -> Result<()> {
     let say = |words: &[&str]| desk.say(&[&["rpc", otp.name()], words].concat());
     for (text, out) in [
         ("lists:sum([1, 2])", "3\n"),
+        ("timer:sleep(50)", "ok\n"),
         ("ok % a comment", "ok\n"),
         ("X = 20, X * 2 + 2.", "42\n"),
         ("io:format(\"two~nlines~n\")", "two\nlines\nok\n"),
@@ -31,12 +41,39 @@ fn erlang(release: Release) -> Result<()> {
         ("1 +", "syntax error before: "),
         ("\"open", "unterminated string"),
         ("lists:sum(a)", "no function clause matching lists:sum(a"),
+        ("io:format(\"never\"), Unbound", "Unbound"),
         ("exit(bye)", "exception exit: bye"),
         ("exit(self(), kill)", "killed"),
     ] {
         let said = say(&[text, "--timeout", "120s"])?;
         assert_eq!((said.code, said.out.as_str()), (1, ""), "{text}: {said:?}");
         assert!(said.err.contains(why), "{text}: {said:?}");
+    }
+    for (text, code, expected) in [
+        (
+            "erlang:hd([{-1.5, $a, #{'A' => [a | b]}}]).",
+            0,
+            "{-1.5,97,#{'A' => [a|b]}}\n",
+        ),
+        ("io:format(\"dropped\")", 0, "ok\n"),
+        (
+            "lists:sum(a)",
+            1,
+            "exception error: function_clause\n  in lists:sum with [a,0]",
+        ),
+        ("erlang:throw(up)", 1, "exception throw: up\n"),
+        (
+            "lists:sum([1 + 1])",
+            2,
+            "trunkline: --direct takes one call",
+        ),
+    ] {
+        let said = say(&["--direct", text, "--timeout", "120s"])?;
+        let shown = if code == 0 { &said.out } else { &said.err };
+        assert!(
+            said.code == code && shown.starts_with(expected),
+            "{text}: {said:?}"
+        );
     }
     let late = say(&[
         "--timeout",
@@ -109,6 +146,17 @@ fn elixir(release: Release) -> Result<()> {
     let failed = say("raise \"no\"")?;
     assert_eq!(failed.code, 1, "{failed:?}");
     assert!(failed.err.contains("** (RuntimeError) no"), "{failed:?}");
+    Ok(())
+}
+
+#[test]
+fn closed_stdout_is_no_failure() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let (_, closed) = std::io::pipe()?;
+    let mut command = desk.command(&["rpc", otp.name(), "1", "--timeout", "120s"]);
+    assert_eq!(command.stdout(closed).status()?.code(), Some(0));
     Ok(())
 }
 

@@ -19,6 +19,7 @@ fn agent_in_member_mode_is_a_visible_node() -> Result<()> {
     for words in [
         &["wait", A, "--min-peers", "1"][..],
         &["nodes", A],
+        &["rpc", A, "--all", "--direct", "erlang:node()"],
         &["top", B, "--json"],
     ] {
         let said = say(words)?;
@@ -27,6 +28,11 @@ fn agent_in_member_mode_is_a_visible_node() -> Result<()> {
             "{words:?}: {said:?}"
         );
     }
+    let refused = say(&["rpc", A, "node()"])?;
+    assert!(
+        refused.code == 1 && refused.err.contains("--direct"),
+        "{refused:?}"
+    );
     let checks = say(&["doctor", A, B])?.out;
     assert!(
         checks.contains("cannot evaluate Erlang: a@") && !checks.contains("✗ paths"),

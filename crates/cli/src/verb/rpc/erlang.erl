@@ -1,17 +1,7 @@
-%% Evaluates the Erlang text Code. Sends {value, Value, Text} or {failed, Text} and ends normally, so that linked processes go on.
-%% A value above Largest bytes has no text.
-Leader = group_leader(),
-Parsed = case erl_scan:string(unicode:characters_to_list(Code)) of
-    {ok, Tokens, _} -> erl_parse:parse_exprs(Tokens);
-    {error, Mistake, _} -> {error, Mistake}
-end,
-Leader ! {outcome, case Parsed of
-    {ok, Forms} ->
-        try erl_eval:exprs(Forms, []) of {value, Value, _} ->
-            {value, Value, erlang:external_size(Value) =< Largest andalso unicode:characters_to_binary(io_lib:format("~tp", [Value]))}
-        catch Class:Reason:Stack ->
-            Options = #{stack_trim_fun => fun(Of, _, _) -> Of =:= erl_eval end},
-            {failed, unicode:characters_to_binary(erl_error:format_exception(Class, Reason, Stack, Options))}
-        end;
-    {error, {_, Module, Why}} -> {failed, unicode:characters_to_binary(Module:format_error(Why))}
-end}.
+%% Evaluates the Erlang text Code. Sends the result and ends normally, so that linked processes go on.
+%% A value above Largest bytes has no text. A mistake in Code raises an exception too, and supervise.erl tells the two apart.
+group_leader() ! try
+    Value = element(2, erl_eval:exprs(element(2, erl_parse:parse_exprs(element(2, erl_scan:string(Code)))), [])),
+    {outcome, {value, Value, erlang:external_size(Value) =< Largest andalso unicode:characters_to_binary(io_lib:format("~tp", [Value]))}}
+catch Class:Reason:Stack -> {exception, Class, Reason, Stack}
+end.

@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
-use trunkline_etf::Term;
+use trunkline_etf::{Limits, Term};
 use trunkline_node::{Node, RpcError};
 
+use super::call::Call;
 use crate::failure::Failure;
 use crate::peer::Peer;
-use crate::{program, relay};
+use crate::relay;
+use crate::syntax_tree::{bindings, expr_args};
 
-const RPC: &str = include_str!("rpc.erl");
-const ERLANG: &str = include_str!("erlang.erl");
-const ELIXIR: &str = include_str!("elixir.erl");
-const GROUP_LEADER: &str = include_str!("group_leader.erl");
+// Parsing these programs would take the node longer than most expressions. `parse.escript` makes them from the `.erl` files.
+const RPC: &[u8] = include_bytes!("rpc.etf");
+const SUPERVISE: &[u8] = include_bytes!("supervise.etf");
+const ERLANG: &[u8] = include_bytes!("erlang.etf");
+const ELIXIR: &[u8] = include_bytes!("elixir.etf");
 
 /// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
 const LARGEST_FORMATTED: u32 = 64 << 10;
@@ -20,11 +23,12 @@ const LARGEST_FORMATTED: u32 = 64 << 10;
 /// How long the node has to report that the time-out ended the evaluation.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// An expression in one of the two languages.
-#[derive(Clone, Copy)]
-pub(super) struct Expression<'a> {
-    pub(super) text: &'a str,
-    pub(super) is_elixir: bool,
+/// What a node evaluates.
+pub(super) enum Expression<'a> {
+    Erlang(&'a str),
+    Elixir(&'a str),
+    /// With `--direct`.
+    Call(Call),
 }
 
 /// What came of it.
@@ -42,53 +46,56 @@ pub(super) enum Outcome {
 }
 
 impl Expression<'_> {
-    /// Connects to `peer` and evaluates it there. The node ends it after the time-out.
-    pub(super) async fn on(self, peer: &Peer) -> Result<Evaluated, Failure> {
+    /// Connects to `peer` and evaluates it there.
+    pub(super) async fn on(&self, peer: &Peer) -> Result<Evaluated, Failure> {
         self.through(&peer.open().await?.node, peer, peer).await
     }
 
     /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`.
     pub(super) async fn through(
-        self,
+        &self,
         me: &Node,
         first: &Peer,
         peer: &Peer,
     ) -> Result<Evaluated, Failure> {
-        let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
-        let evaluate = if self.is_elixir { ELIXIR } else { ERLANG };
-        let evaluate = program::eval_args(
-            evaluate,
-            [("Code", self.code()), ("Largest", LARGEST_FORMATTED.into())],
-        );
-        let bindings = [
-            ("Evaluate", Term::list(evaluate)),
-            (
-                "GroupLeader",
-                Term::list(program::eval_args(GROUP_LEADER, [])),
-            ),
-            ("Limit", limit.into()),
-        ];
-        let args = program::eval_args(RPC, bindings);
-        let hop = (peer.node != first.node).then_some(peer.node.as_str());
-        let longest = peer.timeout + GRACE;
-        let answer = relay::erl_eval(me, &first.node, hop.as_slice(), "expr", args, longest).await;
-        read(
-            answer.map_err(|why| peer.unanswered(&why))?,
-            peer,
-            self.is_elixir,
-        )
-    }
-
-    /// Erlang's parser needs a full stop.
-    fn code(self) -> Term {
-        let text = self.text.trim_end();
-        let stop = if self.is_elixir || text.ends_with('.') {
-            ""
-        } else {
-            // The text may end with a comment.
-            "\n."
+        let (program, code) = match self {
+            Self::Call(call) => return call.run(me, peer).await,
+            Self::Erlang(text) => (ERLANG, with_full_stop(text)),
+            Self::Elixir(text) => (ELIXIR, Term::binary(text.as_bytes().to_vec())),
         };
-        Term::binary(format!("{text}{stop}").into_bytes())
+        let hop = (peer.node != first.node).then_some(peer.node.as_str());
+        let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
+        let input = bindings([
+            ("Code", code),
+            ("Largest", LARGEST_FORMATTED.into()),
+            ("Limit", limit.into()),
+            ("Relayed", hop.is_some().into()),
+        ]);
+        let variables = bindings([
+            ("Evaluate", Term::binary(program)),
+            ("Input", input),
+            ("Supervise", Term::binary(SUPERVISE)),
+        ]);
+        let tree = Term::decode(&RPC.into(), &Limits::default()).expect("OTP has encoded it");
+        let (args, longest) = (expr_args(tree, variables), peer.timeout + GRACE);
+        match relay::erl_eval(me, &first.node, hop.as_slice(), "expr", args, longest).await {
+            Ok(answer) => read(answer, peer, matches!(self, Self::Elixir(_))),
+            Err(RpcError::NotSupported) => Err(Failure::operation(
+                "the node cannot evaluate code",
+                peer.node.to_string(),
+                "call a function that it exports: --direct 'module:function(1, 2)'",
+            )),
+            Err(why) => Err(peer.unanswered(&why)),
+        }
+    }
+}
+
+/// Erlang's parser needs one.
+fn with_full_stop(text: &str) -> Term {
+    match text.trim_end() {
+        text if text.ends_with('.') => Term::string(text),
+        // The text may end with a comment.
+        text => Term::string(&format!("{text}\n.")),
     }
 }
 

@@ -1,16 +1,19 @@
 //! `trunkline rpc`: evaluates an expression on one node or several.
 
+mod call;
 mod evaluate;
 mod json;
+#[cfg(all(target_os = "linux", target_env = "gnu", not(test)))]
+mod shortcut;
 
 use std::process::ExitCode;
 
 use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
-use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 
+use self::call::Call;
 use self::evaluate::{Evaluated, Expression, Outcome};
 use super::nodes::members;
 use crate::context::Context;
@@ -29,6 +32,10 @@ pub(crate) struct Args {
     /// The expression is Elixir, and values are printed so
     #[arg(long)]
     elixir: bool,
+    /// Call 'module:function(Literals)' without the node's evaluator, as erl_call does: also for
+    /// Rust nodes. What it prints is dropped, and a timeout doesn't end it
+    #[arg(long, conflicts_with = "elixir")]
+    direct: bool,
     /// Run it on all nodes that the first one sees, too
     #[arg(long)]
     all: bool,
@@ -73,10 +80,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             "add one, like 'node()'",
         ));
     }
-    let expression = Expression {
-        text,
-        is_elixir: args.elixir,
-    };
+    let expression = args.expression(text)?;
     block_on_this_thread(async {
         let peers = args.peers(nodes, cx).await?;
         let answers = if args.connection.via.is_some() {
@@ -127,6 +131,31 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 impl Args {
+    fn expression<'a>(&self, text: &'a str) -> Result<Expression<'a>, Failure> {
+        if self.elixir {
+            return Ok(Expression::Elixir(text));
+        }
+        if !self.direct {
+            return Ok(Expression::Erlang(text));
+        }
+        if self.connection.via.is_some() && (self.all || self.words.len() > 2) {
+            let what = "--direct reaches only the node at the end of the tunnel";
+            return Err(Failure::usage(
+                what,
+                "--via",
+                "name only that node, or leave --direct out",
+            ));
+        }
+        Call::parse(text).map(Expression::Call).ok_or_else(|| {
+            let what = "--direct takes one call whose arguments are literals";
+            Failure::usage(
+                what,
+                "EXPR",
+                "write it like 'lists:sum([1, 2])', or leave --direct out",
+            )
+        })
+    }
+
     /// The nodes in the order in which they are shown.
     async fn peers(&self, nodes: &[String], cx: &Context) -> Result<Vec<Peer>, Failure> {
         let find = async |node: Option<String>| {
@@ -143,14 +172,11 @@ impl Args {
             }
         }
         if self.all {
-            let nodes = Expression {
-                text: "nodes()",
-                is_elixir: false,
-            };
-            let seen = match nodes.on(&peers[0]).await?.outcome {
-                Outcome::Value(seen, _) => seen,
-                Outcome::Failed(_) => Term::nil(),
-            };
+            let (first, me) = (&peers[0], peers[0].open().await?);
+            let seen = me
+                .node
+                .erpc(&first.node, "erlang", "nodes", vec![], first.timeout);
+            let seen = seen.await.map_err(|why| first.unanswered(&why))?;
             for node in members(&seen) {
                 if peers.iter().all(|peer| peer.node.as_str() != node.as_str()) {
                     peers.push(find(Some(node.as_str().to_owned())).await?);

@@ -1,11 +1,9 @@
-%% Runs the program Evaluate in a process of its own. Returns {Printed, Outcome}: what it printed, and what it sent, or late after Limit
-%% milliseconds. Most expressions print nothing, so the program GroupLeader is parsed only when it is needed.
-Command = node(group_leader()),
-lists:member(Command, nodes(hidden)) andalso monitor_node(Command, true),
+%% Runs the program Evaluate in a process of its own. Returns {Printed, Outcome}: what it printed, and what it sent.
+%% Each call decodes this program, so it is short. Supervise takes over when the expression prints, fails or takes a while.
+Caller = group_leader(),
 group_leader(self(), self()),
-{Pid, _} = spawn_monitor(erl_eval, expr, Evaluate),
-erlang:send_after(Limit, self(), late),
-receive
+Worker = spawn_monitor(erl_eval, expr, [binary_to_term(Evaluate), Input, none]),
+case receive Any -> Any after 5 -> none end of
     {outcome, Outcome} -> {<<>>, Outcome};
-    First -> (apply(erl_eval, expr, GroupLeader))(First, Pid, <<>>)
+    First -> (element(2, erl_eval:expr(binary_to_term(Supervise), Input, none)))(Caller, Worker, First)
 end.

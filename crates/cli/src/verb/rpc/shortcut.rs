@@ -1,0 +1,63 @@
+//! Runs `trunkline rpc …` before `main`, which saves a fifth of its time. The verb works the same without this module.
+//!
+//! It skips the definitions of the other verbs, their stack frame of 100 KiB, and the setup of Rust's message for a stack overflow,
+//! which reads `/proc/self/maps`. Only glibc gives the standard library the arguments this early.
+
+use std::process::{ExitCode, exit};
+
+use clap::Parser as _;
+use trunkline_discovery::Env;
+
+use super::Args;
+use crate::context::{Context, Globals};
+use crate::{logging, panics};
+
+// SAFETY: the section holds pointers to C functions. glibc calls them after its own setup, and this one after that of `std`.
+#[expect(unsafe_code, reason = "there is no other way to run before `main`")]
+#[unsafe(link_section = ".init_array")]
+#[used]
+static BEFORE_MAIN: extern "C" fn() = before_main;
+
+#[derive(clap::Parser)]
+struct Rpc {
+    #[command(flatten)]
+    args: Args,
+    #[command(flatten)]
+    globals: Globals,
+}
+
+extern "C" fn before_main() {
+    // `main` gives 101 after a panic, too.
+    let code = std::panic::catch_unwind(run).unwrap_or_else(|_| Some(101.into()));
+    if let Some(code) = code {
+        // `ExitCode` has no conversion to a number.
+        let number = (0..=u8::MAX).find(|number| code == ExitCode::from(*number));
+        exit(number.map_or(1, i32::from));
+    }
+}
+
+/// Returns `None` for other verbs, for `--help` and for a mistake in the arguments. The full parser handles those.
+fn run() -> Option<ExitCode> {
+    let mut words = std::env::args_os().skip(1).peekable();
+    if words.peek()? != "rpc" {
+        return None;
+    }
+    let Rpc { args, globals } = Rpc::try_parse_from(words).ok()?;
+    panics::install();
+    ignore_sigpipe();
+    let is_lenient = true;
+    let result = logging::init(&globals, "warn").and_then(|()| {
+        super::run(
+            &args,
+            &Context::new(globals, Env::from_process(), is_lenient),
+        )
+    });
+    Some(result.unwrap_or_else(|failure| failure.report()))
+}
+
+/// As Rust does before `main`: a write to a closed pipe or socket then returns an error.
+#[expect(unsafe_code, reason = "`std` has no function for this")]
+fn ignore_sigpipe() {
+    // SAFETY: `SIG_IGN` is no handler, so no code runs in a signal's context.
+    unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
+}
