@@ -4,6 +4,7 @@ mod binary;
 mod deb;
 mod image;
 mod install;
+pub(crate) mod startup;
 
 use std::fs;
 use std::path::{Path, PathBuf};

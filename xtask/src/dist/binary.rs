@@ -13,29 +13,13 @@ use crate::run::{cargo, output, root, shown};
 /// musl where the toolchain has that target, else glibc linked statically. With glibc that needs
 /// care only for name look-ups, and those never go through it.
 pub(super) fn build() -> Result<PathBuf> {
-    let (target, flags) = target()?;
-    let folder = target_folder()?;
-    shown(
-        cargo()
-            .args([
-                "build",
-                "--release",
-                "--package",
-                "trunkline-cli",
-                "--target",
-                &target,
-                "--target-dir",
-            ])
-            .arg(&folder)
-            .env("RUSTFLAGS", flags),
-    )?;
-    let built = folder.join(&target).join("release/trunkline");
+    let built = with_symbols()?;
     let dist = root().join("dist");
     fs::create_dir_all(&dist)?;
     let binary = dist.join("trunkline");
-    // Whoever runs the one before goes on with it.
+    // A running process keeps the previous file.
     let new = dist.join(format!(".trunkline-{}", std::process::id()));
-    fs::copy(&built, &new).with_context(|| format!("{}", built.display()))?;
+    output(Command::new("strip").arg("-o").args([&new, &built]))?;
     let checked = must_be_static(&new).and_then(|()| Ok(fs::rename(&new, &binary)?));
     if checked.is_err() {
         // What is wrong with it is said below.
@@ -43,6 +27,33 @@ pub(super) fn build() -> Result<PathBuf> {
     }
     checked?;
     Ok(binary)
+}
+
+/// Builds the binary and leaves its symbols in.
+pub(super) fn with_symbols() -> Result<PathBuf> {
+    let (target, flags) = target()?;
+    let folder = target_folder()?;
+    let mut build = cargo();
+    build
+        .args([
+            "rustc",
+            "--release",
+            "--package",
+            "trunkline-cli",
+            "--target",
+            &target,
+            "--target-dir",
+        ])
+        .arg(&folder)
+        .args(["--", "-C", "strip=none"])
+        .env("RUSTFLAGS", flags);
+    // The list is recorded and measured for this target.
+    if target == "x86_64-unknown-linux-gnu" {
+        let script = super::startup::linker_script(&folder)?;
+        build.arg(format!("-Clink-arg=-T{}", script.display()));
+    }
+    shown(&mut build)?;
+    Ok(folder.join(&target).join("release/trunkline"))
 }
 
 /// Where cargo builds. A relative `CARGO_TARGET_DIR` counts from where we were called.
