@@ -35,7 +35,7 @@ pub async fn visible_nodes(epmd_port: u16) -> Result<Vec<NodeName>, QueryError> 
         }
         let me = format!("trunkline-probe-{}", entry.alive);
         let mut answer = greeting(&me, &entry, TIMEOUT).await;
-        // It may still be starting. If it were left out, another node would seem to be the only one.
+        // The node may still be starting. If it were left out, another node would seem to be the only one.
         for _ in 1..TRIES {
             if matches!(answer, Err(Reason::Timeout { .. })) {
                 answer = greeting(&me, &entry, TIMEOUT).await;
@@ -65,7 +65,7 @@ async fn ask(port: u16) -> Result<(SocketAddr, Vec<NameEntry>), QueryError> {
     }
 }
 
-/// The greeting of a node on this host, which has its full name. `me` is the part before the `@` of the name that asks.
+/// Asks a node on this host for its greeting. The probe calls itself `me@HOST`.
 ///
 /// With `inet_dist_use_interface` a node listens on only one address, so the host's other addresses are tried after loopback.
 ///
@@ -75,7 +75,7 @@ pub async fn greeting(me: &str, entry: &NameEntry, timeout: Duration) -> Result<
     let is_elsewhere = |answer: &Result<_, _>| {
         matches!(
             answer,
-            Err(Reason::PortUnreachable { refused: true, .. } | Reason::FamilyMismatch { .. })
+            Err(Reason::PortUnreachable { .. } | Reason::FamilyMismatch { .. })
         )
     };
     let first = greeting_at(Ipv4Addr::LOCALHOST.into(), me, entry, timeout).await;

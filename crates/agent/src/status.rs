@@ -108,7 +108,7 @@ pub struct TopologyStatus {
     pub listed: usize,
     /// Whether it lists the own node.
     pub lists_self: bool,
-    /// What its sources say about the own node, such as the region.
+    /// The last labels that a source gave the own node, such as the region.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub own_labels: BTreeMap<String, String>,
     /// Its sources.

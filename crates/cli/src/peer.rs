@@ -61,6 +61,8 @@ pub(crate) struct Peer {
     pub(crate) cookie_source: String,
     pub(crate) timeout: Duration,
     pub(crate) epmd_port: u16,
+    /// The distribution flags of the command's node.
+    pub(crate) flags: Flags,
     pub(crate) resolver: Arc<dyn Resolve>,
     /// From the configuration, the flags in the environment, or the agent.
     pub(crate) tls: Option<Tls>,
@@ -127,6 +129,7 @@ impl Peer {
             cookie_source: cookie_source.unwrap_or_default(),
             timeout: args.connection.timeout,
             epmd_port,
+            flags: Flags::hidden_default(),
             resolver,
             tls,
             agent,
@@ -149,12 +152,7 @@ impl Peer {
         };
         let mut me = Node::builder(name)
             .cookie(cookie)
-            // A command exchanges too few messages to gain from the atom cache. Fragments need that cache's header.
-            .flags(
-                Flags::hidden_default()
-                    .without(Flags::DIST_HDR_ATOM_CACHE)
-                    .without(Flags::FRAGMENTS),
-            )
+            .flags(self.flags)
             .epmd_port(self.epmd_port)
             .resolver(Arc::clone(&self.resolver))
             .connect_timeout(self.timeout)

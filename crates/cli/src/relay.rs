@@ -69,7 +69,9 @@ fn innermost(error: RpcError) -> RpcError {
         return error;
     };
     let mut reason = reason;
-    while let Some([_, inner, _]) = reason.as_tuple() {
+    while let Some([tag, inner, _]) = reason.as_tuple()
+        && tag.is_atom("exception")
+    {
         reason = inner;
     }
     match reason.as_tuple() {

@@ -256,7 +256,7 @@ pub enum ClusterEvent {
     Note(String),
     /// The same, for something that needs a person.
     Alert(String),
-    /// The same, when the cause of an alert has ended.
+    /// The cause of an alert has ended.
     AlertOver(String),
 }
 

@@ -112,7 +112,7 @@ pub enum MemberEvent {
     Note(String),
     /// The same, for something that needs a person.
     Alert(String),
-    /// The same, when the cause of an alert has ended.
+    /// The cause of an alert has ended.
     AlertOver(String),
 }
 

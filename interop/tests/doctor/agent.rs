@@ -65,11 +65,13 @@ fn broken_path_fails_and_hooks_hear_of_its_recovery() -> Result<()> {
     let start = |host| agent(host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n");
     let agents = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
     until_logged(&agents[0], "not all nodes can be in one cluster");
-    site.fails(&["app@10.20.0.1"], &["paths/path_missing"])?
-        .says(
-            "paths",
-            "the agents cannot connect app@10.20.0.1 - app@10.20.0.3",
-        );
+    wait::until("the meshes have settled", PATIENCE, || {
+        site.fails(&["app@10.20.0.1"], &["paths/path_missing"]).ok()
+    })
+    .says(
+        "paths",
+        "the agents cannot connect app@10.20.0.1 - app@10.20.0.3",
+    );
 
     hosts[0].open_firewall()?;
     hosts[2].open_firewall()?;

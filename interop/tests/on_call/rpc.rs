@@ -150,6 +150,17 @@ fn elixir(release: Release) -> Result<()> {
 }
 
 #[test]
+fn large_argument_in_a_stack_trace_is_not_copied() -> Result<()> {
+    let epmd = Epmd::start()?;
+    // The list shares its elements. A copy takes 40 million words, and the node kills a process with 20 million.
+    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &["+hmax", "20000000"])?;
+    let text = "maps:get(k, lists:duplicate(1000, lists:seq(1, 20000)))";
+    let said = Desk::new(&epmd, COOKIE)?.say(&["rpc", otp.name(), text, "--timeout", "120s"])?;
+    assert!(said.err.contains("bad map"), "{said:?}");
+    Ok(())
+}
+
+#[test]
 fn closed_stdout_is_no_failure() -> Result<()> {
     let epmd = Epmd::start()?;
     let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
@@ -157,6 +168,18 @@ fn closed_stdout_is_no_failure() -> Result<()> {
     let (_, closed) = std::io::pipe()?;
     let mut command = desk.command(&["rpc", otp.name(), "1", "--timeout", "120s"]);
     assert_eq!(command.stdout(closed).status()?.code(), Some(0));
+
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-c", r#""$@" >&-"#, "sh"])
+        .arg(command.get_program())
+        .args(command.get_args());
+    shell.envs(
+        command
+            .get_envs()
+            .filter_map(|(name, value)| Some((name, value?))),
+    );
+    assert_eq!(shell.status()?.code(), Some(0));
     Ok(())
 }
 

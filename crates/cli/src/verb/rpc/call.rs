@@ -20,7 +20,13 @@ impl Call {
         let text = text.trim_end();
         let (module, rest) = text.strip_suffix('.').unwrap_or(text).split_once(':')?;
         let (function, args) = rest.strip_suffix(')')?.split_once('(')?;
-        let parts: Term = format!("{{{module},{function},{{{args}}}}}").parse().ok()?;
+        let parse = |end| {
+            format!("{{{module},{function},{{{args}{end}")
+                .parse::<Term>()
+                .ok()
+        };
+        // With a comment on the last line, one of the two fails.
+        let parts = parse("}}").and_then(|_| parse("\n}}"))?;
         let [module, function, args] = parts.as_tuple()? else {
             return None;
         };
@@ -118,6 +124,7 @@ mod tests {
             "% init:stop()",
             "init % :stop()",
             "m:f(1 % )",
+            "m:f(}} %)",
             "'a:b':f()",
             "m:'f('()",
             "m:f(end)",

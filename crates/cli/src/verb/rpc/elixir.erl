@@ -1,4 +1,4 @@
-%% As erlang.erl, for the Elixir text Code. It explains failures itself, as {failed, Text}.
+%% As erlang.erl, for the Elixir text Code.
 Leader = group_leader(),
 Leader ! {outcome, case code:ensure_loaded('Elixir.Code') of
     {module, _} ->

@@ -1,7 +1,8 @@
-%% Evaluates the Erlang text Code. Sends the result and ends normally, so that linked processes go on.
-%% A value above Largest bytes has no text. A mistake in Code raises an exception too, and supervise.erl tells the two apart.
-group_leader() ! try
+%% Evaluates the Erlang text Code. Sends {value, Value, Text} or {failed, Text} and ends normally, so that linked processes go on.
+%% A value above Largest bytes has no text. An exception is formatted here: a copy of it may be huge, and the timeout must cover the work.
+group_leader() ! {outcome, try
     Value = element(2, erl_eval:exprs(element(2, erl_parse:parse_exprs(element(2, erl_scan:string(Code)))), [])),
-    {outcome, {value, Value, erlang:external_size(Value) =< Largest andalso unicode:characters_to_binary(io_lib:format("~tp", [Value]))}}
-catch Class:Reason:Stack -> {exception, Class, Reason, Stack}
-end.
+    {value, Value, erlang:external_size(Value) =< Largest andalso unicode:characters_to_binary(io_lib:format("~tp", [Value]))}
+catch Class:Reason:Stack ->
+    {failed, (element(2, erl_eval:expr(binary_to_term(Explain), #{}, none)))(Code, Class, Reason, Stack)}
+end}.

@@ -15,6 +15,7 @@ use crate::syntax_tree::{bindings, expr_args};
 const RPC: &[u8] = include_bytes!("rpc.etf");
 const SUPERVISE: &[u8] = include_bytes!("supervise.etf");
 const ERLANG: &[u8] = include_bytes!("erlang.etf");
+const EXPLAIN: &[u8] = include_bytes!("explain.etf");
 const ELIXIR: &[u8] = include_bytes!("elixir.etf");
 
 /// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
@@ -67,6 +68,7 @@ impl Expression<'_> {
         let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
         let input = bindings([
             ("Code", code),
+            ("Explain", Term::binary(EXPLAIN)),
             ("Largest", LARGEST_FORMATTED.into()),
             ("Limit", limit.into()),
             ("Relayed", hop.is_some().into()),
@@ -90,7 +92,7 @@ impl Expression<'_> {
     }
 }
 
-/// Erlang's parser needs one.
+/// Erlang's parser needs a full stop.
 fn with_full_stop(text: &str) -> Term {
     match text.trim_end() {
         text if text.ends_with('.') => Term::string(text),

@@ -6,12 +6,13 @@ mod json;
 #[cfg(all(target_os = "linux", target_env = "gnu", not(test)))]
 mod shortcut;
 
+use std::io::{Write as _, stderr};
 use std::process::ExitCode;
 
 use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
-use trunkline_proto::NodeName;
+use trunkline_proto::{Flags, NodeName};
 
 use self::call::Call;
 use self::evaluate::{Evaluated, Expression, Outcome};
@@ -160,7 +161,15 @@ impl Args {
     async fn peers(&self, nodes: &[String], cx: &Context) -> Result<Vec<Peer>, Failure> {
         let find = async |node: Option<String>| {
             let connection = self.connection.clone();
-            Peer::find(&PeerArgs { node, connection }, cx).await
+            let mut peer = Peer::find(&PeerArgs { node, connection }, cx).await?;
+            if self.direct {
+                // One call gains nothing from the atom cache. Fragments need that cache's header.
+                peer.flags = peer
+                    .flags
+                    .without(Flags::DIST_HDR_ATOM_CACHE)
+                    .without(Flags::FRAGMENTS);
+            }
+            Ok::<_, Failure>(peer)
         };
         let mut peers = Vec::new();
         match nodes {
@@ -238,7 +247,7 @@ fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<b
     if is_good {
         output::text(&output::on_terminal(&text))?;
     } else {
-        eprint!("{}", output::on_terminal(&text));
+        write!(stderr(), "{}", output::on_terminal(&text)).ok();
     }
     Ok(is_good)
 }

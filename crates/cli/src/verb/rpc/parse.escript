@@ -10,9 +10,9 @@ parse(File) ->
     {ok, Forms} = erl_parse:parse_exprs(Tokens),
     erl_parse:map_anno(fun(_) -> 1 end, {block, 1, Forms}).
 
-%% Most calls send supervise.etf without decoding it.
+%% Most calls send supervise.etf and explain.etf without decoding them.
 store([], File, Tree) ->
-    ok = file:write_file(File, term_to_binary(Tree, [{minor_version, 2} | [compressed || File =:= "supervise.etf"]]));
+    ok = file:write_file(File, term_to_binary(Tree, [{minor_version, 2} | [compressed || lists:member(File, ["supervise.etf", "explain.etf"])]]));
 store(["check"], File, Tree) ->
     {ok, Stored} = file:read_file(File),
     binary_to_term(Stored) =:= Tree orelse begin

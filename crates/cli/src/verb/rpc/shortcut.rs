@@ -1,4 +1,4 @@
-//! Runs `trunkline rpc …` before `main`, which saves a fifth of its time. The verb works the same without this module.
+//! Runs `trunkline rpc …` before `main`, because start-up is half of the verb's time. The verb works the same without this module.
 //!
 //! It skips the definitions of the other verbs, their stack frame of 100 KiB, and the setup of Rust's message for a stack overflow,
 //! which reads `/proc/self/maps`. Only glibc gives the standard library the arguments this early.
@@ -6,6 +6,8 @@
 use std::process::{ExitCode, exit};
 
 use clap::Parser as _;
+use rustix::io::fcntl_getfd;
+use rustix::stdio::{stderr, stdin, stdout};
 use trunkline_discovery::Env;
 
 use super::Args;
@@ -41,6 +43,10 @@ fn run() -> Option<ExitCode> {
     let mut words = std::env::args_os().skip(1).peekable();
     if words.peek()? != "rpc" {
         return None;
+    }
+    // Before `main`, Rust opens `/dev/null` in place of a closed standard stream.
+    for stream in [stdin(), stdout(), stderr()] {
+        fcntl_getfd(stream).ok()?;
     }
     let Rpc { args, globals } = Rpc::try_parse_from(words).ok()?;
     panics::install();

@@ -9,24 +9,12 @@ Answer = fun
     Answer({put_chars, Encoding, M, F, A}, Printed) -> Answer({put_chars, Encoding, apply(M, F, A)}, Printed);
     Answer({put_chars, Encoding, Text}, Printed) -> {ok, <<Printed/binary, (unicode:characters_to_binary(Text, Encoding))/binary>>}
 end,
-Explain = fun(Class, Reason, Stack) ->
-    Parsed = case erl_scan:string(Code) of
-        {ok, Tokens, _} -> erl_parse:parse_exprs(Tokens);
-        {error, Mistake, _} -> {error, Mistake}
-    end,
-    case Parsed of
-        {ok, _} -> erl_error:format_exception(Class, Reason, Stack, #{stack_trim_fun => fun(Of, _, _) -> Of =:= erl_eval end});
-        {error, {_, Module, Why}} -> Module:format_error(Why)
-    end
-end,
 Handle = fun
     Handle({io_request, From, Tag, Request}, Pid, Printed) ->
         {Reply, Now} = try Answer(Request, Printed) catch _:_ -> {{error, request}, Printed} end,
         From ! {io_reply, Tag, Reply},
         receive Next -> Handle(Next, Pid, Now) end;
     Handle({outcome, Outcome}, _, Printed) -> {Printed, Outcome};
-    Handle({exception, Class, Reason, Stack}, _, Printed) ->
-        {Printed, {failed, unicode:characters_to_binary(Explain(Class, Reason, Stack))}};
     Handle({'DOWN', _, _, Pid, Reason}, Pid, Printed) ->
         {Printed, {failed, unicode:characters_to_binary(io_lib:format("exception exit: ~tp", [Reason], [{chars_limit, 65536}]))}};
     Handle(late, Pid, Printed) -> exit(Pid, kill), {Printed, late};
