@@ -22,8 +22,9 @@ struct Epmd {
 /// Milliseconds of our command and of the other one.
 #[derive(Debug, Deserialize)]
 struct Rpc {
-    direct: [f64; 2],
-    erlang: [f64; 2],
+    call: [f64; 2],
+    expression: [f64; 2],
+    with_agent: [f64; 2],
     elixir: [f64; 2],
 }
 
@@ -65,8 +66,9 @@ pub(crate) fn table(
          | resident memory, largest of {hosts} hosts | {resident} KiB |\n\
          | processor time in a quiet minute, mean of {hosts} hosts | {} ms |\n\
          | `trunkline --version` (`erl -version`) | {:.1} ms ({:.1} ms) |\n\
-         | `trunkline rpc --direct` (`erl_call -a`) | {} |\n\
-         | `trunkline rpc` (`erl_call -a`) | {} |\n\
+         | `trunkline rpc`, a call (`erl_call -a`) | {} |\n\
+         | the same on a host with an agent | {} |\n\
+         | `trunkline rpc`, an expression (`erl_call -e`) | {} |\n\
          | `trunkline rpc --elixir` (`bin/app rpc`) | {} |\n\
          | size of the stripped binary | {:.1} MiB |\n\
          | {nodes} nodes form a cluster, polling every 5 s (default) | {} s |\n\
@@ -74,8 +76,9 @@ pub(crate) fn table(
         cost.cpu_ms,
         cost.version_ms,
         cost.erl_version_ms,
-        beside(rpc.direct),
-        beside(rpc.erlang),
+        beside(rpc.call),
+        beside(rpc.with_agent),
+        beside(rpc.expression),
         beside(rpc.elixir),
         cost.binary_bytes as f64 / f64::from(1 << 20),
         seconds(&formation.default),
@@ -113,14 +116,14 @@ mod tests {
     fn the_largest_agent_and_every_formation_are_shown() {
         let report = r#"{"cost": {"hosts": 3, "resident_kib": [1, 3, 2], "cpu_ms": 3, "starts": 40,
             "version_ms": 1.1, "erl_version_ms": 12.1, "binary_bytes": 1048576},
-            "rpc": {"direct": [1.0, 2.0], "erlang": [2.2, 2.0], "elixir": [2.5, 300.0]},
+            "rpc": {"call": [1.0, 2.0], "expression": [2.2, 2.0], "with_agent": [3.0, 2.0], "elixir": [2.5, 300.0]},
             "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": 9.0, "resident_kib": 5},
                 {"program": "otp", "names": 500, "lookups_per_second": 4.0, "resident_kib": 2}],
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.3]}}"#;
         let table = table(&serde_json::from_str(report).unwrap());
         for line in [
             "| `trunkline epmd serve` (OTP's `epmd`), 500 registered | 9 lookups/s, 5 KiB (4 lookups/s, 2 KiB) |",
-            "| `trunkline rpc --direct` (`erl_call -a`) | 1.00 ms (2.00 ms): 0.50 × |",
+            "| `trunkline rpc`, a call (`erl_call -a`) | 1.00 ms (2.00 ms): 0.50 × |",
             "| resident memory, largest of 3 hosts | 3 KiB |",
             "| `trunkline --version` (`erl -version`) | 1.1 ms (12.1 ms) |",
             "| 5 nodes form a cluster, polling every 5 s (default) | 0.20, 0.30 s |",

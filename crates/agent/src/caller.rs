@@ -106,7 +106,7 @@ fn loopback_like(there: IpAddr) -> IpAddr {
 }
 
 /// The host name up to the first dot, as `-sname` uses it.
-pub(crate) fn short_host_name() -> String {
+pub fn short_host_name() -> String {
     let uname = rustix::system::uname();
     let name = uname.nodename().to_string_lossy();
     let short = name.split('.').next().unwrap_or_default();

@@ -71,6 +71,9 @@ impl Agent {
         log_start(&config, env, &identity, &topologies, &tcp);
 
         let port = config.node.port.or_else(|| port_in_flags(&config));
+        if tls.is_none() && port.is_none() && epmd_port == trunkline_proto::epmd::DEFAULT_PORT {
+            claim.note_defaults();
+        }
         let attach = AttachConfig {
             port,
             epmd_port,

@@ -8,6 +8,7 @@ use rustix::fs::fstat;
 use serde::Serialize;
 use tracing::{Event, Level, Metadata, Subscriber, span};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields as _, Writer};
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -45,7 +46,12 @@ pub(crate) fn init(globals: &Globals, default: &str) -> Result<(), Failure> {
         None => format_from_env()?,
     };
     let journal = goes_to_journal();
-    Log { format, journal }.with(filter(text, place)?).init();
+    let log = Log { format, journal };
+    match text {
+        // The default of short verbs. Building an `EnvFilter` is a measurable part of their time.
+        "warn" => log.with(LevelFilter::WARN).init(),
+        _ => log.with(filter(text, place)?).init(),
+    }
     Ok(())
 }
 

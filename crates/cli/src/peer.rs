@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use trunkline_agent::caller::{CallerNumber, host_towards};
 use trunkline_agent::config::NodeOptions;
 use trunkline_agent::hosts::HostResolver;
-use trunkline_agent::socket::{Folders, LocalAgent};
+use trunkline_agent::socket::{self, Folders, LocalAgent};
 use trunkline_agent::{identity, name};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
-use trunkline_proto::{Cookie, Flags, NameForm, NodeName, Reason};
+use trunkline_proto::{Cookie, NameForm, NodeName, Reason};
 
 use crate::context::Context;
 use crate::cookies;
@@ -49,6 +50,18 @@ pub(crate) struct ConnectionArgs {
     pub(crate) timeout: Duration,
 }
 
+/// As without flags.
+impl Default for ConnectionArgs {
+    fn default() -> Self {
+        Self {
+            cookie_file: None,
+            port: None,
+            via: None,
+            timeout: Duration::from_secs(5),
+        }
+    }
+}
+
 /// A node and all that is needed to connect to it.
 #[derive(Debug)]
 pub(crate) struct Peer {
@@ -61,8 +74,6 @@ pub(crate) struct Peer {
     pub(crate) cookie_source: String,
     pub(crate) timeout: Duration,
     pub(crate) epmd_port: u16,
-    /// The distribution flags of the command's node.
-    pub(crate) flags: Flags,
     pub(crate) resolver: Arc<dyn Resolve>,
     /// From the configuration, the flags in the environment, or the agent.
     pub(crate) tls: Option<Tls>,
@@ -91,6 +102,31 @@ impl Peer {
                 (agent.node.clone(), Some(agent))
             }
         };
+        Self::with_agent(node, agent, args, cx).await
+    }
+
+    /// As [`find`](Self::find), without a runtime. Returns `None` for a tunnel, and if an agent may know more: the node, its port,
+    /// the cookie or TLS files.
+    pub(crate) fn find_now(args: &PeerArgs, cx: &Context) -> Result<Option<Self>, Failure> {
+        let (Some(node), None) = (&args.node, &args.connection.via) else {
+            return Ok(None);
+        };
+        if !socket::all_use_defaults(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))) {
+            return Ok(None);
+        }
+        let found = Self::with_agent(parse_name(node)?, None, args, cx).now_or_never();
+        Ok(found
+            .transpose()?
+            .filter(|peer| peer.secret_cookie.is_some()))
+    }
+
+    /// It awaits only the agent's answers and the address of `--via`.
+    async fn with_agent(
+        node: NodeName,
+        agent: Option<LocalAgent>,
+        args: &PeerArgs,
+        cx: &Context,
+    ) -> Result<Self, Failure> {
         let mut options = cx.node_options()?;
         let served = agent.as_ref().filter(|_| args.node.is_none());
         let agent_cookie = match (served, &args.connection.cookie_file) {
@@ -129,7 +165,6 @@ impl Peer {
             cookie_source: cookie_source.unwrap_or_default(),
             timeout: args.connection.timeout,
             epmd_port,
-            flags: Flags::hidden_default(),
             resolver,
             tls,
             agent,
@@ -152,7 +187,6 @@ impl Peer {
         };
         let mut me = Node::builder(name)
             .cookie(cookie)
-            .flags(self.flags)
             .epmd_port(self.epmd_port)
             .resolver(Arc::clone(&self.resolver))
             .connect_timeout(self.timeout)
@@ -308,7 +342,7 @@ fn own_port(options: &NodeOptions, node: &NodeName, agent: Option<&LocalAgent>) 
     options.port.filter(|_| options.name.as_ref() == Some(node))
 }
 
-fn local_error(error: trunkline_agent::socket::LocalError) -> Failure {
+fn local_error(error: socket::LocalError) -> Failure {
     Failure::usage(error.what(), error.place(), error.cure())
 }
 

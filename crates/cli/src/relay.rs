@@ -64,7 +64,7 @@ fn call_if_connected(function: &'static str) -> Term {
 }
 
 /// Each node wraps the error of the next in `{exception, Reason, Stack}`.
-fn innermost(error: RpcError) -> RpcError {
+pub(crate) fn innermost(error: RpcError) -> RpcError {
     let RpcError::Error { reason, .. } = &error else {
         return error;
     };

@@ -8,6 +8,22 @@ pub(crate) fn expr_args(expression: Term, bindings: Term) -> Vec<Term> {
     vec![expression, bindings, none(), none(), Term::atom("value")]
 }
 
+/// As [`expr_args`], for an expression in the external term format. Only the node decodes it.
+pub(crate) fn encoded_expr_args(expression: &'static [u8], variables: Term) -> Vec<Term> {
+    let decoded = call("erlang", "binary_to_term", [variable("code")]);
+    let args = [
+        decoded,
+        variable("args"),
+        atom("none"),
+        atom("none"),
+        atom("value"),
+    ];
+    expr_args(
+        call("erl_eval", "expr", args),
+        bindings([("code", Term::binary(expression)), ("args", variables)]),
+    )
+}
+
 /// The variables that an expression has from the start.
 pub(crate) fn bindings<const N: usize>(values: [(&'static str, Term); N]) -> Term {
     Term::map(values.map(|(name, value)| (Term::atom(name), value)))

@@ -2,6 +2,7 @@
 
 mod membership;
 mod rpc;
+mod rpc_blocking;
 mod via;
 mod wait;
 

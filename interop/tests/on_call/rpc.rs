@@ -18,14 +18,22 @@ fn stored_syntax_trees_match_their_programs() -> Result<()> {
 
 #[test]
 fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
-    Release::ALL.into_iter().try_for_each(erlang)
+    let each = |release| erlang(release, &[]);
+    Release::ALL.into_iter().try_for_each(each)
 }
 
-fn erlang(release: Release) -> Result<()> {
+/// With `--all` the command starts a node of its own.
+#[test]
+fn own_node_gives_the_same_answers() -> Result<()> {
+    let each = |release| erlang(release, &["--all"]);
+    Release::ALL.into_iter().try_for_each(each)
+}
+
+fn erlang(release: Release, flags: &[&str]) -> Result<()> {
     let epmd = Epmd::start()?;
     let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    let say = |words: &[&str]| desk.say(&[&["rpc", otp.name()], words].concat());
+    let say = |words: &[&str]| desk.say(&[&["rpc", otp.name()], flags, words].concat());
     for (text, out) in [
         ("lists:sum([1, 2])", "3\n"),
         ("timer:sleep(50)", "ok\n"),
@@ -98,7 +106,8 @@ fn erlang(release: Release) -> Result<()> {
     assert_eq!(say(&[])?.code, 2);
 
     let endless = "register(endless, self()), timer:sleep(infinity)";
-    let command = desk.start(&["rpc", otp.name(), endless, "--timeout", "1h"], "rpc.log")?;
+    let words = ["rpc", otp.name(), endless, "--timeout", "1h"];
+    let command = desk.start(&[&words, flags].concat(), "rpc.log")?;
     let runs = |wanted| {
         otp.eval("is_pid(whereis(endless))")
             .ok()
@@ -107,6 +116,52 @@ fn erlang(release: Release) -> Result<()> {
     wait::until("it runs", PATIENCE, || runs("true"));
     drop(command);
     wait::until("it ends with the command", PATIENCE, || runs("false"));
+    Ok(())
+}
+
+/// The command parses a call with literals itself. Behind `begin` the node parses it.
+#[test]
+fn literals_mean_the_same_as_on_the_node() -> Result<()> {
+    for release in Release::ALL {
+        let epmd = Epmd::start()?;
+        let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
+        let desk = Desk::new(&epmd, COOKIE)?;
+        let say = |text: &str| desk.say(&["rpc", otp.name(), text, "--timeout", "120s"]);
+        for call in [
+            r#"erlang:hd([{"ä€\x{41}\^a" "b", 'é\'', $\s, $), 16#fF, 1_000, - 1, -0.0, 1.5e-3}])"#,
+            r#"erlang:hd([{<<"é", "€", "é"/utf8, 256, -1:3>>, #{k => 1, k => 2, 1 => a, 1.0 => b}}])"#,
+            "erlang:hd([[123456789012345678901234567890, fun lists:sum/1 | tail]]) % comment",
+            "erlang:apply(lists, sum, [[1, 2]])",
+            "io:format(\"~p~n\", [printed])",
+            "lists:sum(a)",
+            "erlang:hd([])",
+            "no:such(1)",
+            "erlang:throw(up)",
+        ] {
+            let by_node = say(&format!("begin {call}\nend"))?;
+            assert_eq!(say(call)?, by_node, "{release:?}");
+            assert!(!by_node.err.contains("syntax"), "{by_node:?}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn value_above_a_limit_is_explained() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let deep = "lists:foldl(fun(_, Inner) -> [Inner] end, [], lists:seq(1, 40000))";
+    for text in ["<<0:(129 bsl 23)>>", deep] {
+        for flags in [&[][..], &["--all"]] {
+            let said =
+                desk.say(&[&["rpc", otp.name(), text, "--timeout", "120s"], flags].concat())?;
+            assert!(
+                said.err.contains("the value is too large"),
+                "{text}: {said:?}"
+            );
+        }
+    }
     Ok(())
 }
 

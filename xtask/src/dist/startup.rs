@@ -1,7 +1,8 @@
 //! Places the functions that a short command runs next to each other in the binary (`docs/performance.md`).
 //!
-//! The kernel maps a binary 64 KiB at a time. Spread over 13 MiB of code, these functions cause a third of all page faults of
-//! `trunkline rpc`. `startup.txt` lists their symbols. A stale list makes the command slower and does no other harm.
+//! The kernel maps a binary 64 KiB at a time. Spread over 13 MiB of code, these functions cause half of all page faults of
+//! `trunkline rpc`. `startup.txt` lists Rust's symbols and the object files of the C library. A stale list makes the command slower
+//! and does no other harm.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,8 +24,11 @@ pub(crate) fn record(args: &[String]) -> Result<()> {
         );
     };
     let binary = super::binary::with_symbols()?;
-    let mut profiles = String::new();
-    for flags in [&[][..], &["--direct"]] {
+    let libc = output(Command::new("cc").arg("-print-file-name=libc.a"))?;
+    let libc = output(Command::new("nm").args(["-AP", "--defined-only", libc.trim()]))?;
+    let mut list = Vec::new();
+    // Each run adds what the ones before it didn't need: the parser of flags, then the runtime and the node.
+    for flags in [&[][..], &["--timeout", "1m"], &["--all"]] {
         let profile = tempfile::NamedTempFile::new()?;
         let mut valgrind = Command::new("valgrind");
         valgrind.args(["--tool=callgrind", "--demangle=no", "--compress-strings=no"]);
@@ -33,9 +37,11 @@ pub(crate) fn record(args: &[String]) -> Result<()> {
             .arg(&binary)
             .args(["rpc", node, "lists:sum([1, 2])"]);
         output(valgrind.args(flags))?;
-        profiles += &fs::read_to_string(profile)?;
+        let mut new = entries(&fs::read_to_string(profile)?, &libc);
+        new.retain(|entry| !list.contains(entry));
+        list.extend(new);
     }
-    Ok(fs::write(root().join(LIST), symbols(&profiles))?)
+    Ok(fs::write(root().join(LIST), list.join("\n") + "\n")?)
 }
 
 /// Writes the linker script into `folder`. Its name depends on its text, so that cargo links again when the list changes.
@@ -52,26 +58,36 @@ pub(super) fn linker_script(folder: &Path) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// The Rust functions in a profile of callgrind, one a line. A quote begins a level of recursion.
-fn symbols(profile: &str) -> String {
-    let names = profile
+/// The lines of the list for a profile of callgrind. `libc` is the output of `nm -AP`: `libc.a[malloc.o]: free T 0 10`.
+fn entries(profile: &str, libc: &str) -> Vec<String> {
+    // A quote begins a level of recursion.
+    let functions = profile
         .lines()
         .filter_map(|line| line.strip_prefix("fn=")?.split('\'').next());
-    let names =
-        names.filter(|name| name.starts_with("_ZN") || name.starts_with("_R") || *name == "main");
-    BTreeSet::from_iter(names)
-        .into_iter()
-        .flat_map(|name| [name, "\n"])
-        .collect()
+    let functions = BTreeSet::from_iter(functions);
+    let objects = libc.lines().filter_map(|line| {
+        let (object, symbol) = line.rsplit_once('[')?.1.split_once("]: ")?;
+        functions
+            .contains(symbol.split(' ').next()?)
+            .then_some(object)
+    });
+    let is_rust = |name: &&str| name.starts_with("_ZN") || name.starts_with("_R");
+    let rust = functions.iter().copied().filter(is_rust);
+    let all = BTreeSet::from_iter(objects).into_iter().chain(rust);
+    all.map(str::to_owned).collect()
 }
 
 /// The hash in a symbol changes with the compiler and with the versions of crates. So all functions of the same name follow the exact ones.
 fn script(list: &str) -> String {
     let any_hash = |name: &str| Some(format!("{}17h*", name.rsplit_once("17h")?.0));
     let similar = BTreeSet::from_iter(list.lines().filter_map(any_hash));
-    let mut script = String::from("SECTIONS { .text.startup : {\n");
+    let mut script = String::from("SECTIONS { .text.startup : {\n*crt1.o(.text)\n");
     for name in list.lines().chain(similar.iter().map(String::as_str)) {
-        script += &format!("*(.text.{name} .text.unlikely.{name})\n");
+        script += &if name.ends_with(".o") {
+            format!("*libc.a:{name}(.text)\n")
+        } else {
+            format!("*(.text.{name} .text.unlikely.{name})\n")
+        };
     }
     script + "} } INSERT BEFORE .text;\n"
 }
@@ -82,9 +98,12 @@ mod tests {
 
     #[test]
     fn exact_symbols_come_before_those_with_another_hash() {
-        let list = symbols("fn=_ZN1b17h02E'2\nfn=(below main)\nfn=_ZN1a17h01E\nfn=_ZN1b17h02E\n");
-        assert_eq!(list, "_ZN1a17h01E\n_ZN1b17h02E\n");
-        let script = script(&list);
+        let profile = "fn=_ZN1b17h02E'2\nfn=free\nfn=_ZN1a17h01E\nfn=_ZN1b17h02E\n";
+        let libc = "/lib/libc.a[malloc.o]: free T 0 10\n/lib/libc.a[abort.o]: abort T 0 10\n";
+        let list = entries(profile, libc);
+        assert_eq!(list, ["malloc.o", "_ZN1a17h01E", "_ZN1b17h02E"]);
+        let script = script(&list.join("\n"));
+        assert!(script.contains("*libc.a:malloc.o(.text)"), "{script}");
         assert!(script.find("_ZN1b17h02E").unwrap() < script.find("_ZN1a17h*").unwrap());
     }
 }

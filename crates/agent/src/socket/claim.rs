@@ -76,7 +76,7 @@ pub struct Claim {
 #[derive(Debug)]
 struct Files {
     socket: PathBuf,
-    _lock: File,
+    lock: File,
 }
 
 impl Claim {
@@ -117,6 +117,15 @@ impl Claim {
     pub fn path(&self) -> Option<&Path> {
         self.files.as_ref().map(|files| files.socket.as_path())
     }
+
+    /// Notes in the lock file that the node uses plain TCP and the EPMD on port 4369. The next claim empties the file.
+    pub(crate) fn note_defaults(&self) {
+        if let Some(files) = &self.files
+            && let Err(error) = (&files.lock).write_all(DEFAULTS.as_bytes())
+        {
+            tracing::debug!("could not write the lock file: {error}");
+        }
+    }
 }
 
 impl Files {
@@ -125,7 +134,7 @@ impl Files {
         let lock = lock(node, &path_in(dir, node.as_str(), "lock"))?;
         Ok(Self {
             socket: path_in(dir, node.as_str(), "sock"),
-            _lock: lock,
+            lock,
         })
     }
 }
@@ -141,6 +150,18 @@ impl Drop for Files {
         }
     }
 }
+
+/// Whether the nodes of all agents in `folders` use plain TCP and the EPMD on port 4369. A command that has a node's name and the
+/// cookie then needs nothing from an agent.
+pub fn all_use_defaults(folders: &Folders) -> bool {
+    folders.sockets().iter().all(|socket| {
+        fs::read(socket.with_extension("lock"))
+            .is_ok_and(|text| text.ends_with(DEFAULTS.as_bytes()))
+    })
+}
+
+/// The second line of a lock file. The first has the process id.
+const DEFAULTS: &str = "defaults\n";
 
 /// The nodes that have an agent in this network namespace, also those of agents without a unix socket. Names
 /// are cut after about 90 characters. Empty on systems other than Linux.
@@ -176,7 +197,7 @@ fn lock(node: &NodeName, path: &Path) -> Result<File, Refusal> {
         Err(rustix::io::Errno::WOULDBLOCK) => {
             let mut holder = String::new();
             let read = file.read_to_string(&mut holder);
-            let pid = read.ok().and_then(|_| holder.trim().parse().ok());
+            let pid = read.ok().and_then(|_| holder.lines().next()?.parse().ok());
             let (node, path) = (node.clone(), path.to_owned());
             return Err(Refusal::Taken(ClaimError::Taken { node, pid, path }));
         }
@@ -247,6 +268,7 @@ mod tests {
             .mode();
         assert_eq!(mode & 0o777, 0o600);
 
+        first.note_defaults();
         let error = Claim::take(&node, 4369, &folders).unwrap_err().to_string();
         let pid = std::process::id();
         let what = format!("another agent (pid {pid}) already serves app@10.0.0.1");
@@ -255,6 +277,26 @@ mod tests {
         drop(first);
         let (_again, listener) = Claim::take(&node, 4369, &folders).unwrap();
         listener.unwrap();
+    }
+
+    #[tokio::test]
+    async fn note_of_defaults_ends_with_the_next_claim() {
+        let home = tempfile::tempdir().unwrap();
+        let folders = Folders::only(home.path());
+        assert!(all_use_defaults(&folders));
+        for node in ["app@10.0.0.5".to_owned(), "a".repeat(200) + "@10.0.0.5"] {
+            let take = || {
+                Claim::take(&node.parse().unwrap(), 4369, &folders)
+                    .unwrap()
+                    .0
+            };
+            let first = take();
+            first.note_defaults();
+            assert!(all_use_defaults(&folders));
+            drop(first);
+            let _second = take();
+            assert!(!all_use_defaults(&folders));
+        }
     }
 
     #[tokio::test]

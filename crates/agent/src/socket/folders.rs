@@ -39,6 +39,14 @@ impl Folders {
         Self { own, uid }
     }
 
+    /// Only `dir`, also for root.
+    #[cfg(test)]
+    pub(super) fn only(dir: &Path) -> Self {
+        let uid = rustix::process::getuid().as_raw().max(1);
+        let own = vec![dir.join("trunkline")];
+        Self { own, uid }
+    }
+
     /// The first folder that this user can write. Creates it when it is missing.
     pub(super) fn writable(&self) -> io::Result<&Path> {
         let mut last = io::ErrorKind::NotFound.into();

@@ -1,4 +1,4 @@
-//! `--direct`: calls `module:function(Args)` without the node's parser and evaluator.
+//! `module:function(Literals)`, which needs no parser on the node. `--direct` calls it without the evaluator, too.
 
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
@@ -35,6 +35,15 @@ impl Call {
             function: function.as_atom()?.clone(),
             args: args.as_tuple()?.to_vec(),
         })
+    }
+
+    /// `{Module, Function, Args}`
+    pub(super) fn into_term(self) -> Term {
+        Term::tuple([
+            self.module.into(),
+            self.function.into(),
+            Term::list(self.args),
+        ])
     }
 
     /// `me` is connected to `peer`.

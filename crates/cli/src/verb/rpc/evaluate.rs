@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use trunkline_etf::{Limits, Term};
+use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 
+use super::blocking;
 use super::call::Call;
 use crate::failure::Failure;
 use crate::peer::Peer;
 use crate::relay;
-use crate::syntax_tree::{bindings, expr_args};
+use crate::syntax_tree::{bindings, encoded_expr_args};
 
 // Parsing these programs would take the node longer than most expressions. `parse.escript` makes them from the `.erl` files.
 const RPC: &[u8] = include_bytes!("rpc.etf");
@@ -26,10 +27,15 @@ const GRACE: Duration = Duration::from_secs(1);
 
 /// What a node evaluates.
 pub(super) enum Expression<'a> {
-    Erlang(&'a str),
-    Elixir(&'a str),
+    Code(Code<'a>),
     /// With `--direct`.
     Call(Call),
+}
+
+/// A text that the node parses.
+pub(super) enum Code<'a> {
+    Erlang(&'a str),
+    Elixir(&'a str),
 }
 
 /// What came of it.
@@ -47,6 +53,17 @@ pub(super) enum Outcome {
 }
 
 impl Expression<'_> {
+    /// Evaluates it on `peer` without a runtime. Returns `None` if that is not possible; the peer has then evaluated nothing.
+    pub(super) fn blocking(&self, peer: &Peer) -> Option<Result<Evaluated, Failure>> {
+        let Self::Code(code) = self else {
+            return None;
+        };
+        Some(blocking::connect(peer).transpose()?.and_then(|connection| {
+            let (args, longest) = (code.args(peer, false), peer.timeout + GRACE);
+            code.read(blocking::erl_eval(connection, args, longest), peer)
+        }))
+    }
+
     /// Connects to `peer` and evaluates it there.
     pub(super) async fn on(&self, peer: &Peer) -> Result<Evaluated, Failure> {
         self.through(&peer.open().await?.node, peer, peer).await
@@ -59,37 +76,62 @@ impl Expression<'_> {
         first: &Peer,
         peer: &Peer,
     ) -> Result<Evaluated, Failure> {
-        let (program, code) = match self {
+        let code = match self {
             Self::Call(call) => return call.run(me, peer).await,
-            Self::Erlang(text) => (ERLANG, with_full_stop(text)),
-            Self::Elixir(text) => (ELIXIR, Term::binary(text.as_bytes().to_vec())),
+            Self::Code(code) => code,
         };
         let hop = (peer.node != first.node).then_some(peer.node.as_str());
+        let (args, longest) = (code.args(peer, hop.is_some()), peer.timeout + GRACE);
+        let answer = relay::erl_eval(me, &first.node, hop.as_slice(), "expr", args, longest);
+        code.read(answer.await, peer)
+    }
+}
+
+impl Code<'_> {
+    /// The arguments of `erl_eval:expr/5` that run `rpc.erl` for this text.
+    fn args(&self, peer: &Peer, is_relayed: bool) -> Vec<Term> {
+        let (program, code, call) = match self {
+            Self::Erlang(text) => (ERLANG, with_full_stop(text), Call::parse(text)),
+            Self::Elixir(text) => (ELIXIR, Term::binary(text.as_bytes().to_vec()), None),
+        };
         let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
         let input = bindings([
+            ("Call", call.map_or(Term::atom("none"), Call::into_term)),
             ("Code", code),
             ("Explain", Term::binary(EXPLAIN)),
             ("Largest", LARGEST_FORMATTED.into()),
             ("Limit", limit.into()),
-            ("Relayed", hop.is_some().into()),
+            ("Relayed", is_relayed.into()),
         ]);
         let variables = bindings([
             ("Evaluate", Term::binary(program)),
             ("Input", input),
             ("Supervise", Term::binary(SUPERVISE)),
         ]);
-        let tree = Term::decode(&RPC.into(), &Limits::default()).expect("OTP has encoded it");
-        let (args, longest) = (expr_args(tree, variables), peer.timeout + GRACE);
-        match relay::erl_eval(me, &first.node, hop.as_slice(), "expr", args, longest).await {
+        encoded_expr_args(RPC, variables)
+    }
+
+    fn read(&self, answer: Result<Term, RpcError>, peer: &Peer) -> Result<Evaluated, Failure> {
+        let failure = |what, cure| Failure::operation(what, peer.node.to_string(), cure);
+        match answer {
             Ok(answer) => read(answer, peer, matches!(self, Self::Elixir(_))),
-            Err(RpcError::NotSupported) => Err(Failure::operation(
+            Err(RpcError::NotSupported) => Err(failure(
                 "the node cannot evaluate code",
-                peer.node.to_string(),
                 "call a function that it exports: --direct 'module:function(1, 2)'",
+            )),
+            Err(RpcError::Exit(reason)) if is_above_limit(&reason) => Err(failure(
+                "the value is too large or nested too deeply",
+                "return a part of it, or its size",
             )),
             Err(why) => Err(peer.unanswered(&why)),
         }
     }
+}
+
+/// The command's node puts these in place of an exit reason that it can't receive or decode.
+fn is_above_limit(reason: &Term) -> bool {
+    let tag = reason.as_tuple().and_then(<[Term]>::first);
+    reason.is_atom("system_limit") || tag.is_some_and(|tag| tag.is_atom("undecodable"))
 }
 
 /// Erlang's parser needs a full stop.

@@ -1,9 +1,10 @@
 //! `trunkline rpc`: evaluates an expression on one node or several.
 
+mod blocking;
 mod call;
 mod evaluate;
 mod json;
-#[cfg(all(target_os = "linux", target_env = "gnu", not(test)))]
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod shortcut;
 
 use std::io::{Write as _, stderr};
@@ -12,10 +13,10 @@ use std::process::ExitCode;
 use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
-use trunkline_proto::{Flags, NodeName};
+use trunkline_proto::NodeName;
 
 use self::call::Call;
-use self::evaluate::{Evaluated, Expression, Outcome};
+use self::evaluate::{Code, Evaluated, Expression, Outcome};
 use super::nodes::members;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -23,7 +24,7 @@ use crate::output::{self, JsonFlag};
 use crate::peer::{ConnectionArgs, Peer, PeerArgs};
 use crate::runtime::block_on_this_thread;
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Debug, Default)]
 #[command(override_usage = "trunkline rpc [OPTIONS] [NODE]... <EXPR>")]
 pub(crate) struct Args {
     /// The expression, like 'lists:sum([1, 2])', after the nodes on which it runs [default: the
@@ -82,62 +83,85 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         ));
     }
     let expression = args.expression(text)?;
+    let found = match nodes {
+        [node] if !args.all => Peer::find_now(&args.peer_args(Some(node)), cx)?,
+        _ => None,
+    };
+    if let Some(peer) = &found
+        && let Some(answer) = expression.blocking(peer)
+    {
+        return print(std::slice::from_ref(peer), vec![answer], args.json);
+    }
+    on_own_node(args, nodes, found, &expression, cx)
+}
+
+/// Starts a runtime and a node, which reach any number of peers in any way.
+#[inline(never)] // Its large stack frame would slow down the blocking call.
+fn on_own_node(
+    args: &Args,
+    nodes: &[String],
+    found: Option<Peer>,
+    expression: &Expression<'_>,
+    cx: &Context,
+) -> Result<ExitCode, Failure> {
     block_on_this_thread(async {
-        let peers = args.peers(nodes, cx).await?;
+        let peers = match found {
+            Some(peer) => vec![peer],
+            None => args.peers(nodes, cx).await?,
+        };
         let answers = if args.connection.via.is_some() {
             let (first, me) = (&peers[0], peers[0].open().await?);
-            join_all(
-                peers
-                    .iter()
-                    .map(|peer| expression.through(&me.node, first, peer)),
-            )
-            .await
+            let through = |peer| expression.through(&me.node, first, peer);
+            join_all(peers.iter().map(through)).await
         } else {
             join_all(peers.iter().map(|peer| expression.on(peer))).await
         };
-        let width = match &peers[..] {
-            [_] => None,
-            several => several.iter().map(|peer| peer.node.as_str().len()).max(),
+        print(&peers, answers, args.json)
+    })
+}
+
+/// Prints the answer of each peer, and returns the exit code.
+fn print(
+    peers: &[Peer],
+    answers: Vec<Result<Evaluated, Failure>>,
+    JsonFlag { json }: JsonFlag,
+) -> Result<ExitCode, Failure> {
+    let width = match peers {
+        [_] => None,
+        several => several.iter().map(|peer| peer.node.as_str().len()).max(),
+    };
+    let mut is_good = true;
+    for (peer, answer) in peers.iter().zip(answers) {
+        is_good &= match (answer, width) {
+            (Ok(answer), _) if json => json_line(peer, &answer)?,
+            (Ok(answer), _) => text_lines(peer, width, &answer)?,
+            (Err(failure), _) if json && !failure.is_usage() => {
+                failure.report();
+                let (printed, outcome) = (String::new(), Outcome::Failed(failure.to_string()));
+                json_line(peer, &Evaluated { printed, outcome })?
+            }
+            (Err(failure), None) => return Err(failure),
+            // The others go on.
+            (Err(failure), Some(_)) => {
+                failure.report();
+                false
+            }
         };
-        let mut is_good = true;
-        for (peer, answer) in peers.iter().zip(answers) {
-            is_good &= match (answer, width) {
-                (Ok(answer), _) if args.json.json => json_line(peer, &answer)?,
-                (Ok(answer), _) => text_lines(peer, width, &answer)?,
-                (Err(failure), _) if args.json.json && !failure.is_usage() => {
-                    failure.report();
-                    let outcome = Outcome::Failed(failure.to_string());
-                    json_line(
-                        peer,
-                        &Evaluated {
-                            printed: String::new(),
-                            outcome,
-                        },
-                    )?
-                }
-                (Err(failure), None) => return Err(failure),
-                // The others go on.
-                (Err(failure), Some(_)) => {
-                    failure.report();
-                    false
-                }
-            };
-        }
-        Ok(if is_good {
-            ExitCode::SUCCESS
-        } else {
-            ExitCode::from(1)
-        })
+    }
+    Ok(if is_good {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::from(1)
     })
 }
 
 impl Args {
     fn expression<'a>(&self, text: &'a str) -> Result<Expression<'a>, Failure> {
         if self.elixir {
-            return Ok(Expression::Elixir(text));
+            return Ok(Expression::Code(Code::Elixir(text)));
         }
         if !self.direct {
-            return Ok(Expression::Erlang(text));
+            return Ok(Expression::Code(Code::Erlang(text)));
         }
         if self.connection.via.is_some() && (self.all || self.words.len() > 2) {
             let what = "--direct reaches only the node at the end of the tunnel";
@@ -157,26 +181,22 @@ impl Args {
         })
     }
 
+    fn peer_args(&self, node: Option<&str>) -> PeerArgs {
+        PeerArgs {
+            node: node.map(str::to_owned),
+            connection: self.connection.clone(),
+        }
+    }
+
     /// The nodes in the order in which they are shown.
     async fn peers(&self, nodes: &[String], cx: &Context) -> Result<Vec<Peer>, Failure> {
-        let find = async |node: Option<String>| {
-            let connection = self.connection.clone();
-            let mut peer = Peer::find(&PeerArgs { node, connection }, cx).await?;
-            if self.direct {
-                // One call gains nothing from the atom cache. Fragments need that cache's header.
-                peer.flags = peer
-                    .flags
-                    .without(Flags::DIST_HDR_ATOM_CACHE)
-                    .without(Flags::FRAGMENTS);
-            }
-            Ok::<_, Failure>(peer)
-        };
+        let find = async |node: Option<&str>| Peer::find(&self.peer_args(node), cx).await;
         let mut peers = Vec::new();
         match nodes {
             [] => peers.push(find(None).await?),
             nodes => {
                 for node in nodes {
-                    peers.push(find(Some(node.clone())).await?);
+                    peers.push(find(Some(node)).await?);
                 }
             }
         }
@@ -188,7 +208,7 @@ impl Args {
             let seen = seen.await.map_err(|why| first.unanswered(&why))?;
             for node in members(&seen) {
                 if peers.iter().all(|peer| peer.node.as_str() != node.as_str()) {
-                    peers.push(find(Some(node.as_str().to_owned())).await?);
+                    peers.push(find(Some(node.as_str())).await?);
                 }
             }
         }

@@ -3,6 +3,7 @@
 //! It skips the definitions of the other verbs, their stack frame of 100 KiB, and the setup of Rust's message for a stack overflow,
 //! which reads `/proc/self/maps`. Only glibc gives the standard library the arguments this early.
 
+use std::ffi::OsString;
 use std::process::{ExitCode, exit};
 
 use clap::Parser as _;
@@ -20,7 +21,7 @@ use crate::{logging, panics};
 #[used]
 static BEFORE_MAIN: extern "C" fn() = before_main;
 
-#[derive(clap::Parser)]
+#[derive(clap::Parser, Debug, Default)]
 struct Rpc {
     #[command(flatten)]
     args: Args,
@@ -29,6 +30,10 @@ struct Rpc {
 }
 
 extern "C" fn before_main() {
+    // The first argument of a test program is a filter, which may be `rpc`.
+    if cfg!(test) {
+        return;
+    }
     // `main` gives 101 after a panic, too.
     let code = std::panic::catch_unwind(run).unwrap_or_else(|_| Some(101.into()));
     if let Some(code) = code {
@@ -40,15 +45,15 @@ extern "C" fn before_main() {
 
 /// Returns `None` for other verbs, for `--help` and for a mistake in the arguments. The full parser handles those.
 fn run() -> Option<ExitCode> {
-    let mut words = std::env::args_os().skip(1).peekable();
-    if words.peek()? != "rpc" {
+    let words = Vec::from_iter(std::env::args_os().skip(1));
+    if words.first()? != "rpc" {
         return None;
     }
     // Before `main`, Rust opens `/dev/null` in place of a closed standard stream.
     for stream in [stdin(), stdout(), stderr()] {
         fcntl_getfd(stream).ok()?;
     }
-    let Rpc { args, globals } = Rpc::try_parse_from(words).ok()?;
+    let Rpc { args, globals } = without_flags(&words).or_else(|| with_flags(&words))?;
     panics::install();
     ignore_sigpipe();
     let is_lenient = true;
@@ -61,9 +66,44 @@ fn run() -> Option<ExitCode> {
     Some(result.unwrap_or_else(|failure| failure.report()))
 }
 
+/// Gives the same as [`with_flags`], without defining the flags first.
+fn without_flags(words: &[OsString]) -> Option<Rpc> {
+    let mut rpc = Rpc::default();
+    for word in words.iter().skip(1) {
+        let word = word.to_str().filter(|word| !word.starts_with('-'))?;
+        rpc.args.words.push(word.to_owned());
+    }
+    (!rpc.args.words.is_empty()).then_some(rpc)
+}
+
+#[inline(never)] // Its stack frame is large.
+fn with_flags(words: &[OsString]) -> Option<Rpc> {
+    Rpc::try_parse_from(words).ok()
+}
+
 /// As Rust does before `main`: a write to a closed pipe or socket then returns an error.
 #[expect(unsafe_code, reason = "`std` has no function for this")]
 fn ignore_sigpipe() {
     // SAFETY: `SIG_IGN` is no handler, so no code runs in a signal's context.
     unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_without_flags_give_the_same_arguments_as_the_parser() {
+        for words in [
+            &["rpc"][..],
+            &["rpc", ""],
+            &["rpc", "node()"],
+            &["rpc", "a@h", "b@h", "1 - 2, help"],
+            &["rpc", "a@h", "-1"],
+        ] {
+            let words = Vec::from_iter(words.iter().map(OsString::from));
+            let (short, parsed) = (without_flags(&words), with_flags(&words));
+            assert_eq!(format!("{short:?}"), format!("{parsed:?}"));
+        }
+    }
 }
