@@ -14,7 +14,7 @@ use trunkline_interop::{process, wait, workspace};
 
 const NODE: &str = "fleet_app@127.0.0.1";
 const COOKIE: &str = "bench-0123456789-abcdefghij";
-const EXPRESSION: &str = "X = 1, X + 2.";
+const EXPRESSION: &str = "X = 1, X + 2.\n";
 
 /// Medians in milliseconds, of our command and of the other one. Each command adds two numbers on the same node.
 #[derive(Debug, Serialize)]
@@ -79,7 +79,8 @@ pub(crate) fn measure() -> Result<Rpc> {
     run.env("XDG_RUNTIME_DIR", host.dir());
     let _agent = host.start(run, "agent.log")?;
     wait::until("the agent answers", Duration::from_secs(120), || {
-        process::run(&mut command(workspace::trunkline(), &["rpc", "1"])).ok()
+        let mut served = command(workspace::trunkline(), &["rpc", "1"]);
+        host.inside(|| process::run(&mut served).ok()).ok()?
     });
     Ok(Rpc {
         call: alone,

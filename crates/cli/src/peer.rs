@@ -115,12 +115,13 @@ impl Peer {
             return Ok(None);
         }
         let found = Self::with_agent(parse_name(node)?, None, args, cx).now_or_never();
-        Ok(found
-            .transpose()?
-            .filter(|peer| peer.secret_cookie.is_some()))
+        // An agent's port, or its use of EPMD, wins over a port in the configuration.
+        let is_final =
+            |peer: &Self| peer.secret_cookie.is_some() && peer.port == args.connection.port;
+        Ok(found.transpose()?.filter(is_final))
     }
 
-    /// It awaits only the agent's answers and the address of `--via`.
+    /// Without an agent and `--via`, this future is ready at once.
     async fn with_agent(
         node: NodeName,
         agent: Option<LocalAgent>,

@@ -42,7 +42,7 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
         ("io:format(\"two~nlines~n\")", "two\nlines\nok\n"),
         ("[\"ä\", <<\"ö\"/utf8>>]", "[\"ä\",<<\"ö\"/utf8>>]\n"),
     ] {
-        let said = say(&[text, "--timeout", "120s"])?;
+        let said = say(&[text, "--timeout", "60s"])?;
         assert_eq!((said.code, said.out.as_str()), (0, out), "{text}: {said:?}");
     }
     for (text, why) in [
@@ -53,7 +53,7 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
         ("exit(bye)", "exception exit: bye"),
         ("exit(self(), kill)", "killed"),
     ] {
-        let said = say(&[text, "--timeout", "120s"])?;
+        let said = say(&[text, "--timeout", "60s"])?;
         assert_eq!((said.code, said.out.as_str()), (1, ""), "{text}: {said:?}");
         assert!(said.err.contains(why), "{text}: {said:?}");
     }
@@ -76,7 +76,7 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
             "trunkline: --direct takes one call",
         ),
     ] {
-        let said = say(&["--direct", text, "--timeout", "120s"])?;
+        let said = say(&["--direct", text, "--timeout", "60s"])?;
         let shown = if code == 0 { &said.out } else { &said.err };
         assert!(
             said.code == code && shown.starts_with(expected),
@@ -95,9 +95,9 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
     say(&[
         "register(linked, spawn_link(timer, sleep, [infinity]))",
         "--timeout",
-        "120s",
+        "60s",
     ])?;
-    let large = say(&["binary:copy(<<1>>, 100000)", "--timeout", "120s"])?.out;
+    let large = say(&["binary:copy(<<1>>, 100000)", "--timeout", "60s"])?.out;
     assert_eq!(
         (large.lines().count(), large.matches('1').count()),
         (1, 100_000)
@@ -106,7 +106,7 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
     assert_eq!(say(&[])?.code, 2);
 
     let endless = "register(endless, self()), timer:sleep(infinity)";
-    let words = ["rpc", otp.name(), endless, "--timeout", "1h"];
+    let words = ["rpc", otp.name(), endless, "--timeout", "60s"];
     let command = desk.start(&[&words, flags].concat(), "rpc.log")?;
     let runs = |wanted| {
         otp.eval("is_pid(whereis(endless))")
@@ -115,7 +115,8 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
     };
     wait::until("it runs", PATIENCE, || runs("true"));
     drop(command);
-    wait::until("it ends with the command", PATIENCE, || runs("false"));
+    // Well before its timeout.
+    wait::until("it ends with the command", PATIENCE / 4, || runs("false"));
     Ok(())
 }
 
@@ -126,10 +127,12 @@ fn literals_mean_the_same_as_on_the_node() -> Result<()> {
         let epmd = Epmd::start()?;
         let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
         let desk = Desk::new(&epmd, COOKIE)?;
-        let say = |text: &str| desk.say(&["rpc", otp.name(), text, "--timeout", "120s"]);
+        let say = |text: &str| desk.say(&["rpc", otp.name(), text, "--timeout", "60s"]);
         for call in [
-            r#"erlang:hd([{"ä€\x{41}\^a" "b", 'é\'', $\s, $), 16#fF, 1_000, - 1, -0.0, 1.5e-3}])"#,
-            r#"erlang:hd([{<<"é", "€", "é"/utf8, 256, -1:3>>, #{k => 1, k => 2, 1 => a, 1.0 => b}}])"#,
+            r#"erlang:hd([{"ä€" "b", 'é', $), 1_000, - 1, -0.0, 1.5e-3}])"#,
+            r#"erlang:hd([<<"é", "€", "é"/utf8, 256, -1:3>>])"#,
+            r"erlang:abs($\^?)",
+            "erlang:map_size(#{0.0 => a, -0.0 => b})",
             "erlang:hd([[123456789012345678901234567890, fun lists:sum/1 | tail]]) % comment",
             "erlang:apply(lists, sum, [[1, 2]])",
             "io:format(\"~p~n\", [printed])",
@@ -151,11 +154,20 @@ fn value_above_a_limit_is_explained() -> Result<()> {
     let epmd = Epmd::start()?;
     let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
+    let direct = desk.say(&[
+        "rpc",
+        otp.name(),
+        "--direct",
+        "lists:seq(1, 3000000)",
+        "--timeout",
+        "60s",
+    ])?;
+    assert!(direct.err.contains("the value is too large"), "{direct:?}");
     let deep = "lists:foldl(fun(_, Inner) -> [Inner] end, [], lists:seq(1, 40000))";
     for text in ["<<0:(129 bsl 23)>>", deep] {
         for flags in [&[][..], &["--all"]] {
             let said =
-                desk.say(&[&["rpc", otp.name(), text, "--timeout", "120s"], flags].concat())?;
+                desk.say(&[&["rpc", otp.name(), text, "--timeout", "60s"], flags].concat())?;
             assert!(
                 said.err.contains("the value is too large"),
                 "{text}: {said:?}"
@@ -174,16 +186,7 @@ fn elixir(release: Release) -> Result<()> {
     let epmd = Epmd::start()?;
     let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    let say = |text| {
-        desk.say(&[
-            "rpc",
-            "app@127.0.0.1",
-            "--timeout",
-            "120s",
-            "--elixir",
-            text,
-        ])
-    };
+    let say = |text| desk.say(&["rpc", "app@127.0.0.1", "--timeout", "60s", "--elixir", text]);
     let without = say("1 + 1")?;
     assert_eq!(without.code, 1, "{without:?}");
     assert!(
@@ -210,7 +213,7 @@ fn large_argument_in_a_stack_trace_is_not_copied() -> Result<()> {
     // The list shares its elements. A copy takes 40 million words, and the node kills a process with 20 million.
     let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &["+hmax", "20000000"])?;
     let text = "maps:get(k, lists:duplicate(1000, lists:seq(1, 20000)))";
-    let said = Desk::new(&epmd, COOKIE)?.say(&["rpc", otp.name(), text, "--timeout", "120s"])?;
+    let said = Desk::new(&epmd, COOKIE)?.say(&["rpc", otp.name(), text, "--timeout", "60s"])?;
     assert!(said.err.contains("bad map"), "{said:?}");
     Ok(())
 }
@@ -221,7 +224,7 @@ fn closed_stdout_is_no_failure() -> Result<()> {
     let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
     let (_, closed) = std::io::pipe()?;
-    let mut command = desk.command(&["rpc", otp.name(), "1", "--timeout", "120s"]);
+    let mut command = desk.command(&["rpc", otp.name(), "1", "--timeout", "60s"]);
     assert_eq!(command.stdout(closed).status()?.code(), Some(0));
 
     let mut shell = Command::new("sh");

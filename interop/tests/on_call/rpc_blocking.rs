@@ -1,5 +1,6 @@
 //! When `trunkline rpc` uses a blocking socket (ADR 18), and that a node sees no difference.
 
+use std::io::Write as _;
 use std::process::Command;
 
 use anyhow::Result;
@@ -24,7 +25,7 @@ fn trunkline(host: &Host, args: &[&str]) -> Command {
 }
 
 fn rpc(host: &Host, node: &str, text: &str) -> Command {
-    let flags = ["--timeout", "120s", "--log-level", "debug"];
+    let flags = ["--timeout", "60s", "--log-level", "debug"];
     trunkline(host, &[&["rpc", node, text][..], &flags].concat())
 }
 
@@ -98,6 +99,12 @@ fn agent_is_asked_only_if_it_knows_more() -> Result<()> {
         let mut command = rpc(&host, NODE, "1");
         assert_eq!(is_blocking(&mut command, "1")?, has_defaults, "{flags}");
         assert!(!is_blocking(command.env_remove("RELEASE_COOKIE"), "1")?);
+        let edited = host.dir().join("edited.toml");
+        std::fs::write(&edited, format!("[node]\nname = '{NODE}'\nport = 9999\n"))?;
+        assert!(!is_blocking(
+            rpc(&host, NODE, "1").arg("--config").arg(edited),
+            "1"
+        )?);
     }
     Ok(())
 }
@@ -131,10 +138,21 @@ fn failures_have_the_same_words_as_with_a_node() -> Result<()> {
         assert_eq!(said, say(&["--direct"])?);
         anyhow::Ok(())
     };
-    fails("gone@127.0.0.1", COOKIE, "120s", "not_registered")?;
-    fails("app@127.0.0.2", COOKIE, "120s", "name_mismatch")?;
+    let web = host.listen(([127, 0, 0, 1], 8080))?;
+    let answer = std::thread::spawn(move || {
+        let (mut stream, _) = web.accept()?;
+        stream
+            .write_all(b"HTTP/1.1 400 Bad Request\r\n")
+            .map(|()| stream)
+    });
+    let said = Said::of(rpc(&host, NODE, "1").args(["--port", "8080"]))?;
+    assert!(said.err.contains("not_dist"), "{said:?}");
+    answer.join().expect("it does not panic")?;
 
-    fails(NODE, "wrong", "120s", "cookie_mismatch")?;
+    fails("gone@127.0.0.1", COOKIE, "60s", "not_registered")?;
+    fails("app@127.0.0.2", COOKIE, "60s", "name_mismatch")?;
+
+    fails(NODE, "wrong", "60s", "cookie_mismatch")?;
     node.eval("logger:error(\"last\")")?;
     wait::until("the log", PATIENCE, || {
         node.output().contains("last").then_some(())
@@ -160,5 +178,27 @@ fn lost_connection_during_the_call_fails_without_a_second_attempt() -> Result<()
     let is_explained = said.err.contains(BLOCKING) && said.err.contains("not connected");
     assert!(said.code == 1 && is_explained, "{said:?}");
     assert_eq!(node.eval("persistent_term:get(runs)")?, "1");
+    Ok(())
+}
+
+#[test]
+fn frozen_node_is_noticed_before_a_long_timeout() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let node = Otp::on(
+        &host,
+        Release::Otp25,
+        NODE,
+        COOKIE,
+        &["-kernel", "net_ticktime", "4"],
+    )?;
+    // The command asks for the tick time 100 ms after it has connected.
+    let text = r#"timer:sleep(3000), os:cmd("kill -STOP " ++ os:getpid())"#;
+    let said = Said::of(&mut trunkline(
+        &host,
+        &["rpc", NODE, text, "--timeout", "1h"],
+    ))?;
+    node.signal(Signal::CONT);
+    assert!(said.err.contains("not connected"), "{said:?}");
     Ok(())
 }

@@ -8,12 +8,13 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use trunkline_proto::handshake::Local;
 use trunkline_proto::handshake::initiator::Start;
+use trunkline_proto::handshake::other_protocol;
 use trunkline_proto::{Creation, Flags, NodeName, Reason, Step};
 pub(crate) use trunkline_tls::Names;
 use trunkline_tls::{Side, Tls, explain};
 
 use crate::connect::deadline::left;
-use crate::connect::handshake::{Framed, other_protocol};
+use crate::connect::handshake::Framed;
 use crate::socket;
 use crate::transport::{Session, Transport};
 

@@ -22,6 +22,7 @@ mod error;
 mod framer;
 pub mod initiator;
 mod message;
+mod other_protocol;
 
 pub use admission::{Admission, dynamic_name};
 pub use error::{Fault, HandshakeError};
@@ -29,6 +30,7 @@ pub use framer::{FrameTooLarge, HandshakeFramer, Prefix};
 pub use message::{
     Challenge, ChallengeAck, ChallengeReply, Malformed, MessageKind, SendName, Status,
 };
+pub use other_protocol::other_protocol;
 
 use alloc::string::String;
 

@@ -3,7 +3,7 @@
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
 
-use super::evaluate::{Evaluated, Outcome};
+use super::evaluate::{Evaluated, Outcome, is_above_limit, too_large};
 use crate::failure::Failure;
 use crate::peer::Peer;
 
@@ -63,6 +63,7 @@ impl Call {
                 let frames = String::from_iter(frames.filter_map(frame));
                 Outcome::Failed(format!("exception error: {reason}{frames}"))
             }
+            Err(RpcError::Exit(reason)) if is_above_limit(&reason) => return Err(too_large(peer)),
             Err(RpcError::Exit(reason)) => Outcome::Failed(format!("exception exit: {reason}")),
             Err(RpcError::Throw(value)) => Outcome::Failed(format!("exception throw: {value}")),
             Err(RpcError::Timeout) => Outcome::Failed(format!(

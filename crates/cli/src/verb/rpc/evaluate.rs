@@ -22,6 +22,9 @@ const ELIXIR: &[u8] = include_bytes!("elixir.etf");
 /// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
 const LARGEST_FORMATTED: u32 = 64 << 10;
 
+/// The node parses longer texts, within the timeout. Here the work can grow with the square of the length.
+const LONGEST_PARSED: usize = 1024;
+
 /// How long the node has to report that the time-out ended the evaluation.
 const GRACE: Duration = Duration::from_secs(1);
 
@@ -32,7 +35,7 @@ pub(super) enum Expression<'a> {
     Call(Call),
 }
 
-/// A text that the node parses.
+/// A text for the node's evaluator.
 pub(super) enum Code<'a> {
     Erlang(&'a str),
     Elixir(&'a str),
@@ -53,7 +56,7 @@ pub(super) enum Outcome {
 }
 
 impl Expression<'_> {
-    /// Evaluates it on `peer` without a runtime. Returns `None` if that is not possible; the peer has then evaluated nothing.
+    /// Evaluates the expression on `peer` without a runtime. Returns `None` if that is not possible; the peer has then evaluated nothing.
     pub(super) fn blocking(&self, peer: &Peer) -> Option<Result<Evaluated, Failure>> {
         let Self::Code(code) = self else {
             return None;
@@ -91,12 +94,15 @@ impl Code<'_> {
     /// The arguments of `erl_eval:expr/5` that run `rpc.erl` for this text.
     fn args(&self, peer: &Peer, is_relayed: bool) -> Vec<Term> {
         let (program, code, call) = match self {
-            Self::Erlang(text) => (ERLANG, with_full_stop(text), Call::parse(text)),
+            Self::Erlang(text) => (ERLANG, with_full_stop(text), simple_call(text)),
             Self::Elixir(text) => (ELIXIR, Term::binary(text.as_bytes().to_vec()), None),
         };
         let limit = u32::try_from(peer.timeout.as_millis()).unwrap_or(u32::MAX);
         let input = bindings([
-            ("Call", call.map_or(Term::atom("none"), Call::into_term)),
+            (
+                "Call",
+                call.map_or_else(|| Term::atom("none"), Call::into_term),
+            ),
             ("Code", code),
             ("Explain", Term::binary(EXPLAIN)),
             ("Largest", LARGEST_FORMATTED.into()),
@@ -112,26 +118,37 @@ impl Code<'_> {
     }
 
     fn read(&self, answer: Result<Term, RpcError>, peer: &Peer) -> Result<Evaluated, Failure> {
-        let failure = |what, cure| Failure::operation(what, peer.node.to_string(), cure);
         match answer {
             Ok(answer) => read(answer, peer, matches!(self, Self::Elixir(_))),
-            Err(RpcError::NotSupported) => Err(failure(
+            Err(RpcError::NotSupported) => Err(Failure::operation(
                 "the node cannot evaluate code",
+                peer.node.to_string(),
                 "call a function that it exports: --direct 'module:function(1, 2)'",
             )),
-            Err(RpcError::Exit(reason)) if is_above_limit(&reason) => Err(failure(
-                "the value is too large or nested too deeply",
-                "return a part of it, or its size",
-            )),
+            Err(RpcError::Exit(reason)) if is_above_limit(&reason) => Err(too_large(peer)),
             Err(why) => Err(peer.unanswered(&why)),
         }
     }
 }
 
+pub(super) fn too_large(peer: &Peer) -> Failure {
+    Failure::operation(
+        "the value is too large or nested too deeply",
+        peer.node.to_string(),
+        "return a part of it, or its size",
+    )
+}
+
 /// The command's node puts these in place of an exit reason that it can't receive or decode.
-fn is_above_limit(reason: &Term) -> bool {
+pub(super) fn is_above_limit(reason: &Term) -> bool {
     let tag = reason.as_tuple().and_then(<[Term]>::first);
     reason.is_atom("system_limit") || tag.is_some_and(|tag| tag.is_atom("undecodable"))
+}
+
+/// A call that the node need not parse. Releases differ in escapes (`$\^?`) and in map keys (`0.0`, `-0.0`), so those are left to the node.
+fn simple_call(text: &str) -> Option<Call> {
+    let is_simple = text.len() <= LONGEST_PARSED && !text.contains(['\\', '#']);
+    is_simple.then(|| Call::parse(text)).flatten()
 }
 
 /// Erlang's parser needs a full stop.

@@ -17,7 +17,7 @@ use trunkline_proto::handshake::Connected;
 /// A quarter of the shortest `net_ticktime`, so the peer's setting doesn't matter.
 const TICK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The timers of the two halves are not used, so their clock stands still.
+/// The time for `Inbound` and `Outbound`, whose timers are not used.
 const NOW: trunkline_proto::Instant = trunkline_proto::Instant::ZERO;
 
 /// A connection to one peer.
@@ -111,7 +111,7 @@ impl Connection {
     }
 }
 
-/// Appends what arrives within `limit`, which may be nothing after a signal. The end of the stream is an error.
+/// Appends what arrives within `limit`, which is nothing if a Unix signal interrupts the read. The end of the stream is an error.
 pub(super) fn read(
     mut stream: &TcpStream,
     buffer: &mut BytesMut,

@@ -5,12 +5,11 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
-use rustix::net::sockopt::set_tcp_user_timeout;
 use trunkline_agent::caller::{CallerNumber, short_host_name};
 use trunkline_discovery::dns::Resolver;
 use trunkline_proto::epmd::{PortResponse, Request};
 use trunkline_proto::handshake::initiator::{AfterStatus, Start};
-use trunkline_proto::handshake::{Connected, HandshakeFramer, Local, Prefix};
+use trunkline_proto::handshake::{HandshakeFramer, Local, Prefix, other_protocol};
 use trunkline_proto::{Cookie, Creation, Flags, NameForm, Reason, Step};
 
 use super::connection::{Connection, read};
@@ -19,44 +18,62 @@ use crate::peer::Peer;
 /// How long EPMD and the port may take together, and at most a tenth of `--timeout`.
 const DIAL_LIMIT: Duration = Duration::from_millis(500);
 
-/// The connection ends when the peer's host acknowledges no tick for this many milliseconds: OTP's default `net_ticktime`.
-const SILENCE_LIMIT: u32 = 60_000;
+/// With a longer `--timeout` the command must notice a silent peer by its `net_ticktime`. Only the command's node does that.
+const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One call gains nothing from the atom cache. Fragments need that cache's header.
 const FLAGS: Flags = Flags::hidden_default()
     .without(Flags::DIST_HDR_ATOM_CACHE)
     .without(Flags::FRAGMENTS);
 
-/// Returns `None` if the command's node should try. A handshake that times out and a wrong cookie are final: a second attempt
-/// would double the wait, or the error report in the peer's log.
+/// Every BEAM node has these. C and Java nodes lack them.
+const NEEDED: Flags = Flags::SPAWN.with(Flags::EXIT_PAYLOAD);
+
+/// Returns `None` if the command's node should dial instead: it tries further addresses and names, and explains a failed dial.
 pub(super) fn connect(peer: &Peer, cookie: &Cookie) -> Result<Option<Connection>, Reason> {
     let start = Instant::now();
     let Some(stream) = dial(peer, start) else {
         return Ok(None);
     };
-    let mut handshake = Handshake {
+    let number = CallerNumber::above(0);
+    let (Some(me), Ok(challenge)) = (local(peer, &stream, &number), getrandom::u32()) else {
+        return Ok(None);
+    };
+    let mut framed = Framed {
         stream,
         framer: HandshakeFramer::new(Prefix::U16),
-        start,
-        limit: peer.timeout,
-        failure: None,
+        deadline: start + peer.timeout,
     };
-    match handshake.run(peer, cookie) {
-        Some((connected, number)) => {
-            let rest = handshake.framer.into_rest();
-            Ok(Some(Connection::new(
-                handshake.stream,
-                &connected,
-                rest,
-                number,
-            )))
+    let (name, state) = Start::new(me, Some(peer.node.clone())).send_name();
+    framed.write(&name);
+    let frame = framed.read(Step::Greeting, state.closed())?;
+    let state = match state.status(&frame).map_err(|why| why.reason())? {
+        AfterStatus::Go(state) => state,
+        AfterStatus::Alive(question) => {
+            framed.write(&question.give_up().0);
+            return Ok(None);
         }
-        None => handshake.failure.map_or(Ok(None), Err),
+    };
+    let frame = framed.read(Step::Greeting, state.closed())?;
+    let greeted = state.challenge(&frame).map_err(|why| why.reason())?;
+    if !greeted.greeting().flags.contains(NEEDED) {
+        return Ok(None);
     }
+    let (reply, state) = greeted.reply(cookie, challenge);
+    framed.write(&reply);
+    let frame = framed.read(Step::Handshake, state.closed())?;
+    let connected = state.ack(&frame).map_err(|why| why.reason())?;
+    let rest = framed.framer.into_rest();
+    Ok(Some(Connection::new(
+        framed.stream,
+        &connected,
+        rest,
+        number,
+    )))
 }
 
 fn dial(peer: &Peer, start: Instant) -> Option<TcpStream> {
-    if peer.tls.is_some() {
+    if peer.tls.is_some() || peer.timeout > LONGEST_TIMEOUT {
         return None;
     }
     let ip = address(peer)?;
@@ -73,7 +90,6 @@ fn dial(peer: &Peer, start: Instant) -> Option<TcpStream> {
     let stream = open(port)?;
     stream.set_nodelay(true).ok()?;
     stream.set_write_timeout(Some(peer.timeout)).ok()?;
-    set_tcp_user_timeout(&stream, SILENCE_LIMIT).ok()?;
     Some(stream)
 }
 
@@ -108,65 +124,46 @@ fn port_please(
     }
 }
 
-struct Handshake {
-    stream: TcpStream,
-    framer: HandshakeFramer,
-    start: Instant,
-    limit: Duration,
-    /// Set for the failures that are final.
-    failure: Option<Reason>,
+/// This side of the handshake, with the same name as the command's node.
+fn local(peer: &Peer, stream: &TcpStream, number: &CallerNumber) -> Option<Local> {
+    let host = match peer.node.form() {
+        NameForm::Short => short_host_name(),
+        _ => stream.local_addr().ok()?.ip().to_string(),
+    };
+    // Creations below 4 are those of old releases.
+    let creation = Creation(getrandom::u32().ok()?.max(4));
+    Some(Local::new(number.name(&host).ok()?, FLAGS, creation))
 }
 
-impl Handshake {
-    fn run(&mut self, peer: &Peer, cookie: &Cookie) -> Option<(Connected, CallerNumber)> {
-        let host = match peer.node.form() {
-            NameForm::Short => short_host_name(),
-            _ => self.stream.local_addr().ok()?.ip().to_string(),
-        };
-        let number = CallerNumber::above(0);
-        // Creations below 4 are those of old releases.
-        let creation = Creation(getrandom::u32().ok()?.max(4));
-        let me = Local::new(number.name(&host).ok()?, FLAGS, creation);
-        let (name, state) = Start::new(me, Some(peer.node.clone())).send_name();
-        self.write(&name)?;
-        let state = match state.status(&self.read(Step::Greeting)?).ok()? {
-            AfterStatus::Go(state) => state,
-            AfterStatus::Alive(question) => {
-                self.write(&question.give_up().0);
-                return None;
-            }
-        };
-        let greeted = state.challenge(&self.read(Step::Greeting)?).ok()?;
-        if !greeted
-            .greeting()
-            .flags
-            .contains(Flags::SPAWN.with(Flags::EXIT_PAYLOAD))
-        {
-            return None;
-        }
-        let (reply, state) = greeted.reply(cookie, getrandom::u32().ok()?);
-        self.write(&reply)?;
-        let Some(ack) = self.read(Step::Handshake) else {
-            self.failure.get_or_insert(state.closed());
-            return None;
-        };
-        Some((state.ack(&ack).ok()?, number))
+/// A connection on which handshake messages are read and written until `deadline`.
+struct Framed {
+    stream: TcpStream,
+    framer: HandshakeFramer,
+    deadline: Instant,
+}
+
+impl Framed {
+    /// The next read reports a failure.
+    fn write(&mut self, message: &[u8]) {
+        self.stream.write_all(&self.framer.frame(message)).ok();
     }
 
-    fn write(&mut self, message: &[u8]) -> Option<()> {
-        self.stream.write_all(&self.framer.frame(message)).ok()
-    }
-
-    fn read(&mut self, step: Step) -> Option<Bytes> {
+    /// `closed` is the reason if the connection ends between two messages.
+    fn read(&mut self, step: Step, closed: Reason) -> Result<Bytes, Reason> {
         loop {
-            if let Some(frame) = self.framer.next_frame().ok()? {
-                return Some(frame);
+            match self.framer.next_frame() {
+                Ok(Some(frame)) => return Ok(frame),
+                Ok(None) => {}
+                Err(_) => return Err(other_protocol(self.framer.pending())),
             }
-            let left = self.limit.saturating_sub(self.start.elapsed());
-            if let Err(why) = read(&self.stream, self.framer.read_buf(), left) {
-                self.failure =
-                    (why.kind() == ErrorKind::TimedOut).then_some(Reason::Timeout { step });
-                return None;
+            let left = self.deadline.saturating_duration_since(Instant::now());
+            match read(&self.stream, self.framer.read_buf(), left) {
+                Ok(()) => {}
+                Err(why) if why.kind() == ErrorKind::TimedOut => {
+                    return Err(Reason::Timeout { step });
+                }
+                Err(_) if self.framer.pending().is_empty() => return Err(closed),
+                Err(_) => return Err(other_protocol(self.framer.pending())),
             }
         }
     }

@@ -1,7 +1,6 @@
 //! One call over a blocking socket. With tokio and a node, `trunkline rpc` is slower than `erl_call` (ADR 18).
 //!
-//! It covers plain TCP to an address that needs no DNS query. In all other cases it returns `None` before it has sent the call. The
-//! command's node then dials, and explains a failure.
+//! It covers plain TCP to an address that needs no DNS query, with a `--timeout` of up to a minute.
 
 mod connection;
 mod handshake;
@@ -18,7 +17,7 @@ use crate::failure::Failure;
 use crate::peer::Peer;
 use crate::relay;
 
-/// Returns `None` if the command's node should dial.
+/// Returns `None` if the command's node should dial instead.
 pub(super) fn connect(peer: &Peer) -> Result<Option<Connection>, Failure> {
     let connection = handshake::connect(peer, &peer.cookie()?);
     let connection = connection.map_err(|why| peer.unreachable(&why))?;
