@@ -312,6 +312,9 @@ impl<C, N> NodeBuilder<C, N> {
     /// Above it, nodes that exceed their fair share are throttled: to 25 MiB a second at first, and to half of that
     /// with each further eighth of the limit. Their connections stay. Reading never stops, because a program may wait
     /// for a message behind the flood, so a node can hold about twice the limit.
+    ///
+    /// Such a message also waits behind the bytes in the sockets, which can be tens of MiB. Keep the limit well above
+    /// that if calls to a flooding node must be answered in time.
     #[must_use]
     pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
         self.options.settings.mailboxes = bytes;

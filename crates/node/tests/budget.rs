@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use support::peer::{Conn, Wire, peer, pid, told};
-use support::{LIMIT, builder, connect, start, until};
+use support::{LIMIT, builder, connect, next, start, until};
 use tokio::time::timeout;
 use trunkline_etf::{Pid, Term, atom, term};
 use trunkline_node::{Message, Node, NodeType, Process};
@@ -61,22 +61,51 @@ async fn calls(node: &Node, to: &Node, count: u32) {
 }
 
 /// The flood waits in the mailbox of another process, and came by the same connection.
+///
+/// The server itself sends a fixed amount before each answer. An endless flood would put as much before it as the
+/// sockets hold, and the kernel chooses that size.
 #[tokio::test(flavor = "multi_thread")]
 async fn call_is_answered_behind_a_flood() {
-    let budget = 32 << 20;
+    let budget = 8 << 20;
     let (one, two) = pair_with(budget).await;
     let stuck = one.process();
+    let to = stuck.pid();
+    let server = two.spawn(async move |mut process| {
+        let binary = Term::binary(vec![7; EACH]);
+        while let Some(Message::Term(call)) = process.recv().await {
+            let Some([_, from, count]) = call.as_tuple() else {
+                continue;
+            };
+            for _ in 0..count.as_u64().expect("a count") {
+                process.send(&to, &binary).await.expect("connected");
+            }
+            process.reply(from, term!(sent)).await.expect("connected");
+        }
+    });
+    // The first call fills the budget. The connection is throttled during the others.
+    let mut all = 0;
+    for count in [budget, budget / 4, budget / 4].map(|bytes| bytes / EACH) {
+        let answer = one.call(&server, term!((count)), LIMIT).await;
+        assert_eq!(answer, Ok(term!(sent)), "behind {all} and {count} messages");
+        all += count;
+        assert_eq!(stuck.waiting(), all, "the answer came behind the flood");
+    }
+}
+
+/// The answers share the send queue with a flood that never ends. Its receiver keeps up, so nothing is throttled.
+#[tokio::test(flavor = "multi_thread")]
+async fn call_is_answered_while_another_process_floods() {
+    let (one, two) = pair_with(1 << 30).await;
     two.spawn(server);
     until("the server has its name", || {
         two.whereis(&atom!("echo")).is_some()
     })
     .await;
-    flood(&two, stuck.pid());
-    until("it is flooded", || stuck.waiting() > budget / EACH).await;
-    calls(&one, &two, 3).await;
-    // Before each answer come the messages in the queue of the sender and in the sockets.
-    let waits = stuck.waiting() * EACH;
-    assert!(waits < 3 * budget, "{waits}");
+    let mut receiver = one.process();
+    flood(&two, receiver.pid());
+    next(&mut receiver).await;
+    tokio::spawn(async move { while receiver.recv().await.is_some() {} });
+    calls(&one, &two, 10).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,8 +124,7 @@ async fn skipped_messages_throttle_their_sender() {
     assert!((budget..3 * budget).contains(&waits), "{waits}");
     // Received messages leave the budget, so the sender goes on.
     for _ in 0..10 * budget / EACH {
-        let next = timeout(LIMIT, picky.recv());
-        next.await.expect("it goes on").expect("a message");
+        next(&mut picky).await;
     }
 }
 
@@ -105,19 +133,23 @@ async fn unfinished_messages_leave_other_nodes_less_room() {
     let (budget, unfinished, count) = (8 << 20, 24 << 20, 200);
     let (done, wait) = mpsc::channel::<()>();
     let wait = Mutex::new(wait);
-    let (written, is_written) = mpsc::channel();
+    let (one, two) = pair_with(budget).await;
+    let mut stuck = one.process();
+    let to = stuck.pid();
+    let control = Control::SendSender {
+        from: pid(3),
+        to: to.clone(),
+        token: None,
+    };
     let half_sent = peer(move |wire: Wire| {
-        let mut stream = wire.connect().expect("a connection");
-        stream.write_all(&half(unfinished)).expect("it is read");
-        written.send(()).ok();
+        let mut conn = Conn::new(wire.connect().expect("a connection"));
+        conn.stream.write_all(&half(unfinished)).expect("written");
+        conn.send(&control, Some(&term!(behind)));
         wait.lock().expect("one caller").recv().ok();
     });
-    let (one, two) = pair_with(budget).await;
     one.connect(&half_sent).await.expect("it connects");
-    let stuck = one.process();
-    let to = stuck.pid();
-    // The sockets hold less than 24 MiB, so the node has read a good part.
-    told(is_written).await;
+    // The node has read the fragment when the message behind it arrives.
+    assert_eq!(next(&mut stuck).await, Message::Term(term!(behind)));
     two.spawn(async move |process| {
         let message = Term::binary(vec![7; EACH]);
         for _ in 0..count {
@@ -170,10 +202,12 @@ async fn flood_of_one_node_does_not_slow_another() {
     assert!(begun.elapsed() < LIMIT);
 }
 
-/// Both send twice the budget of the other before they receive anything. In OTP, where mailboxes have no limit, that ends too.
+/// Both send half as much again as the other's budget before they receive anything. In OTP, where mailboxes have no
+/// limit, that ends too.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_flood_each_other_make_progress() {
-    let (budget, count) = (16 << 20, 1000);
+    let budget = 16 << 20;
+    let count = budget * 3 / 2 / EACH;
     let (one, two) = pair_with(budget).await;
     let processes = [one.process(), two.process()];
     let pids = [processes[1].pid(), processes[0].pid()];
@@ -184,7 +218,9 @@ async fn nodes_that_flood_each_other_make_progress() {
                 let message = term!({(n), (binary.clone())});
                 process.send(&to, message).await.expect("connected");
             }
-            for n in 0..count {
+            // Large sockets could hold the excess, so the end of sending does not show that the node read on.
+            until("all messages wait", || process.waiting() == count).await;
+            for n in 0..count as u64 {
                 let Some(Message::Term(message)) = process.recv().await else {
                     panic!("it was ended");
                 };
