@@ -234,7 +234,11 @@ impl Peer {
 
     /// The failure when the connected node gives no answer.
     pub(crate) fn unanswered(&self, why: &RpcError) -> Failure {
-        let cure = "look at that node's log; only BEAM nodes can be asked";
+        let cure = match (self.via, why) {
+            (Some(_), RpcError::Disconnected) => "check that the tunnel and the node still run",
+            (None, RpcError::Disconnected) => "check that the node still runs, and look at its log",
+            _ => "look at that node's log; only BEAM nodes can be asked",
+        };
         Failure::operation(why.to_string(), self.node.to_string(), cure)
     }
 

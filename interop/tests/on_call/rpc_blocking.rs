@@ -177,6 +177,7 @@ fn lost_connection_during_the_call_fails_without_a_second_attempt() -> Result<()
     let said = Said::of(&mut rpc(&host, NODE, text))?;
     let is_explained = said.err.contains(BLOCKING) && said.err.contains("not connected");
     assert!(said.code == 1 && is_explained, "{said:?}");
+    assert!(said.err.contains("the node still runs"), "{said:?}");
     assert_eq!(node.eval("persistent_term:get(runs)")?, "1");
     Ok(())
 }

@@ -45,6 +45,9 @@ fn verbs_reach_a_node_and_its_peers_through_one_port() -> Result<()> {
             let said = say(words)?;
             assert!(said.out.contains(out), "{release:?} {words:?}: {said:?}");
         }
+        let text = "[disconnect_node(N) || N <- nodes(hidden)], timer:sleep(infinity)";
+        let cut = say(&["rpc", NAME, text])?;
+        assert!(cut.err.contains("the tunnel and the node"), "{cut:?}");
         drop(app);
         let closed = say(&["rpc", NAME, "1"])?;
         assert!(closed.err.contains("tunnel"), "{closed:?}");
