@@ -313,8 +313,8 @@ impl<C, N> NodeBuilder<C, N> {
     /// with each further eighth of the limit. Their connections stay. Reading never stops, because a program may wait
     /// for a message behind the flood, so a node can hold about twice the limit.
     ///
-    /// Such a message also waits behind the bytes in the sockets, which can be tens of MiB. Keep the limit well above
-    /// that if calls to a flooding node must be answered in time.
+    /// Such a message also waits behind the bytes in the sockets, which can be tens of MiB. So calls to a node time out
+    /// if its flood goes on above the limit.
     #[must_use]
     pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
         self.options.settings.mailboxes = bytes;

@@ -202,8 +202,8 @@ async fn flood_of_one_node_does_not_slow_another() {
     assert!(begun.elapsed() < LIMIT);
 }
 
-/// Both send half as much again as the other's budget before they receive anything. In OTP, where mailboxes have no
-/// limit, that ends too.
+/// Both send 1.5 times the other's budget before they receive anything. In OTP, where mailboxes have no limit, that
+/// ends too.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_flood_each_other_make_progress() {
     let budget = 16 << 20;
