@@ -45,7 +45,7 @@ pub(crate) struct ConnectionArgs {
     /// `fly proxy` or `ssh -L`. NODE stays the node's real name
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "port")]
     pub(crate) via: Option<Via>,
-    /// How long to wait, all steps together: 5s, 500ms
+    /// How long to wait for the node: 5s, 500ms
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub(crate) timeout: Duration,
 }
@@ -234,12 +234,17 @@ impl Peer {
 
     /// The failure when the connected node gives no answer.
     pub(crate) fn unanswered(&self, why: &RpcError) -> Failure {
-        let cure = match (self.via, why) {
+        let cure = self.cure_unanswered(why);
+        Failure::operation(why.to_string(), self.node.to_string(), cure)
+    }
+
+    /// What to do when the connected node gives no answer.
+    pub(crate) const fn cure_unanswered(&self, why: &RpcError) -> &'static str {
+        match (self.via, why) {
             (Some(_), RpcError::Disconnected) => "check that the tunnel and the node still run",
             (None, RpcError::Disconnected) => "check that the node still runs, and look at its log",
             _ => "look at that node's log; only BEAM nodes can be asked",
-        };
-        Failure::operation(why.to_string(), self.node.to_string(), cure)
+        }
     }
 
     /// The cookie, or the failure with all places that were searched.

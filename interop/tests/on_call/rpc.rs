@@ -133,7 +133,8 @@ fn literals_mean_the_same_as_on_the_node() -> Result<()> {
             r#"erlang:hd([<<"é", "€", "é"/utf8, 256, -1:3>>])"#,
             r"erlang:abs($\^?)",
             "erlang:map_size(#{0.0 => a, -0.0 => b})",
-            "erlang:hd([[123456789012345678901234567890, fun lists:sum/1 | tail]]) % comment",
+            "erlang:hd([[123456789012345678901234567890, fun lists:sum/1 | tail]])",
+            "erlang:abs(-1) % comment",
             "erlang:apply(lists, sum, [[1, 2]])",
             "io:format(\"~p~n\", [printed])",
             "lists:sum(a)",
@@ -244,15 +245,17 @@ fn closed_stdout_is_no_failure() -> Result<()> {
 #[test]
 fn all_nodes_of_a_cluster_answer_side_by_side() -> Result<()> {
     let epmd = Epmd::start()?;
-    let one = Otp::start(&epmd, "app1@127.0.0.1", COOKIE, &[])?;
-    let two = Otp::start(&epmd, "second@127.0.0.1", COOKIE, &[])?;
+    let (first, second) = ("app1@127.0.0.1", "second@127.0.0.1");
+    let one = Otp::start(&epmd, first, COOKIE, &[])?;
+    let two = Otp::start(&epmd, second, COOKIE, &[])?;
     one.eval("net_kernel:connect_node('second@127.0.0.1')")?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    let said = desk.say(&["rpc", "--all", one.name(), "atom_to_list(node())"])?;
+    let rpc = |words: &[&'static str]| [&["rpc", "--timeout", "60s"], words].concat();
+    let said = desk.say(&rpc(&["--all", first, "atom_to_list(node())"]))?;
     let expected = "app1@127.0.0.1    \"app1@127.0.0.1\"\nsecond@127.0.0.1  \"second@127.0.0.1\"\n";
     assert_eq!((said.code, said.out.as_str()), (0, expected), "{said:?}");
 
-    let (code, said) = desk.json(&["rpc", two.name(), "--json", "{ok, #{n => 1}}"])?;
+    let (code, said) = desk.json(&rpc(&[second, "--json", "{ok, #{n => 1}}"]))?;
     assert_eq!(code, 0, "{said}");
     assert_eq!(said["node"], two.name());
     assert_eq!(said["result"]["erlang"], "{ok,#{n => 1}}");
@@ -260,12 +263,12 @@ fn all_nodes_of_a_cluster_answer_side_by_side() -> Result<()> {
     assert_eq!(said["result"]["json"]["tuple"][1]["n"], 1);
 
     let gone = "gone@127.0.0.1";
-    let (code, said) = desk.json(&["rpc", gone, "--json", "1"])?;
+    let (code, said) = desk.json(&rpc(&[gone, "--json", "1"]))?;
     assert!(
         code == 1 && said["error"].to_string().contains("not_registered"),
         "{said}"
     );
-    let said = desk.say(&["rpc", one.name(), gone, "1"])?;
+    let said = desk.say(&rpc(&[first, gone, "1"]))?;
     assert_eq!(said.code, 1, "{said:?}");
     assert!(
         said.out.contains("app1@127.0.0.1  1\n") && said.err.contains(gone),

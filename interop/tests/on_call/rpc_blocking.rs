@@ -175,7 +175,7 @@ fn lost_connection_during_the_call_fails_without_a_second_attempt() -> Result<()
     node.eval("persistent_term:put(runs, 0)")?;
     let text = "persistent_term:put(runs, persistent_term:get(runs) + 1), disconnect_node(hd(nodes(hidden)))";
     let said = Said::of(&mut rpc(&host, NODE, text))?;
-    let is_explained = said.err.contains(BLOCKING) && said.err.contains("not connected");
+    let is_explained = said.err.contains(BLOCKING) && said.err.contains("may have run");
     assert!(said.code == 1 && is_explained, "{said:?}");
     assert!(said.err.contains("the node still runs"), "{said:?}");
     assert_eq!(node.eval("persistent_term:get(runs)")?, "1");
@@ -200,6 +200,6 @@ fn frozen_node_is_noticed_before_a_long_timeout() -> Result<()> {
         &["rpc", NODE, text, "--timeout", "1h"],
     ))?;
     node.signal(Signal::CONT);
-    assert!(said.err.contains("not connected"), "{said:?}");
+    assert!(said.err.contains("may have run"), "{said:?}");
     Ok(())
 }

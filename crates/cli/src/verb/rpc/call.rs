@@ -3,7 +3,7 @@
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
 
-use super::evaluate::{Evaluated, Outcome, is_above_limit, too_large};
+use super::evaluate::{Evaluated, Outcome, is_above_limit, too_large, unanswered};
 use crate::failure::Failure;
 use crate::peer::Peer;
 
@@ -70,7 +70,7 @@ impl Call {
                 "no value after {:?}, the call may still run · give a longer --timeout",
                 peer.timeout
             )),
-            Err(why) => return Err(peer.unanswered(&why)),
+            Err(why) => return Err(unanswered(peer, &why)),
         };
         Ok(Evaluated {
             printed: String::new(),

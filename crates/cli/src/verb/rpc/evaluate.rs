@@ -126,9 +126,19 @@ impl Code<'_> {
                 "call a function that it exports: --direct 'module:function(1, 2)'",
             )),
             Err(RpcError::Exit(reason)) if is_above_limit(&reason) => Err(too_large(peer)),
-            Err(why) => Err(peer.unanswered(&why)),
+            Err(why) => Err(unanswered(peer, &why)),
         }
     }
+}
+
+/// The failure when no value came. It warns that the code may have run, because a second try could repeat its effects.
+pub(super) fn unanswered(peer: &Peer, why: &RpcError) -> Failure {
+    let what = match why {
+        RpcError::Disconnected => "the connection ended before the answer, the code may have run",
+        RpcError::Timeout => "no answer in time, the code may still run",
+        _ => return peer.unanswered(why),
+    };
+    Failure::operation(what, peer.node.to_string(), peer.cure_unanswered(why))
 }
 
 pub(super) fn too_large(peer: &Peer) -> Failure {

@@ -15,9 +15,6 @@ use trunkline_proto::{Cookie, Creation, Flags, NameForm, Reason, Step};
 use super::connection::{Connection, read};
 use crate::peer::Peer;
 
-/// How long EPMD and the port may take together, and at most a tenth of `--timeout`.
-const DIAL_LIMIT: Duration = Duration::from_millis(500);
-
 /// With a longer `--timeout` the command must notice a silent peer by its `net_ticktime`. Only the command's node does that.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -77,11 +74,8 @@ fn dial(peer: &Peer, start: Instant) -> Option<TcpStream> {
         return None;
     }
     let ip = address(peer)?;
-    let left = || {
-        (peer.timeout / 10)
-            .min(DIAL_LIMIT)
-            .checked_sub(start.elapsed())
-    };
+    // EPMD and the port get a tenth of `--timeout`, because the command's node dials again if they fail.
+    let left = || (peer.timeout / 10).checked_sub(start.elapsed());
     let open = |port| TcpStream::connect_timeout(&SocketAddr::new(ip, port), left()?).ok();
     let port = match peer.port {
         Some(port) => port,
