@@ -72,7 +72,7 @@ async fn a_dead_peer_costs_the_node_nothing() -> Result<()> {
     let epmd = Epmd::start()?;
     let a = start(&epmd, 1, NO_MESH)?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
-    agent.list([1, 2, 9]);
+    agent.list([1, 9]);
     agent.until_said("cannot connect (not_registered)").await;
     assert_eq!(reason(&agent, 9), Some("not_registered"));
     // It was never asked to dial: no atom of that name there.
