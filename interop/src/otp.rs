@@ -4,16 +4,18 @@ mod calls;
 
 use std::fs::Permissions;
 use std::io::{BufRead, BufReader, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::process::Signal;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
 use crate::netns::Host;
 use crate::newer_otp::{OTP27, OTP29};
@@ -301,13 +303,25 @@ pub fn epmd_on(host: &Host) -> Result<()> {
 /// When there is none.
 pub fn free_port() -> Result<u16> {
     const EACH: u32 = 100;
+    const BLOCKS: u32 = 89;
     static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Test programs run side by side: each has a hundred ports of its own, unless their numbers are that much alike.
-    let first = 12_000 + std::process::id() % 89 * EACH;
+    static BLOCK: OnceLock<Option<(u32, UdpSocket)>> = OnceLock::new();
+    // Test programs run side by side. Each claims a block of TCP ports by holding the UDP port with the block's first number.
+    let block = BLOCK.get_or_init(|| {
+        (0..BLOCKS).find_map(|n| {
+            let first = 12_000 + (std::process::id() + n) % BLOCKS * EACH;
+            let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, u16::try_from(first).ok()?));
+            Some((first, claim.ok()?))
+        })
+    });
+    let (first, _) = block.as_ref().context("all blocks of ports are taken")?;
     for _ in 0..EACH {
         let port = first + NEXT.fetch_add(1, Ordering::Relaxed) % EACH;
         let port = u16::try_from(port)?;
-        if TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).is_ok() {
+        // The probe must not listen: a child that another thread starts keeps a copy of it until its `exec`.
+        let probe = TcpSocket::new_v4()?;
+        probe.set_reuseaddr(true)?;
+        if probe.bind((Ipv4Addr::UNSPECIFIED, port).into()).is_ok() {
             return Ok(port);
         }
     }
