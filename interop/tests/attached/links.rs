@@ -4,7 +4,7 @@ use anyhow::Result;
 use trunkline_interop::otp::Epmd;
 use trunkline_reconcile::{Config, PeerState};
 
-use crate::site::{Agent, NO_MESH, name, neighbours, recorded, start, until};
+use crate::site::{Agent, NO_MESH, name, neighbours, recorded, start, until, until_on};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listed_nodes_are_connected_and_the_application_sees_no_agent() -> Result<()> {
@@ -21,13 +21,13 @@ async fn listed_nodes_are_connected_and_the_application_sees_no_agent() -> Resul
         neighbours(&nodes[0])?,
         "['app2@127.0.0.3','app3@127.0.0.4']"
     );
-    assert_eq!(neighbours(&nodes[1])?, "['app1@127.0.0.2']");
+    until_on(&nodes[1], "nodes()", "['app1@127.0.0.2']");
     assert_eq!(
         nodes[0].eval("nodes(hidden)")?,
         "['trunkline-app1@127.0.0.2']"
     );
-    assert!(agent.has_said("attached · app1@127.0.0.2"));
-    assert!(agent.has_said("connected · app2@127.0.0.3"));
+    agent.until_said("attached · app1@127.0.0.2").await;
+    agent.until_said("connected · app2@127.0.0.3").await;
     for node in &nodes {
         assert!(!node.output().contains("ERROR"), "{}", node.output());
     }

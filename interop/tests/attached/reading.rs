@@ -7,7 +7,7 @@ use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release};
 use trunkline_reconcile::Config;
 
 use crate::site::{
-    Agent, COOKIE, NO_MESH, SOON, name, neighbours, recorded, start, until, until_within,
+    Agent, COOKIE, NO_MESH, SOON, name, neighbours, start, until, until_recorded, until_within,
 };
 
 /// The list is read every second, the audit comes only after thirty. What is seen within this time
@@ -51,6 +51,11 @@ async fn links_are_read_beside(release: Release) -> Result<()> {
     until_within(SECONDS, "its end is said", || agent.has_said(lost)).await;
     let _b = start(&epmd, 2, NO_MESH)?;
     agent.until_connected(2).await;
+    // The status changes before the line is recorded.
+    until("its return is said", || {
+        agent.count("connected · app2") >= 2
+    })
+    .await;
 
     assert_eq!(agent.count(READ), 1, "{:?}", agent.said());
     assert_eq!(agent.count("connected · app2"), 2, "{:?}", agent.said());
@@ -153,9 +158,9 @@ async fn a_watcher_that_is_killed_is_started_again() -> Result<()> {
     assert_eq!(agent.count("attached"), 1, "{:?}", agent.said());
     assert!(!agent.has_said(READ), "{:?}", agent.said());
     // The application noticed nothing but what it did itself.
-    assert_eq!(
-        recorded(&b)?,
-        "[{up,'app1@127.0.0.2'},{down,'app1@127.0.0.2'},{up,'app1@127.0.0.2'}]"
+    until_recorded(
+        &b,
+        "[{up,'app1@127.0.0.2'},{down,'app1@127.0.0.2'},{up,'app1@127.0.0.2'}]",
     );
     Ok(())
 }
@@ -168,8 +173,11 @@ async fn a_watcher_that_is_killed_again_and_again_is_done_without() -> Result<()
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.list(1..=2);
     agent.until_connected(1).await;
+    // Only a watcher that waits for events is killed. One that dies before it has subscribed gives another reason.
     a.eval(&format!(
-        "spawn(fun Hunt() -> {KILL}, receive after 50 -> Hunt() end end)"
+        "spawn(fun Hunt() -> \
+         [{KILL} || W <- [whereis(trunkline_agent)], is_pid(W), process_info(W, status) =:= {{status, waiting}}], \
+         receive after 50 -> Hunt() end end)"
     ))?;
     agent.until_said(READ).await;
     assert!(agent.has_said("it was ended 3 times (killed)"));

@@ -2,7 +2,7 @@ use anyhow::Result;
 use trunkline_interop::otp::Epmd;
 use trunkline_reconcile::Config;
 
-use crate::site::{Agent, NO_MESH, neighbours, recorded, start, until, until_on};
+use crate::site::{Agent, NO_MESH, neighbours, recorded, start, until, until_on, until_recorded};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_is_killed_and_comes_back_is_connected_again() -> Result<()> {
@@ -35,7 +35,7 @@ async fn the_agent_may_die_and_return_and_the_application_notices_nothing() -> R
         until_on(&a, "nodes(hidden)", "[]");
     }
     assert_eq!(recorded(&a)?, "[{up,'app2@127.0.0.3'}]");
-    assert_eq!(recorded(&b)?, "[{up,'app1@127.0.0.2'}]");
+    until_recorded(&b, "[{up,'app1@127.0.0.2'}]");
     // Nor does anything of ours stay behind.
     assert_eq!(a.eval("length([P || P <- processes(), {current_function,{erl_eval,_,_}} <- [process_info(P, current_function)]]) < 3")?, "true");
     assert!(!a.output().contains("ERROR"), "{}", a.output());

@@ -56,9 +56,16 @@ const RECORDER: &str = "register(recorder, spawn(fun() ->
     end end)([])
 end))";
 
+const RECORDED: &str = "recorder ! {tell, self()}, receive {seen, Seen} -> Seen end";
+
 /// What the recorder of a node saw, as an Erlang term.
 pub(crate) fn recorded(node: &Otp) -> Result<String> {
-    node.eval("recorder ! {tell, self()}, receive {seen, Seen} -> Seen end")
+    node.eval(RECORDED)
+}
+
+/// Waits until the recorder of a node has seen exactly this. A peer may see a link later than the attached node.
+pub(crate) fn until_recorded(node: &Otp, seen: &str) {
+    until_on(node, RECORDED, seen);
 }
 
 pub(crate) fn neighbours(node: &Otp) -> Result<String> {
@@ -99,9 +106,11 @@ impl Agent {
             engine,
             ..ClusterConfig::new(built)
         };
-        let cluster = Cluster::start(name(i), member, events, config);
+        // The driver reports its first events at once, so it starts after the subscription.
+        let (cluster, paused) = Cluster::start_paused(name(i), member, events, config);
         let said = Arc::<Mutex<Vec<String>>>::default();
         tokio::spawn(record(cluster.events(), Arc::clone(&said)));
+        drop(paused);
         Ok(Self {
             cluster,
             said,
@@ -187,10 +196,13 @@ pub(crate) async fn until_within(
 
 /// The same for what a node says of itself.
 pub(crate) fn until_on(node: &Otp, expression: &str, value: &str) {
-    let what = format!("{expression} is {value} on {}", node.name());
-    wait::until(what, SOON, || {
-        (node.eval(expression).ok()? == value).then_some(())
-    });
+    let holds = || (node.eval(expression).ok()? == value).then_some(());
+    assert!(
+        wait::within(SOON, holds).is_some(),
+        "{expression} on {} is {:?}, not {value}",
+        node.name(),
+        node.eval(expression)
+    );
 }
 
 fn scripted(topology: &str, script: mpsc::UnboundedReceiver<Vec<NodeName>>) -> Topology {
