@@ -140,10 +140,11 @@ fn rate_limited(fleet: &Fleet) {
     fleet.quiet("429", WHILE);
     fleet.api.heal();
     let recovered = || {
-        let mut new = logs(fleet).into_iter().zip(&old);
-        new.all(|((_, log), (_, old))| {
+        let mut new = hosts().zip(logs(fleet).into_iter().zip(&old));
+        new.all(|(host, ((_, log), (_, old)))| {
             let says = |word| log[old.len()..].iter().any(|said| said.contains(word));
-            !says("429") || says("again")
+            // The API logs a refusal before the agent does.
+            refused(host).is_empty() || (says("429") && says("again"))
         })
         .then_some(())
     };

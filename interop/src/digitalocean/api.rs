@@ -273,27 +273,43 @@ async fn list(
     headers: HeaderMap,
     query: Result<Query<Listing>, axum::extract::rejection::QueryRejection>,
 ) -> Response {
-    let logged = {
-        let mut account = lock(&account);
-        account.used += 1;
-        account.requests.push(Request {
-            at: SystemTime::now(),
-            answered: None,
-            from: remote.ip(),
-            uri: uri.to_string(),
-            status: None,
-            user_agent: text(&headers, header::USER_AGENT),
-        });
-        account.requests.len() - 1
+    let listing = query.ok().map(|Query(listing)| listing);
+    // One lock covers the request and its answer, so the log lacks a status only if no answer will come.
+    let response = respond(
+        &mut lock(&account),
+        remote.ip(),
+        &uri,
+        &headers,
+        listing.as_ref(),
+    );
+    match response {
+        Some(response) => response,
+        None => std::future::pending().await,
+    }
+}
+
+/// Logs a request and answers it. `listing` is `None` for a malformed query.
+fn respond(
+    account: &mut Account,
+    from: IpAddr,
+    uri: &Uri,
+    headers: &HeaderMap,
+    listing: Option<&Listing>,
+) -> Option<Response> {
+    let logged = account.requests.len();
+    account.used += 1;
+    account.requests.push(Request {
+        at: SystemTime::now(),
+        answered: None,
+        from,
+        uri: uri.to_string(),
+        status: None,
+        user_agent: text(headers, header::USER_AGENT),
+    });
+    let mut response = match listing {
+        Some(listing) => account.answer(listing, headers)?,
+        None => error(StatusCode::UNPROCESSABLE_ENTITY),
     };
-    let answer = match query {
-        Ok(Query(listing)) => lock(&account).answer(&listing, &headers),
-        Err(_) => Some(error(StatusCode::UNPROCESSABLE_ENTITY)),
-    };
-    let Some(mut response) = answer else {
-        return std::future::pending().await;
-    };
-    let mut account = lock(&account);
     let request = &mut account.requests[logged];
     request.status = Some(response.status().as_u16());
     request.answered = Some(SystemTime::now());
@@ -306,7 +322,7 @@ async fn list(
     limits.insert("ratelimit-limit", QUOTA.into());
     limits.insert("ratelimit-remaining", remaining.into());
     limits.insert("ratelimit-reset", (now() + 3600).into());
-    response
+    Some(response)
 }
 
 impl Account {
