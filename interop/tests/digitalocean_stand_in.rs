@@ -12,7 +12,13 @@ use serde_json::Value;
 use trunkline_interop::digitalocean::metadata::{Ipv6Form, Metadata};
 use trunkline_interop::digitalocean::{Api, Authority, Droplet, Trouble, schema};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
-use trunkline_interop::workspace;
+use trunkline_interop::{wait, workspace};
+
+/// How long an answer may take on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// How long a test watches that no answer comes.
+const SILENCE: Duration = Duration::from_secs(2);
 
 /// An account behind HTTPS, and a host to ask from.
 struct World {
@@ -31,13 +37,24 @@ impl World {
         Self { api, client, lab }
     }
 
-    /// Status, headers and body that curl sees.
-    fn ask(&self, path: &str, token: &str) -> (u16, String, String) {
-        let mut curl: Command = self.client.command("curl");
-        curl.args(["--silent", "--include", "--max-time", "2", "--cacert"])
+    fn curl(&self, path: &str, token: &str, limit: Duration) -> Command {
+        let mut curl = self.client.command("curl");
+        let limit = limit.as_secs().to_string();
+        curl.args(["--silent", "--include", "--max-time", &limit, "--cacert"])
             .arg(self.lab.dir().join("ca.pem"))
             .args(["--header", &format!("Authorization: Bearer {token}")])
             .arg(format!("https://api.digitalocean.com{path}"));
+        curl
+    }
+
+    /// Status, headers and body that curl sees.
+    fn ask(&self, path: &str, token: &str) -> (u16, String, String) {
+        self.ask_within(PATIENCE, path, token)
+    }
+
+    /// The status is 0 if no answer comes within `limit`.
+    fn ask_within(&self, limit: Duration, path: &str, token: &str) -> (u16, String, String) {
+        let mut curl = self.curl(path, token, limit);
         let text = trunkline_interop::process::run(&mut curl).unwrap_or_default();
         let (head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
         let status = head.split(' ').nth(1).and_then(|code| code.parse().ok());
@@ -149,7 +166,16 @@ fn troubles_come_and_go() {
     world.api.fault(Trouble::Empty);
     assert_eq!(names(&world.list("/v2/droplets")).len(), 0);
     world.api.fault(Trouble::Hang);
-    assert_eq!(ask("/v2/droplets").0, 0);
+    let before = world.api.count();
+    let curl = world.curl("/v2/droplets", world.api.token(), PATIENCE);
+    let mut curl = world.client.start(curl, "curl.log").unwrap();
+    wait::until("the request", PATIENCE, || {
+        (world.api.count() > before).then_some(())
+    });
+    wait::stays("the silence", SILENCE, || match curl.ended() {
+        Some(status) => Err(format!("curl ended with {status}: {}", curl.output())),
+        None => Ok(()),
+    });
     assert_eq!(world.api.requests().last().unwrap().status, None);
     world.api.heal();
     let (status, head, _) = ask("/v2/droplets");
@@ -159,7 +185,8 @@ fn troubles_come_and_go() {
     world.api.use_quota(5_000);
     assert_eq!(ask("/v2/droplets").0, 429);
     world.api.reachable(false).unwrap();
-    assert_eq!(ask("/v2/droplets").0, 0);
+    let (status, ..) = world.ask_within(SILENCE, "/v2/droplets", world.api.token());
+    assert_eq!(status, 0);
 }
 
 #[test]

@@ -31,9 +31,17 @@ fn at(n: u16) -> Record {
 
 /// Status, and the answers' data in the order of the alphabet. `None`: there was no answer.
 fn ask(host: &Host, name: &str, kind: &str) -> Option<(String, Vec<String>)> {
-    let text = host
-        .run("kdig", &["+time=1", "+retry=0", name, kind])
-        .ok()?;
+    ask_within(60, host, name, kind)
+}
+
+/// Asks for [`NAME`] and waits one second: for polls, and where no answer is expected.
+fn ask_briefly(host: &Host) -> Option<(String, Vec<String>)> {
+    ask_within(1, host, NAME, "AAAA")
+}
+
+fn ask_within(seconds: u32, host: &Host, name: &str, kind: &str) -> Option<(String, Vec<String>)> {
+    let time = format!("+time={seconds}");
+    let text = host.run("kdig", &[&time, "+retry=0", name, kind]).ok()?;
     let status = text.split("status: ").nth(1)?.split(';').next()?.to_owned();
     let answers = text
         .lines()
@@ -101,7 +109,7 @@ fn every_trouble_comes_and_goes() {
     server.fail("internal").unwrap();
     assert_eq!(status(&host).as_deref(), Some("SERVFAIL"));
     server.stop();
-    assert_eq!(status(&host), None);
+    assert_eq!(ask_briefly(&host), None);
     server.start_again().unwrap();
     assert_eq!(status(&host).as_deref(), Some("SERVFAIL"));
     server.mend("internal").unwrap();
@@ -111,7 +119,7 @@ fn every_trouble_comes_and_goes() {
     server.mend("internal").unwrap();
     fine();
     server.silence().unwrap();
-    assert_eq!(status(&host), None);
+    assert_eq!(ask_briefly(&host), None);
     server.hear().unwrap();
     fine();
 }
@@ -155,6 +163,7 @@ fn unbound_stands_in_between() {
     let mut recursor = Recursor::start(&resolver, &[server.host().private().into()]).unwrap();
     host.resolve_with(&[resolver.fly6().into()], &[]).unwrap();
     let count = || ask(&host, NAME, "AAAA").map(|(_, found)| found.len());
+    let has_one = || ask_briefly(&host).is_some_and(|(_, found)| found.len() == 1);
     let becomes = |what: &str, wanted: &dyn Fn() -> bool| {
         wait::until(what, Duration::from_secs(20), || wanted().then_some(()));
     };
@@ -164,19 +173,19 @@ fn unbound_stands_in_between() {
             records.pop();
         })
         .unwrap();
-    becomes("the changed zone", &|| count() == Some(1));
+    becomes("the changed zone", &has_one);
     server.stop();
     becomes("SERVFAIL of a dead server", &|| {
-        status(&host).as_deref() == Some("SERVFAIL")
+        ask_briefly(&host).is_some_and(|(status, _)| status == "SERVFAIL")
     });
     server.start_again().unwrap();
-    becomes("the answer", &|| count() == Some(1));
+    becomes("the answer", &has_one);
     recursor.silence().unwrap();
-    assert_eq!(count(), None);
+    assert_eq!(ask_briefly(&host), None);
     recursor.hear().unwrap();
     assert_eq!(count(), Some(1));
     recursor.stop();
-    assert_eq!(count(), None);
+    assert_eq!(ask_briefly(&host), None);
     recursor.start_again().unwrap();
     assert_eq!(count(), Some(1));
 }
