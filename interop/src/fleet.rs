@@ -157,7 +157,11 @@ impl Fleet {
 
     /// The same on several members at once.
     pub fn boot_all(&mut self, numbers: &[u8]) -> Result<()> {
-        let turn = Turn::of(numbers.len())?;
+        self.boot_in(Turn::of(numbers.len())?, numbers)
+    }
+
+    /// The same in a turn that the caller already has. Agents warn of a listed node that waits half a minute for its turn.
+    pub fn boot_in(&mut self, turn: Turn, numbers: &[u8]) -> Result<()> {
         let mut commands = Vec::new();
         for n in numbers {
             let mut exec = self.trunkline(*n, &["exec"])?;

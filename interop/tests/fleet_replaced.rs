@@ -8,6 +8,7 @@
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
 use trunkline_interop::in_every_world;
 use trunkline_interop::release::Otp;
+use trunkline_interop::turn::Turn;
 
 in_every_world!(replaced);
 
@@ -30,10 +31,11 @@ fn replaced(otp: Otp, connect_all: bool) {
     fleet.member_mut(4).stop();
     (1..=3).for_each(|n| fleet.says(n, &format!("forgotten · {old}")));
     // The API lists the new one before its node has started.
+    let turn = Turn::of(1).unwrap();
     fleet.create(5, Naming::Trunkline).unwrap();
     let new = fleet.member(5).node.clone();
     (1..=3).for_each(|n| fleet.says(n, &format!("new: {new}")));
-    fleet.boot(5).unwrap();
+    fleet.boot_in(turn, &[5]).unwrap();
     fleet.until_whole(&[1, 2, 3, 5]);
     (1..=3).for_each(|n| fleet.says(n, &format!("connected · {new}")));
 

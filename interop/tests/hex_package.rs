@@ -89,7 +89,10 @@ fn releases_with_the_package_form_a_cluster() {
     a.say(&["stop"]);
     let status = start.wait(PATIENCE);
     assert!(status.success(), "{status}: {}", start.output());
-    let pid = b.say(&["pid"]);
+    // `restart` returns before the node restarts, so the node may still be down.
+    let pid = wait::until("the restarted node", PATIENCE, || {
+        run(&mut b.command(&["pid"])).ok()
+    });
     run(Command::new("kill").args(["-KILL", pid.trim()])).unwrap();
     for app in [&a, &b] {
         wait::until("the end of the agent", PATIENCE, || {
