@@ -158,9 +158,12 @@ async fn what_else_can_be_on_the_port() -> Result<()> {
     let port = silent.local_addr()?.port();
     let why = probe(&quick, &app().on_port(port)).await.result;
     assert_eq!(why.unwrap_err(), Reason::Timeout { step });
-    drop(silent);
 
-    let why = probe(&quick, &app().on_port(port))
+    // A bound socket that does not listen refuses connections, and no other test can take its port.
+    let bound = tokio::net::TcpSocket::new_v4()?;
+    bound.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    let port = bound.local_addr()?.port();
+    let why = probe(&patient, &app().on_port(port))
         .await
         .result
         .unwrap_err();
@@ -265,7 +268,8 @@ async fn who_is_refused() -> Result<()> {
 
     // A probe under the name of a node that is connected must not cut that node off.
     let friend = Otp::start(&epmd, "friend@127.0.0.1", "other-cookie", &[])?;
-    friend.eval("true = net_kernel:connect_node('picky@127.0.0.1')")?;
+    // Only an answer shows that the other end has finished its handshake.
+    friend.eval("pong = net_adm:ping('picky@127.0.0.1')")?;
     let as_friend = ProbeConfig {
         me: name("friend@127.0.0.1"),
         ..greeting

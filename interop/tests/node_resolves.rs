@@ -65,7 +65,10 @@ fn agent_connects_the_nodes(hosts: &[Host; 2], release: Release, args: &[&str]) 
         (nodes == "['b@node-two']").then_some(())
     });
     assert!(whole.is_some(), "{}", agent.output());
-    assert_eq!(b.eval("nodes()")?, "['a@node-one']");
+    // The node that dials is ready first.
+    wait::until("b lists a", SOON, || {
+        (b.eval("nodes()").ok()? == "['a@node-one']").then_some(())
+    });
     assert_eq!(agent.codes(NODES[1]), [""; 0], "{}", agent.output());
     Ok(())
 }

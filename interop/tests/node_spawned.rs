@@ -57,8 +57,9 @@ fn trapping(node: &Node) -> Process {
 /// A process of ours that has a name, and ends for the reason that it is sent.
 fn ours(node: &Node, name: &'static str, trap: bool) -> Pid {
     node.spawn(async move |mut process: Process| {
-        process.register(&trunkline_etf::Atom::new(name).expect("an atom"));
+        // Before the name, which the test waits for.
         process.trap_exit(trap);
+        process.register(&trunkline_etf::Atom::new(name).expect("an atom"));
         match process.recv().await {
             Some(Message::Term(reason)) => reason,
             Some(Message::Exit { reason, .. }) => term!({trapped, (reason)}),
@@ -134,9 +135,9 @@ async fn exits_of_their_processes_as_we_see_them() -> Result<()> {
         let mut me = trapping(&pair.node);
         let spawn = async |trap: bool| {
             let fun = format!(
-                "spawn(fun() -> process_flag(trap_exit, {trap}), receive {{'EXIT', _, R}} -> exit({{trapped, R}}); R -> exit(R) end end)"
+                "spawn(fun() -> process_flag(trap_exit, {trap}), Me ! ready, receive {{'EXIT', _, R}} -> exit({{trapped, R}}); R -> exit(R) end end)"
             );
-            let eval = format!("catch unregister(theirs), register(theirs, {fun})");
+            let eval = format!("Me = self(), catch unregister(theirs), register(theirs, {fun}), receive ready -> ok end");
             tokio::task::block_in_place(|| pair.otp.eval(&eval))?;
             let args = vec![Term::atom("theirs")];
             let pid = pair.node.erpc(&pair.app, "erlang", "whereis", args, SOON).await?;

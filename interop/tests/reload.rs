@@ -140,10 +140,20 @@ fn ten_reloads_and_no_link_comes_or_goes() -> Result<()> {
     };
     for node in &nodes {
         node.eval(RECORDER)?;
+        // The recorder answers only after it has subscribed.
+        seen(node)?;
     }
     let still = list("still", &[1, 2]);
     let mut agent = Agent::start(&epmd, &format!("{still}{}", list("web", &[1, 3])))?;
     until_sees(n1, &[2, 3]);
+    // Each recorder learns of a link some time after `n1` lists it.
+    for (node, links) in [(n1, 2), (n2, 1), (n3, 1)] {
+        wait::until(
+            format!("{} records its links", node.name()),
+            PATIENCE,
+            || (seen(node).ok()?.matches("nodeup").count() >= links).then_some(()),
+        );
+    }
     let (before, age) = (
         [seen(n1)?, seen(n2)?, seen(n3)?],
         agent.until_answered("still"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use trunkline_interop::systemd::Systemd;
 use trunkline_interop::{wait, workspace};
 
@@ -56,17 +56,27 @@ fn packaged_unit_starts_when_its_configuration_is_right() -> Result<()> {
     let refused = start("no_such_key = 1")?;
     assert_eq!(refused.code, 1, "{refused:?}");
     systemd.sh("systemctl stop trunkline")?;
-    let errors = systemd.sh("journalctl --quiet --unit trunkline --priority err --output cat")?;
-    ensure!(errors.out.contains("no_such_key"), "{errors:?}");
+    // journald stores a line some time after the unit has written it.
+    let until_logged = |flags: &str, text: &str| {
+        let command = format!("journalctl --quiet --unit trunkline --output cat {flags}");
+        let log = || systemd.sh(&command);
+        let found = wait::within(PATIENCE, || log().ok().filter(|log| log.out.contains(text)));
+        found.with_context(|| format!("no {text:?} in {:?}", log()))
+    };
+    until_logged("--priority err", "no_such_key")?;
 
     let started = start("[topologies.list]\nstrategy = 'epmd'\nhosts = ['app@127.0.0.1']")?;
     assert_eq!(started.code, 0, "{started:?}");
-    for order in ["reload", "stop"] {
+    let order = |order: &str| {
         let said = systemd.sh(&format!("systemctl {order} trunkline"))?;
         assert_eq!(said.code, 0, "{order}: {said:?}");
-    }
-    let log = systemd.sh("journalctl --quiet --unit trunkline --output cat")?;
-    ensure!(log.out.contains("configuration read again"), "{log:?}");
+        anyhow::Ok(())
+    };
+    order("reload")?;
+    // The reload only sends SIGHUP, and a stop can overtake it.
+    until_logged("", "configuration read again")?;
+    order("stop")?;
+    let log = until_logged("", "configuration read again")?;
     ensure!(!log.out.contains(" WARN "), "{log:?}");
     Ok(())
 }

@@ -222,14 +222,17 @@ fn verbs_find_the_tls_options() -> Result<()> {
         let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
         let desk = Desk::new(&epmd, COOKIE)?;
 
+        // A node loads its TLS modules during its first connections, which can take longer than the default timeout.
+        let slow = "--timeout=120s";
+
         // Nothing says TLS.
-        let (code, said) = desk.json(&["ping", one.name(), "--json"])?;
+        let (code, said) = desk.json(&["ping", one.name(), "--json", slow])?;
         assert_eq!(
             (code, said["reason"]["code"].as_str()),
             (1, Some("tls_required"))
         );
         // The flags in the environment do.
-        let mut ping = desk.command(&["ping", one.name()]);
+        let mut ping = desk.command(&["ping", one.name(), slow]);
         let said = Said::of(ping.env("ELIXIR_ERL_OPTIONS", &flags))?;
         ensure!(said.out.starts_with("pong ("), "{said:?}");
         // So do the same options one by one.
@@ -263,7 +266,10 @@ fn verbs_find_the_tls_options() -> Result<()> {
         });
         let said = desk.say(&["nodes", one.name()])?;
         ensure!(said.out.contains("visible  two@127.0.0.1"), "{said:?}");
-        assert_eq!(two.eval("nodes()")?, "['one@127.0.0.1']");
+        // The node that dials is ready first.
+        wait::until("two lists one", SOON, || {
+            (two.eval("nodes()").ok()? == "['one@127.0.0.1']").then_some(())
+        });
         // A shell that has neither the flags nor the configuration gets the files from the agent.
         std::fs::remove_file(&config)?;
         let said = desk.say(&["ping", two.name()])?;

@@ -5,8 +5,7 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{Epmd, Otp, free_port};
-use trunkline_interop::process::Process;
+use trunkline_interop::otp::{Epmd, Otp, epmd_on, free_port};
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::{wait, workspace};
 
@@ -14,7 +13,12 @@ const COOKIE: &str = "verbs-0123456789-abcdefghij";
 
 /// The reason's code in `ping --json`, checked against exit code and human text.
 fn why(desk: &Desk, node: &str) -> Result<String> {
-    let (code, said) = desk.json(&["ping", node, "--json", "--timeout", "3s"])?;
+    why_within(desk, node, "120s")
+}
+
+/// The same for a fault that may last until the timeout.
+fn why_within(desk: &Desk, node: &str, timeout: &str) -> Result<String> {
+    let (code, said) = desk.json(&["ping", node, "--json", "--timeout", timeout])?;
     assert_eq!((code, said["result"].as_str()), (1, Some("pang")), "{said}");
     assert_eq!(said["node"], node);
     assert!(said["rtt_us"].is_null(), "{said}");
@@ -140,7 +144,10 @@ fn what_epmd_says() -> Result<()> {
     let mut epmd = Epmd::start()?;
     let desk = Desk::new(&epmd, COOKIE)?;
     assert_eq!(why(&desk, "app@127.0.0.1")?, "not_registered");
-    assert_eq!(why(&desk, "app@no-such-host.invalid")?, "unresolved");
+    assert_eq!(
+        why_within(&desk, "app@no-such-host.invalid", "3s")?,
+        "unresolved"
+    );
     epmd.stop();
     assert_eq!(why(&desk, "app@127.0.0.1")?, "epmd_unreachable");
     Ok(())
@@ -204,7 +211,7 @@ async fn what_is_on_the_port() -> Result<()> {
 
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let _silent = register("silent", silent.local_addr()?.port()).await?;
-    assert_eq!(why(&desk, "silent@127.0.0.1")?, "timeout");
+    assert_eq!(why_within(&desk, "silent@127.0.0.1", "3s")?, "timeout");
 
     // A challenge of the old handshake, as OTP 22 and older send it ('n', version 5).
     let mut old = b"\x00\x03sok\x00\x19n\x00\x05\x00\x07\xff\xbd\x12\x34\x56\x78".to_vec();
@@ -240,7 +247,8 @@ fn firewalls() -> Result<()> {
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
     let node = format!("app@{}", there.private());
-    let _epmd: Process = there.start(there.command("epmd"), "epmd.log")?;
+    // A node that finds no port mapper at its start ends.
+    epmd_on(&there)?;
     let mut erl = there.command("erl");
     erl.args([
         "-name",

@@ -193,6 +193,9 @@ fn after_a_redeploy() -> Result<()> {
         panic!("no reason: {}", agent.output());
     }
     assert_eq!(place.ping(&peer_name)?.code, "cookie_mismatch");
+    wait::until("the peer logs a refusal", PATIENCE, || {
+        peer.output().find("rejected")
+    });
     // The node's own dial, the agent's proof, two pings.
     let rejected = peer.output().matches("rejected").count();
     assert!((1..=4).contains(&rejected), "{}", peer.output());

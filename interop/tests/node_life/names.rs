@@ -130,6 +130,12 @@ async fn a_cookie_for_one_peer() -> Result<()> {
         assert_eq!(otp.eval("net_adm:ping('rust@127.0.0.1')")?, "pang");
         node.set_cookie(name(otp.name()), cookie("theirs"));
         node.connect(&target).await?;
+        // Our side is ready first. Until OTP is, its empty list does not mean that the connection has ended.
+        until("listed there", || {
+            otp.eval("nodes(hidden)")
+                .is_ok_and(|nodes| nodes == "['rust@127.0.0.1']")
+        })
+        .await;
         node.disconnect(&target.name);
         until("gone", || {
             otp.eval("nodes(hidden)").is_ok_and(|nodes| nodes == "[]")

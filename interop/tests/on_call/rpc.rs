@@ -90,7 +90,10 @@ fn erlang(release: Release, flags: &[&str]) -> Result<()> {
     ])?;
     assert_eq!((late.code, late.out.as_str()), (1, "begun\n"), "{late:?}");
     assert!(late.err.contains("no value after 3s"), "{late:?}");
-    assert_eq!(otp.eval("whereis(slow)")?, "undefined");
+    // The node answers when it has sent the kill signal, which takes effect later.
+    wait::until("the late evaluation ends", PATIENCE / 4, || {
+        (otp.eval("whereis(slow)").ok()? == "undefined").then_some(())
+    });
 
     say(&[
         "register(linked, spawn_link(timer, sleep, [infinity]))",

@@ -116,6 +116,8 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let start = |name| Otp::on(&host, Release::Otp25, name, COOKIE, &[]);
     let (_node, other) = (start(NODE)?, start("trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
+    // Until the node has finished its handshake, a second caller with the same name replaces the first.
+    other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;
     assert!(!is_blocking(
         &mut rpc(&host, NODE, "length(nodes(hidden))"),
         "2"

@@ -1,7 +1,6 @@
 //! One source of an agent, with a runtime of its own so that it can be killed.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
@@ -102,14 +101,14 @@ impl Member {
         heard[count..].iter().flatten().cloned().collect()
     }
 
-    /// Ends as an agent does at SIGTERM.
+    /// Ends as an agent does at SIGTERM, but with enough time to withdraw on a busy machine.
     pub(crate) fn stop(self) {
         let Self {
             runtime, sources, ..
         } = self;
         runtime.block_on(async {
             for source in sources {
-                source.stop(Duration::from_secs(1)).await;
+                source.stop(PATIENCE).await;
             }
         });
     }

@@ -75,8 +75,8 @@ fn nodes_find_each_other_through_postgres() -> Result<()> {
     let mut psql = Command::new("psql");
     psql.args(["-h", "127.0.0.1", "-U", "postgres", "-p", &port.to_string()]);
     psql.args(["-c", "LISTEN my_app", "-c", "SELECT pg_sleep(2)"]);
-    let heard = wait::until("a heartbeat", PATIENCE, || run(&mut psql).ok());
+
     let told = format!("\"my_app\" with payload \"{a}\"");
-    assert!(heard.contains(&told), "{heard}");
+    wait::until(&told, PATIENCE, || run(&mut psql).ok()?.find(&told));
     Ok(())
 }

@@ -1,12 +1,13 @@
 //! A real server on a free port of loopback, with a folder of its own.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 use tempfile::TempDir;
+use trunkline_interop::otp::free_port;
 use trunkline_interop::process::Process;
 use trunkline_interop::{wait, workspace};
 
@@ -55,10 +56,9 @@ impl Server {
     }
 }
 
-/// Ports on which nothing listens.
+/// Ports on which nothing listens. The kernel gives none of them to another socket while a server starts or restarts.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    let held = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    held.map(|listener| listener.local_addr().expect("it is bound").port())
+    [(); N].map(|()| free_port().expect("a free port"))
 }
 
 /// A program that `cargo xtask setup` installs from conda-forge.

@@ -32,7 +32,9 @@ fn metrics_follow_the_cluster_and_pass_promtool() -> Result<()> {
     drop(b);
     until("trunkline_links_lost_total", 1.0);
     let _b = node(&epmd, B, COOKIE)?;
-    let page = until("trunkline_reconnects_total", 1.0);
+    until("trunkline_reconnects_total", 1.0);
+    // The agent reads the status before the counters, so only the next page is sure to show the new link.
+    let (head, page) = site.get("/metrics")?;
     for (series, wanted) in [
         ("trunkline_node_info{node=\"a@127.0.0.1\"}", 1.0),
         ("trunkline_node_attached", 1.0),
@@ -46,7 +48,7 @@ fn metrics_follow_the_cluster_and_pass_promtool() -> Result<()> {
     ] {
         assert_eq!(value(&page, series), Some(wanted), "{series}: {page}");
     }
-    let (head, _) = site.get("/metrics")?;
+
     let kind = "content-type: text/plain; version=0.0.4; charset=utf-8";
     assert!(head.contains(kind), "{head}");
     check(&page)

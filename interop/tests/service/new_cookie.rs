@@ -3,8 +3,9 @@ use std::fs;
 use anyhow::Result;
 use trunkline_interop::otp::Epmd;
 use trunkline_interop::process::Process;
+use trunkline_interop::wait;
 
-use crate::site::{A, B, COOKIE, Site, node, until_says, until_sees};
+use crate::site::{A, B, COOKIE, PATIENCE, Site, node, until_says, until_sees};
 
 const NEW: &str = "service-9876543210-jihgfedcba";
 
@@ -61,6 +62,9 @@ fn agent_attaches_once_the_file_has_the_cookie_of_the_node() -> Result<()> {
     assert!(status.out.contains(file_named), "{status:?}");
     fs::write(&file, NEW)?;
     site.until_attached(&agent);
+    wait::until("the node logs the refusal", PATIENCE, || {
+        a.output().find("rejected")
+    });
     // One line for each refusal: the agent did not try the old cookie again.
     let refused = a.output().matches("rejected").count();
     assert!((1..=2).contains(&refused), "{}", a.output());
