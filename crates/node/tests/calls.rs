@@ -177,9 +177,11 @@ async fn erpc_is_forgotten_after_its_timeout() {
         call(Duration::from_millis(500)).await,
         Err(RpcError::Timeout)
     );
-    for _ in 0..19 {
-        assert!(late.recv_timeout(LIMIT).expect("the peer goes on"));
-    }
+    // The node may still have to answer the peer, so the test must not block the runtime's only thread.
+    let given_up = tokio::task::spawn_blocking(move || {
+        [0; 19].map(|_| late.recv_timeout(LIMIT).expect("the peer goes on"))
+    });
+    assert_eq!(given_up.await.expect("no panic"), [true; 19]);
 }
 
 /// The node asks a new peer for its tick time by `erpc`.

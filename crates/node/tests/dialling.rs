@@ -75,6 +75,8 @@ async fn connection_outlives_the_runtime_that_dialled() {
         runtime.block_on(asked.connect(&there)).unwrap();
     });
     dial.join().unwrap();
+    let connected = || two.connected().contains(one.name());
+    until("the dialled node has the connection", connected).await;
     let (mut here, there) = (one.process(), two.process());
     there.send(&here.pid(), Term::atom("hello")).await.unwrap();
     let heard = timeout(LIMIT, here.recv()).await;

@@ -5,7 +5,7 @@ mod support;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use support::{LIMIT, builder, cookie, name, node, start, target};
+use support::{LIMIT, builder, cookie, name, node, start, target, until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -184,6 +184,8 @@ async fn older_call_does_not_replace_a_later_one() {
     let (proof, _) = greeted.reply(&cookie("monster"), 4712);
     older.write(&proof).await;
     assert!(older.disconnected_in_time().await);
+    // The node writes its acknowledgement before it lists the connection.
+    until("the later call is listed", || !app.connected().is_empty()).await;
     assert_eq!(app.connected(), [name("friend@127.0.0.1")]);
     let event = timeout(Duration::from_millis(50), events.next()).await;
     let down = matches!(event, Ok(Some(NodeEvent::Down { .. })));

@@ -106,7 +106,15 @@ async fn nodeup_and_nodedown_alternate_when_connections_replace_each_other() {
     until("all connections end", || app.connected().is_empty()).await;
     drop(app);
     let mut up = false;
-    while let Ok(Some(event)) = timeout(Duration::from_millis(200), events.next()).await {
+    // The task of a connection publishes its `Down` after the node has stopped listing it.
+    let limit = |up| {
+        if up {
+            LIMIT
+        } else {
+            Duration::from_millis(200)
+        }
+    };
+    while let Ok(Some(event)) = timeout(limit(up), events.next()).await {
         let is_up = matches!(event, NodeEvent::Up { .. });
         assert_ne!(is_up, up, "{event:?} twice");
         up = is_up;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use support::peer::{deaf_peer, peer, pid};
 use support::{LIMIT, builder, epmd, name, node, registered, start, target, tasks, until};
+use tokio::net::TcpSocket;
 use tokio::time::{Instant, timeout};
 use trunkline_etf::Term;
 use trunkline_node::{CallError, DownReason, Message, NodeEvent, NodeType, SendError};
@@ -21,8 +22,14 @@ async fn shutdown_sends_everything_and_leaves_nothing_behind() {
     let mut events = two.monitor_nodes_of(NodeType::All);
     let before = tasks();
     for round in 0..3 {
-        let one = start(registered(&epmd, "one@127.0.0.1")).await;
-        let port = one.port().expect("it listens");
+        // Keeps the port from other tests after the shutdown. With `SO_REUSEADDR` the node can still listen on it.
+        let reserved = TcpSocket::new_v4().expect("a socket");
+        reserved.set_reuseaddr(true).expect("an option");
+        let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        reserved.bind(any).expect("a free port");
+        let addr = reserved.local_addr().expect("bound");
+        let one = registered(&epmd, "one@127.0.0.1");
+        let one = start(one.listen([addr.ip()], addr.port())).await;
         one.connect(&target(&two)).await.expect("it connects");
         let outbox = one.process();
         let large = Term::binary(vec![7; 3 << 20]);
@@ -48,7 +55,6 @@ async fn shutdown_sends_everything_and_leaves_nothing_behind() {
         };
         assert_eq!(reason, DownReason::Closed);
 
-        let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         assert!(TcpStream::connect(addr).is_err());
         let is_free = || epmd.names().iter().all(|entry| entry.alive != "one");
         until("the name is free", is_free).await;

@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use support::peer::{Conn, peer, told};
-use support::{LIMIT, builder, name, node, start, target, tasks, until};
+use support::{LIMIT, builder, connect, name, node, start, target, tasks, until};
 use tokio::time::{sleep, timeout};
 use trunkline_etf::Term;
 use trunkline_node::{Message, Node, NodeEvent, NodeType, Target};
@@ -126,7 +126,7 @@ async fn late_call_of_the_peer_completes_the_dial() {
     let there = Target::new(zed.name().clone()).on_port(port);
     let dial = tokio::spawn(async move { asks.connect(&there).await });
     sleep(limit * 6 / 10).await;
-    zed.connect(&target(&one)).await.unwrap();
+    connect(&zed, &one).await;
     // The last connection wakes the listener, so that it sees `stop`.
     stop.store(true, Ordering::SeqCst);
     drop(TcpStream::connect((Ipv4Addr::LOCALHOST, port)));

@@ -62,7 +62,9 @@ async fn links_behind_a_300_mib_message_keep_the_connection() {
 }
 
 /// It is disconnected when it has read everything and stays silent.
-#[tokio::test(flavor = "multi_thread")]
+///
+/// On one thread, so that the tick time can't run out between `connect` and `send`.
+#[tokio::test]
 async fn silent_peer_that_reads_slowly_stays_connected() {
     const MUCH: usize = 48 << 20;
     let tick = Duration::from_millis(1200);
@@ -125,7 +127,8 @@ async fn silent_peer_that_reads_little_stays_connected() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// On one thread, so that the tick time can't run out between `connect` and `send`.
+#[tokio::test]
 async fn peer_that_reads_nothing_is_disconnected() {
     let tick = Duration::from_millis(400);
     let (target, _open) = deaf_peer();

@@ -10,10 +10,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use pki::Pki;
 use support::{LIMIT, builder, cookie, epmd, name, next, registered, start, until};
+use tokio::time::timeout;
 use trunkline_etf::{Term, atom};
 use trunkline_node::epmd::server::Server;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig, probe};
-use trunkline_node::{Message, Node, NodeBuilder, Target, Tls, TlsBuilder};
+use trunkline_node::{Message, Node, NodeBuilder, NodeEvent, NodeType, Target, Tls, TlsBuilder};
 use trunkline_proto::{Cookie, Reason, Step, TlsFault};
 
 const HOST: &str = "127.0.0.1";
@@ -47,6 +48,20 @@ async fn probe_two(epmd: &Server, tls: Option<Tls>) -> Probe {
         ..ProbeConfig::new(name("probe@127.0.0.1"))
     };
     probe(&config, &Target::new(name("two@127.0.0.1"))).await
+}
+
+/// As [`probe_two`]. After a success it waits until `two` has dropped the connection: until then `two` answers the next
+/// probe with `alive`.
+async fn reach(epmd: &Server, two: &Node, tls: Option<Tls>) -> Probe {
+    let mut events = two.monitor_nodes_of(NodeType::All);
+    let found = probe_two(epmd, tls).await;
+    if found.result.is_ok() {
+        let up = timeout(LIMIT, events.next()).await;
+        assert!(matches!(up, Ok(Some(NodeEvent::Up { .. }))), "{up:?}");
+        let down = timeout(LIMIT, events.next()).await;
+        assert!(matches!(down, Ok(Some(NodeEvent::Down { .. }))), "{down:?}");
+    }
+    found
 }
 
 fn fault(probe: Probe) -> TlsFault {
@@ -178,14 +193,14 @@ async fn server_name_option_replaces_the_host_to_verify() {
     let (pki, epmd) = (Pki::new(), epmd());
     pki.issue("elsewhere", "app.example.com");
     let tls = options(&pki, "elsewhere").build().expect("usable");
-    let _two = tls_node(&epmd, "two@127.0.0.1", Some(tls)).await;
+    let two = tls_node(&epmd, "two@127.0.0.1", Some(tls)).await;
     let ours = || Tls::builder().cacertfile(pki.path("ca.pem"));
     for good in [
         ours().server_name(None),
         ours().server_name(Some("App.example.com")),
         ours().verify(false),
     ] {
-        let found = probe_two(&epmd, Some(good.build().expect("usable"))).await;
+        let found = reach(&epmd, &two, Some(good.build().expect("usable"))).await;
         found.result.expect("reached");
     }
     let bad = ours().server_name(Some("other.example.com"));
@@ -231,13 +246,17 @@ async fn silent_plain_node_is_told_from_a_dead_one() {
     let pki = Pki::new();
     let tls = Tls::builder().cacertfile(pki.path("ca.pem"));
     let config = ProbeConfig {
-        timeout: Duration::from_secs(3),
+        timeout: LIMIT,
         tls: Some(tls.build().expect("usable")),
         ..ProbeConfig::new(name("probe@127.0.0.1"))
     };
     let plain = probe(&config, &silent(Some(b"\0\x03sok"))).await;
     assert_eq!(plain.result.unwrap_err(), Reason::TlsNotSpoken);
-    let dead = probe(&config, &silent(None)).await;
+    let short = ProbeConfig {
+        timeout: Duration::from_secs(3),
+        ..config.clone()
+    };
+    let dead = probe(&short, &silent(None)).await;
     let step = Step::Tls;
     assert_eq!(dead.result.unwrap_err(), Reason::Timeout { step });
     let web = probe(&config, &web_server()).await;
@@ -265,7 +284,7 @@ async fn renewed_certificate_is_used_for_the_next_connection() {
     let (pki, epmd) = (Pki::new(), epmd());
     pki.issue_until("node", HOST, 2020);
     let theirs = options(&pki, "node").build().expect("usable");
-    let _two = tls_node(&epmd, "two@127.0.0.1", Some(theirs)).await;
+    let two = tls_node(&epmd, "two@127.0.0.1", Some(theirs)).await;
     let ours = || {
         let ours = Tls::builder().cacertfile(pki.path("ca.pem"));
         Some(ours.build().expect("usable"))
@@ -275,10 +294,10 @@ async fn renewed_certificate_is_used_for_the_next_connection() {
         TlsFault::TheirExpired
     );
     pki.issue("node", HOST);
-    probe_two(&epmd, ours()).await.result.expect("renewed");
+    reach(&epmd, &two, ours()).await.result.expect("renewed");
     // Files that are being written are ignored: the last good ones are used.
     std::fs::write(pki.path("node.key"), "half of a k").expect("written");
-    probe_two(&epmd, ours())
+    reach(&epmd, &two, ours())
         .await
         .result
         .expect("the last good one");
@@ -412,7 +431,7 @@ async fn server_chain_may_be_as_long_as_depth_says() {
         .certfile(near.path("chain.pem"))
         .keyfile(near.path("node.key"));
     let shows = theirs.build().expect("usable");
-    let _two = tls_node(&epmd, "two@127.0.0.1", Some(shows)).await;
+    let two = tls_node(&epmd, "two@127.0.0.1", Some(shows)).await;
     let with_depth = |depth: &str| {
         let ca = root.path("ca.pem");
         let client = format!("[{{client, [{{cacertfile, {ca:?}}}{depth}]}}].");
@@ -421,7 +440,7 @@ async fn server_chain_may_be_as_long_as_depth_says() {
         Tls::from_optfile(file).expect("usable")
     };
     for depth in ["", ", {depth, 3}", ", {depth, 2}"] {
-        let reached = probe_two(&epmd, Some(with_depth(depth))).await.result;
+        let reached = reach(&epmd, &two, Some(with_depth(depth))).await.result;
         reached.unwrap_or_else(|why| panic!("{depth}: {why}"));
     }
     for depth in [", {depth, 1}", ", {depth, 0}"] {

@@ -201,11 +201,10 @@ async fn panic_in_an_attempt_counts_as_a_failure() {
 
 #[tokio::test]
 async fn an_unhealthy_peer_is_connected_once_its_port_answers() {
-    let port = {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        listener.local_addr().unwrap().port()
-    };
-    let stage = Stage::checked(port);
+    // Refuses connections until it listens, and keeps the port from other tests.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let stage = Stage::checked(socket.local_addr().unwrap().port());
     let mut events = stage.cluster.events();
     stage.attach();
     stage.list(&["me@h", "a@127.0.0.1"]).await;
@@ -216,7 +215,7 @@ async fn an_unhealthy_peer_is_connected_once_its_port_answers() {
         }
     }
     assert!(stage.member.dialled().is_empty());
-    let _listener = std::net::TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let _listener = socket.listen(128).unwrap();
     until(|| stage.cluster.status().engine.connected() == 1).await;
 }
 

@@ -60,6 +60,8 @@ async fn three_nodes_connect_and_a_restarted_one_rejoins() {
             .all(|cluster| cluster.status().engine.connected() == 1)
     })
     .await;
+    // The node gives its name back in a task of its own.
+    until(|| epmd.names().iter().all(|entry| entry.alive != "n2")).await;
     clusters.push(start(&epmd, 2).await);
     until_whole(&clusters).await;
 }

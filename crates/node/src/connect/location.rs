@@ -148,9 +148,10 @@ mod tests {
     /// A node that EPMD at `::1` knows and whose port is closed. It ends when `Held` is dropped.
     async fn closed_port() -> (Server, (client::Held, Socket), Location) {
         let epmd = Server::bind(&["[::1]:0".parse().unwrap()]).unwrap();
-        // Refuses connections, and keeps the port from other programs.
+        // Refuses connections, and keeps the port from other tests on both address families: `open` dials both.
         let closed = Socket::new(Domain::IPV6, Type::STREAM, None).unwrap();
-        let any = SocketAddr::from((Ipv6Addr::LOCALHOST, 0));
+        closed.set_only_v6(false).unwrap();
+        let any = SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0));
         closed.bind(&any.into()).unwrap();
         let port = closed.local_addr().unwrap().as_socket().unwrap().port();
         let registration = Registration::new("app", port, NodeType::HIDDEN);
@@ -179,12 +180,15 @@ mod tests {
     #[tokio::test]
     async fn closed_port_of_a_node_that_ends_is_port_unreachable() {
         let (_epmd, (held, _closed), location) = closed_port().await;
-        let open = location.open(Instant::now() + LIMIT);
-        let end = async {
-            tokio::time::sleep(ENDING / 4).await;
-            drop(held);
-        };
-        let (result, ()) = tokio::join!(open, end);
-        assert_eq!(result.err().unwrap().code(), "port_unreachable");
+        let mut open = std::pin::pin!(location.open(Instant::now() + LIMIT));
+        // After a stall both timers are due. `open` is not polled again until the name is free.
+        tokio::select! {
+            biased;
+            () = tokio::time::sleep(ENDING / 4) => {}
+            result = &mut open => panic!("it does not wait for the node to end: {result:?}"),
+        }
+        let released = tokio::time::timeout(LIMIT, held.release()).await;
+        released.expect("the name is free");
+        assert_eq!(open.await.err().unwrap().code(), "port_unreachable");
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use trunkline_etf::{Term, atom, term};
 use trunkline_node::{Exception, Message, Node, RpcError, Typed};
 
-use crate::support::{LIMIT, exit_of, next, pair, trapping};
+use crate::support::{LIMIT, connect, exit_of, next, node, pair, trapping};
 
 async fn call(from: &Node, to: &Node, function: &str) -> Result<Term, RpcError> {
     from.erpc(to.name(), "m", function, vec![term!(1)], LIMIT)
@@ -46,7 +46,9 @@ async fn results_and_exceptions_reach_remote_and_local_callers() {
 
 #[tokio::test]
 async fn calls_above_the_limit_fail_until_one_ends() {
-    let (one, two) = pair().await;
+    // Not `pair`: its question for the tick time is a call too, and would count against the limit.
+    let (one, two) = (node("one@127.0.0.1").await, node("two@127.0.0.1").await);
+    connect(&one, &two).await;
     two.export("m", "wait", async |_, mut process| {
         Ok(next(&mut process).await.into_term())
     });
