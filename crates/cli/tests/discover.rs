@@ -83,7 +83,7 @@ fn health_checks_pass_or_fail() {
     let check = |port: u16| {
         let text = format!(
             "[topologies.list]\nstrategy = 'epmd'\nhosts = ['a@127.0.0.1', 'b@127.0.0.1']\n\
-             health_check = {{ type = 'tcp', port = {port} }}\n"
+             health_check = {{ type = 'tcp', port = {port}, timeout = '60s' }}\n"
         );
         let (_dir, mut command) = with_config(&text, "discover --json");
         seen(&mut command).replace(&port.to_string(), "PORT")
@@ -198,12 +198,13 @@ fn refusing() -> u16 {
             assert!(stream.read(&mut head).unwrap() > 0);
             let body = r#"{"id":"Unauthorized","message":"Unable to authenticate you"}"#;
             let length = body.len();
+            // The client closes a connection to the metadata service after a second without an answer.
             write!(
                 stream,
                 "HTTP/1.1 401 Unauthorized\r\ncontent-type: application/json\r\n\
                  content-length: {length}\r\nconnection: close\r\n\r\n{body}"
             )
-            .unwrap();
+            .ok();
         }
     });
     port

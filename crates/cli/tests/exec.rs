@@ -417,8 +417,9 @@ fn existing_flags_are_not_added_again() {
     );
 
     let flag = "-proto_dist inet6_tcp";
+    // A node has only one agent, so no other test uses this name.
     let adds = |env_sh: &str, vm_args: &str| {
-        seen("--name app@fdaa::1", env_sh, vm_args, "").contains(&format!("stdout: {flag}"))
+        seen("--name flags@fdaa::1", env_sh, vm_args, "").contains(&format!("stdout: {flag}"))
     };
     assert!(adds("", ""));
     assert!(!adds("", flag));
@@ -645,9 +646,10 @@ fn cmd_is_not_started_without_a_name() {
 #[test]
 fn ctrl_c_reaches_cmd_once() {
     let host = Host::new();
+    // The shell delays a trap until `read` returns when the signal comes just before the system call.
     host.script(
         "cmd",
-        "#!/bin/sh\ntrap 'echo int' INT; trap 'echo term; exit 5' TERM\ntty; echo ready\nuntil read line; do :; done; echo \"got $line\"; read line; exit 6\n",
+        "#!/bin/sh\ntrap 'echo int; int=1' INT; trap 'echo term; exit 5' TERM\ntty; echo ready\nuntil [ \"$int\" ]; do sleep 0.02; done\nuntil read line; do :; done; echo \"got $line\"; read line; exit 6\n",
     );
     let inner = format!("exec {} --log-level warn exec -- ./cmd", util::TRUNKLINE);
     let mut command = Command::new("/usr/bin/script");

@@ -20,7 +20,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use util::{FLY_GUIDE, TRUNKLINE, texts};
+use util::{FLY_GUIDE, TRUNKLINE, free_port, texts, write_program};
 
 /// A fenced block.
 #[derive(Debug)]
@@ -159,6 +159,8 @@ fn starts_the_release(
     let at = |word: &String| word.replace("/app", app.to_str().unwrap());
     let words: Vec<_> = words.iter().map(at).collect();
     let mut command = host.command(TRUNKLINE);
+    // Parallel tests have the same node name, and a name has only one agent for each EPMD port.
+    command.env("ERL_EPMD_PORT", free_port().to_string());
     // The empty query switches discovery off.
     let output = command
         .args(&words[1..])
@@ -271,7 +273,7 @@ impl Host {
     fn file(&self, name: &str, text: &str, mode: u32) {
         let path = self.dir.path().join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
+        write_program(&path, text);
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
     }
 

@@ -83,7 +83,7 @@ fn start(host: &Host, script: Option<&str>) -> Running {
 
 /// A release that notifies systemd, written in Perl.
 const SENDS: &str = r#"
-    trap 'kill $!; exit 0' TERM
+    trap 'exit 0' TERM
     echo "watchdog: $WATCHDOG_USEC for ${WATCHDOG_PID:-any process}"
     perl -MSocket -e '
         socket(my $to, AF_UNIX, SOCK_DGRAM, 0) or die $!;
@@ -91,7 +91,7 @@ const SENDS: &str = r#"
         for ("READY=1\nMAINPID=$$\nSTATUS=up", "BARRIER=1", "WATCHDOG=1") {
             send($to, $_, 0, pack_sockaddr_un($name)) or die $!;
         }'
-    sleep 60 & wait
+    while :; do sleep 0.05; done
 "#;
 
 #[test]

@@ -43,13 +43,14 @@ impl Api {
                     true => answer.lock().unwrap().clone(),
                     false => (404, String::new()),
                 };
+                // The client closes a connection to the metadata service after a second without an answer.
                 write!(
                     stream,
                     "HTTP/1.1 {status} X\r\ncontent-type: application/json\r\n\
                      content-length: {}\r\nconnection: close\r\n\r\n{body}",
                     body.len()
                 )
-                .unwrap();
+                .ok();
             }
         });
         this
@@ -165,7 +166,7 @@ fn json_reports_peers_and_health() {
     let open = TcpListener::bind("127.0.0.2:0").unwrap();
     let port = open.local_addr().unwrap().port();
     api.say(200, droplets(&[2]));
-    let check = format!("health_check = {{ type = 'tcp', port = {port} }}\n");
+    let check = format!("health_check = {{ type = 'tcp', port = {port}, timeout = '60s' }}\n");
     let mut watching = Watching::start(&api, &check, "--json");
     let found = watching.json();
     assert_eq!(found["event"], "found");

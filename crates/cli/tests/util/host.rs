@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use super::{seen, trunkline};
+use super::{seen, trunkline, write_program};
 
 /// The number of hosts that this process has made.
 static HOSTS: AtomicU32 = AtomicU32::new(0);
@@ -45,7 +45,7 @@ impl Host {
     pub(crate) fn script(&self, file: &str, text: &str) -> PathBuf {
         let path = self.path(file);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
+        write_program(&path, text);
         fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
         path
     }

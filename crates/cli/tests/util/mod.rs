@@ -11,11 +11,14 @@ pub(crate) mod host;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::{Read as _, Write as _};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
+
+use rustix::net::sockopt::set_socket_reuseaddr;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with};
 
 /// The binary under test.
 pub(crate) const TRUNKLINE: &str = env!("CARGO_BIN_EXE_trunkline");
@@ -83,8 +86,23 @@ pub(crate) fn free_port() -> u16 {
     (0..EACH)
         .map(|_| first + NEXT.fetch_add(1, Ordering::Relaxed) % EACH)
         .map(|port| u16::try_from(port).unwrap())
-        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .find(|port| is_free(*port))
         .expect("a hundred ports are not all taken")
+}
+
+/// Binds the port without listening. A child of another test inherits the socket until its `exec`. A listening copy would keep the
+/// port taken and accept connections.
+fn is_free(port: u16) -> bool {
+    let flags = SocketFlags::CLOEXEC;
+    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, flags, None).unwrap();
+    set_socket_reuseaddr(&socket, true).unwrap();
+    bind(&socket, &SocketAddr::from(([127, 0, 0, 1], port))).is_ok()
+}
+
+/// Writes a file that may be executed. A shell writes it, because a child of another test would inherit this process's descriptor
+/// until its `exec`. Linux refuses to execute a file that is open for writing (`ETXTBSY`).
+pub(crate) fn write_program(path: &Path, text: &str) {
+    stdout(sh("printf %s \"$1\" >\"$0\"").arg(path).arg(text));
 }
 
 /// stdout of a command that must succeed.
@@ -134,7 +152,8 @@ impl Metadata {
                 };
                 log.lock().unwrap().push(path);
                 let length = body.len();
-                write!(stream, "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}").unwrap();
+                // The client closes the connection after a second without an answer, and retries.
+                write!(stream, "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}").ok();
             }
         });
         Self { url, asked }
