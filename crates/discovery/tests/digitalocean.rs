@@ -345,6 +345,8 @@ async fn only_active_droplets_count() {
 
 #[tokio::test]
 async fn self_is_known_by_id_which_is_asked_for_once() {
+    // The strategy waits only one second for the id.
+    support::ignore_stalls();
     let body = page(
         &[
             droplet(7, "web", &[("private", "10.0.0.7")], &[]),

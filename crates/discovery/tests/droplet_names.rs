@@ -55,6 +55,8 @@ fn nodes(report: &Report) -> Vec<&str> {
 
 #[tokio::test]
 async fn the_listing_and_the_droplet_itself_fill_a_template_alike() {
+    // The strategy waits only one second for the id.
+    support::ignore_stalls();
     for (naming, expected) in [
         ("{name}", "example-com@10.128.192.124"),
         ("app-{tags.env}", "app-prod@10.128.192.124"),

@@ -46,6 +46,8 @@ async fn closed() -> SocketAddr {
 
 #[tokio::test]
 async fn each_server_is_reported_with_its_own_failure() {
+    // Each server gets only a share of the remaining time.
+    support::ignore_stalls();
     let (broken, private, odd) = (code(2).await, code(5).await, code(9).await);
     let silent = DnsServer::start(|_, _| Answer::Silence).await;
     let closed = closed().await;
@@ -92,6 +94,8 @@ async fn each_server_is_reported_with_its_own_failure() {
 
 #[tokio::test]
 async fn next_server_is_asked_when_one_fails() {
+    // The resolver repeats a query whose answer is late.
+    support::ignore_stalls();
     for bad in [
         Answer::Code(2),
         Answer::Code(5),
@@ -115,6 +119,8 @@ async fn next_server_is_asked_when_one_fails() {
 
 #[tokio::test]
 async fn no_record_of_a_type_is_an_answer_and_a_name_must_be_one() {
+    // The resolver repeats a query whose answer is late.
+    support::ignore_stalls();
     let server = DnsServer::start(|_, _| Answer::Records(Vec::new())).await;
     let resolver = resolver(&[server.address]);
     assert_eq!(
@@ -142,6 +148,8 @@ async fn no_record_of_a_type_is_an_answer_and_a_name_must_be_one() {
 
 #[tokio::test]
 async fn three_hundred_addresses_come_over_tcp() {
+    // The resolver repeats a query whose answer is late.
+    support::ignore_stalls();
     let all: Vec<IpAddr> = (0..300u16)
         .map(|n| [10, 0, (n >> 8) as u8, n as u8].into())
         .collect();
@@ -376,6 +384,8 @@ async fn services_and_texts() {
 
 #[tokio::test]
 async fn answers_are_cached_for_their_ttl_and_polls_bypass_the_cache() {
+    // The resolver repeats a query whose answer is late.
+    support::ignore_stalls();
     let server = DnsServer::serve(|asked| {
         let ttl = if asked.name == "kept.internal" { 60 } else { 0 };
         vec![Rr::address(&asked.name, "10.0.0.1").ttl(ttl)].into()
@@ -400,6 +410,8 @@ async fn answers_are_cached_for_their_ttl_and_polls_bypass_the_cache() {
 
 #[tokio::test]
 async fn a_lookup_ends_in_time_whatever_the_servers_do() {
+    // Each server gets only a share of the remaining time.
+    support::ignore_stalls();
     // Each of them delays the answer in its own way.
     let drip = DnsServer::serve(|asked| {
         let mut stray = asked.question.clone();

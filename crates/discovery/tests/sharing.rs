@@ -88,6 +88,8 @@ fn droplets(hosts: &[u8]) -> Reply {
 
 #[tokio::test]
 async fn one_agent_asks_and_each_finds_itself_in_the_answer() {
+    // The second agent asks for itself when the first one's answer is late.
+    support::ignore_stalls();
     let site = Site::default();
     let api = api(|_| droplets(&[1, 2])).await;
     let mut first = Agent::start(&site, &api, "app@10.0.0.1", "one");

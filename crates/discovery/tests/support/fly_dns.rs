@@ -40,6 +40,8 @@ pub struct FlyDns {
 
 impl FlyDns {
     pub async fn start(machines: &[&str]) -> Self {
+        // The strategy waits only one second for labels.
+        super::ignore_stalls();
         let zone: Arc<Mutex<Zone>> = Arc::default();
         let script = Arc::clone(&zone);
         let server = DnsServer::serve(move |asked| script.lock().unwrap().answer(asked)).await;

@@ -14,6 +14,7 @@ pub mod redis;
 pub mod tailscale;
 pub mod tls;
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use epmd::Hosts;
@@ -28,11 +29,30 @@ pub const DEADLINE: Duration = Duration::from_secs(20);
 
 thread_local! {
     static HOSTS: Hosts = Hosts::default();
+    static IGNORES_STALLS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// The port mappers of this test, which has its own thread.
 pub fn hosts() -> Hosts {
     HOSTS.with(Clone::clone)
+}
+
+/// Advances this test's clock in steps of 10 ms, so that a stall of the thread expires no timeout.
+/// For tests whose servers run on the same runtime. A second call changes nothing.
+///
+/// A paused clock alone jumps to the next timer while an answer is in a socket. Tokio doesn't let it
+/// jump while a blocking task runs.
+pub fn ignore_stalls() {
+    if IGNORES_STALLS.replace(true) {
+        return;
+    }
+    tokio::time::pause();
+    tokio::spawn(async {
+        let wait = || std::thread::sleep(Duration::from_millis(5));
+        while tokio::task::spawn_blocking(wait).await.is_ok() {
+            tokio::time::advance(Duration::from_millis(10)).await;
+        }
+    });
 }
 
 pub fn cx() -> BuildCx {

@@ -72,13 +72,14 @@ async fn talk(
     while socket.read_u8().await? == b'Q' {
         let query = String::from_utf8_lossy(&body(&mut socket).await?).into_owned();
         let mut answer = message(b'C', b"DONE\0");
-        answer.extend(&ready);
         if query.starts_with("LISTEN") {
             for name in &names {
                 let told = format!("\0\0\0\x01{channel}\0{name}\0");
                 answer.extend(message(b'A', told.as_bytes()));
             }
         }
+        // After the notifications, so that the client has read them all when `LISTEN` returns.
+        answer.extend(&ready);
         log.lock()
             .unwrap()
             .push(query.trim_end_matches('\0').into());
