@@ -243,6 +243,9 @@ impl Peer {
         match (self.via, why) {
             (Some(_), RpcError::Disconnected) => "check that the tunnel and the node still run",
             (None, RpcError::Disconnected) => "check that the node still runs, and look at its log",
+            (_, RpcError::Timeout) => {
+                "the node is busy or frozen: give a longer --timeout, or look at its host"
+            }
             _ => "look at that node's log; only BEAM nodes can be asked",
         }
     }

@@ -205,3 +205,21 @@ fn frozen_node_is_noticed_before_a_long_timeout() -> Result<()> {
     assert!(said.err.contains("may have run"), "{said:?}");
     Ok(())
 }
+
+#[test]
+fn node_that_freezes_during_the_call_is_named_as_the_cause() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let node = Otp::on(&host, Release::Otp25, NODE, COOKIE, &[])?;
+    let text = r#"os:cmd("kill -STOP " ++ os:getpid())"#;
+    let said = Said::of(&mut trunkline(
+        &host,
+        &["rpc", NODE, text, "--timeout", "10s"],
+    ))?;
+    node.signal(Signal::CONT);
+    assert_eq!(said.code, 1, "{said:?}");
+    for words in ["may still run", "the node is busy or frozen"] {
+        assert!(said.err.contains(words), "{said:?}");
+    }
+    Ok(())
+}
