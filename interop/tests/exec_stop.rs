@@ -152,11 +152,11 @@ fn a_node_that_drains_is_told_once() -> Result<()> {
     let desk = desk(&epmd, name)?;
     fs::write(desk.dir().join("drains.erl"), DRAINS)?;
     let start = "{ok, drains} = c:c(drains), drains:start().";
-    let mut process = exec(&desk, &["erl", "-noinput", "-eval", start])?;
+    let mut command = desk.command(&[EXEC, &["erl", "-noinput", "-eval", start]].concat());
+    command.env("TRUNKLINE_LOG", "debug");
+    let mut process = Process::start(command, desk.dir().join("exec.log"))?;
     until_says(&process, "handles signals");
-    until_says(&process, "INFO attached");
-    // What the agent waits for once it sees the node.
-    thread::sleep(Duration::from_secs(1));
+    until_says(&process, "the node is up");
     process.signal(Signal::TERM);
     let ended = process.wait(PATIENCE);
     let log = process.output();

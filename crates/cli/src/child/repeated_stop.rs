@@ -57,6 +57,7 @@ impl RepeatedStop {
 
     /// The node is up and handles signals from now on.
     pub(crate) fn node_is_up(&mut self, child: &Child) {
+        tracing::debug!("the node is up, so a signal to stop is sent only once");
         self.node_is_up = true;
         self.deadline = None;
         if let Some(signal) = self.signal.take() {
