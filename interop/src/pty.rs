@@ -34,6 +34,8 @@ impl Pty {
         // Only a controlling terminal sends signals for Ctrl-C and for a new size.
         let child = Command::new("setsid")
             .arg("--ctty")
+            // Under `nohup` the command would inherit an ignored SIGHUP.
+            .args(["env", "--default-signal"])
             .arg(command.get_program())
             .args(command.get_args())
             .env_clear()
