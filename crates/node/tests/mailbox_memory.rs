@@ -111,7 +111,8 @@ async fn slow_process_throttles_its_senders(by_alias: bool) {
     let mut slow = two.process();
     let before = bytes_in_use();
     let (pid, alias) = (slow.pid(), slow.alias(AliasMode::Explicit));
-    let (told, sent, count) = (Arc::new(AtomicUsize::new(0)), 32 << 10, 2_000);
+    // 125 MiB: twice what the budget, the throttled reads and socket buffers of 32 MiB take together.
+    let (told, sent, count) = (Arc::new(AtomicUsize::new(0)), 32 << 10, 4_000);
     let counter = Arc::clone(&told);
     one.spawn(async move |process| {
         let binary = Term::binary(vec![7; sent]);
