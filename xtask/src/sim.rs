@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::run::{cargo, shown};
 
-const PACKAGE: [&str; 3] = ["--release", "--package", "trunkline-sim"];
+const PACKAGE: [&str; 4] = ["--profile", "sim", "--package", "trunkline-sim"];
 
 /// Plays scenarios from seeds; `rest` goes to the program. Without arguments also the test that takes too long
 /// without optimized code.

@@ -12,7 +12,8 @@ use trunkline_reconcile::{Action, Config, Engine};
 
 use crate::joiner::{Done, Joiner};
 use crate::otp::What;
-use crate::world::{Line, Rule, Shared};
+use crate::shared::Shared;
+use crate::world::{Line, Rule};
 use task::{Goal, Task};
 
 pub(crate) use task::{Seen, closed, probe};
@@ -62,7 +63,7 @@ pub(crate) enum Wake {
     AgentLink(usize, bool),
     /// The joiner with this number goes on.
     Joiner(u64, Done),
-    /// A node reported this while the host was frozen.
+    /// A node reports this.
     Reported(What),
 }
 
@@ -71,6 +72,9 @@ pub(crate) const ANY: u64 = 0;
 
 /// How often a node that doesn't run is looked for.
 const ATTACH_RETRY: Duration = Duration::from_secs(1);
+
+/// The same in the first seconds of an agent.
+const START_LOOK: Duration = Duration::from_millis(250);
 
 /// The time for a request to the agent's own node, or for a probe that is answered.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -99,7 +103,7 @@ impl Agent {
         };
         let wait = shared
             .chance
-            .between(Duration::ZERO, ATTACH_RETRY, &[life, 4]);
+            .between(Duration::ZERO, START_LOOK, &[life, 4]);
         agent.wake(shared, wait, Wake::Attach);
         agent.wake(shared, wait, Wake::Ask);
         agent
@@ -139,7 +143,7 @@ impl Agent {
             }
             Wake::Attach => self.attach(shared),
             Wake::Probe(task, packet) => self.probe(task, packet, shared),
-            Wake::Links if self.attached => {
+            Wake::Links if self.attached && shared.otp.responds(self.node) => {
                 let links = self.links(shared);
                 self.engine.audit(now, &links);
             }
@@ -168,7 +172,7 @@ impl Agent {
     }
 
     /// A node reports something.
-    pub(crate) fn node_event(&mut self, what: What, shared: &mut Shared) {
+    fn node_event(&mut self, what: What, shared: &mut Shared) {
         match what {
             What::Answer {
                 ticket,
@@ -188,7 +192,6 @@ impl Agent {
             }
             What::Up(_) | What::Down(..) => {}
         }
-        self.settle(shared);
     }
 
     /// A link of the node came up, or was lost for this reason.
@@ -304,9 +307,12 @@ impl Agent {
                 shared.otp.leave(self.node);
                 self.engine.leave_result(now, &topology, Ok(()));
             }
-            // Every node has an agent.
             Action::FindAgents { leaver, among } => {
-                let found = among.into_iter().map(|peer| (peer, true)).collect();
+                let has_agent = |peer: NodeName| {
+                    let node = shared.number_of(&peer)?;
+                    Some((peer, shared.has_agent[node]))
+                };
+                let found = among.into_iter().filter_map(has_agent).collect();
                 self.engine.agents(now, &leaver, &found);
             }
             Action::AskLeave { peer } => {

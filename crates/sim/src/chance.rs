@@ -32,6 +32,33 @@ impl Chance {
     }
 }
 
+/// Draws one number after the other.
+pub(crate) struct Generator {
+    chance: Chance,
+    drawn: u64,
+}
+
+impl Generator {
+    pub(crate) const fn new(seed: u64) -> Self {
+        let chance = Chance::new(seed);
+        Self { chance, drawn: 0 }
+    }
+
+    /// A number from `low` to `high`.
+    pub(crate) fn from(&mut self, low: usize, high: usize) -> usize {
+        self.drawn += 1;
+        low + self.chance.below(high - low + 1, &[self.drawn, 5])
+    }
+
+    pub(crate) fn once_in(&mut self, times: usize) -> bool {
+        self.from(1, times) == 1
+    }
+
+    pub(crate) fn seconds(&mut self, low: usize, high: usize) -> Duration {
+        Duration::from_millis(self.from(low * 1000, high * 1000) as u64)
+    }
+}
+
 /// The finalizer of SplitMix64.
 const fn mix(z: u64) -> u64 {
     let z = z.wrapping_add(0x9E37_79B9_7F4A_7C15);

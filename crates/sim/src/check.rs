@@ -24,7 +24,7 @@ pub struct Outcome {
 }
 
 /// The limit for a cold start.
-const START: Duration = Duration::from_secs(60);
+pub(crate) const START: Duration = Duration::from_secs(60);
 
 /// The mesh must be complete this long after the last fault.
 pub const WHOLE: Duration = Duration::from_secs(60);
@@ -101,7 +101,7 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
 }
 
 /// How long it takes until the mesh is complete and stays so.
-fn settle(world: &mut World) -> Option<Duration> {
+pub(crate) fn settle(world: &mut World) -> Option<Duration> {
     let start = world.now();
     // Nodes notice a short fault when it is over: the mesh may be torn once more.
     for _ in 0..2 {

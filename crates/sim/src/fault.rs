@@ -55,6 +55,25 @@ pub enum Fault {
     Freeze(usize),
     /// The clock of the agent jumps ahead.
     ClockStep(usize, Duration),
+    /// The node greets and accepts links, but answers no call.
+    Busy(usize),
+    /// The handshake of the two nodes fails although TCP passes. Links go on.
+    Handshake(usize, usize),
+    /// The node starts and is listed. It stays.
+    Arrival(usize),
+    /// The same for a node without an agent.
+    BareArrival(usize),
+    /// The host loses its power and leaves the list, for good.
+    PowerLoss(usize),
+    /// The node ends and leaves the list, for good.
+    Retirement(usize),
+    /// The first node starts, visible, unlisted and without an agent, and connects to the second
+    /// once. It ends with the fault.
+    Visitor(usize, usize),
+    /// The same, but it calls the second node every second.
+    Laptop(usize, usize),
+    /// These nodes start as a mesh of another cluster with the same cookie. They end with the fault.
+    Foreign(Vec<usize>),
 }
 
 impl Fault {
@@ -131,8 +150,26 @@ impl Cluster for Otp {
         match fault {
             Fault::Guard(from, to) => self.set_guarded(*from, *to, true),
             Fault::Delay(node, by) => self.delay(*node, *by),
-            Fault::Restart(node) => self.kill(*node),
+            Fault::Restart(node) | Fault::Retirement(node) => self.kill(*node),
             Fault::Freeze(node) => self.freeze(*node),
+            Fault::Busy(node) => self.set_busy(*node, true),
+            Fault::Handshake(one, other) => self.set_mismatched(*one, *other, true),
+            Fault::Arrival(node) | Fault::BareArrival(node) => self.start(*node),
+            Fault::PowerLoss(node) => self.power_off(*node),
+            Fault::Visitor(node, member) => {
+                self.start(*node);
+                self.call(*node, *member);
+            }
+            Fault::Laptop(node, member) => {
+                self.start(*node);
+                self.keep_calling(*node, *member);
+            }
+            Fault::Foreign(nodes) => {
+                nodes.iter().for_each(|node| self.start(*node));
+                for pair in nodes.windows(2) {
+                    self.call(pair[0], pair[1]);
+                }
+            }
             _ => {}
         }
     }
@@ -146,6 +183,10 @@ impl Cluster for Otp {
             Fault::Delay(node, _) => self.delay(*node, Duration::ZERO),
             Fault::Restart(node) => self.start(*node),
             Fault::Freeze(node) => self.thaw(*node),
+            Fault::Busy(node) => self.set_busy(*node, false),
+            Fault::Handshake(one, other) => self.set_mismatched(*one, *other, false),
+            Fault::Visitor(node, _) | Fault::Laptop(node, _) => self.kill(*node),
+            Fault::Foreign(nodes) => nodes.iter().for_each(|node| self.kill(*node)),
             _ => {}
         }
     }

@@ -9,7 +9,8 @@ use trunkline_reconcile::healing::{Ask, Healing, Mesh};
 
 use crate::agent::{Seen, Wake, closed, probe};
 use crate::otp::Ticket;
-use crate::world::{Line, Shared};
+use crate::shared::Shared;
+use crate::world::Line;
 
 /// Joins peers to the mesh of one node.
 #[derive(Clone, Debug)]

@@ -5,9 +5,12 @@
 //! |---|---|
 //! | `scenario` | makes a cluster and its faults from a seed: start here |
 //! | `check` | plays a scenario, and says which rules were broken |
+//! | `trouble` | makes a common fault from a seed, for the yardstick |
+//! | `yardstick`, `meter` | plays it with agents and with plain dialling, and compares the figures |
 //! | `fault`, `source` | the faults, as values |
-//! | `world` | the cluster: its clock, its nodes and their agents |
+//! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
 //! | `agent`, `joiner` | one agent: the real engine and the real `Healing`, driven as `crates/cluster` drives them |
+//! | `plain` | plain dialling: what libcluster does in place of an agent |
 //! | `otp`, `network` | the model of OTP nodes and of the paths between them |
 //! | `schedule`, `chance`, `names` | events by time, randomness from a seed, node names by number |
 
@@ -16,16 +19,24 @@ mod chance;
 mod check;
 mod fault;
 mod joiner;
+mod meter;
 mod names;
 mod network;
 pub mod otp;
+mod plain;
 mod scenario;
 mod schedule;
+mod shared;
 mod source;
+mod trouble;
 mod world;
+mod yardstick;
 
 pub use check::{Outcome, WHOLE, check, trace};
 pub use fault::{Cluster, Fault, TimedFault};
+pub use meter::Figures;
 pub use scenario::Scenario;
 pub use source::Answers;
+pub use trouble::{Case, Trouble};
 pub use world::{Line, Rule, Said, World};
+pub use yardstick::{Comparison, HEALTHY, Played};

@@ -1,37 +1,44 @@
 //! Plays many scenarios: `cargo xtask sim`.
 
-use std::panic;
+use std::panic::{self, RefUnwindSafe};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use trunkline_sim::{Outcome, Rule, Scenario, TimedFault, check, trace};
+use trunkline_sim::{Case, Comparison, Rule, Scenario, TimedFault, Trouble, check, trace};
 
-const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--seed S] [--rule lead|redial]";
+const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases] [--seed S] [--case S] \
+                     [--rule lead|redial|plain]";
 
-/// One scenario in this many may cost a few links. [`Outcome::wrong`] has the limit.
+/// One scenario in this many may cost a few links. [`trunkline_sim::Outcome::wrong`] has the limit.
 const RARE: u64 = 1000;
 
 fn main() -> ExitCode {
-    let (mut seeds, mut seed, mut rule) = (10_000, None, Rule::Lead);
+    let (mut seeds, mut seed, mut case, mut rule) = (10_000, None, None, Rule::Lead);
+    let (mut scenarios, mut cases) = (true, true);
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
         let value = args.next().unwrap_or_default();
         match (option.as_str(), value.as_str(), value.parse()) {
             ("--seeds", _, Ok(number)) => seeds = number,
             ("--seed", _, Ok(number)) => seed = Some(number),
+            ("--case", _, Ok(number)) => case = Some(number),
+            ("--only", "scenarios", _) => cases = false,
+            ("--only", "cases", _) => scenarios = false,
             ("--rule", "lead", _) => rule = Rule::Lead,
             ("--rule", "redial", _) => rule = Rule::Redial,
+            ("--rule", "plain", _) => rule = Rule::Plain,
             _ => {
                 eprintln!("{USAGE}");
                 return ExitCode::from(2);
             }
         }
     }
-    let passed = match seed {
-        Some(seed) => show(&scenario(seed, rule)),
-        None => play_all(seeds, rule),
+    let passed = match (seed, case) {
+        (Some(seed), _) => show_scenario(&scenario(seed, rule)),
+        (_, Some(seed)) => show_case(&Case::random(seed), rule),
+        _ => (!scenarios || play_scenarios(seeds, rule)) & (!cases || play_cases(seeds, rule)),
     };
     if passed {
         ExitCode::SUCCESS
@@ -48,20 +55,10 @@ fn scenario(seed: u64, rule: Rule) -> Scenario {
 }
 
 /// Plays one scenario and prints all its events.
-fn show(scenario: &Scenario) -> bool {
+fn show_scenario(scenario: &Scenario) -> bool {
     println!("{:?}", scenario.otp);
-    for timed in &scenario.faults {
-        let TimedFault {
-            begins,
-            lasts,
-            fault,
-        } = timed;
-        println!("{fault:?} from {begins:?} for {lasts:?}");
-    }
     let outcome = trace(scenario);
-    for (at, text) in &outcome.history {
-        println!("{:9.3} s · {text}", at.as_secs_f64());
-    }
+    show(&scenario.faults, &outcome.history);
     let whole = outcome.whole_after;
     let (losses, alone) = (outcome.losses, outcome.losses_alone);
     println!("whole after {whole:?}, {losses} losses, {alone} without agents");
@@ -69,66 +66,131 @@ fn show(scenario: &Scenario) -> bool {
     outcome.wrong.is_empty()
 }
 
-/// The results of many scenarios.
-#[derive(Default)]
-struct Total {
-    failed: u64,
-    /// Scenarios that cost more links than without agents.
-    costly: u64,
-    slowest: Duration,
+/// Plays one case and prints all its events.
+fn show_case(case: &Case, rule: Rule) -> bool {
+    let members: Vec<_> = case.start.iter().map(|timed| &timed.fault).collect();
+    println!("{:?} after {members:?}", case.trouble);
+    let played = case.play(rule, true);
+    show(&case.faults, &played.history);
+    println!("{:?}", played.figures);
+    println!("wrong: {:#?}", played.wrong);
+    played.wrong.is_empty()
 }
 
-/// Plays the first scenarios, one on each processor at a time.
-fn play_all(seeds: u64, rule: Rule) -> bool {
-    let next = AtomicU64::new(0);
-    let threads = thread::available_parallelism().map_or(1, usize::from);
-    let work = || {
-        let mut total = Total::default();
-        loop {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds {
-                return total;
-            }
-            let outcome = panic::catch_unwind(|| check(&scenario(seed, rule)));
-            total.add(seed, outcome.ok().as_ref());
-        }
-    };
-    let totals: Vec<_> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        let totals = workers.into_iter().map(|worker| worker.join());
-        totals
-            .map(|total| total.expect("panics are caught"))
-            .collect()
-    });
-    let failed: u64 = totals.iter().map(|total| total.failed).sum();
-    let costly: u64 = totals.iter().map(|total| total.costly).sum();
-    let slowest = totals.iter().map(|total| total.slowest).max();
-    println!(
-        "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, {} may · whole {:?} after the \
-         last fault at the latest",
-        seeds / RARE,
-        slowest.unwrap_or_default()
-    );
-    failed == 0 && costly <= seeds / RARE
+fn show(faults: &[TimedFault], history: &[(Duration, String)]) {
+    for timed in faults {
+        let TimedFault {
+            begins,
+            lasts,
+            fault,
+        } = timed;
+        println!("{fault:?} from {begins:?} for {lasts:?}");
+    }
+    for (at, text) in history {
+        println!("{:9.3} s · {text}", at.as_secs_f64());
+    }
 }
 
-impl Total {
-    /// `None` is a scenario that panicked.
-    fn add(&mut self, seed: u64, outcome: Option<&Outcome>) {
+/// Plays random faults, and compares them with nodes that nothing reconnects.
+fn play_scenarios(seeds: u64, rule: Rule) -> bool {
+    let (mut failed, mut costly, mut slowest) = (0, 0, Duration::ZERO);
+    for (seed, outcome) in play_all(seeds, |seed| check(&scenario(seed, rule))) {
         let Some(outcome) = outcome else {
-            self.failed += 1;
+            failed += 1;
             println!("seed {seed}: panicked");
-            return;
+            continue;
         };
         for wrong in &outcome.wrong {
             println!("seed {seed}: {wrong}");
         }
-        self.failed += u64::from(!outcome.wrong.is_empty());
-        self.slowest = self.slowest.max(outcome.whole_after.unwrap_or_default());
+        failed += u64::from(!outcome.wrong.is_empty());
+        slowest = slowest.max(outcome.whole_after.unwrap_or_default());
         let (losses, alone) = (outcome.losses, outcome.losses_alone);
         if losses > alone {
-            self.costly += 1;
+            costly += 1;
             println!("seed {seed}: lost {losses} links, {alone} without agents");
         }
     }
+    println!(
+        "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, {} may · whole {slowest:?} \
+         after the last fault at the latest",
+        seeds / RARE
+    );
+    failed == 0 && costly <= seeds / RARE
+}
+
+/// Plays common faults, and compares them with plain dialling.
+fn play_cases(seeds: u64, rule: Rule) -> bool {
+    let mut rows = Trouble::ALL.map(|trouble| (trouble, Comparison::default()));
+    let mut failed = 0;
+    for (seed, result) in play_all(seeds, |seed| Case::random(seed).compare(rule)) {
+        let trouble = Case::random(seed).trouble;
+        let panicked = || (Comparison::default(), vec!["panicked".to_owned()]);
+        let (comparison, wrong) = result.unwrap_or_else(panicked);
+        for wrong in &wrong {
+            println!("case {seed} ({trouble:?}): {wrong}");
+        }
+        failed += u64::from(!wrong.is_empty());
+        if let Some((_, sum)) = rows.iter_mut().find(|(row, _)| *row == trouble) {
+            *sum += comparison;
+        }
+    }
+    println!(
+        "\nMeans of a case, as agents / plain dialling + margin. The longest time out is a maximum.\n"
+    );
+    println!(
+        "| fault | cases | wrongful nodedowns | node-seconds apart | seconds until names | longest out | missed |"
+    );
+    println!("|---|---|---|---|---|---|---|");
+    for (trouble, sum) in &rows {
+        show_row(*trouble, sum);
+    }
+    let missed = rows.iter().filter(|(_, sum)| !sum.misses().is_empty());
+    let missed = missed.count();
+    println!("\n{seeds} cases, {failed} failed · {missed} faults miss the yardstick");
+    failed == 0 && missed == 0
+}
+
+fn show_row(trouble: Trouble, sum: &Comparison) {
+    let Comparison { agents, plain, .. } = sum;
+    let cases = f64::from(sum.cases.max(1));
+    let times = |times: [Duration; 3]| {
+        let [agents, plain, margin] = times.map(|time| time.as_secs_f64() / cases);
+        format!("{agents:.1} / {plain:.1} + {margin:.1}")
+    };
+    println!(
+        "| {trouble:?} | {} | {:.1} / {:.1} | {} | {} | {:.1} / {:.1} | {} |",
+        sum.cases,
+        agents.nodedowns as f64 / cases,
+        plain.nodedowns as f64 / cases,
+        times([agents.apart, plain.apart, sum.apart_margin]),
+        times([agents.names, plain.names, sum.names_margin]),
+        agents.longest_out.as_secs_f64(),
+        plain.longest_out.as_secs_f64(),
+        sum.misses().join(", ")
+    );
+}
+
+/// Plays the first seeds, one on each processor at a time. `None` is a seed that panicked.
+fn play_all<T: Send>(
+    seeds: u64,
+    play: impl Fn(u64) -> T + Sync + RefUnwindSafe,
+) -> Vec<(u64, Option<T>)> {
+    let next = AtomicU64::new(0);
+    let threads = thread::available_parallelism().map_or(1, usize::from);
+    let work = || {
+        let turns = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let turns = turns.take_while(|seed| *seed < seeds);
+        let results = turns.map(|seed| (seed, panic::catch_unwind(|| play(seed)).ok()));
+        results.collect::<Vec<_>>()
+    };
+    let mut results: Vec<_> = thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+        let results = workers.into_iter().map(|worker| worker.join());
+        results
+            .flat_map(|results| results.expect("panics are caught"))
+            .collect()
+    });
+    results.sort_by_key(|(seed, _)| *seed);
+    results
 }

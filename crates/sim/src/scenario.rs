@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use trunkline_reconcile::Config;
 
-use crate::chance::Chance;
+use crate::chance::Generator;
 use crate::fault::{Fault, TimedFault};
 use crate::otp::OtpConfig;
 use crate::source::Answers;
@@ -73,31 +73,7 @@ impl Scenario {
     }
 }
 
-struct Generator {
-    chance: Chance,
-    drawn: u64,
-}
-
 impl Generator {
-    const fn new(seed: u64) -> Self {
-        let chance = Chance::new(seed);
-        Self { chance, drawn: 0 }
-    }
-
-    /// A number from `low` to `high`.
-    fn from(&mut self, low: usize, high: usize) -> usize {
-        self.drawn += 1;
-        low + self.chance.below(high - low + 1, &[self.drawn, 5])
-    }
-
-    fn once_in(&mut self, times: usize) -> bool {
-        self.from(1, times) == 1
-    }
-
-    fn seconds(&mut self, low: usize, high: usize) -> Duration {
-        Duration::from_millis(self.from(low * 1000, high * 1000) as u64)
-    }
-
     fn timed(&mut self, nodes: usize) -> TimedFault {
         TimedFault {
             begins: self.seconds(0, 60),
@@ -140,7 +116,7 @@ impl Generator {
         }
     }
 
-    fn pair(&mut self, nodes: usize) -> (usize, usize) {
+    pub(crate) fn pair(&mut self, nodes: usize) -> (usize, usize) {
         let one = self.from(0, nodes - 1);
         let other = self.from(0, nodes - 2);
         (one, if other < one { other } else { other + 1 })

@@ -30,15 +30,17 @@ pub enum Answers {
 const LATENCY: Duration = Duration::from_millis(100);
 
 impl Answers {
-    /// The answer to one agent's question number `question`, and how long it takes.
+    /// The answer to one agent's question number `question`, and how long it takes. `fleet` says
+    /// for each node whether a correct answer lists it.
     pub(crate) fn answer(
         &self,
         names: &Names,
-        nodes: usize,
+        fleet: &[bool],
         question: u64,
     ) -> (Duration, Result<Answer, Unknown>) {
+        let nodes = fleet.len();
         let list = |listed: &dyn Fn(usize) -> bool| {
-            let peers = (0..nodes).filter(|node| listed(*node));
+            let peers = (0..nodes).filter(|node| fleet[*node] && listed(*node));
             let peers = peers.map(|node| names.peer(node).clone()).collect();
             let notes = Vec::new();
             Ok(Answer { peers, notes })
@@ -56,8 +58,8 @@ impl Answers {
                 }
                 (LATENCY, answer)
             }
-            Self::Flapping(other) if question % 2 == 1 => other.answer(names, nodes, question),
-            Self::Flapping(_) => Self::All.answer(names, nodes, question),
+            Self::Flapping(other) if question % 2 == 1 => other.answer(names, fleet, question),
+            Self::Flapping(_) => Self::All.answer(names, fleet, question),
             Self::Error => {
                 let (what, cure) = ("the API answers 500".into(), "wait".into());
                 (LATENCY, Err(Unknown { what, cure }))

@@ -1,53 +1,37 @@
 //! A cluster: nodes, an agent for each, and one source for all agents.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::evidence::{Answer, Unknown};
-use trunkline_reconcile::healing::{HealingEvent, Path};
+use trunkline_proto::Instant;
+use trunkline_reconcile::healing::HealingEvent;
 use trunkline_reconcile::{Config, Event};
 
-use crate::agent::{ANY, Agent, Wake};
-use crate::chance::Chance;
+use crate::agent::{Agent, Wake};
 use crate::fault::{Cluster, Fault};
-use crate::names::Names;
+use crate::meter::Meter;
 use crate::otp::{Otp, OtpConfig, What};
-use crate::schedule::Schedule;
+use crate::plain::Dialler;
+use crate::shared::Shared;
 use crate::source::Answers;
 
 /// A cluster whose nodes have agents.
 #[derive(Clone, Debug)]
 pub struct World {
     shared: Shared,
-    agents: Vec<Agent>,
+    players: Vec<Player>,
     config: Config,
-    /// Events for agents on frozen hosts.
+    /// Events that wait until a node is no longer frozen or busy.
     held: Vec<(usize, u64, Wake)>,
+    meter: Option<Meter>,
 }
 
-/// The state that all agents share.
+/// What connects a node to the others.
 #[derive(Clone, Debug)]
-pub(crate) struct Shared {
-    pub(crate) now: Instant,
-    pub(crate) otp: Otp,
-    pub(crate) names: Names,
-    pub(crate) chance: Chance,
-    pub(crate) wakes: Schedule<(usize, u64, Wake)>,
-    /// The time between two requests of one agent to the source.
-    pub(crate) interval: Duration,
-    pub(crate) rule: Rule,
-    said: Vec<Said>,
-    /// All events as text, for a trace.
-    history: Option<Vec<(Instant, String)>>,
-    source: Answers,
-    /// Agents that are connected to other nodes than their own, as pairs of agent and node.
-    agent_links: BTreeSet<(usize, usize)>,
-    /// The broken paths that each agent wrote into its node, if agents join meshes.
-    published: BTreeMap<usize, BTreeSet<Path>>,
-    breaches: Vec<String>,
-    counter: u64,
+enum Player {
+    None,
+    Agent(Box<Agent>),
+    Plain(Dialler),
 }
 
 /// A line in the log of an agent.
@@ -86,10 +70,9 @@ pub enum Rule {
     Redial,
     /// Two meshes are joined only if the join will hold ([`trunkline_reconcile::healing`]).
     Lead,
+    /// There are no agents. Each node dials every listed one every five seconds, as libcluster does.
+    Plain,
 }
-
-/// How long it takes until an agent notices that another one is connected to its node.
-const LATENCY: Duration = Duration::from_millis(1);
 
 impl World {
     /// Nodes without links. Their agents start now, and query the source every five seconds.
@@ -97,33 +80,32 @@ impl World {
         Self::beside(Otp::new(otp, seed), config, rule, seed)
     }
 
-    /// The same for existing nodes, at time zero.
+    /// The same for existing nodes, at time zero. Nodes that don't run are not listed.
     pub fn beside(otp: Otp, config: Config, rule: Rule, seed: u64) -> Self {
         let nodes = otp.len();
-        let mut shared = Shared {
-            now: Instant::ZERO,
-            otp,
-            // Sources may list nodes that don't exist.
-            names: Names::new(2 * nodes),
-            chance: Chance::new(seed),
-            wakes: Schedule::new(),
-            interval: Duration::from_secs(5),
-            rule,
-            said: Vec::new(),
-            history: None,
-            source: Answers::default(),
-            agent_links: BTreeSet::new(),
-            published: BTreeMap::new(),
-            breaches: Vec::new(),
-            counter: 0,
-        };
-        let agents = (0..nodes).map(|node| Agent::start(node, config.clone(), &mut shared));
-        Self {
-            agents: agents.collect(),
-            shared,
+        let mut world = Self {
+            players: vec![Player::None; nodes],
+            shared: Shared::new(otp, rule, seed),
             config,
             held: Vec::new(),
+            meter: None,
+        };
+        for node in 0..nodes {
+            if world.shared.listed[node] {
+                world.start_player(node);
+            }
         }
+        world
+    }
+
+    /// Measures from now on.
+    pub(crate) fn measure(&mut self, meter: Meter) {
+        self.meter = Some(meter);
+    }
+
+    /// Ends the measurement.
+    pub(crate) fn take_meter(&mut self) -> Option<Meter> {
+        self.meter.take()
     }
 
     /// Sets the time between two requests of an agent to the source.
@@ -180,13 +162,32 @@ impl World {
         self.report_to_agents();
         while self.shared.wakes.next().is_some_and(|next| next <= at) {
             if let Some((_, (node, life, wake))) = self.shared.wakes.pop() {
-                if self.shared.otp.is_frozen(node) {
-                    self.held.push((node, life, wake));
-                } else {
-                    self.agents[node].woken(life, wake, &mut self.shared);
-                    self.report_to_agents();
-                }
+                self.wake(node, life, wake);
+                self.report_to_agents();
             }
+        }
+        self.read_meter();
+    }
+
+    fn wake(&mut self, node: usize, life: u64, wake: Wake) {
+        let shared = &mut self.shared;
+        // An agent is a process of its own: it runs beside a busy node, which tells it nothing.
+        let in_node = matches!(self.players[node], Player::Plain(_))
+            || matches!(wake, Wake::Reported(_) | Wake::AgentLink(..));
+        let is_busy = shared.otp.is_awake(node) && !shared.otp.responds(node);
+        if shared.otp.is_frozen(node) || in_node && is_busy {
+            return self.held.push((node, life, wake));
+        }
+        match &mut self.players[node] {
+            Player::None => {}
+            Player::Agent(agent) => agent.woken(life, wake, shared),
+            Player::Plain(dialler) => dialler.woken(life, wake, shared),
+        }
+    }
+
+    fn read_meter(&mut self) {
+        if let Some(meter) = &mut self.meter {
+            meter.read(&self.shared.otp, &self.shared.listed);
         }
     }
 
@@ -204,19 +205,42 @@ impl World {
                     What::Answer { ticket, .. } => ticket.asker,
                     _ => reports.node,
                 };
-                if self.shared.otp.is_frozen(node) {
-                    let life = self.agents[node].life();
-                    self.held.push((node, life, Wake::Reported(reports.what)));
-                } else {
-                    self.agents[node].node_event(reports.what, &mut self.shared);
+                if let Player::Agent(agent) = &self.players[node] {
+                    self.wake(node, agent.life(), Wake::Reported(reports.what));
                 }
             }
         }
     }
 
-    fn restart_agent(&mut self, node: usize) {
+    /// Starts the node's agent or its dialler, in place of the one that runs.
+    fn start_player(&mut self, node: usize) {
         self.shared.disconnect_all(node);
-        self.agents[node] = Agent::start(node, self.config.clone(), &mut self.shared);
+        self.players[node] = if self.shared.rule == Rule::Plain {
+            Player::Plain(Dialler::start(node, &mut self.shared))
+        } else {
+            self.shared.has_agent[node] = true;
+            let agent = Agent::start(node, self.config.clone(), &mut self.shared);
+            Player::Agent(Box::new(agent))
+        };
+    }
+
+    /// The node has ended, and with it the connections of agents to it.
+    fn node_ended(&mut self, node: usize) {
+        self.shared.agent_links.retain(|(_, peer)| *peer != node);
+        if let Player::Agent(agent) = &mut self.players[node] {
+            agent.detach(&mut self.shared);
+        }
+    }
+
+    /// Delivers the events that waited for this node.
+    fn release(&mut self, released: usize) {
+        for (node, life, wake) in std::mem::take(&mut self.held) {
+            if node == released {
+                self.shared.wakes.add(self.shared.now, (node, life, wake));
+            } else {
+                self.held.push((node, life, wake));
+            }
+        }
     }
 }
 
@@ -235,136 +259,43 @@ impl Cluster for World {
     fn begin(&mut self, fault: &Fault) {
         self.shared.otp.begin(fault);
         self.report_to_agents();
-        match fault {
-            Fault::Source(answers) => self.shared.source = answers.clone(),
-            Fault::Restart(node) => {
-                self.shared.agent_links.retain(|(_, peer)| peer != node);
-                self.agents[*node].detach(&mut self.shared);
+        let is_plain = self.shared.rule == Rule::Plain;
+        match *fault {
+            Fault::Source(ref answers) => self.shared.source = answers.clone(),
+            Fault::Restart(node) => self.node_ended(node),
+            Fault::AgentRestart(node) => self.start_player(node),
+            Fault::ClockStep(node, by) => {
+                if let Player::Agent(agent) = &mut self.players[node] {
+                    agent.step_clock(by, &mut self.shared);
+                }
             }
-            Fault::AgentRestart(node) => self.restart_agent(*node),
-            Fault::ClockStep(node, by) => self.agents[*node].step_clock(*by, &mut self.shared),
+            // With plain dialling every listed node dials.
+            Fault::BareArrival(node) if !is_plain => self.shared.listed[node] = true,
+            Fault::Arrival(node) | Fault::BareArrival(node) => {
+                self.shared.listed[node] = true;
+                self.start_player(node);
+            }
+            Fault::PowerLoss(node) | Fault::Retirement(node) => {
+                self.node_ended(node);
+                self.shared.listed[node] = false;
+                self.shared.has_agent[node] = false;
+                self.players[node] = Player::None;
+            }
             _ => {}
         }
+        self.read_meter();
     }
 
     fn end(&mut self, fault: &Fault) {
         self.shared.otp.end(fault);
         self.report_to_agents();
-        match fault {
+        match *fault {
             Fault::Source(_) => self.shared.source = Answers::default(),
-            Fault::AgentRestart(node) => self.restart_agent(*node),
-            Fault::Freeze(thawed) => {
-                let now = self.shared.now;
-                for (node, life, wake) in std::mem::take(&mut self.held) {
-                    if node == *thawed {
-                        self.shared.wakes.add(now, (node, life, wake));
-                    } else {
-                        self.held.push((node, life, wake));
-                    }
-                }
-            }
+            Fault::Restart(node) if self.shared.rule == Rule::Plain => self.start_player(node),
+            Fault::AgentRestart(node) => self.start_player(node),
+            Fault::Freeze(node) | Fault::Busy(node) => self.release(node),
             _ => {}
         }
-    }
-}
-
-impl Shared {
-    /// A number that was not used before.
-    pub(crate) const fn number(&mut self) -> u64 {
-        self.counter += 1;
-        self.counter
-    }
-
-    /// `None` for a node that doesn't exist.
-    pub(crate) fn number_of(&self, name: &NodeName) -> Option<usize> {
-        self.names
-            .number(name)
-            .filter(|node| *node < self.otp.len())
-    }
-
-    /// The answer to an agent's n-th request to the source.
-    pub(crate) fn ask(&self, question: u64) -> (Duration, Result<Answer, Unknown>) {
-        self.source.answer(&self.names, self.otp.len(), question)
-    }
-
-    /// Adds a line to the history, if there is one.
-    pub(crate) fn note(&mut self, node: usize, text: impl FnOnce() -> String) {
-        if let Some(history) = &mut self.history {
-            history.push((self.now, format!("node {node} · {}", text())));
-        }
-    }
-
-    pub(crate) fn say(&mut self, node: usize, line: Line) {
-        self.note(node, || line.to_string());
-        let at = self.now;
-        self.said.push(Said { at, node, line });
-    }
-
-    pub(crate) fn wake(&mut self, node: usize, life: u64, wait: Duration, wake: Wake) {
-        self.wakes.add(self.now + wait, (node, life, wake));
-    }
-
-    /// The agent of `node` connects to `peer`, whose own agent notices it.
-    pub(crate) fn connect_agent(&mut self, node: usize, peer: usize) {
-        if node != peer && self.agent_links.insert((node, peer)) {
-            self.wake(peer, ANY, LATENCY, Wake::AgentLink(node, true));
-        }
-    }
-
-    /// Ends that connection.
-    pub(crate) fn disconnect_agent(&mut self, node: usize, peer: &NodeName) {
-        if let Some(peer) = self.number_of(peer)
-            && self.agent_links.remove(&(node, peer))
-        {
-            self.wake(peer, ANY, LATENCY, Wake::AgentLink(node, false));
-        }
-    }
-
-    /// Ends all connections of this agent.
-    pub(crate) fn disconnect_all(&mut self, node: usize) {
-        self.published.remove(&node);
-        for peer in 0..self.otp.len() {
-            self.disconnect_agent(node, &self.names.of(peer).clone());
-        }
-    }
-
-    /// The nodes whose agents are connected to this one.
-    pub(crate) fn agents_at(&self, node: usize) -> impl Iterator<Item = &NodeName> {
-        let links = self.agent_links.iter();
-        let links = links.filter(move |(_, peer)| *peer == node);
-        links.map(|(agent, _)| self.names.of(*agent))
-    }
-
-    /// Whether the agent of `node` has a connection to `peer`.
-    pub(crate) fn is_connected(&self, node: usize, peer: usize) -> bool {
-        node == peer || self.agent_links.contains(&(node, peer))
-    }
-
-    /// Whether the agent of `node` can call functions on `peer`.
-    pub(crate) fn asks(&self, node: usize, peer: usize) -> bool {
-        self.is_connected(node, peer) && self.otp.is_awake(peer) && self.otp.reaches(node, peer)
-    }
-
-    /// The agent of `node` writes its broken paths into the node.
-    pub(crate) fn publish(&mut self, node: usize, broken: &BTreeSet<Path>) {
-        if self.published.get(&node) != Some(broken) {
-            self.published.insert(node, broken.clone());
-        }
-    }
-
-    /// Whether the node has an agent that joins meshes.
-    pub(crate) fn joins(&self, node: usize) -> bool {
-        self.published.contains_key(&node)
-    }
-
-    pub(crate) fn broken(&self, node: usize) -> BTreeSet<Path> {
-        self.published.get(&node).cloned().unwrap_or_default()
-    }
-
-    /// An agent broke a rule that must always hold.
-    pub(crate) fn breach(&mut self, node: usize, what: &str) {
-        let at = self.now.since_start();
-        self.breaches
-            .push(format!("{at:?}: the agent of node {node} {what}"));
+        self.read_meter();
     }
 }

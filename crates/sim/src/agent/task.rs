@@ -7,7 +7,7 @@ use trunkline_reconcile::{Attempt, Proof};
 
 use super::{Agent, LATENCY, Wake};
 use crate::otp::Ticket;
-use crate::world::Shared;
+use crate::shared::Shared;
 
 /// Probes a peer, and perhaps dials it.
 #[derive(Clone, Debug)]

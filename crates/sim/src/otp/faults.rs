@@ -18,9 +18,18 @@ impl Otp {
             }
         }
         let state = &mut self.nodes[node];
-        (state.alive, state.frozen) = (false, false);
+        (state.alive, state.frozen, state.busy) = (false, false, false);
         state.held.clear();
         state.global = Global::new(state.links.len());
+    }
+
+    /// The host loses its power. It closes no connection, and no packet reaches it any more.
+    pub fn power_off(&mut self, node: usize) {
+        for peer in (0..self.len()).filter(|peer| *peer != node) {
+            self.set_lossy(node, peer, true);
+            self.set_lossy(peer, node, true);
+        }
+        self.kill(node);
     }
 
     /// Starts a node that was killed.
@@ -66,6 +75,33 @@ impl Otp {
                 },
             );
         }
+    }
+
+    /// Sets whether a process of high priority holds the node's scheduler. A busy node greets,
+    /// accepts links and sends ticks, but answers no call.
+    pub fn set_busy(&mut self, node: usize, busy: bool) {
+        self.nodes[node].busy = busy && self.nodes[node].alive;
+        if !busy {
+            for event in std::mem::take(&mut self.nodes[node].held) {
+                self.queue.add(self.now, event);
+            }
+        }
+    }
+
+    /// Sets whether the handshake of two nodes fails although TCP passes.
+    pub fn set_mismatched(&mut self, one: usize, other: usize, mismatched: bool) {
+        for pair in [(one, other), (other, one)] {
+            if mismatched {
+                self.mismatched.insert(pair);
+            } else {
+                self.mismatched.remove(&pair);
+            }
+        }
+    }
+
+    /// Whether the handshake of two nodes fails.
+    pub fn is_mismatched(&self, one: usize, other: usize) -> bool {
+        self.mismatched.contains(&(one, other))
     }
 
     /// Begins or ends the loss of all packets from one host to another.

@@ -106,7 +106,7 @@ impl Global {
 impl Otp {
     /// `global:disconnect/0` on `node`: the others keep their links.
     pub fn leave(&mut self, node: usize) {
-        if !self.is_awake(node) {
+        if !self.responds(node) {
             return;
         }
         for peer in self.links(node).collect::<Vec<_>>() {
@@ -115,8 +115,17 @@ impl Otp {
         }
     }
 
+    /// Whether `node` sees the `global` names of `holder`: it has synchronized with that mesh.
+    pub fn sees_names_of(&self, node: usize, holder: usize) -> bool {
+        self.nodes[node].global.known.contains(holder)
+    }
+
     /// `nodeup`
     pub(super) fn node_up(&mut self, node: usize, peer: usize) {
+        if self.nodes[node].busy {
+            let up = true;
+            return self.nodes[node].held.push(Event::Reads { node, peer, up });
+        }
         let global = &mut self.nodes[node].global;
         if self.config.connect_all && !global.known.contains(peer) && global.sessions.insert(peer) {
             self.tell(node, peer, Message::InitConnect);
@@ -125,6 +134,10 @@ impl Otp {
 
     /// `nodedown`, or `extra_nodedown`: the link is missing and can't be made.
     pub(super) fn node_down(&mut self, node: usize, peer: usize) {
+        if self.nodes[node].busy {
+            let up = false;
+            return self.nodes[node].held.push(Event::Reads { node, peer, up });
+        }
         if !self.nodes[node].global.removing.remove(peer) {
             self.report_loss(node, peer);
         }

@@ -110,6 +110,8 @@ impl Otp {
             self.end_dial(from, to, false);
         } else if !opens || self.nodes[to].frozen {
             self.plan_dial(from, to, attempt + 1);
+        } else if self.mismatched.contains(&(from, to)) {
+            self.end_dial(from, to, false);
         } else if to > from && self.dials.contains_key(&(to, from)) {
             // If two nodes dial each other, the one with the greater name keeps its own dial
             // (`nok`), and the other one waits for it.

@@ -9,7 +9,10 @@
 //! | `stall` | ticks: when a node notices that another is silent |
 //! | `global` | `global_name_server`: which meshes join, and which nodes are excluded |
 //! | `faults` | failures of nodes and of the network |
+//! | `application` | messages of the application, which make nodes dial |
 
+mod application;
+mod event;
 mod faults;
 mod global;
 mod links;
@@ -17,13 +20,14 @@ mod set;
 mod stall;
 mod types;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Creation, Instant};
 
+use self::event::Event;
 use self::global::{Global, Message};
-use self::links::{Dial, Waiting};
+use self::links::Dial;
 use self::stall::Stall;
 use crate::chance::Chance;
 use crate::network::Network;
@@ -46,6 +50,8 @@ pub struct Otp {
     dials: BTreeMap<(usize, usize), Dial>,
     /// Links on which nothing arrives, by sender and receiver.
     stalls: BTreeMap<(usize, usize), Stall>,
+    /// Pairs whose handshake fails, in both orders.
+    mismatched: BTreeSet<(usize, usize)>,
     /// The last number given to a link, a dial or a report of a lost connection.
     counter: u64,
     reports: Vec<Report>,
@@ -57,48 +63,15 @@ struct Node {
     alive: bool,
     starts: u32,
     frozen: bool,
-    /// Events that arrived while it was frozen.
+    /// Only processes of the highest priority run: `net_kernel` does, `global` and calls don't.
+    busy: bool,
+    /// Events that arrived while it was frozen or busy.
     held: Vec<Event>,
     /// The number of its link to each other node; 0 if there is none.
     links: Vec<u64>,
     /// When `net_kernel` can begin its next dial.
     dials_at: Instant,
     global: Global,
-}
-
-#[derive(Clone, Debug)]
-enum Event {
-    Arrives {
-        from: usize,
-        to: usize,
-        link: u64,
-        message: Message,
-    },
-    Dials {
-        from: usize,
-        to: usize,
-        dial: u64,
-        attempt: usize,
-    },
-    Notices {
-        node: usize,
-        silent: usize,
-    },
-    Retransmits {
-        from: usize,
-        to: usize,
-    },
-    Locks {
-        node: usize,
-    },
-    Merges {
-        one: usize,
-        other: usize,
-        link: u64,
-    },
-    Chats {
-        node: usize,
-    },
 }
 
 impl Otp {
@@ -109,6 +82,7 @@ impl Otp {
             alive: true,
             starts: 1,
             frozen: false,
+            busy: false,
             held: Vec::new(),
             links: vec![0; config.nodes],
             dials_at: Instant::ZERO,
@@ -124,6 +98,7 @@ impl Otp {
             ends: 0,
             dials: BTreeMap::new(),
             stalls: BTreeMap::new(),
+            mismatched: BTreeSet::new(),
             counter: 0,
             reports: Vec::new(),
             losses: Vec::new(),
@@ -218,6 +193,11 @@ impl Otp {
         self.nodes[node].alive && !self.nodes[node].frozen
     }
 
+    /// Whether the node runs a function when it is asked to.
+    pub fn responds(&self, node: usize) -> bool {
+        self.is_awake(node) && !self.nodes[node].busy
+    }
+
     /// Whether `global` requires full meshes, and cuts links where that isn't possible.
     pub const fn keeps_whole(&self) -> bool {
         self.config.connect_all && self.config.prevention
@@ -226,17 +206,8 @@ impl Otp {
     /// Whether `node` can call a function on `peer` over their link.
     pub fn answers(&self, node: usize, peer: usize) -> bool {
         let silent = |from, to| self.stalls.contains_key(&(from, to));
-        let linked = self.is_linked(node, peer) && self.is_awake(peer);
+        let linked = self.is_linked(node, peer) && self.responds(peer);
         linked && !silent(node, peer) && !silent(peer, node)
-    }
-
-    /// `node` sends a message to each of these nodes that it is linked to.
-    pub fn send_to(&mut self, node: usize, to: &[usize]) {
-        for peer in to {
-            if self.is_linked(node, *peer) {
-                self.tell(node, *peer, Message::Any);
-            }
-        }
     }
 
     /// The creation of the node: how often it was started.
@@ -275,9 +246,10 @@ impl Otp {
             Event::Arrives { to, .. } => to,
             Event::Dials { from, .. } | Event::Retransmits { from, .. } => from,
             Event::Notices { node, .. } | Event::Locks { node } | Event::Chats { node } => node,
+            Event::Reads { node, .. } | Event::Calls { node, .. } => node,
             Event::Merges { one, .. } => one,
         };
-        if self.nodes[node].frozen {
+        if self.nodes[node].frozen || self.nodes[node].busy && event.is_for_global() {
             self.nodes[node].held.push(event);
             return;
         }
@@ -306,19 +278,9 @@ impl Otp {
             Event::Locks { node } => self.lock(node),
             Event::Merges { one, other, link } => self.merge(one, other, link),
             Event::Chats { node } => self.chat(node),
-        }
-    }
-
-    /// The application sends a message to all nodes. If a link is missing, `net_kernel` dials.
-    fn chat(&mut self, node: usize) {
-        let Some(chat) = self.config.chat else {
-            return;
-        };
-        self.queue.add(self.now + chat, Event::Chats { node });
-        if self.nodes[node].alive {
-            for peer in (0..self.len()).filter(|peer| *peer != node) {
-                self.dial(node, peer, Waiting::Message);
-            }
+            Event::Reads { node, peer, up } if up => self.node_up(node, peer),
+            Event::Reads { node, peer, .. } => self.node_down(node, peer),
+            Event::Calls { node, peer } => self.keep_calling(node, peer),
         }
     }
 

@@ -1,0 +1,302 @@
+//! Common faults, in which agents must be no worse than plain dialling.
+
+use std::time::Duration;
+
+use crate::chance::Generator;
+use crate::fault::{Fault, TimedFault};
+
+/// A kind of fault: one row of the yardstick.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// No fault. Nodes arrive or restart.
+    Arrivals,
+    /// A host loses its power and leaves the list. Its replacement starts.
+    DeadHost,
+    /// A member is frozen. A node arrives or restarts.
+    Frozen,
+    /// A member answers no call. A node arrives or restarts.
+    Busy,
+    /// The host that sorts first can't reach one member. Healthy nodes arrive or restart.
+    LeftOut,
+    /// A visitor can't reach a new host.
+    Visitor,
+    /// A laptop reaches one member, and calls it every second.
+    Laptop,
+    /// The handshake of a newcomer with one member fails although TCP passes.
+    Handshake,
+    /// The fleet shrinks, and a node of another cluster takes a freed address.
+    FreedAddress,
+    /// Some members and all arrivals have no agent.
+    NoAgent,
+    /// The path between two members breaks.
+    BrokenPath,
+}
+
+/// One cluster with one [`Trouble`], at OTP's default `net_ticktime`.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// Also decides the delays.
+    pub seed: u64,
+    /// Its kind.
+    pub trouble: Trouble,
+    /// How many nodes ever run.
+    pub nodes: usize,
+    /// Starts the first members, each at its own time so that they don't poll together.
+    pub start: Vec<TimedFault>,
+    /// The faults, once the mesh is complete. The figures are measured until the last one ends.
+    pub faults: Vec<TimedFault>,
+    /// A member that no fault hits. It has registered a `global` name.
+    pub holder: usize,
+    /// Listed nodes that may rightly stay out while the fault lasts.
+    pub unhealthy: Vec<usize>,
+    /// How many more node-seconds apart than plain dialling agents may cost.
+    pub apart_margin: Duration,
+    /// How much longer than with plain dialling all arrivals together may wait for names.
+    pub names_margin: Duration,
+}
+
+/// The margin for an arrival.
+const ARRIVAL: Duration = Duration::from_secs(2);
+
+/// The margin for an arrival without an agent: one polling interval more.
+const BARE_ARRIVAL: Duration = Duration::from_secs(7);
+
+/// The margin where a path that drops packets has to be tested, or OTP throws a node out.
+const TESTED: Duration = Duration::from_secs(4);
+
+impl Trouble {
+    /// All kinds. Seeds take them in turn.
+    pub const ALL: [Self; 11] = [
+        Self::Arrivals,
+        Self::DeadHost,
+        Self::Frozen,
+        Self::Busy,
+        Self::LeftOut,
+        Self::Visitor,
+        Self::Laptop,
+        Self::Handshake,
+        Self::FreedAddress,
+        Self::NoAgent,
+        Self::BrokenPath,
+    ];
+}
+
+impl Case {
+    /// Three to eight members, and the trouble whose turn it is.
+    pub fn random(seed: u64) -> Self {
+        let trouble = Trouble::ALL[(seed % Trouble::ALL.len() as u64) as usize];
+        let mut builder = Builder::new(seed, trouble);
+        builder.add_trouble();
+        builder.case
+    }
+
+    /// The nodes that belong to another cluster once they are unlisted.
+    pub(crate) fn foreign(&self) -> impl Iterator<Item = usize> {
+        let nodes = self.faults.iter().filter_map(|timed| match &timed.fault {
+            Fault::Foreign(nodes) => Some(nodes),
+            _ => None,
+        });
+        nodes.flatten().copied()
+    }
+}
+
+struct Builder {
+    case: Case,
+    random: Generator,
+    /// Members that have no part in the fault yet, in random order.
+    members: Vec<usize>,
+    /// The same for nodes that don't run.
+    spares: Vec<usize>,
+    /// When the last fault ends.
+    end: Duration,
+}
+
+/// The most nodes that a trouble adds to the members.
+const SPARES: usize = 4;
+
+impl Builder {
+    fn new(seed: u64, trouble: Trouble) -> Self {
+        let mut random = Generator::new(seed);
+        let size = random.from(3, 8);
+        let nodes = size + SPARES;
+        let first = usize::from(trouble == Trouble::LeftOut);
+        let mut left: Vec<_> = (first..nodes).collect();
+        let mut members: Vec<_> = (first..nodes)
+            .map(|_| left.remove(random.from(0, left.len() - 1)))
+            .collect();
+        let spares = members.split_off(size);
+        let arrival = |(place, node): (usize, &usize)| {
+            let bare = trouble == Trouble::NoAgent && place > 0 && random.once_in(2);
+            let fault = if bare {
+                Fault::BareArrival(*node)
+            } else {
+                Fault::Arrival(*node)
+            };
+            TimedFault {
+                begins: random.seconds(0, 5),
+                lasts: Duration::ZERO,
+                fault,
+            }
+        };
+        let case = Case {
+            seed,
+            trouble,
+            nodes,
+            start: members.iter().enumerate().map(arrival).collect(),
+            faults: Vec::new(),
+            holder: members.remove(0),
+            unhealthy: Vec::new(),
+            apart_margin: Duration::ZERO,
+            names_margin: Duration::ZERO,
+        };
+        let end = random.seconds(100, 160);
+        Self {
+            case,
+            random,
+            members,
+            spares,
+            end,
+        }
+    }
+
+    fn add_trouble(&mut self) {
+        let begins = self.random.seconds(0, 5);
+        let soon = begins + self.random.seconds(0, 20);
+        let member = self.member();
+        match self.case.trouble {
+            Trouble::Arrivals => self.three_arrivals(begins),
+            Trouble::DeadHost => {
+                self.add(begins, Fault::PowerLoss(member));
+                self.newcomer(soon, ARRIVAL);
+            }
+            Trouble::Frozen => {
+                self.add(begins, Fault::Freeze(member));
+                self.arrival(soon);
+            }
+            Trouble::Busy => {
+                self.add(begins, Fault::Busy(member));
+                self.arrival(soon);
+            }
+            Trouble::LeftOut => {
+                self.add(Duration::ZERO, Fault::Broken(vec![(0, member)]));
+                self.add(begins, Fault::Arrival(0));
+                self.conflict(0, member);
+                self.three_arrivals(soon);
+            }
+            Trouble::Visitor => {
+                let visitor = self.spare();
+                self.add(begins, Fault::Visitor(visitor, member));
+                let newcomer = self.newcomer(soon + Duration::from_secs(5), TESTED);
+                self.add(begins, Fault::Broken(vec![(visitor, newcomer)]));
+            }
+            Trouble::Laptop => self.laptop(begins, member),
+            Trouble::Handshake => {
+                let newcomer = self.spare();
+                self.add(Duration::ZERO, Fault::Handshake(newcomer, member));
+                self.add(begins, Fault::Arrival(newcomer));
+                self.conflict(newcomer, member);
+            }
+            Trouble::FreedAddress => self.freed_address(begins, member),
+            Trouble::NoAgent => {
+                for _ in 0..2 {
+                    let (node, at) = (self.spare(), self.random.seconds(0, 30));
+                    self.add(at, Fault::BareArrival(node));
+                    self.allow(BARE_ARRIVAL);
+                }
+                self.newcomer(soon, ARRIVAL);
+            }
+            Trouble::BrokenPath => {
+                let other = self.member();
+                self.add(begins, Fault::Broken(vec![(member, other)]));
+                self.conflict(member, other);
+            }
+        }
+    }
+
+    fn laptop(&mut self, begins: Duration, member: usize) {
+        let laptop = self.spare();
+        let others = self.members.iter().chain([&self.case.holder]);
+        let broken = others.map(|other| (laptop, *other)).collect();
+        self.add(Duration::ZERO, Fault::Broken(broken));
+        self.add(begins, Fault::Laptop(laptop, member));
+        // The member that carries the laptop may stay out for as long as that lasts.
+        self.case.unhealthy.push(member);
+        self.case.apart_margin += self.end - begins + TESTED;
+    }
+
+    /// One member ends, or half of them.
+    fn freed_address(&mut self, begins: Duration, member: usize) {
+        let half = (self.case.nodes - SPARES) / 2;
+        let more = if self.random.once_in(2) { half } else { 1 };
+        self.add(begins, Fault::Retirement(member));
+        for _ in 1..more {
+            let other = self.member();
+            self.add(begins, Fault::Retirement(other));
+        }
+        // Every node has read the new list by then.
+        let taken = begins + self.random.seconds(6, 40);
+        let foreign = vec![member, self.spare(), self.spare()];
+        self.add(taken, Fault::Foreign(foreign));
+    }
+
+    /// Only one of these two nodes can be in the mesh.
+    fn conflict(&mut self, one: usize, other: usize) {
+        self.case.unhealthy.extend([one, other]);
+        self.case.apart_margin += TESTED;
+    }
+
+    fn three_arrivals(&mut self, from: Duration) {
+        for _ in 0..3 {
+            let at = from + self.random.seconds(0, 40);
+            self.arrival(at);
+        }
+    }
+
+    /// A new node starts, or a member ends and starts again.
+    fn arrival(&mut self, begins: Duration) {
+        if self.members.is_empty() || self.random.once_in(2) {
+            self.newcomer(begins, ARRIVAL);
+            return;
+        }
+        let restart = TimedFault {
+            begins,
+            lasts: self.random.seconds(1, 10),
+            fault: Fault::Restart(self.member()),
+        };
+        self.case.faults.push(restart);
+        self.allow(ARRIVAL);
+    }
+
+    fn newcomer(&mut self, begins: Duration, margin: Duration) -> usize {
+        let node = self.spare();
+        self.add(begins, Fault::Arrival(node));
+        self.allow(margin);
+        node
+    }
+
+    /// Adds the margin of a healthy arrival.
+    fn allow(&mut self, margin: Duration) {
+        self.case.apart_margin += margin;
+        self.case.names_margin += margin;
+    }
+
+    /// Adds a fault that lasts until the end.
+    fn add(&mut self, begins: Duration, fault: Fault) {
+        let lasts = self.end - begins;
+        self.case.faults.push(TimedFault {
+            begins,
+            lasts,
+            fault,
+        });
+    }
+
+    fn member(&mut self) -> usize {
+        self.members.pop().expect("there are at least three")
+    }
+
+    fn spare(&mut self) -> usize {
+        self.spares
+            .pop()
+            .expect("no trouble needs more than SPARES")
+    }
+}
