@@ -71,6 +71,7 @@ pub mod healing;
 mod health;
 mod leaving;
 mod links;
+mod listing;
 mod membership;
 mod names;
 mod naming;

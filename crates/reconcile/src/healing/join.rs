@@ -1,146 +1,294 @@
-//! Joins meshes: tests their paths, reads them once more, and has the nodes dial each other.
+//! Joins two meshes whose paths work: claims both, then has every pair dialled.
+//!
+//! Two newcomers that can't reach each other must not join one mesh at once, and a host that
+//! connects too many nodes at once misses the time limits of OTP's handshakes. So the leader's node
+//! of each mesh keeps a queue of claims, and a join starts only if it fits with those ahead of it.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::trial::{Batch, Dials, Step, Trial};
-use super::{Ask, Healing, HealingEvent, Phase, RETRY, SETTLE, report};
+use super::round::Side;
+use super::trial::Trial;
+use super::{Ask, Claims, Healing, Hold, Path, Phase, RETRY};
+
+/// At most this many single nodes join at once, or a quarter of the mesh's size if that is more.
+const SIDE_BY_SIDE: usize = 16;
+
+/// The wait before a claim is repeated, for each full batch of joins that is ahead of it.
+const QUEUE: Duration = Duration::from_millis(200);
+
+/// Claims and dials that take longer than this are given up. A claim expires after the same time.
+const SETTLE: Duration = Duration::from_secs(10);
 
 /// A join that runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Join {
-    /// The members of all these meshes.
-    pub(super) nodes: BTreeSet<NodeName>,
-    /// One node of each other mesh; our own node dials them.
-    pub(super) vias: BTreeSet<NodeName>,
-    /// The dials that run now.
-    pub(super) dials: Dials,
-    /// The nodes that make them and have not reported yet.
-    pub(super) open: BTreeSet<NodeName>,
+    sides: [Side; 2],
+    trial: Trial,
+    step: Step,
     pub(super) until: Instant,
-    next: VecDeque<(Dials, Vec<Batch>)>,
+    /// An earlier claim that doesn't fit with ours is awaited until then. It may be waiting for ours.
+    patience: Instant,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Step {
+    /// The answers to our claims so far, by the node that was asked.
+    Claiming(BTreeMap<NodeName, Claims>),
+    /// Other joins come first.
+    Queued,
+    Dialling {
+        /// The nodes that dial now, and their peers.
+        open: BTreeMap<NodeName, Vec<NodeName>>,
+        /// Pairs of dialling node and peer. Each group starts when the one before has succeeded.
+        next: VecDeque<Vec<(NodeName, NodeName)>>,
+    },
+}
+
+impl Join {
+    /// Whether `node` takes part, and no dial has started yet.
+    pub(super) fn waits_with(&self, node: &NodeName) -> bool {
+        !matches!(self.step, Step::Dialling { .. }) && self.trial.has(node)
+    }
 }
 
 impl Healing {
-    pub(super) fn try_join(&mut self) {
-        let Some(mine) = self.meshes.get(&self.me).cloned() else {
-            return self.pause(RETRY);
+    pub(super) fn join(&mut self, mut trial: Trial) {
+        let Some(sides) = trial.sides.take() else {
+            return self.begin();
         };
-        let mut parts = self.others(&mine);
-        if parts.is_empty() {
-            return self.pause(RETRY);
+        let patience = self.jitter.spread(RETRY);
+        self.phase = Phase::Joining(Box::new(Join {
+            sides,
+            trial,
+            step: Step::Queued,
+            until: self.now,
+            patience: self.after(patience),
+        }));
+        match self.claims {
+            Some(_) => self.claim_both(),
+            None => self.start_dials(),
         }
-        parts.insert(0, (self.me.clone(), mine));
-        let parts = parts.into_iter().map(|(via, mesh)| (via, mesh.nodes));
-        let (trial, tests) = Trial::begin(parts.collect(), &self.broken);
-        self.test(tests);
-        self.phase = Phase::Testing(trial);
-        // Between two single nodes there is nothing to test.
-        self.advance_trial();
     }
 
-    /// Takes the next steps of the trial, as far as its answers allow.
-    pub(super) fn advance_trial(&mut self) {
-        let Phase::Testing(trial) = &mut self.phase else {
+    pub(super) fn join_timeout(&mut self) {
+        match &self.phase {
+            Phase::Joining(join) if join.step == Step::Queued => self.claim_both(),
+            _ => self.begin(),
+        }
+    }
+
+    fn claim_both(&mut self) {
+        let until = self.after(SETTLE);
+        let Phase::Joining(join) = &mut self.phase else {
             return;
         };
-        let (step, found) = trial.next();
-        let (mut mended, mut broken) = (Vec::new(), Vec::new());
-        for (path, works) in found {
-            if works {
-                self.broken.remove(&path);
-                self.found.remove(&path);
-                mended.extend(self.reported.take(&path));
-            } else {
-                self.broken.insert(path.clone());
-                self.found.insert(path.clone());
-                if self.reported.insert(path.clone()) {
-                    broken.push(path);
-                }
-            }
-        }
-        report(&mut self.events, HealingEvent::Mended, mended);
-        report(&mut self.events, HealingEvent::Broken, broken);
-        match step {
-            Step::Wait => {}
-            Step::Test(tests) => self.test(tests),
-            Step::Apart => self.pause(RETRY),
-            Step::Join => {
-                let mut open = trial.vias();
-                open.insert(self.me.clone());
-                let looks = open.iter().map(|node| Ask::Look { node: node.clone() });
-                self.asks.extend(looks);
-                let trial = trial.clone();
-                self.phase = Phase::Checking { trial, open };
-            }
+        (join.step, join.until) = (Step::Claiming(BTreeMap::new()), until);
+        let [mine, other] = join.sides.clone();
+        for (side, rest) in [(&mine, &other), (&other, &mine)] {
+            self.claim(&side.via, side.leader(), rest.nodes.clone());
         }
     }
 
-    /// Joins the meshes if none of them has changed since the tests.
-    pub(super) fn join_checked(&mut self) {
-        let Phase::Checking { trial, open } = &self.phase else {
+    pub(super) fn claim(&mut self, via: &NodeName, at: &NodeName, nodes: BTreeSet<NodeName>) {
+        if let Some(claims) = &mut self.claims {
+            let (via, at) = (via.clone(), at.clone());
+            claims.insert(at.clone(), via.clone());
+            self.asks.push_back(Ask::Claim { via, at, nodes });
+        }
+    }
+
+    /// Withdraws all our claims.
+    pub(super) fn release(&mut self) {
+        let claims = self.claims.iter_mut().flat_map(core::mem::take);
+        self.asks
+            .extend(claims.map(|(at, via)| Ask::Release { via, at }));
+    }
+
+    /// The result of the [`Ask::Claim`] through `via`; `None` when there was no answer.
+    pub fn claimed(&mut self, now: Instant, via: &NodeName, claims: Option<Claims>) {
+        self.now = now;
+        let Phase::Joining(join) = &mut self.phase else {
+            return;
+        };
+        let Step::Claiming(answers) = &mut join.step else {
+            return;
+        };
+        let Some(claims) = claims else {
+            return self.back_off();
+        };
+        answers.insert(via.clone(), claims);
+        if let [Some(ours), Some(theirs)] = join.sides.each_ref().map(|it| answers.get(&it.via)) {
+            let answers = [ours.clone(), theirs.clone()];
+            self.judge_claims(&answers);
+        }
+    }
+
+    /// Starts the dials if the meshes are still those that were tested, and no earlier claim is in
+    /// the way.
+    fn judge_claims(&mut self, [ours, theirs]: &[Claims; 2]) {
+        let Phase::Joining(join) = &mut self.phase else {
+            return;
+        };
+        let join = &mut **join;
+        let [mine, other] = &mut join.sides;
+        // A single node needs no test against a waiting peer, which its agent has reached.
+        let is_single = mine.nodes.len() == 1;
+        let is_reached = |node: &NodeName| is_single && self.waiting.contains_key(node);
+        let is_new = |side: &Side, node| !side.nodes.contains(node) && !side.silent.contains(node);
+        let new: Vec<_> = theirs
+            .nodes
+            .iter()
+            .filter(|it| is_new(other, *it))
+            .collect();
+        let is_same = mine.nodes.is_subset(&ours.nodes)
+            && other.nodes.is_subset(&theirs.nodes)
+            && !ours.nodes.iter().any(|node| is_new(mine, node))
+            && new.iter().all(|node| is_reached(node));
+        if !is_same || self.calm > self.now {
+            return self.back_off();
+        }
+        for node in new {
+            other.nodes.insert(node.clone());
+            join.trial.vias.insert(node.clone(), other.via.clone());
+            join.trial.add(&self.me, node);
+        }
+        let is_foreign = |node: &&NodeName| !join.trial.has(node);
+        let at_theirs = theirs.earlier.iter().flatten().filter(|it| !is_reached(it));
+        let conflict = (ours.earlier.iter().flatten().chain(at_theirs)).find(is_foreign);
+        let limit = SIDE_BY_SIDE.max(other.nodes.len().wrapping_div(4));
+        let batches = theirs.earlier.len().checked_div(limit).unwrap_or(0);
+        if conflict.is_none() && batches == 0 {
+            return self.start_dials();
+        }
+        if conflict.is_some() && join.patience <= self.now {
+            return self.back_off();
+        }
+        let batches = u32::try_from(batches).unwrap_or(u32::MAX).max(1);
+        let wait = self.jitter.spread(QUEUE.saturating_mul(batches));
+        join.until = Instant::at(self.now.since_start().saturating_add(wait));
+        join.step = Step::Queued;
+        let hold = Hold::Queued(conflict.unwrap_or_else(|| other.leader()).clone());
+        let peers = other.nodes.clone();
+        self.hold(&peers, &hold);
+    }
+
+    /// Gives the join up. The next round follows soon.
+    fn back_off(&mut self) {
+        self.release();
+        self.pause(QUEUE);
+    }
+
+    /// Plans the dials. `global` connects the pairs by itself once one link joins the meshes, but
+    /// not while a member is silent, and not from the side that can.
+    ///
+    /// A pair whose dial failed before comes first: if it fails again, no link is made. Then come
+    /// the paths that only the lesser name can connect. After any other link `global` would make
+    /// the greater name dial in vain, and that node refuses the other's connection meanwhile.
+    fn start_dials(&mut self) {
+        let Phase::Joining(join) = &mut self.phase else {
+            return;
+        };
+        let Join { trial, step, .. } = &mut **join;
+        let suspect = self.findings.suspect(&trial.paths);
+        let mut groups = [const { Vec::new() }; 3];
+        for path in &trial.paths {
+            let (lesser, greater) = path.ends();
+            let is_one_way = !trial.reaches(greater, lesser);
+            // Our own node's results don't depend on a link that `global` may cut.
+            let is_ours = *lesser == self.me && trial.reaches(lesser, greater);
+            let (from, to) = match is_one_way || is_ours {
+                true => (lesser, greater),
+                false => (greater, lesser),
+            };
+            let [suspects, one_way, others] = &mut groups;
+            let group = match (
+                suspect == Some(path),
+                is_one_way && trial.has_reported(greater),
+            ) {
+                (true, _) => suspects,
+                (false, true) => one_way,
+                (false, false) => others,
+            };
+            group.push((from.clone(), to.clone()));
+        }
+        let next = groups.into_iter().filter(|it| !it.is_empty()).collect();
+        let open = BTreeMap::new();
+        *step = Step::Dialling { open, next };
+        self.dial_next();
+    }
+
+    /// Starts the next group of dials, if the last one has ended.
+    fn dial_next(&mut self) {
+        let until = self.after(SETTLE);
+        let Phase::Joining(join) = &mut self.phase else {
+            return;
+        };
+        let Step::Dialling { open, next } = &mut join.step else {
             return;
         };
         if !open.is_empty() {
             return;
         }
-        self.phase = Phase::Joining(Join {
-            nodes: trial.nodes(),
-            vias: trial.vias(),
-            next: trial.dials().into(),
-            dials: Dials::OneWay,
-            open: BTreeSet::new(),
-            until: self.now,
-        });
-        self.start_next_dials();
-    }
-
-    fn test(&mut self, tests: Vec<Batch>) {
-        let test = |Batch { via, from, to }| Ask::Test { via, from, to };
-        self.asks.extend(tests.into_iter().map(test));
-    }
-
-    /// These peers passed the tests and still have no link. Both sides may have dialled at once.
-    /// After the second time the engine has to find out why.
-    pub(super) fn refuse(&mut self, peers: Vec<NodeName>) {
-        for peer in peers {
-            if !self.refused.insert(peer.clone()) {
-                self.refused.remove(&peer);
-                self.waiting.remove(&peer);
-                self.events.push_back(HealingEvent::Refused(peer));
-            }
+        let Some(pairs) = next.pop_front() else {
+            self.release();
+            return self.resume();
+        };
+        join.until = until;
+        for (via, from, to) in join
+            .trial
+            .batches(pairs.iter().map(|(from, to)| (from, to)))
+        {
+            open.insert(from.clone(), to.clone());
+            self.asks.push_back(Ask::Dial { via, from, to });
         }
     }
 
-    /// Starts the next dials of a join. After the last ones the next round begins.
-    pub(super) fn start_next_dials(&mut self) {
-        let until = self.after(SETTLE);
+    /// The result of an [`Ask::Dial`]: the nodes that `from` has a link to now.
+    pub fn dialled(&mut self, now: Instant, from: &NodeName, linked: &BTreeSet<NodeName>) {
+        self.end_dials(now, from, Some(linked));
+    }
+
+    /// The node of an [`Ask::Dial`] didn't report, so nothing is known of its dials.
+    pub fn dial_unreported(&mut self, now: Instant, from: &NodeName) {
+        self.end_dials(now, from, None);
+    }
+
+    fn end_dials(&mut self, now: Instant, from: &NodeName, linked: Option<&BTreeSet<NodeName>>) {
+        self.now = now;
         let Phase::Joining(join) = &mut self.phase else {
             return;
         };
-        let Some((dials, batches)) = join.next.pop_front() else {
-            return self.join_next_mesh();
+        let Join { trial, step, .. } = &mut **join;
+        let Step::Dialling { open, next } = step else {
+            return;
         };
-        if batches.is_empty() {
-            return self.start_next_dials();
-        }
-        join.open = batches.iter().map(|batch| batch.from.clone()).collect();
-        (join.dials, join.until) = (dials, until);
-        let dial = |Batch { via, from, to }| Ask::Dial { via, from, to };
-        self.asks.extend(batches.into_iter().map(dial));
-    }
-
-    /// Joins another mesh of this round, if one is left.
-    fn join_next_mesh(&mut self) {
-        if let (Phase::Joining(join), Some(mine)) = (&self.phase, self.meshes.get_mut(&self.me)) {
-            mine.nodes.clone_from(&join.nodes);
-            let mine = mine.clone();
-            if self.calm <= self.now && !self.others(&mine).is_empty() {
-                return self.try_join();
+        for to in open.remove(from).into_iter().flatten() {
+            let path = Path::new(from.clone(), to.clone());
+            let is_linked = linked.map(|linked| linked.contains(&to));
+            if is_linked == Some(true) {
+                self.findings.mended([path]);
+                continue;
+            }
+            next.clear();
+            let (one, other) = path.ends();
+            if let (Some(false), Some(one), Some(other)) =
+                (is_linked, trial.vias.get(one), trial.vias.get(other))
+            {
+                self.findings.dial_failed(&path, now, &mut self.jitter);
+                let vias = [one.clone(), other.clone()];
+                self.asks.push_back(Ask::CompareCookies { path, vias });
             }
         }
-        self.begin();
+        self.dial_next();
+    }
+
+    /// The result of an [`Ask::CompareCookies`] that found a difference.
+    pub fn cookies_differ(&mut self, path: &Path) {
+        self.findings.cookies_differ(path);
     }
 }

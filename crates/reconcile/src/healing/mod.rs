@@ -3,27 +3,30 @@
 //! OTP's `global` allows only full meshes (`prevent_overlapping_partitions`, the default since OTP
 //! 25). When two nodes of a mesh can't connect, it cuts links between other nodes. An agent that
 //! keeps redialling a node which `global` left out makes it cut again each time. For such nodes a
-//! [`Healing`] decides when a peer that the engine wants is dialled:
+//! [`Healing`] decides when a peer that the engine wants is dialled. It works in rounds:
 //!
-//! 1. One agent acts for a mesh, its *leader*: the agent of the first node by name that has one
-//!    taking part. A node that is alone is a mesh of one.
-//! 2. The larger mesh takes in the smaller one; of two equal ones, the one whose first name sorts first.
-//! 3. Before a join every member of one mesh is tested against every member of the other. If one
-//!    pair can connect in neither direction, the meshes stay apart. Each pair is dialled by the
-//!    side that can. Links inside the meshes may be dead without anyone having noticed, so those of
-//!    the two nodes that were asked are tested too.
-//! 4. Single nodes that pass, also against each other, join a few at a time: a host that connects
-//!    too many nodes at once misses the time limits of OTP's handshakes, and `global` cuts again.
-//!    Larger meshes join one at a time.
+//! | file | step |
+//! |---|---|
+//! | `round` | reads our own mesh and those of the waiting peers; a silent member has no say |
+//! | `choice` | picks the largest mesh that ours can join, if it is our agent's turn |
+//! | `trial` | tests every member of one mesh against every member of the other |
+//! | `join` | claims both meshes against concurrent joins, and has every pair dialled |
+//! | `findings` | keeps the paths that are broken and the dials that failed, and reports them |
+//! | `unlisted` | sends off a visitor that is in the way, and drops a dead host |
 //!
 //! The machine does no I/O, and time is an argument. [`Healing::poll_ask`] says what to find out or
 //! to do, and the driver reports each result.
 
+mod choice;
+mod findings;
+mod hold;
 mod join;
 mod round;
 mod trial;
 mod types;
+mod unlisted;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -31,39 +34,23 @@ use core::time::Duration;
 use trunkline_proto::{Instant, NodeName};
 
 use crate::backoff::Jitter;
-use crate::names::served_by;
+use crate::names::is_helper;
+use findings::Findings;
 use join::Join;
-use trial::{Dials, Trial};
+use trial::Trial;
+use unlisted::Unlisted;
 
-pub use types::{Ask, HealingEvent, Mesh, Path};
+pub use hold::Hold;
+pub use types::{Ask, Claims, HealingEvent, Listing, Mesh, Path, Refusal, View};
 
 /// Wait before the next round when meshes could not be joined. Jitter shortens it to half at most.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// How often an agent that doesn't lead its mesh reads which one does, while a peer is missing.
+/// The same wait for an agent that only observes.
 const CHECK: Duration = Duration::from_secs(5);
-
-/// How often an agent reads whether others reach a peer that doesn't answer its node.
-const ASK_OTHERS: Duration = Duration::from_secs(10);
-
-/// How long we wait for the leader of a better mesh before we act ourselves: it may be unable to
-/// reach our node.
-const PATIENCE: Duration = Duration::from_secs(3);
-
-/// A leader whose agent is connected to our node is at work. We wait for it `PATIENCE`, then twice
-/// and three times as long, and so on, at most this many times while its mesh doesn't grow.
-const MAX_YIELDS: u32 = 4;
 
 /// After a lost link no mesh is joined for this time. Jitter shortens it to half at most.
 const CALM: Duration = Duration::from_millis(600);
-
-/// The same wait if the lost node's name sorts before ours. When `global` tears a mesh, its first
-/// node acts first. Otherwise two nodes that can't connect would take in the same third one, and
-/// `global` would tear that mesh too.
-const TURN: Duration = Duration::from_secs(3);
-
-/// Dials that take longer than this don't delay the next join.
-const SETTLE: Duration = Duration::from_secs(10);
 
 /// One agent's part in joining meshes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -73,38 +60,26 @@ pub struct Healing {
     jitter: Jitter,
     /// Listed peers that answer and have no link to our node, and since when.
     waiting: BTreeMap<NodeName, Instant>,
-    /// Nodes whose agents are connected to our node.
-    observers: BTreeSet<NodeName>,
-    /// How often in a row we waited for the leader of a better mesh while that mesh did not grow.
-    yields: u32,
-    /// The size of that mesh.
-    better: usize,
-    /// When the last link of our node came up. While links come up, another agent is joining peers with our mesh.
+    /// Why each of them is not joined, as the last round found it.
+    holds: BTreeMap<NodeName, Hold>,
+    /// When the last link of our node came up. While links come up, other agents are at work.
     progress: Instant,
-    /// Leaders of better meshes that didn't take our node in before the deadline.
-    passive: BTreeSet<NodeName>,
     /// The meshes of this round, by the node that was asked.
-    meshes: BTreeMap<NodeName, Mesh>,
+    views: BTreeMap<NodeName, View>,
     /// No mesh is joined before this.
     calm: Instant,
-    phase: Phase,
-    /// Peers that passed the tests and then could not be connected, once so far.
-    refused: BTreeSet<NodeName>,
-    /// Known broken paths between living nodes.
-    broken: BTreeSet<Path>,
-    /// The broken paths that our own tests found.
-    found: BTreeSet<Path>,
-    /// The broken paths that [`HealingEvent::Broken`] reported.
-    reported: BTreeSet<Path>,
+    /// Broken paths are not tested again before this.
+    retest: Instant,
     /// While all peers that answer are connected, other agents' findings are not read again before
     /// this.
     ask_others: Instant,
-    /// Peers that connected although our node has a broken path to another member.
-    early: BTreeSet<NodeName>,
-    /// [`HealingEvent::DialsByItself`] was reported.
-    reported_own_dials: bool,
+    phase: Phase,
+    /// The nodes that hold a claim of ours, each with the node that it is asked through. `None` for
+    /// a driver that reports with [`Healing::looked`], which knows no claims.
+    claims: Option<BTreeMap<NodeName, NodeName>>,
+    findings: Findings,
+    unlisted: Unlisted,
     asks: VecDeque<Ask>,
-    events: VecDeque<HealingEvent>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -116,56 +91,40 @@ enum Phase {
     Looking {
         open: BTreeSet<NodeName>,
         width: usize,
-    },
-    /// Waits for the leader of a better mesh to take our node in.
-    Yielding {
-        to: NodeName,
         until: Instant,
     },
-    Testing(Trial),
-    /// All tests passed. They took time, so the meshes are read again before the join.
-    Checking {
-        trial: Trial,
-        open: BTreeSet<NodeName>,
-    },
-    Joining(Join),
+    Testing(Box<Trial>),
+    Joining(Box<Join>),
 }
 
 impl Healing {
     /// A machine for the agent of `me`.
     pub fn new(me: NodeName, seed: u64) -> Self {
         Self {
+            findings: Findings::new(me.clone()),
             me,
             now: Instant::ZERO,
             jitter: Jitter::new(seed),
             waiting: BTreeMap::new(),
-            observers: BTreeSet::new(),
-            yields: 0,
-            better: 0,
+            holds: BTreeMap::new(),
             progress: Instant::ZERO,
-            passive: BTreeSet::new(),
-            meshes: BTreeMap::new(),
+            views: BTreeMap::new(),
             calm: Instant::ZERO,
-            phase: Phase::Idle { until: None },
-            refused: BTreeSet::new(),
-            broken: BTreeSet::new(),
-            found: BTreeSet::new(),
-            reported: BTreeSet::new(),
+            retest: Instant::ZERO,
             ask_others: Instant::ZERO,
-            early: BTreeSet::new(),
-            reported_own_dials: false,
+            phase: Phase::Idle { until: None },
+            claims: None,
+            unlisted: Unlisted::default(),
             asks: VecDeque::new(),
-            events: VecDeque::new(),
         }
     }
 
     /// A listed peer answers and has no link to our node.
     pub fn wanted(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        let new = !self.waiting.contains_key(peer);
-        self.waiting.entry(peer.clone()).or_insert(now);
-        if new && matches!(self.phase, Phase::Idle { .. }) {
-            self.begin();
+        if !self.waiting.contains_key(peer) {
+            self.waiting.insert(peer.clone(), now);
+            self.wake();
         }
     }
 
@@ -175,7 +134,7 @@ impl Healing {
         self.now = now;
         let idle = matches!(self.phase, Phase::Idle { .. }) && self.waiting.is_empty();
         if idle && self.ask_others <= now {
-            self.ask_others = self.after(ASK_OTHERS);
+            self.ask_others = self.after(CHECK);
             self.look_around();
         }
     }
@@ -183,119 +142,53 @@ impl Healing {
     /// The peer no longer answers, or should not be connected.
     pub fn unwanted(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        self.waiting.remove(peer);
+        self.stop_waiting(peer);
         // A path to a dead node is not a broken path.
-        for paths in [&mut self.broken, &mut self.found, &mut self.reported] {
-            paths.retain(|path| !path.has(peer));
-        }
-        // The peer may be part of the round that runs.
-        if !matches!(self.phase, Phase::Idle { .. }) {
-            self.pause(RETRY);
+        self.findings.forget(|path| path.has(peer));
+        let is_part = match &self.phase {
+            Phase::Testing(trial) => trial.has(peer),
+            Phase::Joining(join) => join.waits_with(peer),
+            Phase::Idle { .. } | Phase::Looking { .. } => false,
+        };
+        if is_part {
+            self.begin();
         }
     }
 
     /// A link of our node came up, hidden ones included.
     pub fn link_up(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        if let Some(node) = served_by(peer) {
-            self.passive.remove(&node);
-            self.observers.insert(node);
-            return;
-        }
-        self.progress = now;
-        let path = Path::new(self.me.clone(), peer.clone());
-        if self.broken.remove(&path) && self.reported.remove(&path) {
-            self.events.push_back(HealingEvent::Mended([path].into()));
-        }
-        let wanted = self.waiting.remove(peer).is_some();
-        if wanted && self.own_broken().is_some() {
-            self.early.insert(peer.clone());
-        }
-        if matches!(self.phase, Phase::Yielding { .. }) {
-            self.pause(RETRY);
+        if !is_helper(peer) {
+            self.progress = now;
+            self.unlisted.link_up(peer);
+            let wanted = self.stop_waiting(peer);
+            self.findings.link_up(peer, wanted);
         }
     }
 
     /// A link of our node is gone.
     pub fn link_down(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        if let Some(node) = served_by(peer) {
-            self.observers.remove(&node);
-            return;
+        if !is_helper(peer) {
+            let wait = self.jitter.spread(CALM);
+            self.calm = self.calm.max(self.after(wait));
+            self.findings.link_down(peer);
+            self.watch_for_visitor(peer);
         }
-        let wait = if *peer < self.me { TURN } else { CALM };
-        let wait = self.jitter.spread(wait);
-        self.calm = self.calm.max(self.after(wait));
-        let path = self.own_broken().cloned();
-        if let Some(path) = path.filter(|_| self.early.remove(peer) && !self.reported_own_dials) {
-            self.reported_own_dials = true;
-            self.events.push_back(HealingEvent::DialsByItself(path));
-        }
+    }
+
+    /// As [`Healing::viewed`], for a driver that carries out only [`Ask::Look`], [`Ask::Test`] and
+    /// [`Ask::Dial`].
+    pub fn looked(&mut self, now: Instant, node: &NodeName, mesh: Option<Mesh>) {
+        self.now = now;
+        self.take_view(node, mesh.map(View::from));
     }
 
     /// The result of an [`Ask::Look`]; `None` when the node can't be asked.
-    pub fn looked(&mut self, now: Instant, node: &NodeName, mesh: Option<Mesh>) {
+    pub fn viewed(&mut self, now: Instant, node: &NodeName, view: Option<View>) {
         self.now = now;
-        let open = match &mut self.phase {
-            Phase::Looking { open, .. } => open,
-            Phase::Checking { trial, open } => {
-                if !open.remove(node) {
-                    return;
-                }
-                return match mesh {
-                    Some(mesh) if trial.is_of(node, &mesh.nodes) => self.join_checked(),
-                    _ => self.begin(),
-                };
-            }
-            _ => return,
-        };
-        if !open.remove(node) {
-            return;
-        }
-        let done = open.is_empty();
-        match mesh {
-            Some(mesh) => drop(self.meshes.insert(node.clone(), mesh)),
-            None => drop(self.waiting.remove(node)),
-        }
-        if done {
-            self.meshes_read();
-        }
-    }
-
-    /// The result of an [`Ask::Test`]: the nodes that `from` reached; `None` when it didn't report.
-    pub fn tested(&mut self, now: Instant, from: &NodeName, reached: Option<&BTreeSet<NodeName>>) {
-        self.now = now;
-        let Phase::Testing(trial) = &mut self.phase else {
-            return;
-        };
-        match reached {
-            Some(reached) => {
-                trial.tested(from, reached);
-                self.advance_trial();
-            }
-            // `from` may have died, which is not a broken path.
-            None => self.pause(RETRY),
-        }
-    }
-
-    /// The result of an [`Ask::Dial`]: the nodes that `from` has a link to now.
-    pub fn dialled(&mut self, now: Instant, from: &NodeName, linked: &BTreeSet<NodeName>) {
-        self.now = now;
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
-        };
-        join.open.remove(from);
-        if join.dials == Dials::Own {
-            let refused: Vec<_> = join.vias.difference(linked).cloned().collect();
-            if !refused.is_empty() {
-                // If our own node is refused, the other nodes don't try.
-                self.refuse(refused);
-                return self.begin();
-            }
-        }
-        if join.open.is_empty() {
-            self.start_next_dials();
-        }
+        self.claims.get_or_insert_default();
+        self.take_view(node, view);
     }
 
     /// The next thing to find out or to do.
@@ -305,15 +198,16 @@ impl Healing {
 
     /// The next thing to say.
     pub fn poll_event(&mut self) -> Option<HealingEvent> {
-        self.events.pop_front()
+        self.findings.events.pop_front()
     }
 
     /// When [`Healing::handle_timeout`] is due.
     pub fn poll_timeout(&self) -> Option<Instant> {
         match &self.phase {
             Phase::Idle { until } => *until,
-            Phase::Yielding { until, .. } | Phase::Joining(Join { until, .. }) => Some(*until),
-            Phase::Looking { .. } | Phase::Testing(_) | Phase::Checking { .. } => None,
+            Phase::Looking { until, .. } => Some(*until),
+            Phase::Joining(join) => Some(join.until),
+            Phase::Testing(_) => None,
         }
     }
 
@@ -323,19 +217,31 @@ impl Healing {
         if self.poll_timeout().is_none_or(|due| due > now) {
             return;
         }
-        if let Phase::Yielding { to, .. } = &self.phase {
-            self.yields = self.yields.saturating_add(1);
-            if !self.observers.contains(to) || self.yields >= MAX_YIELDS {
-                self.passive.insert(to.clone());
-                self.yields = 0;
-            }
+        match &self.phase {
+            Phase::Looking { .. } => self.meshes_read(),
+            Phase::Joining(_) => self.join_timeout(),
+            Phase::Idle { .. } | Phase::Testing(_) => self.begin(),
         }
-        self.begin();
     }
 
-    /// Paths between living nodes that are known to be broken.
+    /// Paths between living nodes that are known to be broken, or whose dial fails.
     pub const fn broken(&self) -> &BTreeSet<Path> {
-        &self.broken
+        &self.findings.broken
+    }
+
+    /// Broken paths that our own tests found, for other agents.
+    pub const fn found(&self) -> &BTreeSet<Path> {
+        &self.findings.found
+    }
+
+    /// Pairs whose dial failed in a join of ours, for other agents.
+    pub fn refused(&self) -> BTreeMap<Path, Refusal> {
+        self.findings.refusals().collect()
+    }
+
+    /// Why each waiting peer is not joined. A peer is missing until a round has looked at it.
+    pub const fn held_back(&self) -> &BTreeMap<NodeName, Hold> {
+        &self.holds
     }
 
     /// Whether tests run. If not, the driver can end those that are left.
@@ -343,14 +249,54 @@ impl Healing {
         matches!(self.phase, Phase::Testing(_))
     }
 
-    /// Broken paths that our own tests found, for other agents.
-    pub const fn found(&self) -> &BTreeSet<Path> {
-        &self.found
+    /// Whether a join runs. Meanwhile the agent stays connected to the peers that it has read.
+    pub const fn is_joining(&self) -> bool {
+        matches!(self.phase, Phase::Joining(_))
     }
 
-    /// The broken path that keeps our node out of the others' mesh.
-    fn own_broken(&self) -> Option<&Path> {
-        self.broken.iter().find(|path| path.has(&self.me))
+    /// Something changed that needs a round. A running round goes on, unless it only repeats tests.
+    fn wake(&mut self) {
+        let due = match &self.phase {
+            Phase::Idle { until } => *until,
+            Phase::Testing(trial) if trial.sides.is_none() => None,
+            _ => return,
+        };
+        self.resume();
+        if let (Phase::Idle { until: Some(until) }, Some(due)) = (&mut self.phase, due) {
+            *until = due.min(*until);
+        }
+    }
+
+    /// Begins a round. An agent that probably doesn't lead waits first: most joins are over by
+    /// then, and each round asks every member.
+    fn resume(&mut self) {
+        if self.unlisted.has_listed_link_before(&self.me) {
+            self.pause(RETRY);
+        } else {
+            self.begin();
+        }
+    }
+
+    /// Returns whether the peer was waiting.
+    fn stop_waiting(&mut self, peer: &NodeName) -> bool {
+        self.holds.remove(peer);
+        self.waiting.remove(peer).is_some()
+    }
+
+    /// Notes why the waiting peers among `nodes` are not joined.
+    fn hold<'a>(&mut self, nodes: impl IntoIterator<Item = &'a NodeName>, hold: &Hold) {
+        for node in nodes {
+            if let Some(since) = self.waiting.get(node) {
+                self.findings.held(hold, self.now.saturating_since(*since));
+                self.holds.insert(node.clone(), hold.clone());
+            }
+        }
+    }
+
+    /// The same for all waiting peers.
+    fn hold_all(&mut self, hold: &Hold) {
+        let peers: Vec<_> = self.waiting.keys().cloned().collect();
+        self.hold(&peers, hold);
     }
 
     fn pause(&mut self, wait: Duration) {
@@ -361,15 +307,5 @@ impl Healing {
 
     fn after(&self, wait: Duration) -> Instant {
         Instant::at(self.now.since_start().saturating_add(wait))
-    }
-}
-
-fn report(
-    events: &mut VecDeque<HealingEvent>,
-    event: fn(Vec<Path>) -> HealingEvent,
-    paths: Vec<Path>,
-) {
-    if !paths.is_empty() {
-        events.push_back(event(paths));
     }
 }

@@ -1,146 +1,246 @@
-//! A round reads the meshes of the waiting peers, and decides whether our agent acts.
+//! A round reads our own mesh and those of the waiting peers.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use core::mem;
+use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::{Ask, CHECK, Healing, HealingEvent, Mesh, PATIENCE, Path, Phase, RETRY, report};
+use super::{Ask, CHECK, Healing, Hold, Path, Phase, RETRY, View};
+
+/// How long a round waits for a mesh. Reading one takes a second if a member is silent.
+const LOOK: Duration = Duration::from_millis(1300);
+
+/// How long a round waits for listed peers that haven't answered yet and could be a larger mesh.
+const GATHER: Duration = Duration::from_millis(400);
+
+/// Two peers are read at first, so that one that is busy or has a dead link doesn't decide.
+const FIRST_WIDTH: usize = 2;
+
+/// After this many meshes the largest one will do. In a cold start every peer is a mesh.
+const SAMPLE: usize = 6;
+
+/// One mesh of a round.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Side {
+    /// The node that was asked. Its members are asked through it.
+    pub(super) via: NodeName,
+    /// The members that answer.
+    pub(super) nodes: BTreeSet<NodeName>,
+    pub(super) silent: BTreeSet<NodeName>,
+    pub(super) agents: BTreeSet<NodeName>,
+    /// The members that answer, are not listed and have no agent.
+    pub(super) visitors: BTreeSet<NodeName>,
+}
+
+impl Side {
+    /// The members that count.
+    pub(super) fn size(&self) -> usize {
+        self.nodes.len().saturating_sub(self.visitors.len())
+    }
+
+    /// The member whose agent acts for the mesh, or else its first one. It keeps the claims.
+    pub(super) fn leader(&self) -> &NodeName {
+        let first = || self.nodes.difference(&self.visitors).next();
+        self.agents.first().or_else(first).unwrap_or(&self.via)
+    }
+
+    /// Whether a join with `other` needs this path. A node may be in both while `global` joins them.
+    pub(super) fn crosses(&self, other: &Self, path: &Path) -> bool {
+        let only = |side: &Self, rest: &Self, node| {
+            side.nodes.contains(node) && !rest.nodes.contains(node)
+        };
+        let (one, two) = path.ends();
+        (only(self, other, one) && only(other, self, two))
+            || (only(self, other, two) && only(other, self, one))
+    }
+
+    /// The best mesh has the lowest rank.
+    fn rank(&self) -> (Reverse<usize>, bool, &NodeName) {
+        let has_visitors = !self.visitors.is_empty();
+        (Reverse(self.size()), has_visitors, self.leader())
+    }
+}
 
 impl Healing {
-    /// Begins a round if a peer is waiting.
+    /// Begins a round if there is something to look at.
     pub(super) fn begin(&mut self) {
-        self.meshes.clear();
-        if self.waiting.is_empty() {
-            // All peers are connected, so no path is broken.
-            let mended = mem::take(&mut self.reported).into_iter().collect();
-            report(&mut self.events, HealingEvent::Mended, mended);
-            self.broken.clear();
-            self.found.clear();
-            self.early.clear();
-            self.reported_own_dials = false;
-            self.passive.clear();
-            self.refused.clear();
-            self.phase = Phase::Idle { until: None };
-            return;
-        }
+        self.views.clear();
+        self.findings.expire(self.now);
         // While `global` cuts links, a mesh is outdated as soon as it is read.
         if self.calm > self.now {
+            if self.is_joining() {
+                self.release();
+            }
             let until = Some(self.calm);
             self.phase = Phase::Idle { until };
             return;
         }
+        self.release();
+        if self.waiting.is_empty() && !self.unlisted.has_departed_link() {
+            return self.rest();
+        }
         self.look_around();
+    }
+
+    /// All peers that answer are connected.
+    fn rest(&mut self) {
+        self.findings.all_connected();
+        let until = self.findings.next_expiry();
+        self.phase = Phase::Idle { until };
+        if self.unlisted.has_departed_link() {
+            self.pause(CHECK);
+        }
     }
 
     /// Reads the mesh of our own node.
     pub(super) fn look_around(&mut self) {
-        let node = self.me.clone();
-        self.asks.push_back(Ask::Look { node: node.clone() });
-        let open = BTreeSet::from([node]);
-        self.phase = Phase::Looking { open, width: 1 };
+        self.views.clear();
+        self.look([self.me.clone()].into(), FIRST_WIDTH);
     }
 
-    /// All requested meshes are read. Reads more, yields to a better mesh, or starts the tests.
+    fn look(&mut self, open: BTreeSet<NodeName>, width: usize) {
+        let looks = open.iter().map(|node| Ask::Look { node: node.clone() });
+        self.asks.extend(looks);
+        let until = self.after(LOOK);
+        self.phase = Phase::Looking { open, width, until };
+    }
+
+    pub(super) fn take_view(&mut self, node: &NodeName, view: Option<View>) {
+        let is_read = view.is_some();
+        match view {
+            Some(view) => drop(self.views.insert(node.clone(), view)),
+            None => drop(self.stop_waiting(node)),
+        }
+        match &mut self.phase {
+            Phase::Looking { open, .. } => {
+                open.remove(node);
+                // Our own mesh may have a dead link to a peer, so it doesn't stand in for that peer's.
+                let peers = self.views.iter().filter(|(via, _)| **via != self.me);
+                for (_, view) in peers {
+                    open.retain(|peer| *peer == self.me || !view.mesh.nodes.contains(peer));
+                }
+                if open.is_empty() {
+                    self.meshes_read();
+                }
+            }
+            // The round has ended without this node, which is slow or far away.
+            Phase::Idle { .. } if is_read && self.calm <= self.now => {
+                let is_late =
+                    |peer| matches!(self.holds.get(peer), Some(Hold::Silent(it)) if it == node);
+                if self.waiting.keys().any(is_late) {
+                    self.meshes_read();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The requested meshes are read, or their time is over. Reads more, or chooses what to do.
     pub(super) fn meshes_read(&mut self) {
-        let Some(mine) = self.meshes.get(&self.me).cloned() else {
+        let (slow, width) = match &self.phase {
+            Phase::Looking { open, width, .. } => (open.clone(), *width),
+            _ => (BTreeSet::new(), FIRST_WIDTH),
+        };
+        let Some(mine) = self.side(&self.me) else {
+            self.hold_all(&Hold::Silent(self.me.clone()));
             return self.pause(RETRY);
         };
+        for node in mine.nodes.iter().chain(&mine.silent) {
+            self.stop_waiting(node);
+        }
+        self.drop_dead(&mine);
         if self.waiting.is_empty() {
-            // No agent reports when paths between other nodes are mended, so only ours are kept.
-            let own = mine.broken.into_iter().filter(|path| path.has(&self.me));
-            self.adopt_findings(&own.collect());
-            self.phase = Phase::Idle { until: None };
+            self.findings.adopt_own(self.views.values());
+            return self.rest();
+        }
+        for peer in &slow {
+            self.hold([peer], &Hold::Silent(peer.clone()));
+        }
+        if self.observes(&mine) {
+            let unheld = self
+                .waiting
+                .keys()
+                .filter(|it| !self.holds.contains_key(*it));
+            let unheld: Vec<_> = unheld.cloned().collect();
+            self.hold(&unheld, &Hold::Queued(mine.leader().clone()));
+            return self.pause_round(&mine);
+        }
+        let others = self.others(&mine);
+        let is_unread = |peer: &&NodeName| {
+            let mut views = self.views.values();
+            !views.any(|view| view.mesh.nodes.contains(*peer))
+        };
+        let unread: BTreeSet<_> = self.waiting.keys().filter(is_unread).collect();
+        let listed = self.unlisted.listed().filter(is_unread);
+        let unknown = listed
+            .chain(unread.iter().copied())
+            .collect::<BTreeSet<_>>();
+        let best = others.iter().find(|it| self.is_open(&mine, it));
+        let is_enough = best.is_some_and(|best| {
+            let is_sampled = self.views.len() > SAMPLE && self.is_unhindered(best);
+            best.size() >= mine.size() && (unknown.len() < best.size() || is_sampled)
+        });
+        // Peers that are known to be silent are read last, and only beside others or when no mesh
+        // was found.
+        let (silent, mut next): (Vec<_>, Vec<_>) = (unread.into_iter())
+            .filter(|peer| !slow.contains(*peer))
+            .partition(|peer| self.holds.get(*peer) == Some(&Hold::Silent((*peer).clone())));
+        if !next.is_empty() || width == FIRST_WIDTH {
+            next.extend(silent);
+        }
+        if !is_enough && !next.is_empty() {
+            let next = next.into_iter().take(width).cloned().collect();
+            return self.look(next, width.saturating_mul(2));
+        }
+        let first = self.waiting.values().min().copied().unwrap_or(self.now);
+        let gathered = Instant::at(first.since_start().saturating_add(GATHER));
+        if !is_enough && unknown.len() > slow.len() && self.now < gathered {
+            let until = Some(gathered);
+            self.phase = Phase::Idle { until };
             return;
         }
-        self.waiting.retain(|peer, _| !mine.nodes.contains(peer));
-        if !self.is_our_turn(&mine) {
-            self.adopt_findings(&mine.broken);
-            return self.pause(CHECK);
-        }
-        let better = self.others(&mine).into_iter().map(|(_, mesh)| mesh);
-        let better = better.take_while(|mesh| rank(mesh) < rank(&mine));
-        let mut acting = better.filter_map(|mesh| Some((mesh.agents.first()?.clone(), mesh)));
-        // While `global` joins two meshes, we may lead both.
-        let acts = |leader: &NodeName| *leader != self.me && !self.passive.contains(leader);
-        if let Some((leader, mesh)) = acting.find(|(leader, _)| acts(leader)) {
-            self.adopt_findings(&mesh.broken);
-            return self.yield_to(leader, mesh.nodes.len());
-        }
-        let Phase::Looking { open, width } = &mut self.phase else {
-            return;
-        };
-        let seen = |peer: &&NodeName| self.meshes.values().any(|mesh| mesh.nodes.contains(*peer));
-        let unseen = self.waiting.keys().filter(|peer| !seen(peer));
-        // Few at first: if one of them is in a better mesh, the others need not be read.
-        *open = unseen.take(*width).cloned().collect();
-        *width = width.saturating_mul(2);
-        let nodes: Vec<_> = open.iter().cloned().collect();
-        if nodes.is_empty() {
-            return self.try_join();
-        }
-        let looks = nodes.into_iter().map(|node| Ask::Look { node });
-        self.asks.extend(looks);
+        self.choose(&mine, &others);
     }
 
-    /// Whether our agent acts for its mesh. The leader acts first. It may be unable to reach a
-    /// peer, or not want it: then the next agent acts, and so on.
-    fn is_our_turn(&self, mine: &Mesh) -> bool {
-        let is_me = |node: &NodeName| *node == self.me;
-        let place = mine.agents.iter().position(is_me);
-        // Only the first agents are known. The nodes after them count as if each had one.
-        let place = place.or_else(|| mine.nodes.iter().position(is_me));
-        let place = u32::try_from(place.unwrap_or(0)).unwrap_or(u32::MAX);
-        let patience = PATIENCE.saturating_mul(place);
-        let neglected = |(peer, since): (&NodeName, &Instant)| {
-            let known = mine.broken.iter().any(|path| path.has(peer));
-            !known && self.now.saturating_since(self.progress.max(*since)) >= patience
-        };
-        place == 0 || self.waiting.iter().any(neglected)
+    /// The mesh that `via` reported.
+    pub(super) fn side(&self, via: &NodeName) -> Option<Side> {
+        let View { mesh, silent, .. } = self.views.get(via)?;
+        let nodes: BTreeSet<_> = mesh.nodes.difference(silent).cloned().collect();
+        let without_agent = nodes.difference(&mesh.agents);
+        let visitors = without_agent.filter(|it| **it != self.me && self.unlisted.is_unknown(it));
+        Some(Side {
+            via: via.clone(),
+            visitors: visitors.cloned().collect(),
+            agents: mesh.agents.intersection(&nodes).cloned().collect(),
+            silent: silent.clone(),
+            nodes,
+        })
     }
 
-    /// The other meshes of this round, each with the node that was asked, the best first.
-    pub(super) fn others(&self, mine: &Mesh) -> Vec<(NodeName, Mesh)> {
-        let others = self
-            .meshes
-            .iter()
-            .filter(|(peer, _)| !mine.nodes.contains(*peer));
-        let mut others: Vec<_> = others
-            .map(|(peer, mesh)| (peer.clone(), mesh.clone()))
-            .collect();
-        others.sort_by(|(_, one), (_, other)| rank(one).cmp(&rank(other)));
+    /// The other meshes of this round, the best first. Of two views of one mesh the one with fewer
+    /// silent members is used.
+    fn others(&self, mine: &Side) -> Vec<Side> {
+        let vias = self
+            .views
+            .keys()
+            .filter(|via| self.waiting.contains_key(*via));
+        let vias = vias.filter(|via| !mine.nodes.contains(*via));
+        let mut sides: Vec<_> = vias.filter_map(|via| self.side(via)).collect();
+        sides.sort_by(|one, other| one.rank().cmp(&other.rank()));
+        let mut others: Vec<Side> = Vec::new();
+        for side in sides {
+            if !others.iter().any(|better| better.nodes.contains(&side.via)) {
+                others.push(side);
+            }
+        }
         others
     }
 
-    /// Waits for the agent of `leader`, which sees that our agent is connected to its node.
-    fn yield_to(&mut self, leader: NodeName, nodes: usize) {
-        if nodes > mem::replace(&mut self.better, nodes) {
-            self.yields = 0;
-        }
-        if !self.meshes.contains_key(&leader) && self.waiting.contains_key(&leader) {
-            let node = leader.clone();
-            self.asks.push_back(Ask::Look { node });
-        }
-        let until = self.after(PATIENCE.saturating_mul(self.yields.saturating_add(1)));
-        self.phase = Phase::Yielding { to: leader, until };
+    /// Whether the agents of this mesh know of no path that keeps it out of another one.
+    fn is_unhindered(&self, side: &Side) -> bool {
+        let view = self.views.get(&side.via);
+        view.is_none_or(|view| view.mesh.broken.is_empty() && view.refused.is_empty())
     }
-
-    /// Takes over what other agents found and forgets what ours did, because it no longer tests. A
-    /// broken path is reported here only if our node is one of its ends.
-    fn adopt_findings(&mut self, broken: &BTreeSet<Path>) {
-        self.found.clear();
-        self.broken.clone_from(broken);
-        self.reported.retain(|path| broken.contains(path));
-        let own = broken.iter().filter(|path| path.has(&self.me));
-        let news = own.filter(|path| self.reported.insert((*path).clone()));
-        let news: Vec<_> = news.cloned().collect();
-        report(&mut self.events, HealingEvent::Broken, news);
-    }
-}
-
-/// The better mesh has the lower rank and takes in the other one.
-fn rank(mesh: &Mesh) -> (Reverse<usize>, Option<&NodeName>) {
-    (Reverse(mesh.nodes.len()), mesh.nodes.first())
 }

@@ -1,20 +1,78 @@
 //! The inputs, requests and events of a [`Healing`](super::Healing).
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
+use core::time::Duration;
 
 use trunkline_proto::NodeName;
+
+use super::Hold;
 
 /// Nodes that are connected with each other, as one of them sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Mesh {
     /// The node that was asked, and its visible links.
     pub nodes: BTreeSet<NodeName>,
-    /// The first members whose agents take part in joins. The agent of the first one leads.
+    /// The members whose agents take part in joins. The agent of the first one leads.
     pub agents: BTreeSet<NodeName>,
     /// Broken paths that these agents found, except those that our own agent found.
     pub broken: BTreeSet<Path>,
+}
+
+/// A [`Mesh`], with what its members said when they were asked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct View {
+    /// All members, silent ones included.
+    pub mesh: Mesh,
+    /// The members that gave no answer within a second.
+    pub silent: BTreeSet<NodeName>,
+    /// Pairs whose dial failed for one of the mesh's agents, other than our own.
+    pub refused: BTreeMap<Path, Refusal>,
+}
+
+impl From<Mesh> for View {
+    fn from(mesh: Mesh) -> Self {
+        Self {
+            mesh,
+            ..Self::default()
+        }
+    }
+}
+
+/// Why a dial failed although a TCP connection can be opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// The cause is not known. The nodes log it.
+    Unknown,
+    /// The two nodes have different cookies for each other.
+    Cookie,
+}
+
+/// What the sources list: [`Engine::listing`](crate::Engine::listing).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Listing {
+    /// The peers that are listed now.
+    pub listed: BTreeSet<NodeName>,
+    /// The peers that were listed and are not removed yet.
+    pub missing: BTreeSet<NodeName>,
+    /// The age of the oldest answer. `None` until every source has answered.
+    pub age: Option<Duration>,
+    /// `on_removed = "keep"`: no visitor is sent off.
+    pub keep: bool,
+}
+
+/// The answer to an [`Ask::Claim`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Claims {
+    /// The nodes of each claim that is ahead of ours, the oldest first.
+    pub earlier: Vec<BTreeSet<NodeName>>,
+    /// The node that was asked and its visible links, read after the claim was written.
+    pub nodes: BTreeSet<NodeName>,
 }
 
 /// Two nodes, in the order of their names.
@@ -52,7 +110,8 @@ impl fmt::Display for Path {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Ask {
-    /// Read the mesh of this node, our own or a waiting peer; then [`looked`](super::Healing::looked).
+    /// Read the mesh of this node, our own or a waiting peer; then [`viewed`](super::Healing::viewed).
+    /// If that node is being read already, its answer serves both requests.
     Look {
         /// The node.
         node: NodeName,
@@ -66,7 +125,8 @@ pub enum Ask {
         /// The nodes to reach.
         to: Vec<NodeName>,
     },
-    /// Have `from` connect to each of `to`; then [`dialled`](super::Healing::dialled).
+    /// Have `from` connect to each of `to`; then [`dialled`](super::Healing::dialled), or
+    /// [`dial_unreported`](super::Healing::dial_unreported).
     Dial {
         /// As in [`Ask::Test`].
         via: NodeName,
@@ -74,6 +134,55 @@ pub enum Ask {
         from: NodeName,
         /// The nodes to connect to.
         to: Vec<NodeName>,
+    },
+    /// Write our agent's claim into the queue of `at`; then [`claimed`](super::Healing::claimed).
+    /// A repeated claim keeps its place. A claim expires ten seconds after it was last written.
+    /// Claims and releases are carried out in their order.
+    Claim {
+        /// As in [`Ask::Test`].
+        via: NodeName,
+        /// The node that keeps the queue of its mesh.
+        at: NodeName,
+        /// The nodes that are about to be linked with that mesh.
+        nodes: BTreeSet<NodeName>,
+    },
+    /// Remove our agent's claim from the queue of `at`. No result is reported.
+    Release {
+        /// As in [`Ask::Test`].
+        via: NodeName,
+        /// As in [`Ask::Claim`].
+        at: NodeName,
+    },
+    /// Find out whether two nodes have different cookies for each other. If so, report
+    /// [`cookies_differ`](super::Healing::cookies_differ).
+    CompareCookies {
+        /// The two nodes.
+        path: Path,
+        /// For each end of the path the node to ask it through, as in [`Ask::Test`].
+        vias: [NodeName; 2],
+    },
+    /// Have all sources answer again; then [`listed`](super::Healing::listed).
+    List,
+    /// Call `global:disconnect/0` on a visitor, unless it shares a database with its mesh. No
+    /// result is reported.
+    SendOff {
+        /// As in [`Ask::Test`].
+        via: NodeName,
+        /// The visitor.
+        visitor: NodeName,
+        /// A node that it can't connect to.
+        peer: NodeName,
+    },
+    /// Have each of `members` open a TCP connection to the host of `node`. If that host answers
+    /// none of them, not even with a refusal, have each of them disconnect `node`. No result is
+    /// reported.
+    DropIfDead {
+        /// As in [`Ask::Test`].
+        via: NodeName,
+        /// The members of its mesh that answer.
+        members: Vec<NodeName>,
+        /// A silent member that is not listed.
+        node: NodeName,
     },
 }
 
@@ -89,5 +198,8 @@ pub enum HealingEvent {
     /// anyway. `global` cuts links each time.
     DialsByItself(Path),
     /// Our node can open a connection to this peer, but they don't connect.
+    #[deprecated = "a failed dial is reported as `HeldBack`, and retried"]
     Refused(NodeName),
+    /// A join is held back for another cause than [`HealingEvent::Broken`].
+    HeldBack(Hold),
 }

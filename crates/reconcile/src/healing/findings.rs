@@ -1,0 +1,279 @@
+//! The paths that are broken and the dials that failed, and what was reported of them.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use trunkline_proto::{Instant, NodeName};
+
+use super::choice::visitor_of;
+use super::round::Side;
+use super::{HealingEvent, Hold, Path, Refusal, View};
+use crate::backoff::Jitter;
+
+/// Each failed dial is logged by both nodes. So the wait before the next one grows by this time
+/// with each failure, from the second one on.
+const REDIAL: Duration = Duration::from_secs(10);
+const REDIAL_MAX: Duration = Duration::from_secs(30);
+
+/// A failed dial is forgotten when it has not been repeated this long after it was due.
+const REMEMBERED: Duration = Duration::from_secs(60);
+
+/// A cause other than a broken path is reported when a peer has waited this long. With the time
+/// between two rounds that stays below five seconds.
+const REPORTED_AFTER: Duration = Duration::from_millis(2500);
+
+/// What our agent and others found.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Findings {
+    me: NodeName,
+    /// All paths that keep meshes apart, whichever agent found them.
+    pub(super) broken: BTreeSet<Path>,
+    /// The paths that failed our own tests.
+    pub(super) found: BTreeSet<Path>,
+    /// The pairs whose dial failed in our own joins.
+    failed: BTreeMap<Path, Failed>,
+    /// The pairs whose dial failed for other agents.
+    refused: BTreeMap<Path, Refusal>,
+    /// The paths that an event has called broken.
+    reported: BTreeSet<Path>,
+    /// The causes that [`HealingEvent::HeldBack`] has reported.
+    said: BTreeSet<Hold>,
+    /// Peers that connected although our node has a broken path to another member. `None` once
+    /// [`HealingEvent::DialsByItself`] was reported.
+    early: Option<BTreeSet<NodeName>>,
+    pub(super) events: VecDeque<HealingEvent>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Failed {
+    times: u32,
+    refusal: Refusal,
+    /// When the pair may be dialled again.
+    due: Instant,
+}
+
+impl Findings {
+    pub(super) const fn new(me: NodeName) -> Self {
+        Self {
+            me,
+            broken: BTreeSet::new(),
+            found: BTreeSet::new(),
+            failed: BTreeMap::new(),
+            refused: BTreeMap::new(),
+            reported: BTreeSet::new(),
+            said: BTreeSet::new(),
+            early: Some(BTreeSet::new()),
+            events: VecDeque::new(),
+        }
+    }
+
+    /// Keeps what still lies between the meshes of this round, and adds what their agents found.
+    pub(super) fn update(
+        &mut self,
+        mine: &Side,
+        others: &[Side],
+        views: &BTreeMap<NodeName, View>,
+    ) {
+        let crosses = |path: &Path| others.iter().any(|other| mine.crosses(other, path));
+        self.found.retain(crosses);
+        let refused = views.values().flat_map(|view| &view.refused);
+        self.refused = refused.map(|(path, why)| (path.clone(), *why)).collect();
+        let sides: Vec<_> = others.iter().chain([mine]).collect();
+        let is_inside = |path: &Path| {
+            let (one, other) = path.ends();
+            (sides.iter()).any(|side| side.nodes.contains(one) && side.nodes.contains(other))
+        };
+        let is_read = |node| sides.iter().any(|side| side.nodes.contains(node));
+        let tested = views.values().flat_map(|view| &view.mesh.broken);
+        let tested = tested.chain(&self.found).filter(|path| !is_inside(path));
+        let tested: BTreeSet<_> = tested.cloned().collect();
+        let dialled = self.failed.keys().chain(self.refused.keys());
+        let dialled = dialled.filter(|it| is_read(it.ends().0) && is_read(it.ends().1));
+        let dialled = dialled.filter(|path| !is_inside(path));
+        self.broken = tested.iter().chain(dialled).cloned().collect();
+        let over: Vec<_> = self
+            .reported
+            .iter()
+            .filter(|it| is_inside(it))
+            .cloned()
+            .collect();
+        self.report_mended(over);
+        let is_of_members = |path: &Path| {
+            let mut others = others.iter().filter(|other| mine.crosses(other, path));
+            others.any(|other| visitor_of(path, [mine, other]).is_none())
+        };
+        let me = self.me.clone();
+        let is_ours = |path: &Path| is_of_members(path) || path.has(&me) && !crosses(path);
+        self.report_broken(tested.into_iter().filter(is_ours));
+    }
+
+    /// No peer waits. Only paths of our own node can be broken, which other agents tell us.
+    pub(super) fn adopt_own<'a>(&mut self, views: impl Iterator<Item = &'a View>) {
+        let paths = views.flat_map(|view| &view.mesh.broken);
+        let own: BTreeSet<_> = paths.filter(|it| it.has(&self.me)).cloned().collect();
+        let me = self.me.clone();
+        self.forget(|path| path.has(&me) && !own.contains(path));
+        self.broken.extend(own.iter().cloned());
+        self.report_broken(own);
+    }
+
+    /// All peers that answer are connected, so no path between other nodes is broken.
+    pub(super) fn all_connected(&mut self) {
+        self.found.clear();
+        self.said.clear();
+        self.broken.retain(|path| path.has(&self.me));
+        let over: Vec<_> = self.reported.difference(&self.broken).cloned().collect();
+        self.report_mended(over);
+        if self.broken.is_empty() {
+            self.early = Some(BTreeSet::new());
+        }
+    }
+
+    /// The known paths that keep these meshes apart.
+    pub(super) fn between(&self, one: &Side, other: &Side) -> BTreeSet<Path> {
+        let paths = self.broken.iter().filter(|path| one.crosses(other, path));
+        paths.cloned().collect()
+    }
+
+    /// The paths that failed for our own agent, and should not be part of a join now.
+    pub(super) fn obstacles(&self, now: Instant) -> impl Iterator<Item = &Path> {
+        let failed = self.failed.iter().filter(move |(_, it)| it.due > now);
+        self.found.iter().chain(failed.map(|(path, _)| path))
+    }
+
+    /// Takes the results of tests. Returns whether one differs from the last.
+    pub(super) fn tested(&mut self, results: &[(&Path, Option<bool>)]) -> bool {
+        let before = self.found.clone();
+        for (path, works) in results {
+            match works {
+                Some(true) => drop(self.found.remove(*path)),
+                Some(false) => drop(self.found.insert((*path).clone())),
+                None => {}
+            }
+        }
+        self.mended(before.difference(&self.found).cloned().collect::<Vec<_>>());
+        self.found != before
+    }
+
+    /// The first failure may be a race with a restart, so that dial is repeated at once.
+    pub(super) fn dial_failed(&mut self, path: &Path, now: Instant, jitter: &mut Jitter) {
+        let known = self.refused.get(path);
+        let failed = self.failed.entry(path.clone()).or_insert_with(|| Failed {
+            times: u32::from(known.is_some()),
+            refusal: known.copied().unwrap_or(Refusal::Unknown),
+            due: now,
+        });
+        let wait = jitter.spread(REDIAL.saturating_mul(failed.times).min(REDIAL_MAX));
+        failed.due = Instant::at(now.since_start().saturating_add(wait));
+        failed.times = failed.times.saturating_add(1);
+    }
+
+    pub(super) fn cookies_differ(&mut self, path: &Path) {
+        if let Some(failed) = self.failed.get_mut(path) {
+            failed.refusal = Refusal::Cookie;
+        }
+    }
+
+    /// The one of `paths` whose dial is most likely to fail.
+    pub(super) fn suspect<'a>(&self, paths: &'a BTreeSet<Path>) -> Option<&'a Path> {
+        let times = |path| self.failed.get(path).map(|failed| failed.times);
+        let known = paths
+            .iter()
+            .filter_map(|path| Some((self.refusal(path)?, times(path), path)));
+        known.max().map(|(.., path)| path)
+    }
+
+    /// Why the dial of this pair failed, unless its path failed a test since.
+    pub(super) fn refusal(&self, path: &Path) -> Option<Refusal> {
+        let own = self.failed.get(path).map(|failed| failed.refusal);
+        let refusal = own.max(self.refused.get(path).copied());
+        refusal.filter(|_| !self.found.contains(path))
+    }
+
+    pub(super) fn refusals(&self) -> impl Iterator<Item = (Path, Refusal)> {
+        (self.failed.iter()).map(|(path, failed)| (path.clone(), failed.refusal))
+    }
+
+    pub(super) fn expire(&mut self, now: Instant) {
+        (self.failed).retain(|_, failed| now.saturating_since(failed.due) < REMEMBERED);
+    }
+
+    pub(super) fn next_expiry(&self) -> Option<Instant> {
+        let due = self.failed.values().map(|failed| failed.due).min()?;
+        Some(Instant::at(due.since_start().saturating_add(REMEMBERED)))
+    }
+
+    /// These paths work.
+    pub(super) fn mended(&mut self, paths: impl IntoIterator<Item = Path>) {
+        let paths: Vec<_> = paths.into_iter().collect();
+        for path in &paths {
+            self.broken.remove(path);
+            self.found.remove(path);
+            self.failed.remove(path);
+        }
+        self.report_mended(paths);
+    }
+
+    /// Drops these paths without a report.
+    pub(super) fn forget(&mut self, is_over: impl Fn(&Path) -> bool) {
+        for paths in [&mut self.broken, &mut self.found, &mut self.reported] {
+            paths.retain(|path| !is_over(path));
+        }
+    }
+
+    pub(super) fn link_up(&mut self, peer: &NodeName, wanted: bool) {
+        self.mended([Path::new(self.me.clone(), peer.clone())]);
+        if wanted
+            && self.own_broken().is_some()
+            && let Some(early) = &mut self.early
+        {
+            early.insert(peer.clone());
+        }
+    }
+
+    pub(super) fn link_down(&mut self, peer: &NodeName) {
+        let was_early = self.early.as_mut().is_some_and(|it| it.remove(peer));
+        if let Some(path) = self.own_broken().cloned().filter(|_| was_early) {
+            self.early = None;
+            self.events.push_back(HealingEvent::DialsByItself(path));
+        }
+    }
+
+    /// Reports the cause for which a peer has `waited`, once.
+    pub(super) fn held(&mut self, hold: &Hold, waited: Duration) {
+        let is_queue = |hold: &Hold| matches!(hold, Hold::Queued(_));
+        let is_said = self.said.contains(hold) || is_queue(hold) && self.said.iter().any(is_queue);
+        if is_said || waited < REPORTED_AFTER || matches!(hold, Hold::Broken(_)) {
+            return;
+        }
+        if let Hold::Refused(path, _) = hold {
+            self.reported.insert(path.clone());
+        }
+        self.said.insert(hold.clone());
+        self.events.push_back(HealingEvent::HeldBack(hold.clone()));
+    }
+
+    /// The reported path that keeps our node out of the others' mesh.
+    fn own_broken(&self) -> Option<&Path> {
+        let mut paths = self.broken.intersection(&self.reported);
+        paths.find(|path| path.has(&self.me))
+    }
+
+    fn report_broken(&mut self, paths: impl IntoIterator<Item = Path>) {
+        let news = paths
+            .into_iter()
+            .filter(|it| self.reported.insert(it.clone()));
+        let news: Vec<_> = news.collect();
+        if !news.is_empty() {
+            self.events.push_back(HealingEvent::Broken(news));
+        }
+    }
+
+    fn report_mended(&mut self, mut paths: Vec<Path>) {
+        paths.retain(|path| self.reported.remove(path));
+        if !paths.is_empty() {
+            self.events.push_back(HealingEvent::Mended(paths));
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Why a peer that answers is not joined yet.
+
+use core::fmt;
+
+use trunkline_proto::NodeName;
+
+use super::{Path, Refusal};
+
+/// The pair or node that holds a join back. `Display` says what is the case.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Hold {
+    /// These two nodes can't open a TCP connection to each other.
+    Broken(Path),
+    /// These two nodes can open a TCP connection, but their dial fails.
+    Refused(Path, Refusal),
+    /// A visible node that no source lists can't connect to a node of the other mesh.
+    Visitor {
+        /// That visible node.
+        visitor: NodeName,
+        /// A node that it can't connect to.
+        peer: NodeName,
+    },
+    /// The peer should join a larger mesh. This path keeps our node out of it.
+    Larger(Path),
+    /// This node, our own or the peer, runs no function for the agent.
+    Silent(NodeName),
+    /// The agent of this node acts first.
+    Queued(NodeName),
+}
+
+impl Hold {
+    /// The stable name of this cause.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Broken(_) => "broken_path",
+            Self::Refused(_, Refusal::Cookie) => "pair_cookie_mismatch",
+            Self::Refused(..) => "dial_fails",
+            Self::Visitor { .. } => "visitor",
+            Self::Larger(_) => "larger_mesh",
+            Self::Silent(_) => "silent",
+            Self::Queued(_) => "queued",
+        }
+    }
+
+    /// What an operator can do.
+    pub const fn fix(&self) -> &'static str {
+        match self {
+            Self::Refused(_, Refusal::Cookie) => {
+                "give both the same cookie; look for erlang:set_cookie/2 or -setcookie NODE COOKIE on either"
+            }
+            Self::Refused(..) => {
+                "the logs of these two nodes name the cause; look for net_kernel:allow/1 and TLS options"
+            }
+            Self::Visitor { .. } => "start that node with -hidden, or stop it",
+            Self::Broken(_) | Self::Larger(_) => {
+                "open the distribution port and EPMD's (4369) between these hosts"
+            }
+            Self::Silent(_) => "look at that node's load; the join follows when it answers",
+            Self::Queued(_) => "wait; if this lasts, see `trunkline status` on that node's host",
+        }
+    }
+}
+
+impl fmt::Display for Hold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Broken(path) => write!(f, "{path} can't connect"),
+            Self::Refused(path, Refusal::Cookie) => {
+                write!(f, "{path} have different cookies for each other")
+            }
+            Self::Refused(path, _) => write!(f, "{path} reach each other, but their dial fails"),
+            Self::Visitor { visitor, peer } => write!(
+                f,
+                "the visible node {visitor}, which no source lists, can't connect to {peer}"
+            ),
+            Self::Larger(path) => write!(
+                f,
+                "a larger mesh comes first, which this node can't join because {path} can't connect"
+            ),
+            Self::Silent(node) => write!(f, "{node} is busy or frozen, and answers no call"),
+            Self::Queued(node) => write!(f, "the agent of {node} acts first"),
+        }
+    }
+}

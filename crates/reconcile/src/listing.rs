@@ -1,0 +1,31 @@
+//! What the sources list, for [`Healing`](crate::healing::Healing).
+
+use trunkline_proto::Instant;
+
+use crate::evidence::Kind;
+use crate::healing::Listing;
+use crate::{Engine, OnRemoved};
+
+impl Engine {
+    /// The peers of all topologies, for [`Healing::listed`](crate::healing::Healing::listed).
+    pub fn listing(&self, now: Instant) -> Listing {
+        let topologies = self.topologies.values();
+        let sources = topologies.clone().flat_map(|it| it.sources.values());
+        let oldest = sources.map(|source| source.answered).min().flatten();
+        let mut listing = Listing {
+            age: oldest.map(|at| now.saturating_since(at)),
+            keep: self.config.on_removed == OnRemoved::KeepAll,
+            ..Listing::default()
+        };
+        for member in topologies.flat_map(|it| it.members.values()) {
+            // One sample without a node proves nothing.
+            let is_sampled = member.presence.any(Kind::Sampling) && !member.absent;
+            let names = match member.presence.is_listed() || is_sampled {
+                true => &mut listing.listed,
+                false => &mut listing.missing,
+            };
+            names.insert(member.name().clone());
+        }
+        listing
+    }
+}
