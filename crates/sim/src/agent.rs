@@ -51,8 +51,10 @@ pub(crate) enum Wake {
     Timer,
     /// The agent asks the source.
     Ask,
-    /// The source answers.
-    Answer(Box<Result<Answer, Unknown>>),
+    /// It does so out of turn.
+    AskAgain,
+    /// The source answers, and whether that was its regular turn.
+    Answer(Box<Result<Answer, Unknown>>, bool),
     /// The agent looks for its node.
     Attach,
     /// The n-th packet of a task's probe arrives, or is lost.
@@ -132,14 +134,20 @@ impl Agent {
                     self.engine.handle_timeout(now);
                 }
             }
-            Wake::Ask => {
+            Wake::Ask | Wake::AskAgain => {
                 self.questions += 1;
                 let (wait, answer) = shared.ask(self.questions);
-                self.wake(shared, wait, Wake::Answer(Box::new(answer)));
+                let is_regular = matches!(wake, Wake::Ask);
+                self.wake(shared, wait, Wake::Answer(Box::new(answer), is_regular));
             }
-            Wake::Answer(answer) => {
+            Wake::Answer(answer, is_regular) => {
                 self.engine.observe(now, &source(), *answer);
-                self.wake(shared, shared.interval, Wake::Ask);
+                if let Some(joiner) = &mut self.joiner {
+                    joiner.listed(self.engine.listing(now), shared);
+                }
+                if is_regular {
+                    self.wake(shared, shared.interval, Wake::Ask);
+                }
             }
             Wake::Attach => self.attach(shared),
             Wake::Probe(task, packet) => self.probe(task, packet, shared),
@@ -236,7 +244,10 @@ impl Agent {
         }
         self.attached = true;
         if shared.rule == Rule::Lead && shared.otp.keeps_whole() {
-            self.joiner = Some(Joiner::new(self.node, self.life, shared));
+            let joiner = self
+                .joiner
+                .insert(Joiner::new(self.node, self.life, shared));
+            joiner.listed(self.engine.listing(shared.now + self.ahead), shared);
         }
         let links = self.links(shared);
         self.engine.me_up(self.now(shared), &links);

@@ -39,9 +39,9 @@ impl Dialler {
             Wake::Ask => {
                 self.questions += 1;
                 let (wait, answer) = shared.ask(self.questions);
-                shared.wake(self.node, life, wait, Wake::Answer(Box::new(answer)));
+                shared.wake(self.node, life, wait, Wake::Answer(Box::new(answer), true));
             }
-            Wake::Answer(answer) => {
+            Wake::Answer(answer, _) => {
                 if let Ok(answer) = *answer {
                     let peers = answer.peers.iter();
                     let listed = peers.filter_map(|peer| shared.number_of(&peer.node));

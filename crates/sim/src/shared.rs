@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 use trunkline_reconcile::evidence::{Answer, Unknown};
-use trunkline_reconcile::healing::Path;
+use trunkline_reconcile::healing::{Path, Refusal};
 
 use crate::agent::{ANY, Wake};
 use crate::chance::Chance;
+use crate::joiner::Claim;
 use crate::names::Names;
 use crate::otp::Otp;
 use crate::schedule::Schedule;
@@ -35,8 +36,10 @@ pub(crate) struct Shared {
     pub(crate) source: Answers,
     /// Agents that are connected to other nodes than their own, as pairs of agent and node.
     pub(crate) agent_links: BTreeSet<(usize, usize)>,
-    /// The broken paths that each agent wrote into its node, if agents join meshes.
-    published: BTreeMap<usize, BTreeSet<Path>>,
+    /// The broken paths and failed dials that each agent wrote into its node, if it joins meshes.
+    pub(crate) published: BTreeMap<usize, (BTreeSet<Path>, BTreeMap<Path, Refusal>)>,
+    /// The queue of claims in each node.
+    pub(crate) claims: Vec<Vec<Claim>>,
     pub(crate) breaches: Vec<String>,
     counter: u64,
 }
@@ -62,6 +65,7 @@ impl Shared {
             source: Answers::default(),
             agent_links: BTreeSet::new(),
             published: BTreeMap::new(),
+            claims: vec![Vec::new(); otp.len()],
             breaches: Vec::new(),
             counter: 0,
             otp,
@@ -84,6 +88,11 @@ impl Shared {
     /// The answer to an agent's n-th request to the source.
     pub(crate) fn ask(&self, question: u64) -> (Duration, Result<Answer, Unknown>) {
         self.source.answer(&self.names, &self.listed, question)
+    }
+
+    /// Whether the source gives correct answers.
+    pub(crate) fn lists_all(&self) -> bool {
+        self.source == Answers::All
     }
 
     /// Adds a line to the history, if there is one.
@@ -142,22 +151,6 @@ impl Shared {
     /// Whether the agent of `node` can call functions on `peer`.
     pub(crate) fn asks(&self, node: usize, peer: usize) -> bool {
         self.is_connected(node, peer) && self.otp.responds(peer) && self.otp.reaches(node, peer)
-    }
-
-    /// The agent of `node` writes its broken paths into the node.
-    pub(crate) fn publish(&mut self, node: usize, broken: &BTreeSet<Path>) {
-        if self.published.get(&node) != Some(broken) {
-            self.published.insert(node, broken.clone());
-        }
-    }
-
-    /// Whether the node has an agent that joins meshes.
-    pub(crate) fn joins(&self, node: usize) -> bool {
-        self.published.contains_key(&node)
-    }
-
-    pub(crate) fn broken(&self, node: usize) -> BTreeSet<Path> {
-        self.published.get(&node).cloned().unwrap_or_default()
     }
 
     /// An agent broke a rule that must always hold.

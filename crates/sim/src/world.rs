@@ -226,6 +226,7 @@ impl World {
 
     /// The node has ended, and with it the connections of agents to it.
     fn node_ended(&mut self, node: usize) {
+        self.shared.claims[node].clear();
         self.shared.agent_links.retain(|(_, peer)| *peer != node);
         if let Player::Agent(agent) = &mut self.players[node] {
             agent.detach(&mut self.shared);
