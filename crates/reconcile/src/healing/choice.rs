@@ -34,7 +34,8 @@ impl Healing {
             let larger = barred.iter().find(|(larger, _)| {
                 larger.size() > other.size() && self.findings.between(other, larger).is_empty()
             });
-            let hold = match (self.hold_of(&known, [mine, other]), larger) {
+            let doubt = self.doubt(mine, other);
+            let hold = match (self.hold_of(&known, [mine, other]).or(doubt.clone()), larger) {
                 (Some(hold), _) => hold,
                 (None, Some((_, path))) => Hold::Larger(path.clone()),
                 (None, None) if is_turn => Hold::Queued(self.me.clone()),
@@ -52,7 +53,7 @@ impl Healing {
             } else if !self.is_open(mine, other) {
                 self.send_off_visitors(mine, other, &known);
                 retests.push(other);
-            } else if larger.is_none() {
+            } else if larger.is_none() && doubt.is_none() {
                 chosen = chosen.or(Some(other));
             }
             if let Some(path) = known
@@ -80,6 +81,25 @@ impl Healing {
     pub(super) fn is_open(&self, mine: &Side, other: &Side) -> bool {
         let mut obstacles = self.findings.obstacles(self.now);
         !obstacles.any(|path| mine.crosses(other, path))
+    }
+
+    /// Why the silence of a member doesn't let this join go ahead: others hear that member. Then a
+    /// link is dead, and `global` would tear the joined mesh.
+    fn doubt(&self, mine: &Side, other: &Side) -> Option<Hold> {
+        for (side, rest) in [(mine, other), (other, mine)] {
+            for node in &side.silent {
+                // After a restart our node has no such link, and its dial replaces the other end.
+                let is_replaced = *node == self.me && mine.silent.is_empty();
+                if rest.nodes.contains(node) && !is_replaced {
+                    return Some(Hold::DeadLink(Path::new(side.via.clone(), node.clone())));
+                }
+                let paths = rest.nodes.iter().map(|it| Path::new(it.clone(), node.clone()));
+                if let Some(path) = paths.into_iter().find(|it| self.findings.broken.contains(it)) {
+                    return Some(Hold::Broken(path));
+                }
+            }
+        }
+        None
     }
 
     /// The cause to show for these paths. A path between listed nodes comes first, because sending

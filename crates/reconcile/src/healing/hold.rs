@@ -14,6 +14,8 @@ pub enum Hold {
     Broken(Path),
     /// These two nodes can open a TCP connection, but their dial fails.
     Refused(Path, Refusal),
+    /// These two nodes answer the agent, but not each other. OTP has not ended their link yet.
+    DeadLink(Path),
     /// A visible node that no source lists can't connect to a node of the other mesh.
     Visitor {
         /// That visible node.
@@ -36,6 +38,7 @@ impl Hold {
             Self::Broken(_) => "broken_path",
             Self::Refused(_, Refusal::Cookie) => "pair_cookie_mismatch",
             Self::Refused(..) => "dial_fails",
+            Self::DeadLink(_) => "dead_link",
             Self::Visitor { .. } => "visitor",
             Self::Larger(_) => "larger_mesh",
             Self::Silent(_) => "silent",
@@ -52,6 +55,7 @@ impl Hold {
             Self::Refused(..) => {
                 "the logs of these two nodes name the cause; look for net_kernel:allow/1 and TLS options"
             }
+            Self::DeadLink(_) => "wait; the link recovers, or OTP ends it within net_ticktime",
             Self::Visitor { .. } => "start that node with -hidden, or stop it",
             Self::Broken(_) | Self::Larger(_) => {
                 "open the distribution port and EPMD's (4369) between these hosts"
@@ -70,6 +74,7 @@ impl fmt::Display for Hold {
                 write!(f, "{path} have different cookies for each other")
             }
             Self::Refused(path, _) => write!(f, "{path} reach each other, but their dial fails"),
+            Self::DeadLink(path) => write!(f, "the link between {path} carries no traffic"),
             Self::Visitor { visitor, peer } => write!(
                 f,
                 "the visible node {visitor}, which no source lists, can't connect to {peer}"
