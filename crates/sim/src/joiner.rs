@@ -1,13 +1,13 @@
-//! Drives [`Healing`] as `crates/cluster` does in `attached/joining`.
+//! Drives [`Healing`] as `crates/cluster` does in `joining/`.
 
 mod asks;
 mod programs;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName, Reason};
-use trunkline_reconcile::healing::{Claims, Healing, Listing, Path, View};
+use trunkline_reconcile::healing::{Ask, Claims, Healing, Listing, Path, View};
 
 use crate::agent::{Wake, closed};
 use crate::shared::Shared;
@@ -32,6 +32,8 @@ pub(crate) struct Joiner {
     looks: BTreeSet<NodeName>,
     /// Peers that the agent disconnects from once no join runs.
     finished: BTreeSet<NodeName>,
+    /// Claims and releases. Only the first one runs.
+    claims: VecDeque<Ask>,
     /// Running dials, by the number of their [`Ticket`](crate::otp::Ticket).
     dials: BTreeMap<u64, Dials>,
     /// Distinguishes the running tests from earlier ones.
@@ -56,7 +58,8 @@ pub(crate) enum Done {
     Looked(NodeName, Box<Result<View, Reason>>),
     /// This node has not answered yet. The agent waits until then.
     Looking(NodeName, Instant),
-    Claimed(NodeName, Option<Claims>),
+    /// The answer to a claim, or the end of a release.
+    Claimed(Option<(NodeName, Option<Claims>)>),
     CookiesDiffer(Path),
     /// These members have found the host of this node dead.
     Dead(Vec<usize>, usize),
@@ -80,6 +83,7 @@ impl Joiner {
             links: BTreeSet::new(),
             looks: BTreeSet::new(),
             finished: BTreeSet::new(),
+            claims: VecDeque::new(),
             dials: BTreeMap::new(),
             tests: 0,
             timer: None,
@@ -152,7 +156,13 @@ impl Joiner {
         match done {
             Done::Looked(node, seen) => self.looked(&node, *seen, shared),
             Done::Looking(node, limit) => self.read(node, limit, shared),
-            Done::Claimed(via, claims) => self.healing.claimed(now, &via, claims),
+            Done::Claimed(answer) => {
+                self.claims.pop_front();
+                self.next_claim(shared);
+                if let Some((via, claims)) = answer {
+                    self.healing.claimed(now, &via, claims);
+                }
+            }
             Done::CookiesDiffer(path) => self.healing.cookies_differ(&path),
             Done::Dead(members, dead) => {
                 for member in members {
@@ -176,7 +186,7 @@ impl Joiner {
         self.flush(shared);
     }
 
-    fn looked(&mut self, node: &NodeName, seen: Result<View, Reason>, shared: &Shared) {
+    fn looked(&mut self, node: &NodeName, seen: Result<View, Reason>, shared: &mut Shared) {
         self.looks.remove(node);
         match &seen {
             // Their link events may have been missed.
@@ -184,7 +194,10 @@ impl Joiner {
                 (view.mesh.nodes.iter()).for_each(|peer| self.answer(peer, Ok(())));
             }
             Ok(_) => {}
-            Err(reason) => self.answer(node, Err(reason.clone())),
+            Err(reason) => {
+                shared.disconnect_agent(self.node, node);
+                self.answer(node, Err(reason.clone()));
+            }
         }
         self.healing.viewed(self.now(shared), node, seen.ok());
     }
@@ -237,6 +250,9 @@ impl Joiner {
         if !self.healing.is_testing() {
             self.tests += 1;
         }
+        if !self.healing.is_joining() {
+            self.dials.clear();
+        }
         while let Some(ask) = self.healing.poll_ask() {
             shared.note(self.node, || format!("{ask:?}"));
             self.ask(ask, shared);
@@ -244,7 +260,7 @@ impl Joiner {
         while let Some(event) = self.healing.poll_event() {
             shared.say(self.node, Line::Healing(event));
         }
-        if !self.healing.is_joining() {
+        if !self.healing.is_joining() && self.claims.is_empty() {
             for peer in std::mem::take(&mut self.finished) {
                 shared.disconnect_agent(self.node, &peer);
             }

@@ -20,6 +20,9 @@ const PATIENCE: Duration = Duration::from_secs(6);
 /// How long each agent of a mesh waits for the one before it.
 const TURN: Duration = Duration::from_secs(3);
 
+/// Nodes notice the same fault up to half a `net_ticktime` apart, which is 60 s by default.
+const NOTICED: Duration = Duration::from_secs(30);
+
 impl Healing {
     /// Joins the best mesh that is open to ours. If there is none, tests broken paths again.
     pub(super) fn choose(&mut self, mine: &Side, others: &[Side]) {
@@ -35,7 +38,10 @@ impl Healing {
                 larger.size() > other.size() && self.findings.between(other, larger).is_empty()
             });
             let doubt = self.doubt(mine, other);
-            let hold = match (self.hold_of(&known, [mine, other]).or(doubt.clone()), larger) {
+            let hold = match (
+                self.hold_of(&known, [mine, other]).or(doubt.clone()),
+                larger,
+            ) {
                 (Some(hold), _) => hold,
                 (None, Some((_, path))) => Hold::Larger(path.clone()),
                 (None, None) if is_turn => Hold::Queued(self.me.clone()),
@@ -83,19 +89,18 @@ impl Healing {
         !obstacles.any(|path| mine.crosses(other, path))
     }
 
-    /// Why the silence of a member doesn't let this join go ahead: others hear that member. Then a
-    /// link is dead, and `global` would tear the joined mesh.
+    /// Why a member that is silent in only one of the meshes holds this join back. It may not be
+    /// frozen but behind a dead link, and `global` would tear the joined mesh.
     fn doubt(&self, mine: &Side, other: &Side) -> Option<Hold> {
+        let is_torn = self.unlisted.lost_member_within(self.now, NOTICED);
         for (side, rest) in [(mine, other), (other, mine)] {
-            for node in &side.silent {
-                // After a restart our node has no such link, and its dial replaces the other end.
-                let is_replaced = *node == self.me && mine.silent.is_empty();
-                if rest.nodes.contains(node) && !is_replaced {
-                    return Some(Hold::DeadLink(Path::new(side.via.clone(), node.clone())));
-                }
-                let paths = rest.nodes.iter().map(|it| Path::new(it.clone(), node.clone()));
-                if let Some(path) = paths.into_iter().find(|it| self.findings.broken.contains(it)) {
+            for node in side.silent.difference(&rest.silent) {
+                let path = |peer: &NodeName| Path::new(peer.clone(), node.clone());
+                let mut paths = rest.nodes.iter().map(path);
+                if let Some(path) = paths.find(|it| self.findings.broken.contains(it)) {
                     return Some(Hold::Broken(path));
+                } else if is_torn {
+                    return Some(Hold::DeadLink(path(&side.via)));
                 }
             }
         }

@@ -14,7 +14,7 @@ pub enum Hold {
     Broken(Path),
     /// These two nodes can open a TCP connection, but their dial fails.
     Refused(Path, Refusal),
-    /// These two nodes answer the agent, but not each other. OTP has not ended their link yet.
+    /// One of these nodes gets no answer from the other, and OTP has not ended their link yet.
     DeadLink(Path),
     /// A visible node that no source lists can't connect to a node of the other mesh.
     Visitor {

@@ -173,6 +173,12 @@ pub enum Ask {
         /// A node that it can't connect to.
         peer: NodeName,
     },
+    /// Call `global:disconnect/0` on our own node, unless it shares a database with its mesh. No
+    /// result is reported. Our node joins again when the visitor is gone.
+    StayOut {
+        /// A visitor that keeps dialling our node. `global` has torn the mesh twice over it.
+        visitor: NodeName,
+    },
     /// Have each of `members` open a TCP connection to the host of `node`. If that host answers
     /// none of them, not even with a refusal, have each of them disconnect `node`. No result is
     /// reported.

@@ -1,7 +1,8 @@
 //! Members that no source lists: visitors, and hosts that are dead.
 //!
 //! A *visitor* is visible, unlisted and without an agent: a shell, a cron job, a laptop. It neither
-//! leads nor counts. It is sent off when only its paths keep two meshes apart.
+//! leads nor counts. It is sent off when only its paths keep two meshes apart. If it keeps
+//! dialling our node, and `global` tears the mesh each time, our node stays out with it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -33,6 +34,10 @@ pub(super) struct Unlisted {
     tried: BTreeMap<NodeName, Instant>,
     /// The last link to a visitor that ended, and when.
     lost: Option<(NodeName, Instant)>,
+    /// When the last link to a listed node ended.
+    cut: Option<Instant>,
+    /// The last visitor whose link ended together with such a link, and when.
+    tore: Option<(NodeName, Instant)>,
 }
 
 impl Unlisted {
@@ -63,6 +68,27 @@ impl Unlisted {
     pub(super) fn has_listed_link_before(&self, me: &NodeName) -> bool {
         let mut before = self.links.keys().take_while(|peer| *peer < me);
         before.any(|peer| self.listing.listed.contains(peer))
+    }
+
+    /// Whether a link to a listed node has ended in this time.
+    pub(super) fn lost_member_within(&self, now: Instant, time: Duration) -> bool {
+        self.cut.is_some_and(|at| now.saturating_since(at) < time)
+    }
+
+    /// Notes the end of a link. Returns a visitor that has now torn the mesh for the second time.
+    fn link_down(&mut self, peer: &NodeName, now: Instant) -> Option<NodeName> {
+        match self.links.remove(peer) {
+            Some(true) => self.cut = Some(now),
+            Some(false) if self.is_unknown(peer) => self.lost = Some((peer.clone(), now)),
+            _ => {}
+        }
+        let (visitor, at) = self.lost.clone()?;
+        if now.saturating_since(at) >= CALM || !self.lost_member_within(now, CALM) {
+            return None;
+        }
+        let (last, before) = self.tore.replace((visitor.clone(), at))?;
+        let is_again = last == visitor && before < at && at.saturating_since(before) < TOLERATED;
+        is_again.then_some(visitor)
     }
 
     /// Notes a try at `node`, unless the last one is less than `wait` ago.
@@ -138,8 +164,10 @@ impl Healing {
     /// again, it joins no mesh for a moment. Its claim makes others wait too.
     pub(super) fn watch_for_visitor(&mut self, peer: &NodeName) {
         let known = &mut self.unlisted;
-        if known.links.remove(peer) == Some(false) && known.is_unknown(peer) {
-            known.lost = Some((peer.clone(), self.now));
+        if let Some(visitor) = known.link_down(peer, self.now)
+            && !known.listing.keep
+        {
+            self.asks.push_back(Ask::StayOut { visitor });
         }
         let is_alone = !known.links.values().any(|was_listed| *was_listed);
         let is_due = |(visitor, at): &mut (NodeName, Instant)| {

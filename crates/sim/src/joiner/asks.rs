@@ -31,11 +31,12 @@ impl Joiner {
                 self.wake(took, Done::Tested(self.tests, from, reached), shared);
             }
             Ask::Dial { via, from, to } => self.dial([via, from], &to, shared),
-            Ask::Claim { via, at, nodes } => {
-                let (took, claims) = programs::claim(self.node, [&via, &at], nodes, shared);
-                self.wake(took, Done::Claimed(via, claims), shared);
+            Ask::Claim { .. } | Ask::Release { .. } => {
+                self.claims.push_back(ask);
+                if self.claims.len() == 1 {
+                    self.next_claim(shared);
+                }
             }
-            Ask::Release { via, at } => programs::release(self.node, [&via, &at], shared),
             Ask::CompareCookies { path, vias } => self.compare_cookies(path, &vias, shared),
             Ask::List => shared.wake(self.node, self.life, Duration::ZERO, Wake::AskAgain),
             Ask::SendOff { via, visitor, .. } => {
@@ -46,6 +47,7 @@ impl Joiner {
                     shared.otp.leave(visitor);
                 }
             }
+            Ask::StayOut { .. } => shared.otp.leave(self.node),
             Ask::DropIfDead { via, members, node } => {
                 if let Some(dead) = shared.number_of(&node) {
                     let members = programs::find_dead(self.node, &via, &members, dead, shared);
@@ -54,6 +56,21 @@ impl Joiner {
             }
             _ => shared.breach(self.node, "asks for something new"),
         }
+    }
+
+    /// Starts the first claim or release that waits.
+    pub(super) fn next_claim(&self, shared: &mut Shared) {
+        let (took, answer) = match self.claims.front() {
+            Some(Ask::Claim { via, at, nodes }) => {
+                let (took, claims) = programs::claim(self.node, [via, at], nodes.clone(), shared);
+                (took, Some((via.clone(), claims)))
+            }
+            Some(Ask::Release { via, at }) => {
+                (programs::release(self.node, [via, at], shared), None)
+            }
+            _ => return,
+        };
+        self.wake(took, Done::Claimed(answer), shared);
     }
 
     /// Reads the mesh of the node, or of a peer. The agent connects to the peer first.

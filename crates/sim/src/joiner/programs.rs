@@ -1,4 +1,4 @@
-//! What the programs of `crates/cluster/src/attached/programs` do on nodes, and how long they take.
+//! What the programs of `crates/cluster/src/joining/programs` do on nodes, and how long they take.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,11 +16,12 @@ pub(super) const QUICK: Duration = Duration::from_millis(5);
 pub(super) const SILENCE: Duration = Duration::from_secs(1);
 
 /// A node tests this many others at once, and waits this long for those that don't answer.
-const TESTED: usize = 8;
+const TESTED: usize = 64;
 pub(super) const TEST_WAIT: Duration = Duration::from_millis(1500);
 
-/// The time limit for a node to test others.
-const TEST_LIMIT: Duration = Duration::from_secs(6);
+/// The time limits for a node to test others, and to write a claim.
+const CLAIM_LIMIT: Duration = Duration::from_secs(2);
+const TEST_LIMIT: Duration = Duration::from_secs(5);
 
 /// A claim expires this long after it was last written.
 const LEASE: Duration = Duration::from_secs(10);
@@ -105,7 +106,7 @@ pub(super) fn claim(
     nodes: BTreeSet<NodeName>,
     shared: &mut Shared,
 ) -> (Duration, Option<Claims>) {
-    let (at, via) = match relay(node, [via, at], SILENCE, shared) {
+    let (at, via) = match relay(node, [via, at], CLAIM_LIMIT, shared) {
         Ok(at) => (at, shared.number_of(via).unwrap_or(at)),
         Err(took) => return (took, None),
     };
@@ -127,11 +128,13 @@ pub(super) fn claim(
     (QUICK, Some(claims))
 }
 
-/// Removes that claim.
-pub(super) fn release(node: usize, route: [&NodeName; 2], shared: &mut Shared) {
-    if let Ok(at) = relay(node, route, SILENCE, shared) {
-        shared.claims[at].retain(|claim| claim.agent != node);
+/// Removes that claim. Returns how long that takes.
+pub(super) fn release(node: usize, route: [&NodeName; 2], shared: &mut Shared) -> Duration {
+    match relay(node, route, CLAIM_LIMIT, shared) {
+        Ok(at) => shared.claims[at].retain(|claim| claim.agent != node),
+        Err(took) => return took,
     }
+    QUICK
 }
 
 /// The members that the agent of `node` can ask through `via`, if the host of `dead` answers none
