@@ -202,6 +202,31 @@ impl Otp {
         cookie: &str,
         args: &[&str],
     ) -> Result<Self> {
+        Self::on_host(host, release, name, cookie, args, true)
+    }
+
+    /// As [`Otp::on`], but it doesn't wait for a [`Turn`]: for a node that must start at a given time.
+    ///
+    /// # Errors
+    /// As [`Otp::start`].
+    pub fn at_once_on(
+        host: &Host,
+        release: Release,
+        name: &str,
+        cookie: &str,
+        args: &[&str],
+    ) -> Result<Self> {
+        Self::on_host(host, release, name, cookie, args, false)
+    }
+
+    fn on_host(
+        host: &Host,
+        release: Release,
+        name: &str,
+        cookie: &str,
+        args: &[&str],
+        in_turn: bool,
+    ) -> Result<Self> {
         let dir = tempfile::tempdir_in(host.dir())?;
         let file = dir.path().join(".erlang.cookie");
         std::fs::write(&file, cookie)?;
@@ -219,7 +244,7 @@ impl Otp {
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("HOME", dir.path());
         epmd_on(host)?;
-        let _turn = Turn::of(1)?;
+        let _turn = in_turn.then(|| Turn::of(1)).transpose()?;
         let mut process = start(command, "erl", &dir.path().join("erl.log"))?;
         Ok(Self {
             name: name.to_owned(),

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use trunkline_interop::reliability::{Fault, Outcome, Trial, fault};
+use trunkline_interop::reliability::{Fault, Outcome, Source, Trial, fault};
 use trunkline_interop::wait::Took;
 
 /// Enough for a broken path and others that reach both its ends.
@@ -66,7 +66,7 @@ fn run(fault: Fault) -> Outcome {
     let mut trial = Trial::new(&fault);
     trial.setup.nodes = NODES;
     trial.patience = Duration::from_secs(45);
-    if !fault.hits_nodes {
+    if fault.source == Source::Api {
         // No path breaks, so that a busy machine must not look like one.
         trial.setup.tick = 60;
         trial.setup.topology = TOPOLOGY.to_owned();

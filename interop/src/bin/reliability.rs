@@ -1,24 +1,38 @@
 //! Runs the faults of the reliability laboratory and writes what they cost into `docs/reliability.md`. `cargo xtask reliability` calls it.
 
 use std::fs;
+use std::num::NonZeroUsize;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::thread;
 
-use anyhow::{Context, Result};
-use trunkline_interop::reliability::{FAULTS, Fault, Outcome, Row, Trial, alone, fault, write_row};
+use anyhow::{Context, Result, ensure};
+use trunkline_interop::otp::Release;
+use trunkline_interop::reliability::{
+    Comparison, Fault, Outcome, Player, Table, Trial, all_faults, fault, row, write_row,
+};
 use trunkline_interop::workspace;
 
 const USAGE: &str = "\
-usage: cargo xtask reliability [--try [nodes=N] [tick=SECONDS]] [connect_all=true|false] [FAULT…]
-  Runs these faults, or all, which takes about an hour.
-  connect_all=…  only the table of this setting
-  --try          prints the figures and writes nothing
-  nodes=…        how many hosts, 8 without it
-  tick=…         their net_ticktime, 8 without it";
+usage: cargo xtask reliability [jobs=N] [table=NAME] [--try [SETTING…]] [FAULT…]
+  Runs these faults, or all, with agents and with plain dialling. TRUNKLINE_BINARY names another agent.
+  jobs=…    how many trials run side by side, 8 without it
+  table=…   only the faults of this table: joins, fleet or partial-mesh (connect_all false)
+  --try     prints the figures and writes nothing. It allows these settings:
+  player=…  only agents, or only plain
+  runs=…    how many runs give the medians; without it 3 for joins and 1 for the others
+  otp=…     25, 27 or 29; 25 without it
+  nodes=…   how many hosts, for the faults of fleet and partial-mesh
+  tick=…    their net_ticktime";
+
+/// Trials mostly wait, so two cores carry this many.
+const JOBS: usize = 8;
 
 fn main() -> ExitCode {
     let Some(wanted) = Wanted::parse(std::env::args().skip(1)) else {
         eprintln!("{USAGE}\nfaults:");
-        for fault in FAULTS {
+        for fault in all_faults() {
             eprintln!("  {:30} {}", fault.name, fault.what);
         }
         return ExitCode::from(2);
@@ -33,77 +47,184 @@ fn main() -> ExitCode {
 }
 
 /// What the command line asks for.
+#[derive(Default)]
 struct Wanted {
-    faults: Vec<&'static Fault>,
-    connect_all: Vec<bool>,
-    write: bool,
+    faults: Vec<&'static str>,
+    table: Option<Table>,
+    jobs: Option<NonZeroUsize>,
+    only_print: bool,
+    settings: Settings,
+}
+
+/// Where trials differ from those of the page.
+#[derive(Default, PartialEq)]
+struct Settings {
+    player: Option<Player>,
+    runs: Option<NonZeroUsize>,
+    release: Option<Release>,
     nodes: Option<u8>,
     tick: Option<u32>,
 }
 
+/// One row of a table, and the outcomes that it has so far.
+struct Row {
+    table: Table,
+    fault: &'static Fault,
+    runs: usize,
+    agents: Vec<Outcome>,
+    plain: Vec<Outcome>,
+}
+
 impl Wanted {
     fn parse(args: impl Iterator<Item = String>) -> Option<Self> {
-        let mut wanted = Self {
-            faults: Vec::new(),
-            connect_all: vec![true, false],
-            write: true,
-            nodes: None,
-            tick: None,
-        };
+        let mut wanted = Self::default();
         for arg in args {
+            let settings = &mut wanted.settings;
             match arg.split_once('=') {
-                Some(("connect_all", value)) => wanted.connect_all = vec![value.parse().ok()?],
-                Some(("nodes", value)) => wanted.nodes = Some(value.parse().ok()?),
-                Some(("tick", value)) => wanted.tick = Some(value.parse().ok()?),
-                _ if arg == "--try" => wanted.write = false,
-                _ => wanted.faults.push(fault(&arg)?),
+                Some(("jobs", value)) => wanted.jobs = Some(value.parse().ok()?),
+                Some(("table", name)) => {
+                    wanted.table = Some(Table::ALL.into_iter().find(|it| it.name() == name)?);
+                }
+                Some(("player", "agents")) => settings.player = Some(Player::Agents),
+                Some(("player", "plain")) => settings.player = Some(Player::PlainDialling),
+                Some(("runs", value)) => settings.runs = Some(value.parse().ok()?),
+                Some(("otp", "25")) => settings.release = Some(Release::Otp25),
+                Some(("otp", "27")) => settings.release = Some(Release::Otp27),
+                Some(("otp", "29")) => settings.release = Some(Release::Otp29),
+                Some(("nodes", value)) => settings.nodes = Some(value.parse().ok()?),
+                Some(("tick", value)) => settings.tick = Some(value.parse().ok()?),
+                _ if arg == "--try" => wanted.only_print = true,
+                _ => wanted.faults.push(fault(&arg)?.name),
             }
         }
-        if wanted.write && (wanted.nodes.is_some() || wanted.tick.is_some()) {
-            // The page has one fleet.
-            return None;
-        }
-        if wanted.faults.is_empty() {
-            wanted.faults = FAULTS.iter().collect();
-        }
-        Some(wanted)
+        (wanted.only_print || wanted.settings == Settings::default()).then_some(wanted)
     }
 
+    /// A trial that fails doesn't stop the others. Each row is written when it is complete, so that an interrupted run keeps it.
     fn run(&self) -> Result<()> {
-        for connect_all in &self.connect_all {
-            for fault in &self.faults {
-                let mut trial = Trial::new(fault);
-                trial.setup.connect_all = *connect_all;
-                trial.setup.nodes = self.nodes.unwrap_or(trial.setup.nodes);
-                trial.setup.tick = self.tick.unwrap_or(trial.setup.tick);
-                let outcome = trial.run()?;
-                println!("{}, connect_all {connect_all}: {outcome:?}", fault.name);
-                if self.write {
-                    write(fault, trial, outcome)?;
-                }
+        let mut rows = self.rows();
+        ensure!(!rows.is_empty(), "this table has none of these faults");
+        let trials = self.trials(&rows);
+        if self.settings.player != Some(Player::PlainDialling) {
+            // Builds the command now: a build beside running trials would spoil their times.
+            workspace::trunkline();
+        }
+        let mut failed = Vec::new();
+        let jobs = self.jobs.map_or(JOBS, usize::from);
+        side_by_side(&trials, jobs, |index, trial, outcome| {
+            let done = outcome.and_then(|outcome| {
+                println!("{trial}: {outcome:?}");
+                self.add(&mut rows[index], trial.setup.player, outcome)
+            });
+            if let Err(error) = done {
+                eprintln!("{trial}: {error:#}");
+                failed.push(trial.to_string());
             }
+        });
+        for comparison in rows.iter().filter_map(Row::comparison) {
+            println!("{}", row(&comparison));
+        }
+        ensure!(
+            failed.is_empty(),
+            "these trials failed: {}",
+            failed.join(" ")
+        );
+        Ok(())
+    }
+
+    fn rows(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for table in self
+            .table
+            .map_or_else(|| Table::ALL.to_vec(), |table| vec![table])
+        {
+            let mut faults = table.faults();
+            faults.retain(|fault| self.faults.is_empty() || self.faults.contains(&fault.name));
+            rows.extend(faults.into_iter().map(|fault| Row {
+                table,
+                fault,
+                runs: self.settings.runs.map_or_else(|| table.runs(), usize::from),
+                agents: Vec::new(),
+                plain: Vec::new(),
+            }));
+        }
+        rows
+    }
+
+    /// The trials with the index of their rows. Those of one row lie far apart, so that a burst of load spoils only one of them.
+    fn trials(&self, rows: &[Row]) -> Vec<(usize, Trial)> {
+        let both = || vec![Player::Agents, Player::PlainDialling];
+        let players = self
+            .settings
+            .player
+            .map_or_else(both, |player| vec![player]);
+        let mut trials = Vec::new();
+        for run in 1..=rows.iter().map(|row| row.runs).max().unwrap_or_default() {
+            for player in &players {
+                let due = rows.iter().enumerate().filter(|(_, row)| run <= row.runs);
+                trials.extend(due.map(|(index, row)| (index, self.trial(row, *player, run))));
+            }
+        }
+        trials
+    }
+
+    fn trial(&self, row: &Row, player: Player, run: usize) -> Trial {
+        let mut trial = Trial::new(row.fault);
+        trial.run = run;
+        let setup = &mut trial.setup;
+        setup.player = player;
+        setup.connect_all = row.table != Table::PartialMesh;
+        setup.release = self.settings.release.unwrap_or(setup.release);
+        setup.tick = self.settings.tick.unwrap_or(setup.tick);
+        if row.table != Table::Joins {
+            setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);
+        }
+        trial
+    }
+
+    fn add(&self, row: &mut Row, player: Player, outcome: Outcome) -> Result<()> {
+        match player {
+            Player::Agents => row.agents.push(outcome),
+            Player::PlainDialling => row.plain.push(outcome),
+        }
+        if let Some(comparison) = row.comparison().filter(|_| !self.only_print) {
+            let path = workspace::root().join("docs/reliability.md");
+            let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+            fs::write(&path, write_row(&page, row.table, &comparison)?)?;
         }
         Ok(())
     }
 }
 
-/// Writes the row at once, so that an interrupted run loses none. Where there was none the same fault also meets nodes without agents.
-fn write(fault: &'static Fault, trial: Trial, outcome: Outcome) -> Result<()> {
-    let path = workspace::root().join("docs/reliability.md");
-    let page = || fs::read_to_string(&path).with_context(|| path.display().to_string());
-    let connect_all = trial.setup.connect_all;
-    let alone = match alone(&page()?, fault, connect_all)? {
-        Some(alone) => alone,
-        // OTP cuts links because of others only with `connect_all` (`lost_connection` in global.erl).
-        None if fault.hits_nodes && connect_all => trial.without_agents().run()?.wrongful,
-        None => 0,
-    };
-    let row = Row {
-        fault,
-        connect_all,
-        outcome,
-        alone,
-    };
-    fs::write(&path, write_row(&page()?, &row)?)?;
-    Ok(())
+impl Row {
+    /// `None` until both players have all their runs.
+    fn comparison(&self) -> Option<Comparison> {
+        let complete = self.agents.len() == self.runs && self.plain.len() == self.runs;
+        Comparison::of(self.fault, &self.agents, &self.plain).filter(|_| complete)
+    }
+}
+
+/// Runs at most `jobs` trials at once, and calls `done` on this thread for each one that has ended.
+fn side_by_side(
+    trials: &[(usize, Trial)],
+    jobs: usize,
+    mut done: impl FnMut(usize, &Trial, Result<Outcome>),
+) {
+    let next = AtomicUsize::new(0);
+    let (sender, ended) = mpsc::channel();
+    thread::scope(|scope| {
+        for sender in vec![sender; jobs] {
+            let next = &next;
+            scope.spawn(move || {
+                while let Some((index, trial)) = trials.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    sender
+                        .send((*index, trial, trial.run()))
+                        .expect("the receiver outlives the jobs");
+                }
+            });
+        }
+        for (index, trial, outcome) in ended {
+            done(index, trial, outcome);
+        }
+    });
 }

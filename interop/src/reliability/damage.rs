@@ -1,12 +1,16 @@
 //! Everything that a fault can do to a [`Mesh`].
 
+use std::net::{Ipv4Addr, UdpSocket};
 use std::thread;
 
 use anyhow::Result;
 
-use super::machine::name;
-use super::mesh::{Mesh, droplet, now};
-use super::record::Break;
+use super::machine::{COOKIE, name};
+use super::mesh::{Mesh, Player, now};
+use super::record::{Break, Kind};
+
+/// Where `recorder:hog/1` waits for its datagrams.
+const HOG_PORT: u16 = 7000;
 
 impl Mesh {
     /// Drops every packet between these pairs of hosts.
@@ -46,7 +50,7 @@ impl Mesh {
     /// # Errors
     /// When `nft` refuses.
     pub fn mend(&mut self) -> Result<()> {
-        self.mended();
+        self.mended(|it| it.other.is_some());
         let mut machines = self.machines.values();
         machines.try_for_each(|machine| machine.host.open_firewall())
     }
@@ -72,19 +76,20 @@ impl Mesh {
         })
     }
 
-    /// Kills a node.
-    pub fn kill_node(&mut self, n: u8) {
-        self.breaks(n, None);
-        self.machine_mut(n).kill_node();
-    }
-
-    /// Starts a node that was killed.
+    /// The node on `on` has another cookie for the node on `other`: TCP passes, and the handshake fails.
     ///
     /// # Errors
-    /// When it does not start.
-    pub fn restart_node(&mut self, n: u8) -> Result<()> {
-        self.mended();
-        self.start_nodes(&[n])
+    /// When the node does not answer.
+    pub fn set_other_cookie(&mut self, on: u8, other: u8) -> Result<()> {
+        self.breaks(on, Some(other));
+        let call = format!("erlang:set_cookie('{}', 'not-{COOKIE}')", name(other));
+        self.machine(on).eval(&call).map(drop)
+    }
+
+    /// Kills a node.
+    pub fn kill_node(&mut self, n: u8) {
+        self.silent(n);
+        self.machine_mut(n).kill_node();
     }
 
     /// Kills an agent.
@@ -92,26 +97,46 @@ impl Mesh {
         self.machine_mut(n).kill_agent();
     }
 
-    /// Starts an agent.
+    /// Starts an agent that was killed. Plain dialling has none.
     ///
     /// # Errors
     /// When it can't be started.
-    pub fn start_agent(&mut self, n: u8) -> Result<()> {
-        let config = self.config();
-        let token = self.api().token();
-        self.machine_mut(n).start_agent(&config, token)
+    pub fn restart_agent(&mut self, n: u8) -> Result<()> {
+        match self.setup.player {
+            Player::Agents => self.start_player(n),
+            Player::PlainDialling => Ok(()),
+        }
     }
 
     /// Stops every process on a host, as suspending the machine does.
     pub fn freeze(&mut self, n: u8) {
-        self.breaks(n, None);
+        self.silent(n);
         self.machine(n).host.stand_still(true);
     }
 
     /// Lets the processes on a frozen host go on.
     pub fn thaw(&mut self, n: u8) {
-        self.mended();
+        self.responds(n);
         self.machine(n).host.stand_still(false);
+    }
+
+    /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and runs no process of normal priority.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn overload(&mut self, n: u8) -> Result<()> {
+        self.machine(n).eval(&format!("recorder:hog({HOG_PORT})"))?;
+        self.silent(n);
+        self.signal_hog(n)
+    }
+
+    /// Ends [`Mesh::overload`].
+    ///
+    /// # Errors
+    /// When the datagram can't be sent.
+    pub fn relieve(&mut self, n: u8) -> Result<()> {
+        self.responds(n);
+        self.signal_hog(n)
     }
 
     /// Cuts the power of all hosts at once.
@@ -121,8 +146,9 @@ impl Mesh {
     pub fn power_off(&mut self) -> Result<()> {
         let all: Vec<u8> = self.machines.keys().copied().collect();
         for n in all {
-            self.breaks(n, None);
+            self.silent(n);
             self.machine_mut(n).cut_power()?;
+            self.machine(n).host.cable(true)?;
         }
         Ok(())
     }
@@ -133,34 +159,37 @@ impl Mesh {
     /// When a node or an agent does not start.
     pub fn power_on(&mut self) -> Result<()> {
         let all: Vec<u8> = self.machines.keys().copied().collect();
-        self.mended();
         self.start_hosts(&all)
     }
 
-    /// Destroys a host with its Droplet, and boots another one under a new address.
+    /// A host loses its power for good and leaves the list. It closes no connection, and answers no packet.
+    ///
+    /// # Errors
+    /// When its cable can't be cut.
+    pub fn lose_host(&mut self, n: u8) -> Result<()> {
+        self.silent(n);
+        self.machine_mut(n).cut_power()?;
+        self.set_listed(n, false)
+    }
+
+    /// A host shuts down and leaves the list. Its node closes its connections.
+    ///
+    /// # Errors
+    /// When the list can't be written.
+    pub fn shut_down(&mut self, n: u8) -> Result<()> {
+        self.kill_node(n);
+        self.kill_agent(n);
+        self.set_listed(n, false)
+    }
+
+    /// Shuts a host down, and boots another one under a new address.
     ///
     /// # Errors
     /// When the new host does not start.
     pub fn replace(&mut self, n: u8) -> Result<()> {
-        self.breaks(n, None);
-        self.machine_mut(n).kill_node();
-        self.machine_mut(n).cut_power()?;
-        self.api().destroy(droplet(&self.machine(n).host).id);
+        self.shut_down(n)?;
         let new = self.machines.keys().max().copied().unwrap_or_default() + 1;
-        self.add(new)?;
-        self.start_hosts(&[new])
-    }
-
-    /// Lists the Droplets of these hosts only. The others live on without their tag.
-    pub fn list_only(&self, listed: impl Fn(u8) -> bool) {
-        for machine in self.machines.values().filter(|machine| machine.lives()) {
-            let tags: &[&str] = if listed(machine.host.n()) {
-                &["web"]
-            } else {
-                &[]
-            };
-            self.api().put(droplet(&machine.host).tagged(tags));
-        }
+        self.arrive(new)
     }
 
     /// Mnesia runs on these hosts' nodes as one cluster.
@@ -207,11 +236,30 @@ impl Mesh {
         });
     }
 
-    /// Whatever is broken is whole from now on, except hosts that are gone for good.
-    fn mended(&mut self) {
+    fn signal_hog(&self, n: u8) -> Result<()> {
+        let loopback = Ipv4Addr::LOCALHOST;
+        let send = || UdpSocket::bind((loopback, 0))?.send_to(b"hog", (loopback, HOG_PORT));
+        self.machine(n).host.inside(send)??;
+        Ok(())
+    }
+
+    /// The node on this host is dead, frozen or busy from now on.
+    fn silent(&mut self, n: u8) {
+        self.breaks(n, None);
+        self.note(n, Kind::Responds(false));
+    }
+
+    /// The node on this host lives and responds from now on.
+    pub(super) fn responds(&mut self, n: u8) {
+        self.mended(|it| it.one == n && it.other.is_none());
+        self.note(n, Kind::Responds(true));
+    }
+
+    /// These breaks end now.
+    fn mended(&mut self, which: impl Fn(&Break) -> bool) {
         let now = now();
-        for it in self.breaks.iter_mut().filter(|it| it.until.is_none()) {
-            it.until = Some(now);
+        for it in self.breaks.iter_mut().filter(|it| which(it)) {
+            it.until.get_or_insert(now);
         }
     }
 }

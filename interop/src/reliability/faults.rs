@@ -1,10 +1,13 @@
-//! The table of faults.
+//! What a fault is, and the table of faults of paths, hosts and sources.
 
 use std::time::Duration;
 
 use anyhow::Result;
 
-use super::mesh::{Mesh, Source};
+use super::comparison::Margin;
+use super::joins::JOINS;
+use super::lists::Source;
+use super::mesh::Mesh;
 use crate::digitalocean::Trouble;
 
 /// One fault: how it begins, how long it lasts and how it ends.
@@ -14,33 +17,47 @@ pub struct Fault {
     pub name: &'static str,
     /// What happens, for the table in the docs.
     pub what: &'static str,
+    /// How many hosts the fleet has before it.
+    pub nodes: u8,
+    /// Their `net_ticktime` in seconds.
+    pub tick: u32,
+    /// The host that runs a Rust member in place of a BEAM node.
+    pub rust_member: Option<u8>,
     /// The source that it needs.
     pub source: Source,
     /// Lines of `[engine]` that it needs.
     pub engine: &'static str,
-    /// The time between its begin and its end.
+    /// How much slower than plain dialling the agents may be.
+    pub margin: Margin,
+    /// The time from the return of `begin` until `end`.
     pub lasts: Duration,
-    /// Whether it does anything to nodes without agents. A fault of a source does nothing to them, so they lose nothing.
-    pub hits_nodes: bool,
     /// Applies it.
     pub begin: fn(&mut Mesh) -> Result<()>,
     /// Ends it.
     pub end: fn(&mut Mesh) -> Result<()>,
 }
 
+/// Every fault, in the order of the docs.
+pub fn all_faults() -> impl Iterator<Item = &'static Fault> {
+    JOINS.iter().chain(FAULTS)
+}
+
 /// The fault with this name.
 pub fn fault(name: &str) -> Option<&'static Fault> {
-    FAULTS.iter().find(|fault| fault.name == name)
+    all_faults().find(|fault| fault.name == name)
 }
 
 /// Between nodes, while the source is right.
 const NODES: Fault = Fault {
     name: "",
     what: "",
+    nodes: 8,
+    tick: 8,
+    rust_member: None,
     source: Source::Fixed,
     engine: "",
     lasts: Duration::from_secs(25),
-    hits_nodes: true,
+    margin: Margin::Path,
     begin: |_| Ok(()),
     end: Mesh::mend,
 };
@@ -49,15 +66,12 @@ const NODES: Fault = Fault {
 const SOURCE: Fault = Fault {
     source: Source::Api,
     lasts: Duration::from_secs(60),
-    hits_nodes: false,
-    end: |mesh| {
-        mesh.api().heal();
-        mesh.api().reachable(true)
-    },
+    margin: Margin::Arrival,
+    end: Mesh::heal_api,
     ..NODES
 };
 
-/// Every fault, in the order of the table in the docs. Some name hosts up to 7, most need four.
+/// Faults of paths, hosts and sources in a fleet of eight. Some name hosts up to 7, most need four.
 pub const FAULTS: &[Fault] = &[
     Fault {
         name: "broken-path",
@@ -151,6 +165,7 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "killed-node",
         what: "A node is killed, and starts again 10 s later.",
+        margin: Margin::Arrival,
         lasts: Duration::from_secs(10),
         begin: |mesh| {
             mesh.kill_node(2);
@@ -163,12 +178,12 @@ pub const FAULTS: &[Fault] = &[
         name: "killed-agent",
         what: "An agent is killed, and starts again 20 s later.",
         lasts: Duration::from_secs(20),
-        hits_nodes: false,
+        margin: Margin::Arrival,
         begin: |mesh| {
             mesh.kill_agent(1);
             Ok(())
         },
-        end: |mesh| mesh.start_agent(1),
+        end: |mesh| mesh.restart_agent(1),
         ..NODES
     },
     Fault {
@@ -188,6 +203,7 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "restart-of-all",
         what: "All hosts lose their power, and boot together 5 s later.",
+        margin: Margin::Arrival,
         lasts: Duration::from_secs(5),
         begin: Mesh::power_off,
         end: Mesh::power_on,
@@ -196,11 +212,14 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "rolling-replacement",
         what: "Each host is replaced by one with another address, one after the other.",
+        margin: Margin::Arrival,
         source: Source::Api,
         lasts: Duration::ZERO,
         begin: |mesh| {
             for n in 1..=mesh.size() {
                 mesh.until_whole(Duration::from_secs(30));
+                // The name must outlive the host that is replaced.
+                mesh.register_name(n + 1)?;
                 mesh.replace(n)?;
             }
             Ok(())
@@ -211,25 +230,19 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "source-errors",
         what: "The API answers every request with 500 for a minute.",
-        begin: |mesh| {
-            mesh.api().fault(Trouble::Status(500));
-            Ok(())
-        },
+        begin: |mesh| mesh.trouble_api(Trouble::Status(500)),
         ..SOURCE
     },
     Fault {
         name: "source-unreachable",
         what: "The API can't be reached for a minute.",
-        begin: |mesh| mesh.api().reachable(false),
+        begin: |mesh| mesh.cut_api(),
         ..SOURCE
     },
     Fault {
         name: "empty-answers",
         what: "The API lists nobody for a minute.",
-        begin: |mesh| {
-            mesh.api().fault(Trouble::Empty);
-            Ok(())
-        },
+        begin: |mesh| mesh.trouble_api(Trouble::Empty),
         ..SOURCE
     },
     Fault {
@@ -237,13 +250,9 @@ pub const FAULTS: &[Fault] = &[
         what: "The API lists only half of the fleet for a minute.",
         begin: |mesh| {
             let half = mesh.size() / 2;
-            mesh.list_only(|n| n <= half);
-            Ok(())
+            mesh.list_only(|n| n <= half)
         },
-        end: |mesh| {
-            mesh.list_only(|_| true);
-            Ok(())
-        },
+        end: |mesh| mesh.list_only(|_| true),
         ..SOURCE
     },
     Fault {
@@ -252,13 +261,9 @@ pub const FAULTS: &[Fault] = &[
         begin: |mesh| {
             let last = mesh.size();
             mesh.start_mnesia(&[last, 1])?;
-            mesh.list_only(|n| n != last);
-            Ok(())
+            mesh.list_only(|n| n != last)
         },
-        end: |mesh| {
-            mesh.list_only(|_| true);
-            Ok(())
-        },
+        end: |mesh| mesh.list_only(|_| true),
         ..SOURCE
     },
     Fault {
@@ -267,13 +272,9 @@ pub const FAULTS: &[Fault] = &[
         engine: "on_removed = \"keep\"",
         begin: |mesh| {
             let last = mesh.size();
-            mesh.list_only(|n| n != last);
-            Ok(())
+            mesh.list_only(|n| n != last)
         },
-        end: |mesh| {
-            mesh.list_only(|_| true);
-            Ok(())
-        },
+        end: |mesh| mesh.list_only(|_| true),
         ..SOURCE
     },
     Fault {
@@ -281,8 +282,7 @@ pub const FAULTS: &[Fault] = &[
         what: "The API's burst limit is exceeded for 10 s, while a host is replaced.",
         lasts: Duration::from_secs(10),
         begin: |mesh| {
-            mesh.api()
-                .fault(Trouble::RateLimited(Duration::from_secs(10)));
+            mesh.trouble_api(Trouble::RateLimited(Duration::from_secs(10)))?;
             mesh.replace(mesh.size())
         },
         ..SOURCE

@@ -1,19 +1,25 @@
-//! One host of the laboratory: a small BEAM with its recorder, and an agent beside it.
+//! One host of the laboratory: a small BEAM with its recorder and an agent beside it, or a Rust member.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
 
+use super::mesh::Setup;
 use super::record::{self, Event};
+use super::rust_member::RustMember;
 use crate::agent::{Agent, Place};
 use crate::netns::Host;
-use crate::otp::{Otp, Release};
-use crate::process::read_lossy;
+use crate::otp::Otp;
+use crate::process::{read_lossy, run};
+use crate::workspace;
 
 /// The cookie of every node.
-const COOKIE: &str = "reliability-0123456789-abcdefghij";
+pub(super) const COOKIE: &str = "reliability-0123456789-abcdefghij";
+
+/// The host of the visitor.
+pub(super) const VISITOR: u8 = 200;
 
 /// One scheduler and no busy waiting: eight BEAMs share two cores.
 const SMALL: &[&str] = &[
@@ -42,49 +48,112 @@ const LOG: &str = "agent.log";
 #[derive(Debug)]
 pub(super) struct Machine {
     pub(super) host: Host,
+    pub(super) role: Role,
+    pub(super) listed: bool,
+    /// Further flags of its BEAM.
+    pub(super) flags: &'static [&'static str],
+    pub(super) rust_member: Option<RustMember>,
     node: Option<Otp>,
     agent: Option<Agent>,
 }
 
-/// `app@10.20.0.N`, for host N.
-pub(super) fn name(host: u8) -> String {
-    format!("app@10.20.0.{host}")
+/// What a host is to the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It belongs to the cluster, and looks for the others.
+    Member,
+    /// It belongs to the cluster, and dials no node.
+    Passive,
+    /// Its node is visible and has the cookie, but no source lists it.
+    Visitor,
+    /// It belongs to another cluster with the same cookie.
+    Staging,
+}
+
+impl Role {
+    pub(super) const fn belongs(self) -> bool {
+        matches!(self, Self::Member | Self::Passive)
+    }
+}
+
+/// The name of the node on a host: `app@10.20.0.N`. The visitor's name sorts before all others.
+pub fn name(host: u8) -> String {
+    let basename = if host == VISITOR { "admin" } else { "app" };
+    format!("{basename}@10.20.0.{host}")
+}
+
+/// The folder with the Erlang modules of the laboratory, compiled when their sources have changed.
+pub(super) fn compiled_modules() -> Result<PathBuf> {
+    let folder = workspace::target().join("interop/reliability-modules");
+    let source = |module| workspace::root().join(format!("interop/fixtures/erlang/{module}.erl"));
+    let sources = ["recorder", "plain_dialling"].map(source);
+    let stamp: String = sources.iter().map(|file| read_lossy(file)).collect();
+    workspace::once(&folder.join("sources"), &stamp, || {
+        let mut erlc = Command::new("erlc");
+        erlc.args(["-Wall", "-Werror", "-o"]).arg(&folder);
+        run(erlc.args(&sources)).map(drop)
+    })?;
+    Ok(folder)
 }
 
 impl Machine {
-    pub(super) fn new(host: Host) -> Self {
+    pub(super) const fn new(host: Host, role: Role) -> Self {
         Self {
             host,
+            role,
+            listed: false,
+            flags: &[],
+            rust_member: None,
             node: None,
             agent: None,
         }
     }
 
-    /// Starts the node. `recorder` is the folder of the compiled recorder.
-    pub(super) fn start_node(&mut self, recorder: &Path, flags: &[&str]) -> Result<()> {
+    /// Starts the node. `modules` is the folder of [`compiled_modules`]. With `at_once` it doesn't queue behind other BEAMs that start.
+    pub(super) fn start_node(
+        &mut self,
+        modules: &Path,
+        setup: &Setup,
+        at_once: bool,
+    ) -> Result<()> {
         let events = self.host.dir().join(EVENTS);
-        let (recorder, events) = (recorder.to_string_lossy(), events.to_string_lossy());
+        if setup.rust_member == Some(self.host.n()) {
+            self.rust_member = Some(RustMember::start(&self.host, setup.tick, &events)?);
+            return Ok(());
+        }
+        let (modules, events) = (modules.to_string_lossy(), events.to_string_lossy());
+        let (tick, connect_all) = (setup.tick.to_string(), setup.connect_all.to_string());
         let mut args = SMALL.to_vec();
-        args.extend(flags);
-        args.extend(["-pa", &recorder, "-run", "recorder", "start", &events]);
+        args.extend(["-kernel", "net_ticktime", &tick]);
+        args.extend(["-kernel", "connect_all", &connect_all]);
+        args.extend(self.flags);
+        args.extend(["-pa", &modules, "-run", "recorder", "start", &events]);
         let name = name(self.host.n());
-        self.node = Some(Otp::on(&self.host, Release::Otp25, &name, COOKIE, &args)?);
+        let start = if at_once { Otp::at_once_on } else { Otp::on };
+        self.node = Some(start(&self.host, setup.release, &name, COOKIE, &args)?);
         Ok(())
     }
 
-    /// Starts `trunkline run` with this configuration.
+    /// Starts `trunkline run` with this configuration, unless it runs.
     pub(super) fn start_agent(&mut self, config: &str, token: &str) -> Result<()> {
-        fs::write(self.host.dir().join("trunkline.toml"), config)?;
-        let place = Place::new(&self.host, &name(self.host.n()), COOKIE);
-        let mut run: Command = place.command(&["run"]);
-        run.env("DIGITALOCEAN_TOKEN", token);
-        self.agent = Some(Agent::of(self.host.start(run, LOG)?));
+        if self.agent.is_none() {
+            fs::write(self.host.dir().join("trunkline.toml"), config)?;
+            let mut run = self.place().command(&["run"]);
+            run.env("DIGITALOCEAN_TOKEN", token);
+            self.agent = Some(Agent::of(self.host.start(run, LOG)?));
+        }
         Ok(())
+    }
+
+    /// Where verbs run on this host.
+    pub(super) fn place(&self) -> Place {
+        Place::new(&self.host, &name(self.host.n()), COOKIE)
     }
 
     /// Kills the node, as a crash does.
     pub(super) fn kill_node(&mut self) {
         self.node = None;
+        self.rust_member = None;
     }
 
     /// Kills the agent, as a crash does.
@@ -92,22 +161,22 @@ impl Machine {
         self.agent = None;
     }
 
-    /// Kills every process on the host and lets it boot again: no packet leaves it in between.
+    /// Cuts the cable and kills every process on the host.
     pub(super) fn cut_power(&mut self) -> Result<()> {
         self.host.pull_the_plug()?;
         self.kill_node();
         self.kill_agent();
-        self.host.cable(true)
+        Ok(())
     }
 
     pub(super) fn lives(&self) -> bool {
-        self.node.is_some()
+        self.node.is_some() || self.rust_member.is_some()
     }
 
     /// The value of an Erlang expression on the node.
     ///
     /// # Panics
-    /// When no node runs here.
+    /// When no BEAM node runs here.
     pub(super) fn eval(&self, expression: &str) -> Result<String> {
         let node = self.node.as_ref().expect("a node runs on this host");
         node.eval(expression)

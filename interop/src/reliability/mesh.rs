@@ -1,21 +1,22 @@
-//! The hosts of one trial, and everything that a fault can do to them.
+//! The hosts of one trial: how they start, and what they have recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 
-use super::machine::{Machine, name};
-use super::record::{Break, Event, whole_since};
-use crate::digitalocean::{Api, Authority, Droplet};
+use super::lists::{DNS_HOST, Source};
+use super::machine::{Machine, Role, compiled_modules, name};
+use super::record::{Break, Event, Kind, whole_since};
+use crate::digitalocean::{Api, Authority, Trouble};
+use crate::dns::NameServer;
 use crate::netns::{API_HOST, Lab};
-use crate::process::run;
-use crate::{wait, workspace};
+use crate::otp::Release;
+use crate::wait;
 
 /// How long the first mesh may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -23,13 +24,13 @@ const PATIENCE: Duration = Duration::from_secs(180);
 /// How long a mesh must stay whole before it counts as whole.
 const SETTLED: Duration = Duration::from_secs(5);
 
-/// Where the agents learn who is out there.
+/// What connects the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// A fixed list of hosts.
-    Fixed,
-    /// The stand-in for DigitalOcean's API.
-    Api,
+pub enum Player {
+    /// An agent beside each node. A Rust member has a topology.
+    Agents,
+    /// Each node dials each listed node every 5 s: `plain_dialling.erl`.
+    PlainDialling,
 }
 
 /// What the hosts run.
@@ -37,10 +38,14 @@ pub enum Source {
 pub struct Setup {
     /// How many hosts.
     pub nodes: u8,
+    /// The OTP of their nodes.
+    pub release: Release,
+    /// The host that runs a Rust member in place of a BEAM node.
+    pub rust_member: Option<u8>,
     /// OTP's default. Without it OTP connects no node by itself.
     pub connect_all: bool,
-    /// Whether agents run. Without them the laboratory connects each node once, after its start.
-    pub agents: bool,
+    /// What connects the nodes.
+    pub player: Player,
     /// Where the agents learn who is out there.
     pub source: Source,
     /// `net_ticktime` in seconds.
@@ -51,15 +56,19 @@ pub struct Setup {
     pub topology: String,
 }
 
-/// Hosts with a node and an agent each. Dropping it ends everything on them.
+/// Hosts with a node each. Dropping it ends everything on them.
 #[derive(Debug)]
 pub struct Mesh {
-    setup: Setup,
+    pub(super) setup: Setup,
     pub(super) machines: BTreeMap<u8, Machine>,
     pub(super) breaks: Vec<Break>,
-    api: Api,
+    /// What the laboratory did to the hosts.
+    notes: Vec<Event>,
+    pub(super) api: Api,
+    pub(super) trouble: Option<Trouble>,
+    pub(super) name_server: Option<NameServer>,
     // Last: the network goes when everything on it has gone.
-    lab: Lab,
+    pub(super) lab: Lab,
 }
 
 impl Mesh {
@@ -71,24 +80,28 @@ impl Mesh {
         let lab = Lab::new()?;
         let authority = Authority::new()?;
         authority.write(&lab.dir().join("ca.pem"))?;
-        let mut erlc = Command::new("erlc");
-        erlc.args(["-Wall", "-Werror", "-o"]).arg(lab.dir());
-        run(erlc.arg(workspace::root().join("interop/fixtures/erlang/recorder.erl")))?;
         let api = Api::start(&lab.host(API_HOST)?, &authority)?;
         if setup.topology.contains("polling_interval") {
             // Tests poll fast in order to be short.
             api.allow_bursts();
         }
+        let name_server = match setup.source {
+            Source::Dns => Some(NameServer::start(&lab.host(DNS_HOST)?, 1)?),
+            _ => None,
+        };
         let mut mesh = Self {
             api,
+            trouble: None,
+            name_server,
             machines: BTreeMap::new(),
             breaks: Vec::new(),
+            notes: Vec::new(),
             setup,
             lab,
         };
         let all: Vec<u8> = (1..=mesh.setup.nodes).collect();
         for n in &all {
-            mesh.add(*n)?;
+            mesh.add(*n, Role::Member)?;
         }
         mesh.start_hosts(&all)?;
         let whole = mesh.until_whole(PATIENCE);
@@ -96,46 +109,59 @@ impl Mesh {
         Ok(mesh)
     }
 
-    /// The stand-in API. It lists the Droplet of each host that was not replaced.
-    pub fn api(&self) -> &Api {
-        &self.api
-    }
-
-    /// How many hosts there are.
-    pub fn size(&self) -> u8 {
+    /// How many hosts there are before the fault.
+    pub const fn size(&self) -> u8 {
         self.setup.nodes
     }
 
-    /// Waits until all living nodes have seen each other for 5 seconds, counted from this call at the earliest. Since when they do, in
-    /// milliseconds since 1970; `None` when it takes longer than `limit`.
+    /// The node on this host registers a `global` name, which arriving nodes wait for.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn register_name(&self, n: u8) -> Result<()> {
+        self.machine(n).eval("recorder:register_name()").map(drop)
+    }
+
+    /// Waits until all living members have seen each other, and no dead one, for 5 seconds, counted from this call at the earliest.
+    /// Since when they do, in milliseconds since 1970; `None` when it takes longer than `limit`.
     pub fn until_whole(&self, limit: Duration) -> Option<u64> {
         let living: BTreeSet<u8> = self.living().collect();
+        let about_members = |event: &Event| match event.kind {
+            Kind::Up(n) | Kind::Down(n, _) => self.machine(n).role.belongs(),
+            _ => true,
+        };
         let called = now();
         wait::within(limit + SETTLED, || {
             // Reading all that the recorders wrote takes time, which the nodes need.
-            thread::sleep(Duration::from_millis(20) * living.len() as u32);
-            let since = whole_since(&self.events(), &living)?;
+            thread::sleep(Duration::from_millis(50) * living.len() as u32);
+            let mut events = self.events();
+            events.retain(about_members);
+            let since = whole_since(&events, &living)?;
             let lasts = now().saturating_sub(since.max(called));
             (lasts >= SETTLED.as_millis() as u64).then_some(since)
         })
     }
 
-    /// What all recorders saw so far, in the order of time.
+    /// What all recorders saw and the laboratory did so far, in the order of time.
     pub fn events(&self) -> Vec<Event> {
-        let mut events: Vec<Event> = self.machines.values().flat_map(Machine::events).collect();
+        let mut events = self.notes.clone();
+        events.extend(self.machines.values().flat_map(Machine::events));
         events.sort_by_key(|event| event.at);
         events
     }
 
-    /// What the faults have broken so far.
-    pub fn broken(&self) -> &[Break] {
-        &self.breaks
+    /// What `trunkline status` prints on this host.
+    ///
+    /// # Errors
+    /// When the command can't be started.
+    pub fn status(&self, n: u8) -> Result<String> {
+        let said = self.machine(n).place().say(&["status"])?;
+        Ok(said.out + &said.err)
     }
 
-    /// How many lines all agents have logged so far.
-    pub fn lines(&self) -> usize {
-        let logs = self.machines.values().map(Machine::log);
-        logs.map(|log| log.lines().count()).sum()
+    /// What all agents have logged so far.
+    pub fn log(&self) -> String {
+        self.machines.values().map(Machine::log).collect()
     }
 
     /// Copies the logs of the agents, and what the recorders wrote, to a folder.
@@ -171,84 +197,68 @@ impl Mesh {
         text
     }
 
+    /// The hosts of the living members.
     pub(super) fn living(&self) -> impl Iterator<Item = u8> {
-        let living = self.machines.iter().filter(|(_, machine)| machine.lives());
-        living.map(|(n, _)| *n)
+        let living = self
+            .machines
+            .values()
+            .filter(|it| it.lives() && it.role.belongs());
+        living.map(|machine| machine.host.n())
     }
 
-    pub(super) fn add(&mut self, n: u8) -> Result<()> {
-        let host = self.lab.host(n)?;
-        self.api.put(droplet(&host));
-        self.machines.insert(n, Machine::new(host));
+    /// Makes a host, or gives another role to one that exists.
+    pub(super) fn add(&mut self, n: u8, role: Role) -> Result<()> {
+        match self.machines.get_mut(&n) {
+            Some(machine) => machine.role = role,
+            None => drop(
+                self.machines
+                    .insert(n, Machine::new(self.lab.host(n)?, role)),
+            ),
+        }
         Ok(())
     }
 
+    /// Starts the nodes, lists them, and starts their players. A node counts from the start of its player, so that the time that a BEAM
+    /// takes to boot is in no figure.
     pub(super) fn start_hosts(&mut self, hosts: &[u8]) -> Result<()> {
         self.start_nodes(hosts)?;
-        if self.setup.agents {
-            hosts.iter().try_for_each(|n| self.start_agent(*n))?;
+        for n in hosts {
+            self.set_listed(*n, self.machine(*n).role != Role::Visitor)?;
+        }
+        for n in hosts {
+            self.responds(*n);
+            self.start_player(*n)?;
         }
         Ok(())
     }
 
-    /// Starts nodes side by side. Without agents they are connected once.
-    pub(super) fn start_nodes(&mut self, hosts: &[u8]) -> Result<()> {
-        let tick = self.setup.tick.to_string();
-        let connect_all = self.setup.connect_all.to_string();
-        let flags = [
-            "net_ticktime",
-            &tick,
-            "-kernel",
-            "connect_all",
-            &connect_all,
-        ];
-        let flags = [&["-kernel"], &flags[..]].concat();
-        let recorder = self.lab.dir();
-        thread::scope(|scope| {
-            let machines = self.machines.iter_mut();
-            let machines = machines.filter(|(n, _)| hosts.contains(n));
-            let starts: Vec<_> = machines
-                .map(|(_, machine)| scope.spawn(|| machine.start_node(recorder, &flags)))
-                .collect();
-            let mut starts = starts.into_iter();
-            starts.try_for_each(|start| start.join().expect("a start does not panic"))
-        })?;
-        if self.setup.agents {
+    /// Starts what connects the node on this host.
+    pub(super) fn start_player(&mut self, n: u8) -> Result<()> {
+        let (machine, list) = (self.machine(n), self.list_file(n));
+        if matches!(machine.role, Role::Passive | Role::Visitor) {
             return Ok(());
         }
-        hosts.iter().try_for_each(|n| self.connect(*n))
-    }
-
-    /// Connects a node to every living one.
-    fn connect(&self, n: u8) -> Result<()> {
-        let others = self.living().filter(|other| *other != n);
-        let names: Vec<String> = others.map(|other| format!("'{}'", name(other))).collect();
-        let call = format!(
-            "[net_kernel:connect_node(N) || N <- [{}]]",
-            names.join(", ")
-        );
-        self.machine(n).eval(&call).map(drop)
-    }
-
-    pub(super) fn config(&self) -> String {
-        let Setup {
-            source,
-            engine,
-            topology,
-            ..
-        } = &self.setup;
-        let source = match source {
-            Source::Fixed => {
-                let hosts: Vec<String> = self.machines.keys().map(|n| name(*n)).collect();
-                format!("strategy = \"epmd\"\nhosts = {hosts:?}")
+        match (self.setup.player, &machine.rust_member) {
+            (Player::Agents, Some(member)) => member.join(&list),
+            (Player::Agents, None) => {
+                let (config, token) = (self.config(n), self.api.token());
+                self.machine_mut(n).start_agent(&config, token)
             }
-            Source::Api => format!(
-                "strategy = \"digitalocean\"\ntoken = {{ env = \"DIGITALOCEAN_TOKEN\" }}\ntag_name = \"web\"\n\
-                 node_basename = \"app\"\napi_ca_file = {:?}",
-                self.lab.dir().join("ca.pem")
-            ),
-        };
-        format!("[engine]\n{engine}\n[topologies.fleet]\n{source}\n{topology}\n")
+            (Player::PlainDialling, Some(member)) => {
+                member.dial_plainly(&list);
+                Ok(())
+            }
+            (Player::PlainDialling, None) => {
+                let call = format!("plain_dialling:start({list:?})");
+                machine.eval(&call).map(drop)
+            }
+        }
+    }
+
+    /// Writes down an act of the laboratory.
+    pub(super) fn note(&mut self, on: u8, kind: Kind) {
+        let at = now();
+        self.notes.push(Event { at, on, kind });
     }
 
     pub(super) fn machine(&self, n: u8) -> &Machine {
@@ -260,11 +270,32 @@ impl Mesh {
         let machine = self.machines.get_mut(&n);
         machine.unwrap_or_else(|| panic!("there is no host {n}"))
     }
-}
 
-/// The Droplet of a host.
-pub(super) fn droplet(host: &crate::netns::Host) -> Droplet {
-    Droplet::of(host, &format!("web-{}", host.n()))
+    /// Starts nodes side by side.
+    fn start_nodes(&mut self, hosts: &[u8]) -> Result<()> {
+        let modules = compiled_modules()?;
+        // Whole fleets take turns with other trials. A node or two start in the middle of a fault, whose timetable can't wait.
+        let at_once = hosts.len() <= 2;
+        thread::scope(|scope| {
+            let machines = self.machines.iter_mut();
+            let machines = machines.filter(|(n, _)| hosts.contains(n));
+            let starts: Vec<_> = machines
+                .map(|(_, machine)| {
+                    scope.spawn(|| machine.start_node(&modules, &self.setup, at_once))
+                })
+                .collect();
+            let mut starts = starts.into_iter();
+            starts.try_for_each(|start| start.join().expect("a start does not panic"))
+        })
+    }
+
+    fn config(&self, n: u8) -> String {
+        let (engine, more) = (&self.setup.engine, &self.setup.topology);
+        format!(
+            "[engine]\n{engine}\n[topologies.fleet]\n{}\n{more}\n",
+            self.topology(n)
+        )
+    }
 }
 
 /// Milliseconds since 1970, as the recorders write them.

@@ -1,18 +1,30 @@
-//! The reliability laboratory: real OTP nodes with agents, faults, and what the faults cost.
+//! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and with plain dialling.
 //!
-//! [`FAULTS`] is the table of faults. A [`Trial`] starts a [`Mesh`], applies one fault and gives an [`Outcome`]. The same trial without
-//! agents shows what OTP alone loses. `cargo xtask reliability` runs every trial and writes `docs/reliability.md`.
+//! [`JOINS`] and [`FAULTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an
+//! [`Outcome`]. A [`Comparison`] holds the outcomes of both players against each other. `cargo xtask reliability` runs every trial and
+//! writes `docs/reliability.md`.
 
+mod arrivals;
+mod comparison;
 mod damage;
 mod faults;
+mod figures;
+mod joins;
+mod lists;
 mod machine;
 mod mesh;
 mod page;
 mod record;
+mod rust_member;
 mod trial;
 
-pub use faults::{FAULTS, Fault, fault};
-pub use mesh::{Mesh, Setup, Source};
-pub use page::{Row, alone, write_row};
+pub use comparison::{Comparison, Margin, Verdict};
+pub use faults::{FAULTS, Fault, all_faults, fault};
+pub use figures::Wait;
+pub use joins::JOINS;
+pub use lists::Source;
+pub use machine::name;
+pub use mesh::{Mesh, Player, Setup};
+pub use page::{Table, row, write_row};
 pub use record::{Break, Event, Kind, whole_since, wrongful};
 pub use trial::{Outcome, Trial};

@@ -1,147 +1,220 @@
-//! The tables of `docs/reliability.md`: one for OTP's defaults, one for `connect_all false`. A run replaces the rows that it measured.
+//! The tables of `docs/reliability.md`. A run replaces the rows that it measured.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use super::faults::{FAULTS, Fault};
+use super::comparison::{Comparison, Verdict, tenths};
+use super::faults::{FAULTS, Fault, all_faults};
+use super::figures::Wait;
+use super::joins::JOINS;
+use super::lists::Source;
 use super::trial::Outcome;
 
-const HEAD: &str = "| fault | | wrongful `nodedown`s | without agents | whole after | log lines | requests |\n\
-                    |---|---|---|---|---|---|---|\n";
+const HEAD: &str = "| fault | | wrongful `nodedown`s: agents | plain | node-seconds apart: agents | plain | margin \
+                    | `global` name after: agents | plain | margin | whole after | log lines | requests |\n\
+                    |---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
 const END: &str = "<!-- end -->";
 
-/// One line of a table.
-#[derive(Clone, Copy, Debug)]
-pub struct Row {
-    /// The fault.
-    pub fault: &'static Fault,
-    /// Which table.
-    pub connect_all: bool,
-    /// What it cost a fleet with agents.
-    pub outcome: Outcome,
-    /// The `nodedown`s that it cost the same fleet without agents.
-    pub alone: usize,
+/// A cell without a figure.
+const NONE: &str = "–";
+
+/// One table of the page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Table {
+    /// [`JOINS`].
+    Joins,
+    /// [`FAULTS`] with OTP's defaults.
+    Fleet,
+    /// Those of [`FAULTS`] that have a fixed list of hosts, with `connect_all false`.
+    PartialMesh,
 }
 
-/// The page with this row in its table. Rows are in the order of [`FAULTS`].
+impl Table {
+    /// Every table, in the order of the page.
+    pub const ALL: [Self; 3] = [Self::Joins, Self::Fleet, Self::PartialMesh];
+
+    /// Its name on the command line and in the page's markers.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Joins => "joins",
+            Self::Fleet => "fleet",
+            Self::PartialMesh => "partial-mesh",
+        }
+    }
+
+    /// The faults that it has a row for.
+    pub fn faults(self) -> Vec<&'static Fault> {
+        match self {
+            Self::Joins => JOINS.iter().collect(),
+            Self::Fleet => FAULTS.iter().collect(),
+            Self::PartialMesh => FAULTS
+                .iter()
+                .filter(|it| it.source == Source::Fixed)
+                .collect(),
+        }
+    }
+
+    /// Of how many runs its figures are the medians.
+    pub const fn runs(self) -> usize {
+        match self {
+            Self::Joins => 3,
+            Self::Fleet | Self::PartialMesh => 1,
+        }
+    }
+}
+
+/// The page with this row in this table. Rows are in the order of [`all_faults`].
 ///
 /// # Errors
 /// When the page has lost the markers of the table.
-pub fn write_row(page: &str, row: &Row) -> Result<String> {
-    let (before, table, after) = parts(page, row.connect_all)?;
-    let mut rows: BTreeMap<usize, String> = BTreeMap::new();
-    for line in table.lines() {
-        let name = line
-            .strip_prefix("| `")
-            .and_then(|line| line.split('`').next());
-        if let Some(place) = name.and_then(place) {
-            rows.insert(place, line.to_owned());
-        }
-    }
-    let place = place(row.fault.name).context("a fault of the table")?;
-    rows.insert(place, line(row));
-    let rows: Vec<String> = rows.into_values().collect();
-    let rows = rows.join("\n");
+pub fn write_row(page: &str, table: Table, comparison: &Comparison) -> Result<String> {
+    let (before, old, after) = parts(page, table)?;
+    let new = row(comparison);
+    let lines = old.lines().chain([new.as_str()]);
+    let rows: BTreeMap<usize, &str> = lines
+        .filter_map(|line| Some((place(line)?, line)))
+        .collect();
+    let rows = rows.into_values().collect::<Vec<_>>().join("\n");
     Ok(format!("{before}{HEAD}{rows}\n{after}"))
 }
 
-/// What a fault cost without agents, if its row says so.
-///
-/// # Errors
-/// As [`write_row`].
-pub fn alone(page: &str, fault: &Fault, connect_all: bool) -> Result<Option<usize>> {
-    let (_, table, _) = parts(page, connect_all)?;
-    let begin = format!("| `{}` |", fault.name);
-    let mut lines = table.lines();
-    let row = lines.find(|line| line.starts_with(&begin));
-    let cell = row.and_then(|row| row.split('|').nth(4));
-    Ok(cell.and_then(|cell| cell.trim().parse().ok()))
+/// One line of a table. A figure that is worse than plain dialling's is marked.
+pub fn row(comparison: &Comparison) -> String {
+    let Comparison {
+        fault,
+        agents,
+        plain,
+    } = comparison;
+    let margin = |time: Duration| time.as_secs().to_string();
+    let cells = [
+        format!("`{}`", fault.name),
+        format!("{}{}", fault.what, merges(agents, plain)),
+        marked(&agents.wrongful.to_string(), comparison.wrongful()),
+        plain.wrongful.to_string(),
+        marked(&seconds(agents.apart), comparison.apart()),
+        seconds(plain.apart),
+        margin(comparison.apart_margin()),
+        marked(&wait(agents.name), comparison.name()),
+        wait(plain.name),
+        agents
+            .name
+            .map_or_else(|| NONE.to_owned(), |_| margin(comparison.margin()) + " s"),
+        agents
+            .whole
+            .map_or_else(|| "**never**".to_owned(), |time| seconds(time) + " s"),
+        agents.lines.to_string(),
+        match fault.source {
+            Source::Api => agents.requests.to_string(),
+            _ => NONE.to_owned(),
+        },
+    ];
+    format!("| {} |", cells.join(" | "))
 }
 
 /// The page before a table, the table, and the page after it.
-fn parts(page: &str, connect_all: bool) -> Result<(&str, &str, &str)> {
-    let begin = format!("<!-- connect_all {connect_all} -->\n");
-    let begin = page.find(&begin).context("no begin of the table")? + begin.len();
-    let (before, rest) = page.split_at(begin);
+fn parts(page: &str, table: Table) -> Result<(&str, &str, &str)> {
+    let marker = format!("<!-- {} -->\n", table.name());
+    let begin = page
+        .find(&marker)
+        .with_context(|| format!("the page has no line {marker}"))?;
+    let (before, rest) = page.split_at(begin + marker.len());
     let end = rest.find(END).context("no end of the table")?;
     let (table, after) = rest.split_at(end);
     Ok((before, table, after))
 }
 
-fn place(name: &str) -> Option<usize> {
-    FAULTS.iter().position(|fault| fault.name == name)
+/// The number of the fault that a line is about.
+fn place(line: &str) -> Option<usize> {
+    let name = line.strip_prefix("| `")?.split('`').next()?;
+    all_faults().position(|fault| fault.name == name)
 }
 
-fn line(row: &Row) -> String {
-    let Row {
-        fault,
-        outcome,
-        alone,
-        ..
-    } = row;
-    let requests = match fault.source {
-        super::Source::Fixed => String::from("–"),
-        super::Source::Api => outcome.requests.to_string(),
-    };
-    format!(
-        "| `{}` | {} | {} | {alone} | {} | {} | {requests} |",
-        fault.name,
-        fault.what,
-        outcome.wrongful,
-        time(outcome.whole),
-        outcome.lines
-    )
+fn marked(figure: &str, verdict: Verdict) -> String {
+    match verdict {
+        Verdict::NoWorse => figure.to_owned(),
+        Verdict::WithinMargin => format!("{figure} †"),
+        Verdict::BeyondMargin => format!("**{figure} ‡**"),
+    }
 }
 
-fn time(whole: Option<Duration>) -> String {
-    whole.map_or_else(
-        || String::from("**not in 60 s**"),
-        |whole| format!("{:.1} s", whole.as_secs_f32()),
-    )
+const fn merges(agents: &Outcome, plain: &Outcome) -> &'static str {
+    match (agents.merged, plain.merged) {
+        (Some(false), Some(false)) => " The clusters stay apart with both.",
+        (Some(true), Some(false)) => " **The clusters merge with agents only ‡**.",
+        (Some(false), Some(true)) => " The clusters merge with plain dialling only.",
+        (Some(true), Some(true)) => " The clusters merge with both.",
+        _ => "",
+    }
+}
+
+fn wait(wait: Option<Wait>) -> String {
+    match wait {
+        None => NONE.to_owned(),
+        Some(Wait::Seen(time)) => format!("{} s", seconds(time)),
+        Some(Wait::Never(time)) => format!("not in {} s", seconds(time)),
+    }
+}
+
+fn seconds(time: Duration) -> String {
+    let tenths = tenths(time);
+    format!("{}.{}", tenths / 10, tenths % 10)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn comparison(fault: &'static Fault, wrongful: usize) -> Comparison {
+        let outcome = Outcome {
+            wrongful,
+            ..Outcome::default()
+        };
+        Comparison::of(fault, &[outcome], &[outcome]).unwrap()
+    }
+
     #[test]
     fn a_row_replaces_that_of_the_same_fault_and_table() {
-        let page = "text\n<!-- connect_all true -->\n<!-- end -->\nmore\n<!-- connect_all false -->\n<!-- end -->\n";
-        let row = |fault: usize, connect_all, wrongful| Row {
-            fault: &FAULTS[fault],
-            connect_all,
-            outcome: Outcome {
-                wrongful,
-                whole: None,
-                lines: 3,
-                requests: 0,
-            },
-            alone: 12,
-        };
+        let page =
+            "text\n<!-- fleet -->\n<!-- end -->\nmore\n<!-- partial-mesh -->\n<!-- end -->\n";
         let mut page = page.to_owned();
-        for row in [
-            row(1, true, 7),
-            row(0, true, 132),
-            row(1, true, 8),
-            row(1, false, 9),
+        for (table, fault, wrongful) in [
+            (Table::Fleet, 1, 7),
+            (Table::Fleet, 0, 132),
+            (Table::Fleet, 1, 8),
+            (Table::PartialMesh, 1, 9),
         ] {
-            page = write_row(&page, &row).unwrap();
+            page = write_row(&page, table, &comparison(&FAULTS[fault], wrongful)).unwrap();
         }
-        let cells = |line: &str| line.split(" | ").nth(2).map(str::to_owned);
-        let rows: Vec<_> = page
-            .lines()
-            .filter(|line| line.starts_with("| `"))
-            .collect();
-        let wrongful: Vec<_> = rows.iter().filter_map(|line| cells(line)).collect();
+        let rows = page.lines().filter(|line| line.starts_with("| `"));
+        let wrongful: Vec<_> = rows.filter_map(|line| line.split(" | ").nth(2)).collect();
         assert_eq!(wrongful, ["132", "8", "9"], "{page}");
-        assert_eq!(alone(&page, &FAULTS[1], true).unwrap(), Some(12));
-        assert_eq!(alone(&page, &FAULTS[2], true).unwrap(), None);
         assert!(
             page.starts_with("text\n") && page.contains("\nmore\n"),
             "{page}"
         );
+    }
+
+    #[test]
+    fn row_marks_each_figure_that_is_worse() {
+        let mut it = comparison(&JOINS[0], 0);
+        it.agents.apart = Duration::from_millis(1260);
+        it.agents.name = Some(Wait::Never(Duration::from_secs(30)));
+        it.plain.name = Some(Wait::Seen(Duration::from_millis(100)));
+        let row = row(&it);
+        let cells = "| 0 | 0 | 1.3 † | 0.0 | 2 | **not in 30.0 s ‡** | 0.1 s | 2 s |";
+        assert!(row.contains(cells), "{row}");
+        assert_eq!(row.matches('|').count() * 2, HEAD.matches('|').count());
+    }
+
+    #[test]
+    fn page_has_the_markers_of_every_table() {
+        let page = crate::workspace::root().join("docs/reliability.md");
+        let page = std::fs::read_to_string(page).unwrap();
+        for table in Table::ALL {
+            parts(&page, table).unwrap();
+        }
     }
 
     #[test]

@@ -1,19 +1,19 @@
-//! What the recorders wrote, and what it means.
+//! What the recorders and the laboratory wrote down, and which lost links were wrongful.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One line of a recorder.
+/// One line of a recorder, or one act of the laboratory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
     /// Milliseconds since 1970.
     pub at: u64,
-    /// The number of the host that recorded it.
+    /// The number of the host where it happened.
     pub on: u8,
     /// What happened.
     pub kind: Kind,
 }
 
-/// What a recorder sees.
+/// What happens on a host. The laboratory writes the last three.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Its own node has started.
@@ -22,6 +22,14 @@ pub enum Kind {
     Up(u8),
     /// `nodedown` of the node on this host, with OTP's reason.
     Down(u8, String),
+    /// Its node sees a `global` name for the first time.
+    Name,
+    /// Its node is up and looks for a cluster that has a `global` name.
+    Arrives,
+    /// Its node begins or ceases to live and respond.
+    Responds(bool),
+    /// Its node enters or leaves the list.
+    Listed(bool),
 }
 
 /// Something that a fault breaks, from one time to another (milliseconds since 1970).
@@ -58,6 +66,7 @@ fn event(on: u8, line: &str) -> Option<Event> {
     let at = words.next()?.parse().ok()?;
     let kind = match words.next()? {
         "start" => Kind::Start,
+        "name" => Kind::Name,
         "up" => Kind::Up(host(words.next()?)?),
         "down" => Kind::Down(host(words.next()?)?, words.next()?.to_owned()),
         _ => return None,
@@ -88,6 +97,7 @@ pub fn wrongful(events: &[Event], breaks: &[Break]) -> Vec<Event> {
                     wrongful.push(event.clone());
                 }
             }
+            _ => {}
         }
     }
     wrongful
@@ -106,6 +116,7 @@ pub fn whole_since(events: &[Event], hosts: &BTreeSet<u8>) -> Option<u64> {
             }
             Kind::Up(other) => sees.insert(other),
             Kind::Down(other, _) => sees.remove(&other),
+            _ => false,
         };
         if changed {
             last = event.at;

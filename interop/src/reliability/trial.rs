@@ -1,14 +1,21 @@
 //! One fault, one fleet, and what the fault cost it.
 
+use std::fmt;
 use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
 
 use super::faults::Fault;
-use super::mesh::{Mesh, Setup, now};
-use super::record::{Kind, wrongful};
+use super::figures::{Wait, apart_at, longest_wait, node_seconds_apart};
+use super::lists::POLLING_INTERVAL;
+use super::mesh::{Mesh, Player, Setup, now};
+use super::record::{Event, Kind, wrongful};
+use crate::otp::Release;
 use crate::workspace;
+
+/// The host whose node registers the `global` name before the fault.
+const NAME_HOLDER: u8 = 3;
 
 /// A fleet that meets a fault.
 #[derive(Clone, Debug)]
@@ -19,89 +26,138 @@ pub struct Trial {
     pub setup: Setup,
     /// How long it may take after the fault until all nodes see each other.
     pub patience: Duration,
+    /// Tells the logs of equal trials apart.
+    pub run: usize,
 }
 
-/// What a fault cost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a fault cost, from its begin until all nodes saw each other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
     /// `nodedown`s between nodes that lived and reached each other.
     pub wrongful: usize,
+    /// Node-seconds apart.
+    pub apart: Duration,
+    /// How many nodes were apart just before the fault ended.
+    pub still_apart: usize,
+    /// The longest time until an arriving node saw a `global` name; `None` when no node arrived.
+    pub name: Option<Wait>,
+    /// Whether the cluster merged with another one; `None` when there was no other.
+    pub merged: Option<bool>,
+    /// How many times a member's node started.
+    pub starts: u32,
     /// From the end of the fault until all nodes saw each other; `None` when that took too long.
     pub whole: Option<Duration>,
-    /// Lines that all agents logged, from the begin of the fault until all nodes saw each other.
+    /// Lines that all agents logged.
     pub lines: usize,
-    /// Requests to the API in the same time.
+    /// Requests to the API.
     pub requests: usize,
+    /// Links that nodes lost before the fault, while the fleet formed.
+    pub lost_while_forming: usize,
 }
 
 impl Trial {
-    /// The fault in a fleet of OTP's defaults with agents of the default settings.
+    /// The fault in its own fleet, on OTP 25 with agents of the default settings.
     pub fn new(fault: &Fault) -> Self {
         Self {
             fault: *fault,
             setup: Setup {
-                nodes: 8,
+                nodes: fault.nodes,
+                release: Release::Otp25,
+                rust_member: fault.rust_member,
                 connect_all: true,
-                agents: true,
+                player: Player::Agents,
                 source: fault.source,
-                tick: 8,
+                tick: fault.tick,
                 engine: fault.engine.to_owned(),
                 topology: String::new(),
             },
-            patience: Duration::from_secs(60),
+            // OTP notices a dead host after up to 75 s.
+            patience: Duration::from_secs(80),
+            run: 1,
         }
     }
 
-    /// The same without agents: what OTP alone loses.
-    #[must_use]
-    pub fn without_agents(mut self) -> Self {
-        self.setup.agents = false;
-        // The laboratory connects nodes once, so nothing more is to come.
-        self.patience = Duration::ZERO;
-        self
-    }
-
-    /// Runs it. The logs are kept in `target/reliability`.
+    /// Runs it. The logs are kept in `target/reliability`, in a folder with the trial's name.
     ///
     /// # Errors
     /// When the fleet does not start, or the fault can't be applied.
     pub fn run(&self) -> Result<Outcome> {
+        Ok(self.run_and_look(|_| Ok(()))?.0)
+    }
+
+    /// As [`Trial::run`], and calls `look` just before the fault ends.
+    ///
+    /// # Errors
+    /// As [`Trial::run`], and those of `look`.
+    pub fn run_and_look<T>(&self, look: impl FnOnce(&Mesh) -> Result<T>) -> Result<(Outcome, T)> {
         let mut mesh = Mesh::start(self.setup.clone())?;
-        let (lines, requests, begun) = (mesh.lines(), mesh.api().count(), now());
+        mesh.register_name(NAME_HOLDER.min(mesh.size()))?;
+        sleep_until_between_polls(&mesh.events());
+        let (lines, requests, begun) = (mesh.log().lines().count(), mesh.api.count(), now());
         (self.fault.begin)(&mut mesh)?;
         thread::sleep(self.fault.lasts);
+        let seen = look(&mesh)?;
         let ended = now();
         (self.fault.end)(&mut mesh)?;
         let whole = mesh.until_whole(self.patience);
-        let events = mesh.events();
-        // A node that the end of the fault starts can't be met before it is up.
-        let started = events.iter().rfind(|event| event.kind == Kind::Start);
-        let ended = started.map_or(ended, |event| event.at.max(ended));
-        mesh.keep_logs(&workspace::target().join("reliability").join(self.name()))?;
-        let mut lost = wrongful(&events, mesh.broken());
-        lost.retain(|event| event.at >= begun);
-        Ok(Outcome {
-            wrongful: lost.len(),
-            whole: whole.map(|at| Duration::from_millis(at.saturating_sub(ended))),
-            lines: mesh.lines() - lines,
-            requests: mesh.api().count() - requests,
-        })
-    }
+        let (events, over) = (mesh.events(), now());
+        mesh.keep_logs(
+            &workspace::target()
+                .join("reliability")
+                .join(self.to_string()),
+        )?;
 
-    /// Names its folder of logs.
-    fn name(&self) -> String {
-        let Setup {
-            nodes,
-            connect_all,
-            agents,
-            ..
-        } = self.setup;
-        let mesh = if connect_all {
-            ""
-        } else {
-            "-connect_all-false"
+        let lost = wrongful(&events, &mesh.breaks);
+        let lost_while_forming = lost.iter().filter(|event| event.at < begun).count();
+        let starts = events
+            .iter()
+            .filter(|event| event.kind == Kind::Start && event.at >= begun);
+        let starts = starts.filter(|event| mesh.machine(event.on).role.belongs());
+        // A node that the end of the fault starts can't be met before it is up.
+        let back = last_return(&events).max(ended);
+        let outcome = Outcome {
+            wrongful: lost.len() - lost_while_forming,
+            apart: node_seconds_apart(&events, begun..over),
+            still_apart: apart_at(&events, ended),
+            name: longest_wait(&events, over),
+            merged: mesh.merged(),
+            starts: starts.count() as u32,
+            whole: whole.map(|at| Duration::from_millis(at.saturating_sub(back))),
+            lines: mesh.log().lines().count() - lines,
+            requests: mesh.api.count() - requests,
+            lost_while_forming,
         };
-        let agents = if agents { "" } else { "-without-agents" };
-        format!("{}-{nodes}{mesh}{agents}", self.fault.name)
+        Ok((outcome, seen))
     }
+}
+
+/// Its name: `broken-path-8-otp25-agents-1`.
+impl fmt::Display for Trial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let setup = &self.setup;
+        let release = format!("{:?}", setup.release).to_lowercase();
+        write!(f, "{}-{}-{release}", self.fault.name, setup.nodes)?;
+        if !setup.connect_all {
+            f.write_str("-connect_all-false")?;
+        }
+        match setup.player {
+            Player::Agents => write!(f, "-agents-{}", self.run),
+            Player::PlainDialling => write!(f, "-plain-{}", self.run),
+        }
+    }
+}
+
+/// A fault begins halfway between two polls, so that the time that a fleet took to form favours neither player.
+fn sleep_until_between_polls(events: &[Event]) {
+    let interval = POLLING_INTERVAL.as_millis() as u64;
+    let phase = now().saturating_sub(last_return(events)) % interval;
+    thread::sleep(Duration::from_millis((interval * 3 / 2 - phase) % interval));
+}
+
+/// When a node last began to respond.
+fn last_return(events: &[Event]) -> u64 {
+    let last = events
+        .iter()
+        .rfind(|event| event.kind == Kind::Responds(true));
+    last.map_or(0, |event| event.at)
 }

@@ -1,0 +1,115 @@
+//! Nodes that come to a [`Mesh`] after it has formed: new members, restarted ones, a visitor, and the nodes of another cluster.
+
+use anyhow::Result;
+
+use super::machine::{Role, VISITOR, name};
+use super::mesh::Mesh;
+use super::record::Kind;
+
+impl Mesh {
+    /// Makes the host of a member that arrives later, so that its paths can be cut first.
+    ///
+    /// # Errors
+    /// When the host can't be made.
+    pub fn prepare(&mut self, n: u8) -> Result<()> {
+        self.add(n, Role::Member)
+    }
+
+    /// A new member starts, and is listed when its node is up.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn arrive(&mut self, n: u8) -> Result<()> {
+        self.add(n, Role::Member)?;
+        self.restart_node(n)
+    }
+
+    /// As [`Mesh::arrive`], but the new node has no agent and dials no node.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn arrive_without_agent(&mut self, n: u8) -> Result<()> {
+        self.add(n, Role::Passive)?;
+        self.restart_node(n)
+    }
+
+    /// Starts a node that was killed. That counts as an arrival.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn restart_node(&mut self, n: u8) -> Result<()> {
+        self.start_hosts(&[n])?;
+        // With `connect_all false` the nodes share no names.
+        if self.setup.connect_all {
+            self.note(n, Kind::Arrives);
+            self.machine(n).eval("recorder:await_name()")?;
+        }
+        Ok(())
+    }
+
+    /// Starts the visitor with these flags of `erl`. Its paths to the `unreachable` hosts drop all packets.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn start_visitor(
+        &mut self,
+        unreachable: &[u8],
+        flags: &'static [&'static str],
+    ) -> Result<()> {
+        self.add(VISITOR, Role::Visitor)?;
+        self.machine_mut(VISITOR).flags = flags;
+        let paths: Vec<_> = unreachable.iter().map(|n| (VISITOR, *n)).collect();
+        self.cut(&paths)?;
+        self.start_hosts(&[VISITOR])
+    }
+
+    /// The visitor connects to every living member once, as a remote shell does.
+    ///
+    /// # Errors
+    /// When a dial fails.
+    pub fn visitor_connects(&self) -> Result<()> {
+        self.living().try_for_each(|n| {
+            let call = format!("true = net_kernel:connect_node('{}')", name(n));
+            self.machine(VISITOR).eval(&call).map(drop)
+        })?;
+        self.machine(VISITOR).eval("ok = global:sync()").map(drop)
+    }
+
+    /// From now on the visitor calls this member every second.
+    ///
+    /// # Errors
+    /// When the visitor does not answer.
+    pub fn visitor_calls(&self, n: u8) -> Result<()> {
+        let call = format!("recorder:call('{}')", name(n));
+        self.machine(VISITOR).eval(&call).map(drop)
+    }
+
+    /// Ends the visitor.
+    pub fn stop_visitor(&mut self) {
+        self.kill_node(VISITOR);
+    }
+
+    /// Starts another cluster with the same cookie and the same player on these hosts.
+    ///
+    /// # Errors
+    /// When a node or an agent does not start.
+    pub fn start_staging(&mut self, hosts: &[u8]) -> Result<()> {
+        for n in hosts {
+            self.add(*n, Role::Staging)?;
+        }
+        self.start_hosts(hosts)
+    }
+
+    /// Whether a node of [`Mesh::start_staging`] was ever connected to a member; `None` when there is no such node.
+    pub fn merged(&self) -> Option<bool> {
+        let machines = self.machines.values();
+        let staging = machines.filter(|machine| machine.role == Role::Staging);
+        let merged = staging.map(|machine| {
+            // A member may have run on this host before.
+            let events = machine.events().into_iter().rev();
+            let mut own = events.take_while(|event| event.kind != Kind::Start);
+            own.any(|event| matches!(event.kind, Kind::Up(n) if self.machine(n).role.belongs()))
+        });
+        merged.max()
+    }
+}

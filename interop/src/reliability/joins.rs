@@ -1,0 +1,202 @@
+//! The table of faults around joins: small fleets at OTP's default `net_ticktime`. Host 3 holds the `global` name in all of them.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+
+use super::comparison::Margin;
+use super::faults::Fault;
+use super::lists::Source;
+use super::mesh::Mesh;
+
+const JOIN: Fault = Fault {
+    name: "",
+    what: "",
+    nodes: 3,
+    tick: 60,
+    rust_member: None,
+    source: Source::File,
+    engine: "",
+    margin: Margin::Arrival,
+    lasts: Duration::ZERO,
+    begin: |_| Ok(()),
+    end: |_| Ok(()),
+};
+
+/// The time between two arrivals beside a host that is out. It is no multiple of the polling interval, so that they meet other phases.
+const BETWEEN_ARRIVALS: Duration = Duration::from_secs(6);
+
+/// How long a freed address stays unused. Both players have read the shorter list by then.
+const ADDRESS_UNUSED: Duration = Duration::from_secs(8);
+
+/// The host of staging's other node.
+const STAGING_HOST: u8 = 210;
+
+/// Faults around joins.
+pub const JOINS: &[Fault] = &[
+    Fault {
+        name: "arrival",
+        what: "A node arrives at three healthy ones.",
+        begin: |mesh| mesh.arrive(4),
+        ..JOIN
+    },
+    Fault {
+        name: "arrival-without-agent",
+        what: "A listed node arrives that has no agent and dials no node.",
+        margin: Margin::WithoutAgent,
+        begin: |mesh| mesh.arrive_without_agent(4),
+        ..JOIN
+    },
+    Fault {
+        name: "dead-host",
+        what: "One of three hosts loses its power and leaves the list. Its replacement starts.",
+        source: Source::Api,
+        begin: |mesh| {
+            mesh.lose_host(2)?;
+            mesh.arrive(4)
+        },
+        ..JOIN
+    },
+    Fault {
+        name: "frozen-member",
+        what: "The first of three members is frozen. A node arrives, and the member wakes 15 s later.",
+        lasts: Duration::from_secs(15),
+        begin: |mesh| {
+            mesh.freeze(1);
+            mesh.arrive(4)
+        },
+        end: |mesh| {
+            mesh.thaw(1);
+            Ok(())
+        },
+        ..JOIN
+    },
+    Fault {
+        name: "busy-member",
+        what: "The same, but a process of high priority holds the member's scheduler.",
+        lasts: Duration::from_secs(15),
+        begin: |mesh| {
+            mesh.overload(1)?;
+            mesh.arrive(4)
+        },
+        end: |mesh| mesh.relieve(1),
+        ..JOIN
+    },
+    Fault {
+        name: "first-host-out",
+        what: "Host 1 restarts and can't reach host 2 for 42 s. Two nodes arrive, and each restarts twice.",
+        margin: Margin::Path,
+        begin: arrivals_while_first_host_is_out,
+        end: Mesh::mend,
+        ..JOIN
+    },
+    Fault {
+        name: "visitor",
+        what: "A visible node that no source lists is connected to three members. A node arrives that it can't reach. It stays for 20 s.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(20),
+        begin: |mesh| {
+            mesh.prepare(4)?;
+            mesh.start_visitor(&[4], &[])?;
+            mesh.visitor_connects()?;
+            mesh.arrive(4)
+        },
+        end: stop_visitor,
+        ..JOIN
+    },
+    Fault {
+        name: "laptop",
+        what: "A visible laptop reaches only the first of four members, and calls it every second for 30 s.",
+        nodes: 4,
+        margin: Margin::RediallingVisitor,
+        lasts: Duration::from_secs(30),
+        begin: |mesh| {
+            // Its dials time out a second before those of the members. Otherwise a race decides which node `global` throws out.
+            mesh.start_visitor(&[2, 3, 4], &["-kernel", "net_setuptime", "6"])?;
+            mesh.visitor_calls(1)
+        },
+        end: stop_visitor,
+        ..JOIN
+    },
+    Fault {
+        name: "cookie-of-one-pair",
+        what: "A node arrives for which one of four members has another cookie. It is shut down after 30 s.",
+        nodes: 4,
+        margin: Margin::Path,
+        lasts: Duration::from_secs(30),
+        begin: |mesh| {
+            mesh.set_other_cookie(2, 5)?;
+            mesh.arrive(5)
+        },
+        end: |mesh| mesh.shut_down(5),
+        ..JOIN
+    },
+    Fault {
+        name: "address-reused",
+        what: "The API's list shrinks from four nodes to two. Staging has the same cookie, and gets a freed address 8 s later.",
+        nodes: 4,
+        source: Source::Api,
+        lasts: Duration::from_secs(20),
+        begin: |mesh| staging_takes_address(mesh, &[3, 4]),
+        ..JOIN
+    },
+    Fault {
+        name: "address-reused-dns",
+        what: "The same under `dns`, from four nodes to three.",
+        nodes: 4,
+        source: Source::Dns,
+        lasts: Duration::from_secs(20),
+        begin: |mesh| staging_takes_address(mesh, &[4]),
+        ..JOIN
+    },
+    Fault {
+        name: "rust-member",
+        what: "One of four members is a Rust node. Its path to another member is broken for 30 s.",
+        nodes: 4,
+        rust_member: Some(4),
+        margin: Margin::Path,
+        lasts: Duration::from_secs(30),
+        begin: |mesh| {
+            mesh.cut(&[(2, 4)])?;
+            mesh.notice(&[(2, 4)])
+        },
+        end: Mesh::mend,
+        ..JOIN
+    },
+];
+
+/// The steps keep to a timetable, so that host 1 is out equally long for both players.
+fn arrivals_while_first_host_is_out(mesh: &mut Mesh) -> Result<()> {
+    mesh.kill_node(1);
+    mesh.cut(&[(1, 2)])?;
+    mesh.start_hosts(&[1])?;
+    let mut due = Instant::now();
+    let mut next_step = || {
+        due += BETWEEN_ARRIVALS;
+        thread::sleep(due.saturating_duration_since(Instant::now()));
+    };
+    for n in [4, 5] {
+        next_step();
+        mesh.arrive(n)?;
+    }
+    for n in [4, 5, 4, 5] {
+        next_step();
+        mesh.kill_node(n);
+        mesh.restart_node(n)?;
+    }
+    next_step();
+    Ok(())
+}
+
+fn stop_visitor(mesh: &mut Mesh) -> Result<()> {
+    mesh.stop_visitor();
+    Ok(())
+}
+
+/// Shuts these hosts down. Then staging starts, with a node on host 4.
+fn staging_takes_address(mesh: &mut Mesh, freed: &[u8]) -> Result<()> {
+    freed.iter().try_for_each(|n| mesh.shut_down(*n))?;
+    thread::sleep(ADDRESS_UNUSED);
+    mesh.start_staging(&[4, STAGING_HOST])
+}

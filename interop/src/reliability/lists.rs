@@ -1,0 +1,159 @@
+//! Which nodes are listed. Every change goes to the agents' source and to the file that plain dialling reads, in the same moment.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::machine::{Machine, Role, name};
+use super::mesh::Mesh;
+use super::record::Kind;
+use crate::digitalocean::{Droplet, Trouble};
+use crate::dns::Record;
+
+/// How often both players read the list: the default of libcluster, dns_cluster and Trunkline. `plain_dialling.erl` has the same.
+pub(super) const POLLING_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The host of the name server.
+pub(super) const DNS_HOST: u8 = 249;
+
+/// The tags of the two clusters. They also name their lists.
+const PRODUCTION: &str = "web";
+const STAGING: &str = "staging";
+
+/// Where the agents learn who is out there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// A fixed list of hosts.
+    Fixed,
+    /// The file that plain dialling reads.
+    File,
+    /// The stand-in for DigitalOcean's API.
+    Api,
+    /// A name server.
+    Dns,
+}
+
+impl Mesh {
+    /// Lists these hosts only. The others live on.
+    ///
+    /// # Errors
+    /// When a list can't be written.
+    pub fn list_only(&mut self, listed: impl Fn(u8) -> bool) -> Result<()> {
+        let living: Vec<u8> = self.living().collect();
+        living
+            .into_iter()
+            .try_for_each(|n| self.set_listed(n, listed(n)))
+    }
+
+    /// The API has this trouble until [`Mesh::heal_api`]. Plain dialling gets an empty list or an error, as the agents do.
+    ///
+    /// # Errors
+    /// When a list can't be written.
+    pub fn trouble_api(&mut self, trouble: Trouble) -> Result<()> {
+        self.api.fault(trouble.clone());
+        self.trouble = Some(trouble);
+        self.publish()
+    }
+
+    /// The API can't be reached until [`Mesh::heal_api`].
+    ///
+    /// # Errors
+    /// When `nft` refuses, or a list can't be written.
+    pub fn cut_api(&mut self) -> Result<()> {
+        self.api.reachable(false)?;
+        self.trouble = Some(Trouble::Hang);
+        self.publish()
+    }
+
+    /// The API answers again.
+    ///
+    /// # Errors
+    /// As [`Mesh::cut_api`].
+    pub fn heal_api(&mut self) -> Result<()> {
+        self.api.heal();
+        self.api.reachable(true)?;
+        self.trouble = None;
+        self.publish()
+    }
+
+    /// Puts a host on the list of its cluster, or takes it off.
+    pub(super) fn set_listed(&mut self, n: u8, listed: bool) -> Result<()> {
+        self.machine_mut(n).listed = listed;
+        self.note(n, Kind::Listed(listed && self.machine(n).role.belongs()));
+        self.publish()
+    }
+
+    /// The file with the nodes of this host's cluster.
+    pub(super) fn list_file(&self, n: u8) -> PathBuf {
+        self.lab.dir().join(tag(self.machine(n)))
+    }
+
+    /// The options of the topology of this host's agent.
+    pub(super) fn topology(&self, n: u8) -> String {
+        let tag = tag(self.machine(n));
+        match self.setup.source {
+            Source::Fixed => format!("strategy = \"epmd\"\nhosts = {:?}", self.names(tag)),
+            Source::File => format!(
+                "strategy = \"file\"\npath = {:?}\npolling_interval = \"{}s\"",
+                self.list_file(n),
+                POLLING_INTERVAL.as_secs()
+            ),
+            Source::Api => format!(
+                "strategy = \"digitalocean\"\ntoken = {{ env = \"DIGITALOCEAN_TOKEN\" }}\ntag_name = \"{tag}\"\n\
+                 node_basename = \"app\"\napi_ca_file = {:?}",
+                self.lab.dir().join("ca.pem")
+            ),
+            Source::Dns => format!(
+                "strategy = \"dns\"\nquery = \"{tag}.internal\"\nnameservers = [\"10.20.0.{DNS_HOST}\"]"
+            ),
+        }
+    }
+
+    fn publish(&mut self) -> Result<()> {
+        let droplet = |it: &Machine| {
+            let name = format!("{}-{}", tag(it), it.host.n());
+            Droplet::of(&it.host, &name).tagged(&[tag(it)])
+        };
+        self.api.set(self.listed().map(droplet).collect());
+        let record =
+            |it: &Machine| Record::address(format!("{}.internal", tag(it)), it.host.private());
+        let records = self.listed().map(record).collect();
+        if let Some(server) = &mut self.name_server {
+            server.serve("internal", records)?;
+        }
+        self.write_list(PRODUCTION)?;
+        self.write_list(STAGING)
+    }
+
+    fn write_list(&self, tag: &str) -> Result<()> {
+        let file = self.lab.dir().join(tag);
+        let text = match self.trouble {
+            None => self.names(tag).join("\n"),
+            Some(Trouble::Empty) => String::new(),
+            Some(_) if file.exists() => return Ok(fs::remove_file(file)?),
+            Some(_) => return Ok(()),
+        };
+        // No reader may see half of it.
+        let new = file.with_extension("new");
+        fs::write(&new, text)?;
+        Ok(fs::rename(new, file)?)
+    }
+
+    fn names(&self, of: &str) -> Vec<String> {
+        let listed = self.listed().filter(|machine| tag(machine) == of);
+        listed.map(|machine| name(machine.host.n())).collect()
+    }
+
+    fn listed(&self) -> impl Iterator<Item = &Machine> {
+        self.machines.values().filter(|machine| machine.listed)
+    }
+}
+
+fn tag(machine: &Machine) -> &'static str {
+    match machine.role {
+        Role::Staging => STAGING,
+        _ => PRODUCTION,
+    }
+}
