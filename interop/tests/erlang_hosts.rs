@@ -101,7 +101,7 @@ fn the_file_decides_and_is_read_again() -> Result<()> {
     until_sees(&c, "['app@host-1']");
     assert_eq!(other.eval("nodes(connected)")?, "[]");
     // The helper's name is read in a shell's way; hidden nodes were not connected.
-    assert_eq!(a.eval("nodes(hidden)")?, "['trunkline-app@host-1']");
+    assert_eq!(a.eval("nodes(hidden)")?, "['rem-trunkline-app@host-1']");
     Ok(())
 }
 

@@ -55,7 +55,7 @@ fn nothing_configured_connects_the_nodes_of_this_host() -> Result<()> {
     let shell = node(&epmd, "rem-1a2b-app@127.0.0.1", &[])?;
     let c = node(&epmd, "c@127.0.0.1", &[])?;
     until_sees(&a, "['b@127.0.0.1','c@127.0.0.1']");
-    assert_eq!(a.eval("nodes(hidden)")?, "['trunkline-a@127.0.0.1']");
+    assert_eq!(a.eval("nodes(hidden)")?, "['rem-trunkline-a@127.0.0.1']");
     assert_eq!(
         (
             tool.eval("nodes(connected)")?,

@@ -96,15 +96,16 @@ fn verbs_and_two_agents_at_once() -> Result<()> {
                 "{value}"
             );
             let hidden = value["hidden"].as_array().unwrap();
-            let ours = |name: &serde_json::Value| name.as_str().unwrap().starts_with("trunkline-");
+            let ours =
+                |name: &serde_json::Value| name.as_str().unwrap().starts_with("rem-trunkline-");
             assert!(hidden.iter().all(ours), "{value}");
-            let agent = format!("trunkline-{}", app.name());
+            let agent = format!("rem-trunkline-{}", app.name());
             assert!(hidden.contains(&agent.into()), "{value}");
         }
     }
 
     // Only the agent stays, and it has noticed nothing.
-    let only = format!("['trunkline-{}']", app.name());
+    let only = format!("['rem-trunkline-{}']", app.name());
     wait::until("the verbs are gone", PATIENCE, || {
         (app.eval("nodes(hidden)").unwrap() == only).then_some(())
     });
@@ -219,7 +220,7 @@ fn quiet(fleet: &mut Fleet) {
     // An agent may attach after the others have brought its node in.
     wait::until("the agents are attached", PATIENCE, || {
         let attached = |m: &Member| {
-            let agent = format!("trunkline-{}", m.node);
+            let agent = format!("rem-trunkline-{}", m.node);
             let records = m.release.records();
             let last = records.iter().rfind(|record| record.node == agent);
             last.is_some_and(|record| record.event == Event::Up)

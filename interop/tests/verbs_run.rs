@@ -104,7 +104,7 @@ fn two_nodes_become_one_cluster() -> Result<()> {
     assert_eq!(nodes["visible"], serde_json::json!([NODES[1]]));
     assert_eq!(
         nodes["hidden"],
-        serde_json::json!(["trunkline-a@127.0.0.1"])
+        serde_json::json!(["rem-trunkline-a@127.0.0.1"])
     );
     assert_eq!(desk_a.say(&["ping"])?.code, 0);
 
@@ -214,7 +214,7 @@ fn ticks_are_followed() -> Result<()> {
     until_attached(port, &agent);
     wait::stays("attached", Duration::from_secs(8), || {
         let hidden = a.eval("nodes(hidden)").map_err(|error| error.to_string())?;
-        (hidden == "['trunkline-a@127.0.0.1']")
+        (hidden == "['rem-trunkline-a@127.0.0.1']")
             .then_some(())
             .ok_or(hidden)
     });

@@ -1,4 +1,4 @@
-//! The name that a command uses when it connects to a node: `trunkline-cli-<n>@<host>`.
+//! The name that a command uses when it connects to a node: `rem-trunkline-cli-<n>@<host>`.
 //!
 //! A BEAM node keeps every name that it sees as an atom and never frees it. So names are reused: `n` is
 //! the lowest number that no running command on this host holds.
@@ -54,12 +54,12 @@ impl CallerNumber {
         self.number
     }
 
-    /// `trunkline-cli-<n>@<host>`.
+    /// `rem-trunkline-cli-<n>@<host>`.
     ///
     /// # Errors
     /// When `host` cannot be in a node's name.
     pub fn name(&self, host: &str) -> io::Result<NodeName> {
-        let base = Basename::sanitize(&format!("trunkline-cli-{}", self.number));
+        let base = Basename::sanitize(&format!("rem-trunkline-cli-{}", self.number));
         let named = base.and_then(|base| NodeName::from_host(&base, host));
         named.map_err(io::Error::other)
     }
@@ -128,7 +128,7 @@ mod tests {
         let second = CallerNumber::above(0);
         assert!(second.get() > first.get());
         let name = first.name("10.0.0.1").unwrap();
-        assert_eq!(name.alive(), format!("trunkline-cli-{}", first.get()));
+        assert_eq!(name.alive(), format!("rem-trunkline-cli-{}", first.get()));
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! The node's cookie. The agent reads it again when the node refuses it.
+//! The node's cookie. The agent follows the node's, and reads the source again when the node refuses it.
 
 use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock};
@@ -12,7 +12,8 @@ use trunkline_proto::Cookie;
 pub(crate) struct NodeCookie {
     /// `None` for a cookie from the environment, which can't change while the agent runs.
     file: Option<PathBuf>,
-    source: CookieSource,
+    /// What the source had at the start.
+    first: FoundCookie,
     cookie: RwLock<Cookie>,
 }
 
@@ -29,39 +30,44 @@ impl NodeCookie {
         log_source(&found);
         Self {
             file,
-            source: found.source,
-            cookie: RwLock::new(found.secret_cookie),
+            cookie: RwLock::new(found.secret_cookie.clone()),
+            first: found,
         }
     }
 
-    /// The cookie that was read last.
+    /// The cookie that the agent uses.
     pub(crate) fn current(&self) -> Cookie {
         let cookie = self.cookie.read().unwrap_or_else(PoisonError::into_inner);
         cookie.clone()
+    }
+
+    fn read_file(&self) -> Option<FoundCookie> {
+        let read = file_cookie(self.file.as_deref()?, self.first.source.clone());
+        read.inspect_err(|error| tracing::debug!("{error}")).ok()?
     }
 }
 
 impl ReadCookie for NodeCookie {
     fn read_cookie(&self) -> Option<Cookie> {
-        let read = file_cookie(self.file.as_deref()?, self.source.clone());
-        let found = match read {
-            Ok(found) => found?,
-            Err(error) => {
-                tracing::debug!("{error}");
-                return None;
-            }
-        };
-        let cookie = found.secret_cookie.clone();
-        if cookie != self.current() {
-            tracing::info!("the cookie has changed, the new one is used from now on");
-            log_source(&found);
-            *self.cookie.write().unwrap_or_else(PoisonError::into_inner) = cookie.clone();
+        Some(self.read_file()?.secret_cookie)
+    }
+
+    fn switched_to(&self, cookie: &Cookie) {
+        *self.cookie.write().unwrap_or_else(PoisonError::into_inner) = cookie.clone();
+        tracing::info!("the cookie has changed, the new one is used from now on");
+        let stored = self.read_file().unwrap_or_else(|| self.first.clone());
+        if stored.secret_cookie == *cookie {
+            log_source(&stored);
+        } else {
+            let source = &stored.source;
+            tracing::warn!(
+                "the node uses another cookie than the stored one · {source} · store the new cookie before the node or the agent restarts"
+            );
         }
-        Some(cookie)
     }
 
     fn place(&self) -> String {
-        self.source.to_string()
+        self.first.source.to_string()
     }
 }
 

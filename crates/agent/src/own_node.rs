@@ -74,6 +74,14 @@ impl OwnNode {
         }
     }
 
+    /// The attached node; `None` for a member.
+    pub(crate) fn attached(&self) -> Option<NodeEnvironment> {
+        match self {
+            Self::Attached(node) => Some(node.clone()),
+            Self::Member(_) => None,
+        }
+    }
+
     /// Stops a member. An attached node goes on.
     pub(crate) async fn shutdown(&self) {
         if let Self::Member(node) = self {

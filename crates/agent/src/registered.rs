@@ -3,9 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use trunkline::own_name::probe;
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names, port_please};
-use trunkline_node::probe::{Depth, Greeting, ProbeConfig, probe};
+use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
 use trunkline_proto::epmd::{NameEntry, NodeType};
 use trunkline_proto::{Basename, Flags, NameError, NodeName, Reason};
 
@@ -33,7 +34,7 @@ pub async fn visible_nodes(epmd_port: u16) -> Result<Vec<NodeName>, QueryError> 
         if registration.node_type != NodeType::VISIBLE {
             continue;
         }
-        let me = format!("trunkline-probe-{}", entry.alive);
+        let me = format!("rem-trunkline-probe-{}", entry.alive);
         let mut answer = greeting(&me, &entry, TIMEOUT).await;
         // The node may still be starting. If it were left out, another node would seem to be the only one.
         for _ in 1..TRIES {

@@ -13,7 +13,7 @@ use axum::{Json, Router};
 use serde::Serialize;
 use tokio::sync::{Mutex, watch};
 use toml::{Table, Value};
-use trunkline::{Change, Cluster};
+use trunkline::{Change, Cluster, NodeEnvironment};
 use trunkline_discovery::platform::Env;
 use trunkline_reconcile::Config;
 
@@ -26,6 +26,7 @@ use crate::live_status::LiveStatus;
 pub(crate) struct Reloader {
     env: Env,
     cluster: Cluster,
+    attached: Option<NodeEnvironment>,
     status: Arc<LiveStatus>,
     hooks: watch::Sender<HookOptions>,
     running: Mutex<Running>,
@@ -46,20 +47,33 @@ pub struct Reloaded {
     pub restart: Vec<&'static str>,
 }
 
-impl Reloaded {
+/// What a reload changed, the cookie included.
+#[derive(Debug, Serialize)]
+pub(crate) struct Outcome {
+    #[serde(flatten)]
+    pub(crate) reloaded: Reloaded,
+    /// Whether the node has another cookie, which the agent now uses too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    cookie: bool,
+}
+
+impl Outcome {
     /// One clause.
     fn what(&self) -> String {
         let lists = [
-            ("new", &self.added),
-            ("changed", &self.changed),
-            ("removed", &self.removed),
+            ("new", &self.reloaded.added),
+            ("changed", &self.reloaded.changed),
+            ("removed", &self.reloaded.removed),
         ];
         let lists = lists.iter().filter(|(_, names)| !names.is_empty());
         let mut parts: Vec<_> = lists
             .map(|(what, names)| format!("{what} {}", names.join(", ")))
             .collect();
-        if self.settings {
+        if self.reloaded.settings {
             parts.push("other settings".into());
+        }
+        if self.cookie {
+            parts.push("the node's new cookie".into());
         }
         if parts.is_empty() {
             parts.push("nothing changed".into());
@@ -83,6 +97,7 @@ impl Reloader {
         config: AgentConfig,
         env: &Env,
         cluster: Cluster,
+        attached: Option<NodeEnvironment>,
         status: Arc<LiveStatus>,
     ) -> Self {
         let hooks = watch::Sender::new(config.hooks.clone());
@@ -96,6 +111,7 @@ impl Reloader {
         Self {
             env: env.clone(),
             cluster,
+            attached,
             status,
             hooks,
             running: Mutex::new(running),
@@ -111,9 +127,14 @@ impl Reloader {
     ///
     /// # Errors
     /// The first mistake in the new file. The old configuration stays in force.
-    pub(crate) async fn reload(&self) -> Result<Reloaded, ConfigError> {
+    pub(crate) async fn reload(&self) -> Result<Outcome, ConfigError> {
         let mut running = self.running.lock().await;
         let result = self.apply(&mut running).await;
+        let cookie = match &self.attached {
+            Some(node) => node.follow_cookie().await,
+            None => false,
+        };
+        let result = result.map(|reloaded| Outcome { reloaded, cookie });
         let file = running.config.file.as_deref();
         let place = file.map_or_else(|| "environment".into(), |file| file.display().to_string());
         match &result {
@@ -168,8 +189,8 @@ impl Reloader {
     }
 }
 
-/// The changed keys that need a restart. A new cookie in the same place needs none: the agent reads it again
-/// when the node refuses the old one.
+/// The changed keys that need a restart. A new cookie in the same place needs none: the agent follows the
+/// node's cookie.
 fn keys_that_need_a_restart(old: &AgentConfig, new: &AgentConfig) -> Vec<&'static str> {
     let mut keys = Vec::new();
     if new.node.name != old.node.name {
@@ -200,7 +221,7 @@ fn keys_that_need_a_restart(old: &AgentConfig, new: &AgentConfig) -> Vec<&'stati
     keys
 }
 
-/// `POST /api/v1/reload`: 200 with [`Reloaded`], or 422 with the mistake.
+/// `POST /api/v1/reload`: 200 with [`Outcome`], or 422 with the mistake.
 pub(crate) fn route(reloader: Arc<Reloader>) -> Router {
     let answer = async move || -> Response {
         // In a task of its own, the reload finishes even when the client disconnects.

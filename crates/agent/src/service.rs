@@ -115,7 +115,13 @@ impl Agent {
         let view = Arc::clone(&status) as Arc<dyn View>;
         let guard = guard(&tcp, &config.admin)?;
         let has_token = config.admin.token.is_some();
-        let reloader = Reloader::new(config, env, cluster.clone(), Arc::clone(&status));
+        let reloader = Reloader::new(
+            config,
+            env,
+            cluster.clone(),
+            node.attached(),
+            Arc::clone(&status),
+        );
         let reloader = Arc::new(reloader);
         crate::hooks::start(&status, &reloader.hooks(), &mut servers, &stop);
         // The page and the hooks have subscribed.
@@ -151,13 +157,13 @@ impl Agent {
         self.status.status()
     }
 
-    /// Reads the configuration again and applies what changed. No link ends by it. The result is
-    /// logged, too.
+    /// Reads the configuration again and applies what changed, and follows the node's cookie. No link
+    /// ends by it. The result is logged, too.
     ///
     /// # Errors
     /// The first mistake in the new file. The old configuration stays in force.
     pub async fn reload(&self) -> Result<Reloaded, ConfigError> {
-        self.reloader.reload().await
+        Ok(self.reloader.reload().await?.reloaded)
     }
 
     /// Whether the node answers, even when it refuses the agent.

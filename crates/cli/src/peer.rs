@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use trunkline::own_name::OwnName;
 use trunkline_agent::caller::{CallerNumber, host_towards};
 use trunkline_agent::config::NodeOptions;
 use trunkline_agent::hosts::HostResolver;
@@ -284,7 +285,14 @@ impl Peer {
             let name = number.name(&host).map_err(|error| Reason::BadName {
                 detail: error.to_string(),
             })?;
-            match work(name).await {
+            let mut name = OwnName::towards(&name, &self.node, self.epmd_port);
+            let result = loop {
+                let result = work(name.get().clone()).await;
+                if !name.switches_after(&result) {
+                    break result;
+                }
+            };
+            match result {
                 Err(Reason::AlreadyConnected) => number = CallerNumber::above(number.get()),
                 other => return Ok((other?, number)),
             }

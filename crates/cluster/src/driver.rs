@@ -254,6 +254,7 @@ impl Driver {
             MemberEvent::Membership(membership) => {
                 self.tell(|engine, now| engine.set_membership(now, membership));
             }
+            MemberEvent::CookieChanged => self.tell(Engine::cookie_changed),
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
@@ -314,6 +315,7 @@ impl Driver {
             MemberEvent::Attached { .. }
             | MemberEvent::Detached { .. }
             | MemberEvent::CookieRefused { .. }
+            | MemberEvent::CookieChanged
             | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
             | MemberEvent::Alert(_)

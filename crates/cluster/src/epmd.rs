@@ -10,8 +10,10 @@ use trunkline_discovery::config::BuildCx;
 use trunkline_discovery::port_mapper::{MapperFailure, PortMapper, Registered};
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names};
-use trunkline_node::probe::{Depth, ProbeConfig, probe};
+use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_proto::{Flags, NodeName, Reason};
+
+use crate::own_name::probe;
 
 /// Callers have their own, shorter limit.
 const LIMIT: Duration = Duration::from_secs(30);
@@ -48,7 +50,7 @@ impl PortMapper for Epmd {
         ip: IpAddr,
         port: u16,
     ) -> BoxFuture<'static, Option<bool>> {
-        let probe_name = format!("trunkline-probe-{}@{}", me.alive(), me.host());
+        let probe_name = format!("rem-trunkline-probe-{}@{}", me.alive(), me.host());
         let target = Target::new(node.clone()).at(ip).on_port(port);
         async move {
             let config = ProbeConfig {

@@ -96,6 +96,8 @@ mod error;
 mod exception;
 pub mod member;
 mod node;
+#[doc(hidden)]
+pub mod own_name;
 mod pubsub;
 pub mod rust_node;
 mod server;

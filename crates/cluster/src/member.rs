@@ -100,6 +100,8 @@ pub enum MemberEvent {
         /// The file or variable.
         place: String,
     },
+    /// The member uses another cookie now, so peers that failed are retried.
+    CookieChanged,
     /// A link came to be.
     LinkUp(NodeName),
     /// A link ended, for the reason that the member gives.

@@ -74,6 +74,7 @@ mod links;
 mod membership;
 mod names;
 mod naming;
+mod new_cookie;
 mod observe;
 mod peer;
 mod reload;

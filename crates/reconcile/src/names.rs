@@ -21,9 +21,11 @@ pub fn is_helper(name: &NodeName) -> bool {
     })
 }
 
-/// The node whose agent has this name; `None` for any other name.
+/// The node whose agent has this name, with or without `rem-`; `None` for any other name.
 pub(crate) fn served_by(name: &NodeName) -> Option<NodeName> {
-    let alive = name.alive().strip_prefix("trunkline-")?;
+    let alive = name.alive();
+    let alive = alive.strip_prefix("rem-").unwrap_or(alive);
+    let alive = alive.strip_prefix("trunkline-")?;
     let passing = ["probe-", "cli-"]
         .iter()
         .any(|kind| alive.starts_with(kind));
@@ -44,6 +46,21 @@ pub(crate) fn same_node(one: &NodeName, other: &NodeName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn agents_are_recognised_under_both_names() {
+        let served = |name: &str| served_by(&name.parse().unwrap());
+        for agent in ["rem-trunkline-app@h", "trunkline-app@h"] {
+            assert_eq!(served(agent), "app@h".parse().ok(), "{agent}");
+        }
+        for other in [
+            "rem-trunkline-probe-app@h",
+            "rem-trunkline-cli-1@h",
+            "rem-1a2b-app@h",
+        ] {
+            assert_eq!(served(other), None, "{other}");
+        }
+    }
 
     #[test]
     fn shells_and_helpers_are_told_from_applications() {

@@ -45,7 +45,7 @@ async fn a_node_that_is_no_longer_listed_leaves_and_the_others_lose_nobody_else(
     }
     assert_eq!(
         nodes[3].eval("nodes(hidden)")?,
-        "['trunkline-app4@127.0.0.5']"
+        "['rem-trunkline-app4@127.0.0.5']"
     );
 
     // Its application talks on: that is a state, said once, and nobody fights it.

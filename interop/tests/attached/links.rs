@@ -24,7 +24,7 @@ async fn listed_nodes_are_connected_and_the_application_sees_no_agent() -> Resul
     until_on(&nodes[1], "nodes()", "['app1@127.0.0.2']");
     assert_eq!(
         nodes[0].eval("nodes(hidden)")?,
-        "['trunkline-app1@127.0.0.2']"
+        "['rem-trunkline-app1@127.0.0.2']"
     );
     agent.until_said("attached · app1@127.0.0.2").await;
     agent.until_said("connected · app2@127.0.0.3").await;
@@ -88,7 +88,7 @@ async fn a_short_net_ticktime_is_followed() -> Result<()> {
     agent.until_said("attached").await;
     let watched = std::time::Instant::now();
     while watched.elapsed() < Duration::from_secs(12) {
-        assert_eq!(a.eval("nodes(hidden)")?, "['trunkline-app1@127.0.0.2']");
+        assert_eq!(a.eval("nodes(hidden)")?, "['rem-trunkline-app1@127.0.0.2']");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     assert!(!agent.has_said("not attached"), "{:?}", agent.said());

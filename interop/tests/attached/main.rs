@@ -5,6 +5,7 @@ mod databases;
 mod dials;
 mod leaving;
 mod links;
+mod names;
 mod newer_otp;
 mod reading;
 mod reasons;

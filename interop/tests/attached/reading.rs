@@ -134,7 +134,7 @@ async fn an_evaluator_that_goes_and_comes_back() -> Result<()> {
 
 /// Kills every process there that is linked to the agent.
 const KILL: &str = "[exit(P, kill) || P <- processes(), {links,L} <- [process_info(P, links)], \
-     lists:any(fun(X) -> is_pid(X) andalso node(X) =:= 'trunkline-app1@127.0.0.2' end, L)]";
+     lists:any(fun(X) -> is_pid(X) andalso node(X) =:= 'rem-trunkline-app1@127.0.0.2' end, L)]";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watcher_that_is_killed_is_started_again() -> Result<()> {

@@ -39,7 +39,7 @@ fn agent_with_an_empty_list_or_without_its_node_fails() -> Result<()> {
     fs::write(site.server.dir().join("nodes"), node.name())?;
     wait::until("the alarm ends", PATIENCE, || site.fails(&[], &[]).ok());
 
-    node.eval("[{erlang:set_cookie(N, other), disconnect_node(N)} || N <- nodes(hidden), not lists:prefix(\"trunkline-cli\", atom_to_list(N))]")?;
+    node.eval("[{erlang:set_cookie(N, other), disconnect_node(N)} || N <- nodes(hidden), not lists:prefix(\"rem-trunkline-cli\", atom_to_list(N))]")?;
     until_logged(&agent, "not attached (cookie_mismatch)");
     site.fails(&[], &["source/not_attached"])?
         .says("source", "cookie");

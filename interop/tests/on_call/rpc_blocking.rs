@@ -50,7 +50,7 @@ fn ticks_and_requests_of_the_node_are_answered() -> Result<()> {
         )?;
         for (text, value) in [
             ("timer:sleep(6000)", "ok"),
-            ("Me", "'trunkline-cli-1@127.0.0.1'"),
+            ("Me", "'rem-trunkline-cli-1@127.0.0.1'"),
             ("net_adm:ping(Me)", "pong"),
             ("rpc:call(Me, erlang, node, [])", "{badrpc,notsup}"),
             (
@@ -114,7 +114,7 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let start = |name| Otp::on(&host, Release::Otp25, name, COOKIE, &[]);
-    let (_node, other) = (start(NODE)?, start("trunkline-cli-1@127.0.0.1")?);
+    let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
     // Until the node has finished its handshake, a second caller with the same name replaces the first.
     other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;

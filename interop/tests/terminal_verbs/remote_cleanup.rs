@@ -69,7 +69,7 @@ fn release_keeps_only_the_typed_atoms(release: otp::Release) -> Result<()> {
     atoms_since(&count()?)?;
 
     let seconds = std::env::var("REMOTE_SECONDS").map_or(Ok(0), |text| text.parse())?;
-    let first_atoms = r#"[:"trunkline-cli-1@127.0.0.1", :typed_word, :Integer]"#;
+    let first_atoms = r#"[:"rem-trunkline-cli-1@127.0.0.1", :typed_word, :Integer]"#;
     for (seconds, atoms) in [(seconds, first_atoms), (0, "[]")] {
         let before = count()?;
         let pty = remote(&host, &[])?;
@@ -144,11 +144,11 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let start = |name| otp::Otp::on(&host, otp::Release::Otp25, name, COOKIE, &[]);
-    let (_node, other) = (start(NODE)?, start("trunkline-cli-1@127.0.0.1")?);
+    let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
     // Until the node has finished its handshake, a second caller with the same name replaces the first.
     other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;
-    let both = "['trunkline-cli-1@127.0.0.1','trunkline-cli-2@127.0.0.1']";
+    let both = "['rem-trunkline-cli-1@127.0.0.1','rem-trunkline-cli-2@127.0.0.1']";
     enter(&remote(&host, &[])?, "lists:sort(nodes(hidden)).\r", both)?;
     Ok(())
 }

@@ -51,6 +51,7 @@ struct Changed {
     changed: Vec<String>,
     removed: Vec<String>,
     settings: bool,
+    cookie: bool,
     restart: Vec<String>,
 }
 
@@ -60,11 +61,16 @@ impl Changed {
             .settings
             .then(|| "[engine], [hooks] or min_nodes".to_owned());
         let settings = settings.into_iter().collect();
+        let cookie = self
+            .cookie
+            .then(|| "the one that the node uses now".to_owned());
+        let cookie = cookie.into_iter().collect();
         let lists = [
             ("new topologies", &self.added),
             ("changed topologies", &self.changed),
             ("removed topologies", &self.removed),
             ("changed settings", &settings),
+            ("changed cookie", &cookie),
             ("needs a restart of the agent", &self.restart),
         ];
         let lists = lists.iter().filter(|(_, names)| !names.is_empty());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
-use trunkline_proto::NodeName;
+use trunkline_proto::{Cookie, NodeName};
 
 use super::mesh::Programs;
 use crate::MemberError;
@@ -105,6 +105,15 @@ impl Beam {
     pub(super) async fn variable(&self, name: &str) -> Result<Option<String>, MemberError> {
         let value = self.ask("os", "getenv", vec![Term::string(name)]).await?;
         Ok(value.to_text().filter(|_| !value.is_atom("false")))
+    }
+
+    /// `erlang:get_cookie/0`. `None` if the node gives none.
+    pub(super) async fn cookie(&self) -> Option<Cookie> {
+        let answer = self.ask("erlang", "get_cookie", vec![]).await.ok()?;
+        let atom = answer.as_atom().filter(|atom| *atom != "nocookie")?;
+        // The handshake takes each character as one byte.
+        let bytes = atom.as_str().chars().map(|c| u8::try_from(c).ok());
+        Cookie::new(bytes.collect::<Option<Vec<u8>>>()?).ok()
     }
 
     /// `global:disconnect/0`: leaves the other nodes without tearing their links. Hidden links

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use trunkline_node::Target;
-use trunkline_node::probe::{Depth, Probe, ProbeConfig, probe};
+use trunkline_node::probe::{Depth, Probe, ProbeConfig};
 use trunkline_proto::handshake::Greeting;
 use trunkline_proto::{Creation, Flags, Reason, Step};
 use trunkline_reconcile::{Attempt, Dial, Proof};
@@ -14,6 +14,7 @@ use super::beam::Beam;
 use super::joining::Joining;
 use super::{Session, membership};
 use crate::MemberError;
+use crate::own_name::probe;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
 pub(super) type Probing = ProbeConfig;
@@ -55,6 +56,11 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         Ok(_) if is_visible => match Box::pin(membership::check_peer(probing, &target)).await {
             Err(Reason::Left) => {
                 attempt.result = Err(Reason::Left);
+                return attempt;
+            }
+            // The caller repeats the attempt with the node's cookie.
+            Err(Reason::CookieMismatch) if session.cookie_is_outdated().await => {
+                attempt.result = Err(Reason::CookieMismatch);
                 return attempt;
             }
             // The node dials all the same, because it may have a cookie of its own for this peer.

@@ -16,9 +16,22 @@ impl NodeEnvironment {
         self.beam()?.variable(variable).await.ok()?
     }
 
+    /// Makes the agent use the cookie that the node uses now. Returns whether it is another one.
+    #[doc(hidden)]
+    pub async fn follow_cookie(&self) -> bool {
+        match self.session() {
+            Some(session) => session.cookie.follow_node(&session.beam).await,
+            None => false,
+        }
+    }
+
     pub(super) fn beam(&self) -> Option<Beam> {
+        Some(self.session()?.beam)
+    }
+
+    fn session(&self) -> Option<Session> {
         let session = self.session.upgrade()?;
         let session = session.read().unwrap_or_else(PoisonError::into_inner);
-        Some(session.as_ref()?.beam.clone())
+        session.clone()
     }
 }

@@ -17,6 +17,7 @@ use trunkline_reconcile::Membership;
 use super::beam::{ANSWER_LIMIT, Beam};
 use super::{databases, watcher};
 use crate::MemberError;
+use crate::own_name::OwnName;
 
 const KEY: &str = "membership";
 
@@ -84,19 +85,25 @@ pub(super) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Opt
 /// Connects to a peer under the name of our probes, and fails with [`Reason::Left`] if it has left.
 /// The agent's own name would make the peer's agent dial our node.
 pub(crate) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result<(), Reason> {
-    let Some(caller) = start_caller(probing).await else {
-        return Ok(());
+    let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
+    let caller = loop {
+        let Some(caller) = start_caller(name.get().clone(), probing).await else {
+            return Ok(());
+        };
+        let connected = caller.connect(target).await;
+        let connected = connected.map_err(|error| error.into_reason());
+        if !name.switches_after(&connected) {
+            break connected.map(|_| caller)?;
+        }
     };
-    let connected = caller.connect(target).await;
-    connected.map_err(|error| error.into_reason())?;
     match read(&caller, &target.name, probing.timeout).await {
         Some(Membership::Left) => Err(Reason::Left),
         _ => Ok(()),
     }
 }
 
-async fn start_caller(probing: &ProbeConfig) -> Option<Node> {
-    let mut caller = Node::builder(probing.me.clone())
+async fn start_caller(me: NodeName, probing: &ProbeConfig) -> Option<Node> {
+    let mut caller = Node::builder(me)
         .cookie(probing.cookie.clone()?)
         .epmd_port(probing.epmd_port)
         .resolver(Arc::clone(&probing.resolver))

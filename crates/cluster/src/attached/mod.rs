@@ -4,13 +4,17 @@
 //! there (`watcher.rs`, `watching.rs`), and attach again whenever the connection is lost.
 
 mod beam;
+mod config;
 mod connect;
+mod cookie;
 mod databases;
 mod entry;
 mod environment;
+mod hidden_nodes;
 mod joining;
 pub mod membership;
 mod mesh;
+mod other_agent;
 mod resolver;
 mod sampler;
 mod session;
@@ -21,83 +25,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _, join_all};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_node::probe::ProbeConfig;
-use trunkline_node::{Node, Resolve, StartError, SystemResolver, Tls};
-use trunkline_proto::{Cookie, NameError, NodeName, Reason, Step};
+use trunkline_node::{Resolve, StartError};
+use trunkline_proto::{NameError, NodeName, Reason, Step};
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use self::beam::Beam;
+pub use self::config::AttachConfig;
+use self::cookie::AgentCookie;
+pub use self::cookie::ReadCookie;
 pub use self::environment::NodeEnvironment;
+use self::hidden_nodes::HiddenNodes;
 use self::joining::{BrokenPaths, Joining};
 use self::resolver::NodeResolver;
 pub use self::sampler::{Sample, Sampler};
+use crate::own_name::old_form;
 use crate::{Member, MemberError, MemberEvent, MemberEvents};
-
-/// Which node to attach to, and how.
-#[derive(Clone, Debug)]
-pub struct AttachConfig {
-    /// The node.
-    pub node: NodeName,
-    /// Its cookie.
-    pub cookie: Cookie,
-    /// Its port, if EPMD need not be asked. Peers are assumed to have the same port until the node
-    /// says how it finds them (`-erl_epmd_port`, `erl_epmd_node_listen_port`).
-    pub port: Option<u16>,
-    /// The port of all port mappers. Default 4369.
-    pub epmd_port: u16,
-    /// How long one probe of a peer may take, all steps together. Default 5 s.
-    pub connect_timeout: Duration,
-    /// How many dials the node makes at once for us; each is a process there. Default 64.
-    pub max_connects: usize,
-    /// Resolves the host parts of names. If it finds nothing, the node is asked. Default: the
-    /// operating system.
-    pub resolver: Arc<dyn Resolve>,
-    /// The TLS options for the node and its peers. Default: plain TCP.
-    pub tls: Option<Tls>,
-}
-
-impl AttachConfig {
-    /// The defaults for this node.
-    pub fn new(node: NodeName, cookie: Cookie) -> Self {
-        Self {
-            node,
-            cookie,
-            port: None,
-            epmd_port: trunkline_node::epmd::DEFAULT_PORT,
-            connect_timeout: Duration::from_secs(5),
-            max_connects: 64,
-            resolver: Arc::new(SystemResolver),
-            tls: None,
-        }
-    }
-
-    /// The name under which we attach. A node accepts one agent: it refuses a second one with the
-    /// same name.
-    pub fn agent_name(&self) -> Result<NodeName, NameError> {
-        format!("trunkline-{}@{}", self.node.alive(), self.node.host()).parse()
-    }
-
-    /// The name that our probes use towards peers.
-    pub fn probe_name(&self) -> Result<NodeName, NameError> {
-        format!("trunkline-probe-{}@{}", self.node.alive(), self.node.host()).parse()
-    }
-}
-
-/// Reads the cookie of a node again.
-pub trait ReadCookie: fmt::Debug + Send + Sync {
-    /// The present cookie; `None` if there is none, or it can't have changed.
-    fn read_cookie(&self) -> Option<Cookie>;
-
-    /// The file or variable, for a person who has to correct it.
-    fn place(&self) -> String;
-}
 
 /// The attached node as a [`Member`]. Dropping it closes the connection, which does not affect the
 /// application.
@@ -114,8 +63,18 @@ pub struct Attached {
 struct Session {
     beam: Beam,
     probing: ProbeConfig,
+    cookie: Arc<AgentCookie>,
     /// Set if `global` keeps the node's mesh complete. Peers then join it through this.
     joining: Option<Joining>,
+}
+
+impl Session {
+    /// Follows the node's cookie. Returns whether the probes of this copy of the session have
+    /// another one.
+    async fn cookie_is_outdated(&self) -> bool {
+        self.cookie.follow_node(&self.beam).await;
+        self.probing.cookie != Some(self.cookie.in_use())
+    }
 }
 
 impl Attached {
@@ -138,14 +97,12 @@ impl Attached {
         config: AttachConfig,
         cookie_source: Option<Arc<dyn ReadCookie>>,
     ) -> Result<(Self, MemberEvents), AttachError> {
-        let me = config.agent_name()?;
         let session = Arc::new(RwLock::new(None));
         let resolver: Arc<dyn Resolve> = Arc::new(NodeResolver {
             first: Arc::clone(&config.resolver),
             session: Arc::downgrade(&session),
         });
         let probing = ProbeConfig {
-            cookie: Some(config.cookie.clone()),
             timeout: config.connect_timeout,
             epmd_port: config.epmd_port,
             peer_port: config.port,
@@ -153,30 +110,20 @@ impl Attached {
             tls: config.tls.clone(),
             ..ProbeConfig::new(config.probe_name()?)
         };
-        let mut node = Node::builder(me)
-            .cookie(config.cookie.clone())
-            .epmd_port(config.epmd_port)
-            // A second agent must not replace the first one.
-            .respect_existing()
-            // The session decides when to dial.
-            .auto_connect(false)
-            .resolver(resolver);
-        if let Some(tls) = config.tls {
-            node = node.tls(tls);
-        }
-        let node = node.start().await?;
+        let nodes = HiddenNodes::start(&config, &resolver).await?;
         let (events, received) = mpsc::unbounded_channel();
+        let cookie = AgentCookie::new(config.cookie, cookie_source, nodes.clone(), events.clone());
         let broken = BrokenPaths::default();
         let stop = CancellationToken::new();
         let keeper = session::Keeper {
-            node,
+            nodes,
             target: trunkline_node::Target {
                 name: config.node.clone(),
                 address: None,
                 port: config.port,
             },
             probing: probing.clone(),
-            cookie_source,
+            cookie: Arc::new(cookie),
             session: Arc::clone(&session),
             broken: Arc::clone(&broken),
             events,
@@ -221,9 +168,12 @@ impl Attached {
         })
     }
 
+    /// The session, whose probes have the cookie that is in use now.
     fn session(&self) -> Result<Session, MemberError> {
         let session = self.session.read().unwrap_or_else(PoisonError::into_inner);
-        session.clone().ok_or(MemberError::Detached)
+        let mut session = session.clone().ok_or(MemberError::Detached)?;
+        session.probing.cookie = Some(session.cookie.in_use());
+        Ok(session)
     }
 }
 
@@ -239,9 +189,19 @@ pub struct Neighbours {
 impl Member for Attached {
     fn connect(&self, target: Dial, proof: Proof) -> BoxFuture<'_, Attempt> {
         async move {
-            match self.session() {
-                Ok(session) => connect::connect(&session, target, proof).await,
-                Err(_) => detached().into(),
+            loop {
+                let Ok(session) = self.session() else {
+                    return detached().into();
+                };
+                let attempt = connect::connect(&session, target.clone(), proof).await;
+                // Either the peer refused our cookie, or it took ours and refused the node's.
+                let may_be_cookie = matches!(
+                    attempt.result,
+                    Err(Reason::CookieMismatch | Reason::DiffersFromHere { .. })
+                );
+                if !may_be_cookie || !session.cookie_is_outdated().await {
+                    return attempt;
+                }
             }
         }
         .boxed()
@@ -251,9 +211,15 @@ impl Member for Attached {
         async move {
             // The probe is our own. It needs no attached node, and says nothing about one that is
             // away.
-            let session = self.session();
-            let probing = session.map_or_else(|_| self.probing.clone(), |s| s.probing);
-            connect::look(&probing, target).await
+            let Ok(session) = self.session() else {
+                return connect::look(&self.probing, target).await;
+            };
+            let attempt = connect::look(&session.probing, target).await;
+            // The peer may wait with a cookie that our node has been given since.
+            if attempt.result.is_ok() {
+                session.cookie.follow_node(&session.beam).await;
+            }
+            attempt
         }
         .boxed()
     }
@@ -351,7 +317,8 @@ async fn has_agent(beam: &Beam, peer: NodeName) -> Option<(NodeName, bool)> {
     let hidden = beam.hidden_at(&peer).await.ok()?;
     // Agents of other nodes may be connected to it, too.
     let agent = format!("trunkline-{peer}");
-    let found = hidden.iter().any(|node| node.as_str() == agent);
+    let is_agent = |node: &NodeName| old_form(node).as_ref().unwrap_or(node).as_str() == agent;
+    let found = hidden.iter().any(is_agent);
     Some((peer, found))
 }
 

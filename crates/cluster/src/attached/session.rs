@@ -12,23 +12,26 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
 use trunkline_discovery::platform::is_own_address;
-use trunkline_node::probe::{Depth, ProbeConfig, probe};
+use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_node::{Family, Node, NodeEvent, NodeEvents, NodeType, Target};
-use trunkline_proto::{Cookie, Creation, Reason, Step};
+use trunkline_proto::{Creation, Reason, Step};
 
 use super::beam::Beam;
+use super::cookie::AgentCookie;
+use super::hidden_nodes::HiddenNodes;
 use super::joining::{BrokenPaths, Joiner, Joining};
 use super::mesh::{Programs, Seen};
 use super::watching::{Refused, Watching};
-use super::{ReadCookie, Session, say};
+use super::{Session, other_agent, say};
+use crate::own_name::probe;
 use crate::{MemberError, MemberEvent};
 
 /// The task behind an attached node.
 pub(super) struct Keeper {
-    pub(super) node: Node,
+    pub(super) nodes: HiddenNodes,
     pub(super) target: Target,
     pub(super) probing: ProbeConfig,
-    pub(super) cookie_source: Option<Arc<dyn ReadCookie>>,
+    pub(super) cookie: Arc<AgentCookie>,
     pub(super) session: Arc<RwLock<Option<Session>>>,
     pub(super) broken: BrokenPaths,
     pub(super) events: mpsc::UnboundedSender<MemberEvent>,
@@ -91,24 +94,33 @@ impl Keeper {
         self.wait_for_start().await;
         loop {
             self.look_here().await;
-            let mut links = self.node.monitor_nodes_of(NodeType::All);
-            let reason = match self.node.connect(&self.target).await {
-                Ok(_) => {
-                    (told, pause) = (None, LASTING_RETRY);
-                    self.attached(&mut links).await
-                }
-                Err(error) => error.into_reason(),
+            let reason = match self.nodes.connect(&self.target).await {
+                Ok(node) => match other_agent::find(&self.nodes, &self.beam(node)).await {
+                    Ok(None) => {
+                        (told, pause) = (None, LASTING_RETRY);
+                        self.attached(node).await
+                    }
+                    Ok(Some(other)) => {
+                        node.disconnect(&self.target.name);
+                        self.detached(&mut told, Reason::AlreadyConnected);
+                        other_agent::wait_until_gone(other, &self.probing, &self.target).await;
+                        continue;
+                    }
+                    Err(reason) => reason,
+                },
+                Err(reason) => reason,
             };
-            if self.is_respelt(&reason)
-                || reason == Reason::CookieMismatch && self.takes_new_cookie()
-            {
+            let refused_cookie = reason == Reason::CookieMismatch;
+            if self.is_respelt(&reason) || refused_cookie && self.cookie.follow_source() {
                 continue;
             }
             let lasting = reason.is_lasting();
             self.detached(&mut told, reason);
             if lasting {
-                self.wait_for_change(pause).await;
-                self.takes_new_cookie();
+                self.wait_for_change(pause, refused_cookie).await;
+                if refused_cookie {
+                    self.cookie.follow_source();
+                }
                 pause = LASTING_RETRY_MAX.min(pause * 2);
             } else {
                 sleep(RETRY).await;
@@ -175,31 +187,14 @@ impl Keeper {
         }
     }
 
-    /// The cookie at its source, if it is not the one in use.
-    fn new_cookie(&self) -> Option<Cookie> {
-        let read = self.cookie_source.as_ref()?.read_cookie();
-        read.filter(|cookie| self.probing.cookie.as_ref() != Some(cookie))
-    }
-
-    /// Switches to the cookie at its source. Returns whether it is another one.
-    fn takes_new_cookie(&mut self) -> bool {
-        let Some(cookie) = self.new_cookie() else {
-            return false;
-        };
-        // The cookie is also for peers, to which the agent connects when meshes are joined.
-        self.node.set_default_cookie(cookie.clone());
-        self.probing.cookie = Some(cookie);
-        true
-    }
-
-    /// Waits for `pause`, or until the cookie at its source has changed or the node was restarted.
-    /// The node's greeting shows a restart, and the node does not log it.
-    async fn wait_for_change(&self, pause: Duration) {
+    /// Waits for `pause`, or until the node was restarted or a refused cookie has changed at its
+    /// source. The node's greeting shows a restart, and the node does not log it.
+    async fn wait_for_change(&self, pause: Duration, refused_cookie: bool) {
         let end = Instant::now() + pause;
         let before = self.creation().await;
         while Instant::now() + LOOK < end {
             sleep(LOOK).await;
-            if self.new_cookie().is_some() || self.creation().await != before {
+            if refused_cookie && self.cookie.source_differs() || self.creation().await != before {
                 return;
             }
         }
@@ -212,14 +207,20 @@ impl Keeper {
         Some(seen.result.ok()?.greeting?.creation)
     }
 
-    /// Runs one connection. Returns why it ended.
-    async fn attached(&self, links: &mut NodeEvents) -> Reason {
-        let mut beam = Beam {
+    fn beam(&self, node: &Node) -> Beam {
+        Beam {
             programs: None,
-            node: self.node.clone(),
+            node: node.clone(),
             name: self.target.name.clone(),
             dials: Arc::clone(&self.dials),
-        };
+        }
+    }
+
+    /// Runs the connection that `node` has. Returns why it ended.
+    async fn attached(&self, node: &Node) -> Reason {
+        // If the connection has ended before this, the first call fails.
+        let mut links = node.monitor_nodes_of(NodeType::All);
+        let mut beam = self.beam(node);
         let ended = Reason::Closed {
             step: Step::Connect,
         };
@@ -243,7 +244,7 @@ impl Keeper {
         };
         let (joiner, joining) = joiner.unzip();
         let watching = Watching {
-            node: &self.node,
+            node,
             target: &beam.name,
             events: &self.events,
             joining: joining.as_ref(),
@@ -256,6 +257,7 @@ impl Keeper {
         self.set(Some(Session {
             beam: beam.clone(),
             probing,
+            cookie: Arc::clone(&self.cookie),
             joining: joining.clone(),
         }));
         say(
@@ -264,11 +266,24 @@ impl Keeper {
                 node: beam.name.clone(),
             },
         );
+        self.note_old_name(node);
         tokio::select! {
-            reason = self.link_down(links) => reason,
+            reason = self.link_down(&mut links) => reason,
             never = watching.run(watcher) => match never {},
             never = self.notice_others(&beam) => match never {},
             never = join(joiner) => match never {},
+        }
+    }
+
+    fn note_old_name(&self, node: &Node) {
+        let [new, old] = self.nodes.both().map(Node::name);
+        if node.name() == old {
+            let text = format!(
+                "attached as {old}, which hash rings count as a member: the node refused {new} · {} · add that name to \
+                 net_kernel:allow/1 there, then restart the agent",
+                self.target.name
+            );
+            say(&self.events, MemberEvent::Note(text));
         }
     }
 
@@ -292,10 +307,8 @@ impl Keeper {
     fn detached(&self, told: &mut Option<Reason>, reason: Reason) {
         self.set(None);
         if told.as_ref() != Some(&reason) {
-            let event = match (&reason, &self.cookie_source) {
-                (Reason::CookieMismatch, Some(source)) => MemberEvent::CookieRefused {
-                    place: source.place(),
-                },
+            let event = match (&reason, self.cookie.place()) {
+                (Reason::CookieMismatch, Some(place)) => MemberEvent::CookieRefused { place },
                 _ => MemberEvent::Detached {
                     reason: reason.clone(),
                 },

@@ -193,7 +193,7 @@ impl Settings {
             peer_port: self.peer_port,
             tls: self.tls.clone(),
             resolver: Arc::clone(&self.resolver),
-            ..ProbeConfig::new(format!("trunkline-probe-{name}").parse()?)
+            ..ProbeConfig::new(format!("rem-trunkline-probe-{name}").parse()?)
         };
         let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
         let core = trunkline_node::Node::builder(name).cookie(cookie);

@@ -1,7 +1,8 @@
 //! Runs the checks between this host and one node in order, up to the first that fails.
 
+use trunkline::own_name::probe;
 use trunkline_node::Node;
-use trunkline_node::probe::{Depth, probe};
+use trunkline_node::probe::Depth;
 use trunkline_proto::{Reason, Step};
 
 use super::checks::cookie::{self, Fingerprints};

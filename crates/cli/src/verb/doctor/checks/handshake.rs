@@ -14,7 +14,7 @@ use crate::verb::doctor::finding::{Check, Finding};
 pub(crate) const HANDSHAKE: Check = Check("handshake");
 
 /// The name that asks for the greeting. It is always the same, because it becomes an atom on the node.
-pub(crate) const PROBE: &str = "trunkline-doctor";
+pub(crate) const PROBE: &str = "rem-trunkline-doctor";
 
 pub(crate) async fn probe_name(peer: &Peer) -> Result<NodeName, Reason> {
     let host = match (peer.via, peer.node.form()) {

@@ -5,12 +5,13 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use trunkline::own_name::OwnName;
 use trunkline_agent::caller::{CallerNumber, short_host_name};
 use trunkline_discovery::dns::Resolver;
 use trunkline_proto::epmd::{PortResponse, Request};
 use trunkline_proto::handshake::initiator::{AfterStatus, Start};
 use trunkline_proto::handshake::{HandshakeFramer, Local, Prefix, other_protocol};
-use trunkline_proto::{Cookie, Creation, Flags, NameForm, Reason, Step};
+use trunkline_proto::{Cookie, Creation, Flags, NameForm, NodeName, Reason, Step};
 
 use super::connection::{Connection, read};
 use crate::peer::Peer;
@@ -33,7 +34,11 @@ pub(super) fn connect(peer: &Peer, cookie: &Cookie) -> Result<Option<Connection>
         return Ok(None);
     };
     let number = CallerNumber::above(0);
-    let (Some(me), Ok(challenge)) = (local(peer, &stream, &number), getrandom::u32()) else {
+    let (Some(me), Ok(challenge), Ok(random)) = (
+        name(peer, &stream, &number),
+        getrandom::u32(),
+        getrandom::u32(),
+    ) else {
         return Ok(None);
     };
     let mut framed = Framed {
@@ -41,10 +46,17 @@ pub(super) fn connect(peer: &Peer, cookie: &Cookie) -> Result<Option<Connection>
         framer: HandshakeFramer::new(Prefix::U16),
         deadline: start + peer.timeout,
     };
+    let mut own_name = OwnName::towards(&me, &peer.node, peer.epmd_port);
+    // Creations below 4 are those of old releases.
+    let me = Local::new(own_name.get().clone(), FLAGS, Creation(random.max(4)));
     let (name, state) = Start::new(me, Some(peer.node.clone())).send_name();
     framed.write(&name);
     let frame = framed.read(Step::Greeting, state.closed())?;
-    let state = match state.status(&frame).map_err(|why| why.reason())? {
+    let status = state.status(&frame).map_err(|why| why.reason());
+    if own_name.switches_after(&status) {
+        return Ok(None);
+    }
+    let state = match status? {
         AfterStatus::Go(state) => state,
         AfterStatus::Alive(question) => {
             framed.write(&question.give_up().0);
@@ -118,15 +130,13 @@ fn port_please(
     }
 }
 
-/// This side of the handshake, with the same name as the command's node.
-fn local(peer: &Peer, stream: &TcpStream, number: &CallerNumber) -> Option<Local> {
+/// The same name as the command's node.
+fn name(peer: &Peer, stream: &TcpStream, number: &CallerNumber) -> Option<NodeName> {
     let host = match peer.node.form() {
         NameForm::Short => short_host_name(),
         _ => stream.local_addr().ok()?.ip().to_string(),
     };
-    // Creations below 4 are those of old releases.
-    let creation = Creation(getrandom::u32().ok()?.max(4));
-    Some(Local::new(number.name(&host).ok()?, FLAGS, creation))
+    number.name(&host).ok()
 }
 
 /// A connection on which handshake messages are read and written until `deadline`.

@@ -1,0 +1,62 @@
+//! The options for attaching to a node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use trunkline_node::{Resolve, SystemResolver, Tls};
+use trunkline_proto::{Cookie, NameError, NodeName};
+
+/// Which node to attach to, and how.
+#[derive(Clone, Debug)]
+pub struct AttachConfig {
+    /// The node.
+    pub node: NodeName,
+    /// Its cookie.
+    pub cookie: Cookie,
+    /// Its port, if EPMD need not be asked. Peers are assumed to have the same port until the node
+    /// says how it finds them (`-erl_epmd_port`, `erl_epmd_node_listen_port`).
+    pub port: Option<u16>,
+    /// The port of all port mappers. Default 4369.
+    pub epmd_port: u16,
+    /// How long one probe of a peer may take, all steps together. Default 5 s.
+    pub connect_timeout: Duration,
+    /// How many dials the node makes at once for us; each is a process there. Default 64.
+    pub max_connects: usize,
+    /// Resolves the host parts of names. If it finds nothing, the node is asked. Default: the
+    /// operating system.
+    pub resolver: Arc<dyn Resolve>,
+    /// The TLS options for the node and its peers. Default: plain TCP.
+    pub tls: Option<Tls>,
+}
+
+impl AttachConfig {
+    /// The defaults for this node.
+    pub fn new(node: NodeName, cookie: Cookie) -> Self {
+        Self {
+            node,
+            cookie,
+            port: None,
+            epmd_port: trunkline_node::epmd::DEFAULT_PORT,
+            connect_timeout: Duration::from_secs(5),
+            max_connects: 64,
+            resolver: Arc::new(SystemResolver),
+            tls: None,
+        }
+    }
+
+    /// The name under which we attach. A node accepts one agent. Hash rings skip names that begin
+    /// with `rem-`. A node that answers `not_allowed` gets the name without that prefix.
+    pub fn agent_name(&self) -> Result<NodeName, NameError> {
+        format!("rem-trunkline-{}@{}", self.node.alive(), self.node.host()).parse()
+    }
+
+    /// The name that our probes use towards peers, with `rem-` as in [`agent_name`](Self::agent_name).
+    pub fn probe_name(&self) -> Result<NodeName, NameError> {
+        format!(
+            "rem-trunkline-probe-{}@{}",
+            self.node.alive(),
+            self.node.host()
+        )
+        .parse()
+    }
+}

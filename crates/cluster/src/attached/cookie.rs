@@ -1,0 +1,121 @@
+//! The cookie that the agent uses. The attached node decides it.
+//!
+//! While the agent is attached it follows `erlang:get_cookie/0` there. It takes the cookie from its
+//! source only when the node refuses the one in use. So a file that changes before the node does
+//! has no effect.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::mpsc;
+use trunkline_proto::Cookie;
+
+use super::beam::Beam;
+use super::hidden_nodes::HiddenNodes;
+use super::say;
+use crate::MemberEvent;
+
+/// Reads the cookie of a node again.
+pub trait ReadCookie: fmt::Debug + Send + Sync {
+    /// The present cookie; `None` if there is none, or it can't have changed.
+    fn read_cookie(&self) -> Option<Cookie>;
+
+    /// The file or variable, for a person who has to correct it.
+    fn place(&self) -> String;
+
+    /// Called when the agent switches to `cookie`, which it has from this source or from the node.
+    fn switched_to(&self, _cookie: &Cookie) {}
+}
+
+/// The cookie of the agent's hidden nodes and probes.
+#[derive(Debug)]
+pub(super) struct AgentCookie {
+    nodes: HiddenNodes,
+    source: Option<Arc<dyn ReadCookie>>,
+    events: mpsc::UnboundedSender<MemberEvent>,
+    cookies: Mutex<Cookies>,
+}
+
+#[derive(Debug)]
+struct Cookies {
+    in_use: Cookie,
+    /// The last one that the source had. A restarted node has it again.
+    stored: Cookie,
+}
+
+impl AgentCookie {
+    pub(super) fn new(
+        cookie: Cookie,
+        source: Option<Arc<dyn ReadCookie>>,
+        nodes: HiddenNodes,
+        events: mpsc::UnboundedSender<MemberEvent>,
+    ) -> Self {
+        let cookies = Mutex::new(Cookies {
+            in_use: cookie.clone(),
+            stored: cookie,
+        });
+        Self {
+            nodes,
+            source,
+            events,
+            cookies,
+        }
+    }
+
+    pub(super) fn in_use(&self) -> Cookie {
+        self.cookies().in_use.clone()
+    }
+
+    /// The file or variable of the source, if there is a source.
+    pub(super) fn place(&self) -> Option<String> {
+        Some(self.source.as_ref()?.place())
+    }
+
+    /// Switches to the cookie that the node uses now. Returns whether it is another one. A node
+    /// that gives no answer changes nothing.
+    pub(super) async fn follow_node(&self, beam: &Beam) -> bool {
+        let changed = beam.cookie().await.is_some_and(|new| self.switch_to(new));
+        if changed {
+            say(&self.events, MemberEvent::CookieChanged);
+        }
+        changed
+    }
+
+    /// Switches to the cookie at its source. Returns whether it is another one.
+    pub(super) fn follow_source(&self) -> bool {
+        self.switch_to(self.read_source())
+    }
+
+    /// Whether the cookie at its source is not the one in use.
+    pub(super) fn source_differs(&self) -> bool {
+        self.read_source() != self.in_use()
+    }
+
+    fn read_source(&self) -> Cookie {
+        let read = self.source.as_ref().and_then(|source| source.read_cookie());
+        let mut cookies = self.cookies();
+        if let Some(read) = read {
+            cookies.stored = read;
+        }
+        cookies.stored.clone()
+    }
+
+    fn switch_to(&self, cookie: Cookie) -> bool {
+        let mut cookies = self.cookies();
+        if cookies.in_use == cookie {
+            return false;
+        }
+        for node in self.nodes.both() {
+            node.set_default_cookie(cookie.clone());
+        }
+        if let Some(source) = &self.source {
+            source.switched_to(&cookie);
+        }
+        cookies.in_use = cookie;
+        true
+    }
+
+    fn cookies(&self) -> MutexGuard<'_, Cookies> {
+        self.cookies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
