@@ -87,9 +87,9 @@ impl Comparison {
         }
     }
 
-    /// Node-seconds are a sum, so the margin counts once for each node that starts.
+    /// Node-seconds are a sum, so each further node that starts adds the margin of an arrival.
     pub fn apart_margin(&self) -> Duration {
-        self.margin() * self.agents.starts.max(1)
+        self.margin() + ARRIVAL * self.agents.starts.saturating_sub(1)
     }
 }
 

@@ -86,7 +86,6 @@ pub const JOINS: &[Fault] = &[
     Fault {
         name: "first-host-out",
         what: "Host 1 restarts and can't reach host 2 for 42 s. Two nodes arrive, and each restarts twice.",
-        margin: Margin::Path,
         begin: arrivals_while_first_host_is_out,
         end: Mesh::mend,
         ..JOIN
