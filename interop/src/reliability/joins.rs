@@ -74,13 +74,13 @@ pub const JOINS: &[Fault] = &[
     },
     Fault {
         name: "busy-member",
-        what: "The same, but a process of high priority holds the member's scheduler.",
+        what: "A process of high priority holds the scheduler of the last of three members. A node arrives, and the load ends 15 s later.",
         lasts: Duration::from_secs(15),
         begin: |mesh| {
-            mesh.overload(1)?;
+            mesh.overload(3)?;
             mesh.arrive(4)
         },
-        end: |mesh| mesh.relieve(1),
+        end: |mesh| mesh.relieve(3),
         ..JOIN
     },
     Fault {
