@@ -1,5 +1,5 @@
 //! A name with 300 addresses of which 295 are dead: the five live nodes are connected as if they were alone, and the dead are
-//! asked ever more rarely.
+//! asked every few seconds.
 
 #![allow(
     clippy::unwrap_used,
@@ -42,14 +42,14 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// How long the dead are watched, from the agent's start.
 const WATCHED: Duration = Duration::from_secs(60);
 
-/// Attempts at one address in that time: waits are 1, 2, 4, 8, 16 and then 30 s, shortened by at most a half, so that the eighth
-/// attempt is due after 45.5 s and the ninth after 60.5 s.
-const ATTEMPTS: u64 = 8;
+/// Attempts at one address in that time: waits are 1, 2, 4 and then 5 s, shortened by at most a half, so that the 26th
+/// attempt is due after 58.5 s and the 27th after 61 s.
+const ATTEMPTS: u64 = 26;
 
-/// Packets to one that does not answer at all: each attempt lasts 5 s there, so that the seventh is due after 60.5 s, and in each the
+/// Packets to one that does not answer at all: each attempt lasts 5 s there, so that the tenth is due after 63.5 s, and in each the
 /// kernel sends the first packet every second (before Linux 6.5 at 0, 1 and 3 s), the sixth at the instant in which the attempt ends: on a
 /// busy machine it leaves.
-const SILENT_PACKETS: u64 = 6 * 6;
+const SILENT_PACKETS: u64 = 9 * 6;
 
 /// OTP's own way to connect is off: each edge is the agent's.
 const ARGS: [&str; 7] = [

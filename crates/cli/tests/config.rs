@@ -138,7 +138,7 @@ cookei = { env = "RELEASE_COOKIE" }
 removal_grace = "soon"
 max_conects = 3
 backoff_min = "1m"
-
+backoff_max = "30s"
 [topologies.web]
 strategy = "digitalocean"
 token = { env = "TOKEN" }

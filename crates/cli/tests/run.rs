@@ -255,7 +255,7 @@ fn mistakes_are_reported_with_their_cure() {
         |c| c,
     );
     all += &said("[engine]\nremoval_grce = '5s'", |c| c);
-    all += &said("[engine]\nbackoff_min = '1m'", |c| c);
+    all += &said("[engine]\nbackoff_min = '1m'\nbackoff_max = '30s'", |c| c);
     all += &said("[admin]\ntoken = { file = '/dev/zero' }", |c| c);
     all += &said("", |c| c.arg("now"));
     assert_snapshot!(all, @r#"

@@ -7,11 +7,16 @@ use crate::names::served_by;
 use crate::timer::Timer;
 
 impl Engine {
-    /// Tries the node that this agent serves at once, even if the last attempt failed.
+    /// Tries the node that this agent serves at once, even if the last attempt failed. A node
+    /// whose link flaps is only probed, to see whether it was restarted.
     pub(crate) fn retry_served_node(&mut self, agent: &NodeName) {
         let Some(node) = served_by(agent).filter(|node| self.wants(node)) else {
             return;
         };
+        if self.flapping_until(&node).is_some() {
+            self.timers.set(Timer::Look(node), self.now);
+            return;
+        }
         self.unready(&node);
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.fresh_start();

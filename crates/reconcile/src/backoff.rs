@@ -44,9 +44,14 @@ pub fn wait(config: &Config, failures: u32, reason: &Reason, jitter: &mut Jitter
     } else {
         (config.backoff_min, config.backoff_max)
     };
+    jitter.spread(doubled(min, max, failures))
+}
+
+/// `min` for the first failure, doubled for each further one, up to `max`.
+pub(crate) fn doubled(min: Duration, max: Duration, failures: u32) -> Duration {
     let doublings = failures.saturating_sub(1).min(20);
     let wait = min.saturating_mul(1_u32.checked_shl(doublings).unwrap_or(u32::MAX));
-    jitter.spread(wait.min(max))
+    wait.min(max)
 }
 
 /// Whether only a full handshake can tell that the fault is gone.
@@ -67,7 +72,7 @@ mod tests {
         let config = Config::default();
         let mut jitter = Jitter::new(7);
         let timeout = Reason::Timeout { step: Step::Port };
-        for (failures, max) in [(1, 1), (2, 2), (3, 4), (6, 30), (60, 30)] {
+        for (failures, max) in [(1, 1), (2, 2), (3, 4), (4, 5), (60, 5)] {
             let wait = wait(&config, failures, &timeout, &mut jitter);
             assert!(wait <= Duration::from_secs(max) && wait * 2 >= Duration::from_secs(max));
         }

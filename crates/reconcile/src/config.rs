@@ -18,7 +18,7 @@ pub struct Config {
     /// Wait after the first failure with a temporary cause. Doubles up to `backoff_max`.
     /// Default 1 s.
     pub backoff_min: Duration,
-    /// Default 30 s.
+    /// Default 5 s, the interval at which libcluster and dns_cluster dial.
     pub backoff_max: Duration,
     /// Wait after the first failure with a cause that only a person can fix. Doubles up to
     /// `lasting_backoff_max`. Default 1 min.
@@ -31,8 +31,8 @@ pub struct Config {
     /// How often a peer whose handshake fails is probed, to see whether it was restarted. The probe
     /// ends with the greeting, which the peer doesn't log. Default 30 s.
     pub look_interval: Duration,
-    /// A lost link that lasted at least this long is retried at once. After a shorter one the retry
-    /// backs off, so that a flapping link causes no storm. Default 10 s.
+    /// A lost link that lasted at least this long is retried at once. So is the first shorter one.
+    /// Further ones back off from `backoff_min` to a minute, until the peer restarts. Default 20 s.
     pub stable_after: Duration,
     /// How many good answers in a row must lack a peer before it can be removed. Default 3.
     pub removal_misses: u32,
@@ -65,12 +65,12 @@ impl Default for Config {
             max_attempts: 512,
             connect_timeout: Duration::from_secs(5),
             backoff_min: Duration::from_secs(1),
-            backoff_max: Duration::from_secs(30),
+            backoff_max: Duration::from_secs(5),
             lasting_backoff_min: Duration::from_secs(60),
             lasting_backoff_max: Duration::from_secs(600),
             proof_interval: Duration::from_secs(600),
             look_interval: Duration::from_secs(30),
-            stable_after: Duration::from_secs(10),
+            stable_after: Duration::from_secs(20),
             removal_misses: 3,
             removal_grace: Duration::from_secs(30),
             removal_guard: Fraction::HALF,

@@ -1,11 +1,13 @@
 //! Decides which peers are dialled, when they are retried, and when a full handshake is allowed.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use trunkline_proto::{Creation, Instant, NodeName, Reason, Step};
 
 use crate::backoff::{self, needs_proof};
 use crate::evidence::{Kind, NOT_DIALLED, TopologyId};
+use crate::incarnation::Check;
 use crate::peer::Peer;
 use crate::timer::Timer;
 use crate::topology::Liveness;
@@ -26,15 +28,21 @@ impl Engine {
         let Some(known) = self.peers.get_mut(peer) else {
             return;
         };
-        known.creation = attempt.creation.or(known.creation);
         if attempt.proved {
             known.proof_at = Some(proof_at);
         }
+        if let Some(creation) = attempt.creation {
+            self.greeted_by(peer, creation, true);
+        }
+        if attempt.result.is_ok() {
+            self.changed(peer);
+            self.linked(peer);
+        }
+        if let Some(known) = self.peers.get_mut(peer) {
+            known.incarnation.read |= attempt.creation.is_some();
+        }
         match attempt.result {
-            Ok(()) => {
-                self.changed(peer);
-                self.linked(peer);
-            }
+            Ok(()) => {}
             Err(_) if !self.wants(peer) => self.settle(peer),
             Err(Reason::NameMismatch { actual }) => self.real_name(peer, &actual),
             Err(reason) => self.failed(peer, reason, attempt.proved),
@@ -72,11 +80,14 @@ impl Engine {
     /// the old node stops before it is unlisted, and the new one is listed before it has started.
     fn say_failure(&mut self, name: &NodeName, reason: Reason) {
         let unlisted = self.is_unlisted(name);
+        // A configuration with short waits gets its report sooner.
+        let eight_waits = self.config.backoff_max.saturating_mul(8);
+        let report_at = self.after(REPORTED_AFTER.min(eight_waits));
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
         let replaced = (peer.ever || peer.late) && !reason.is_lasting() && reason != Reason::Left;
-        let early = replaced && peer.failures < REPORTED_FROM;
+        let early = replaced && self.now < *peer.report_at.get_or_insert(report_at);
         if early || unlisted || peer.said == Some(reason.code()) {
             return;
         }
@@ -90,13 +101,20 @@ impl Engine {
     pub(crate) fn settle(&mut self, name: &NodeName) {
         if !self.wants(name) {
             self.give_up_attempt(name);
+            self.expire_check(name);
             self.unready(name);
             self.timers.cancel(&Timer::Attempt(name.clone()));
             self.timers.cancel(&Timer::Look(name.clone()));
             return;
         }
         let attempt = Timer::Attempt(name.clone());
-        if self.busy.contains(name) || self.timers.get(&attempt).is_some() {
+        let runs = self.busy.contains(name) || self.check_is(name, Check::Running);
+        if runs || self.timers.get(&attempt).is_some() {
+            return;
+        }
+        if let Some(until) = self.flapping_until(name) {
+            self.timers.set(attempt, until);
+            self.look_for_restart(name);
             return;
         }
         let Some(peer) = self.peers.get(name) else {
@@ -145,11 +163,12 @@ impl Engine {
             && self.membership == Membership::Joined
             && !self.links.contains_key(name)
             && self.peers.get(name).is_some_and(wanted)
+            && !self.check_is(name, Check::Replaced)
     }
 
     /// Whether this listing is a reason to dial. A node that is missing from a complete list may be
     /// about to leave, and a dial would bring it back. If the list is not believed, the node is
-    /// dialled all the same.
+    /// dialled all the same, in the incarnation that was listed.
     pub(crate) fn is_dialable(&self, id: &TopologyId, listed: &NodeName) -> bool {
         let Some(topology) = self.topologies.get(id).filter(|t| !t.left && !t.leaving) else {
             return false;
@@ -178,7 +197,7 @@ impl Engine {
         (peer.failures, shuffle_key(self.shuffle, name), name.clone())
     }
 
-    /// The next connect, if a slot is free.
+    /// The next connect, or the probe before it, if a slot is free.
     pub(crate) fn next_connect(&mut self) -> Option<Action> {
         while self.busy.len() < self.config.max_attempts {
             let (.., name) = self.ready.pop_first()?;
@@ -187,6 +206,9 @@ impl Engine {
             }
             let (proof, target) = (self.proof(&name), self.dial(&name));
             self.timers.cancel(&Timer::Look(name.clone()));
+            if self.begin_check(&name) {
+                return Some(Action::Look { target });
+            }
             self.busy.insert(name);
             return Some(Action::Connect { target, proof });
         }
@@ -231,7 +253,7 @@ impl Engine {
         self.timers.set(Timer::Look(name.clone()), at);
     }
 
-    /// The timer of a peer whose handshake fails. Probes it to see whether it was restarted.
+    /// Probes a peer whose handshake fails or whose link flaps, to see whether it was restarted.
     pub(crate) fn look(&mut self, name: &NodeName) {
         if self.wants(name) && !self.busy.contains(name) {
             let target = self.dial(name);
@@ -242,15 +264,34 @@ impl Engine {
     /// The result of an [`Action::Look`]: the creation that the peer announced, or why it didn't.
     pub fn looked(&mut self, now: Instant, peer: &NodeName, found: Result<Creation, Reason>) {
         self.advance(now);
+        let before = self.peers.get(peer).and_then(|known| known.creation);
+        if let Ok(creation) = found {
+            let trusted = self.links.contains_key(peer) || !self.needs_check(peer);
+            self.greeted_by(peer, creation, trusted);
+        }
+        self.retry_if_restarted(peer, before, &found);
+        self.judge_incarnation(peer, &found);
         self.absent_probed(peer, &found);
+        if self.wants(peer) && self.flapping_until(peer).is_some() {
+            self.look_for_restart(peer);
+        }
+    }
+
+    /// Ends the long wait after a failed handshake if the peer is no longer the same.
+    fn retry_if_restarted(
+        &mut self,
+        peer: &NodeName,
+        before: Option<Creation>,
+        found: &Result<Creation, Reason>,
+    ) {
         let Some(known) = self.peers.get_mut(peer) else {
             return;
         };
         if !known.reason.as_ref().is_some_and(needs_proof) {
             return;
         }
-        let changed = match &found {
-            Ok(creation) => known.creation.replace(*creation) != Some(*creation),
+        let changed = match found {
+            Ok(_) => known.creation != before,
             // The peer is going down. The next attempts find out how, and meet a new incarnation.
             Err(reason) => !answers(reason),
         };
@@ -266,7 +307,8 @@ impl Engine {
 
     /// The result of the probe of a node that samples no longer contain.
     fn absent_probed(&mut self, peer: &NodeName, found: &Result<Creation, Reason>) {
-        let alive = found.as_ref().map_or_else(answers, |_| true);
+        let alive =
+            found.as_ref().map_or_else(answers, |_| true) && !self.check_is(peer, Check::Replaced);
         let grace_end = self.after(self.config.removal_grace);
         let listings = self.peers.get(peer).map(|peer| peer.listings.clone());
         for (id, listed) in listings.into_iter().flatten() {
@@ -286,8 +328,8 @@ impl Engine {
     }
 }
 
-/// A peer that refuses at once reaches this many failures after half a minute to a minute.
-const REPORTED_FROM: u32 = 7;
+/// The time that a deployment has to unlist a stopped node, or to start a listed one.
+const REPORTED_AFTER: Duration = Duration::from_secs(40);
 
 /// A pseudo-random number that depends only on the seed and the name (FNV-1a).
 fn shuffle_key(seed: u64, name: &NodeName) -> u32 {

@@ -1,12 +1,13 @@
 //! Answers that suddenly lack many living nodes. They end no link, however long they last.
 //!
-//! While a topology is doubted, no node leaves it, and living peers stay members and are dialled.
-//! Dead peers are removed only after a dial has failed.
+//! While a topology is doubted, no node leaves it, and living peers stay members and are dialled
+//! in the incarnation that was listed. Dead peers are removed only after a dial has failed.
 
 use trunkline_proto::{Instant, NodeName};
 
 use crate::dial::answers;
 use crate::evidence::Kind;
+use crate::incarnation::Check;
 use crate::peer::Peer;
 use crate::topology::{Member, Topology};
 use crate::{Alarm, Engine, Fraction, OnRemoved};
@@ -49,13 +50,15 @@ impl Engine {
     }
 
     /// Whether removing this peer ends no link. It never had one, or the last dial found it dead
-    /// and it has been away for a grace, in which it could have restarted.
+    /// and it has been away for a grace, in which it could have restarted. Or another
+    /// incarnation has taken its name.
     pub(crate) fn is_dead(&self, name: &NodeName) -> bool {
         let grace = self.config.removal_grace;
         let away = |since: &Instant| self.now.saturating_since(*since) >= grace;
         let silent = |peer: &Peer| peer.reason.as_ref().is_some_and(|why| !answers(why));
         let dead = |peer: &Peer| !peer.ever || silent(peer) && self.lost.get(name).is_none_or(away);
-        !self.links.contains_key(name) && self.peers.get(name).is_none_or(dead)
+        let gone = self.peers.get(name).is_none_or(dead) || self.check_is(name, Check::Replaced);
+        !self.links.contains_key(name) && gone
     }
 
     /// The alarm for living nodes that have been missing from `removal_misses` answers. It needs

@@ -25,7 +25,7 @@ pub enum Event {
         /// The source.
         source: SourceId,
     },
-    /// A source skipped an entry.
+    /// A source skipped an entry, or a node that it no longer lists is not dialled.
     Note {
         /// The source.
         source: SourceId,

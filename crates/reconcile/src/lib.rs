@@ -14,6 +14,8 @@
 //! | `removal` | when unlisted nodes are removed: misses, grace, guard |
 //! | `leaving` | our own node or a living peer is no longer listed |
 //! | `dial` | concurrent connects, backoff by reason, limited full handshakes |
+//! | `incarnation` | an unlisted name is dialled only in the incarnation that was listed |
+//! | `flapping` | links that end early get a growing backoff |
 //! | `naming` | a peer is known under the name that it gives itself |
 //! | `health` | checks: required before the first connect, shown afterwards |
 //! | `links` | link events and the audit |
@@ -67,8 +69,10 @@ mod doubt;
 mod engine;
 mod event;
 pub mod evidence;
+mod flapping;
 pub mod healing;
 mod health;
+mod incarnation;
 mod leaving;
 mod links;
 mod membership;

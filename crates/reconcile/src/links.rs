@@ -5,12 +5,13 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use trunkline_proto::{Instant, NodeName, Reason, Step};
+use trunkline_proto::{Instant, NodeName};
 
+use crate::flapping::Flapping;
 use crate::names::{is_helper, same_node};
 use crate::peer::Peer;
 use crate::timer::Timer;
-use crate::{Action, Engine, Event, Links, Membership, backoff};
+use crate::{Action, Engine, Event, Links, Membership};
 
 /// A requested list of links that has not arrived yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -36,6 +37,7 @@ impl Engine {
         self.peers.values_mut().for_each(|peer| {
             peer.fresh_start();
             peer.reason = None;
+            peer.flapping = Flapping::default();
         });
         let at = self.after(self.config.audit_interval);
         self.timers.set(Timer::Audit, at);
@@ -137,6 +139,7 @@ impl Engine {
             return;
         }
         self.unready(name);
+        self.expire_check(name);
         self.parting.remove(name);
         self.adopt_spelling(name);
         self.links.insert(name.clone(), self.now);
@@ -148,6 +151,8 @@ impl Engine {
         };
         peer.reason = None;
         peer.said = None;
+        peer.report_at = None;
+        peer.incarnation.read = false;
         peer.ever = true;
         peer.greeted = true;
         if let Some(lost) = self.lost.remove(name) {
@@ -212,11 +217,12 @@ impl Engine {
         };
         if stable {
             peer.fresh_start();
+            peer.flapping = Flapping::default();
         } else {
             // A link that doesn't last counts as a failure.
             peer.failures = peer.failures.saturating_add(1);
+            self.lost_early(name);
         }
-        let failures = peer.failures;
         self.remember_loss(name, stable);
         // The peer leaves because it is no longer listed, which was reported.
         let expected = self.is_unlisted(name) && !self.wants(name);
@@ -225,13 +231,6 @@ impl Engine {
             self.say(Event::Lost { peer, why });
         }
         self.retire_unlisted(name);
-        if failures > 1 && self.wants(name) {
-            let step = Step::Connect;
-            let closed = Reason::Closed { step };
-            let wait = backoff::wait(&self.config, failures, &closed, &mut self.jitter);
-            let at = self.after(wait);
-            self.timers.set(Timer::Attempt(name.clone()), at);
-        }
         self.settle(name);
     }
 

@@ -136,6 +136,10 @@ impl Engine {
         }
         for listed in named.iter().chain(&missing) {
             if let Some(name) = self.name_of(id, listed) {
+                if named.contains(listed) {
+                    self.confirm_incarnation(&name);
+                }
+                self.read_creation(&name);
                 self.settle(&name);
             }
         }

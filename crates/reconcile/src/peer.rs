@@ -5,6 +5,8 @@ use alloc::collections::BTreeSet;
 use trunkline_proto::{Creation, Instant, NodeName, Reason};
 
 use crate::evidence::TopologyId;
+use crate::flapping::Flapping;
+use crate::incarnation::Incarnation;
 use crate::timer::rebased;
 
 /// A peer under the name that it gives itself. The engine's `links` say whether it is connected,
@@ -29,6 +31,10 @@ pub(crate) struct Peer {
     pub(crate) proof_at: Option<Instant>,
     /// The incarnation that greeted us last.
     pub(crate) creation: Option<Creation>,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) flapping: Flapping,
+    /// Failures that a deployment can cause are not reported before this.
+    pub(crate) report_at: Option<Instant>,
     /// Set while it lives and no source lists it.
     pub(crate) unlisted: Option<Unlisted>,
 }
@@ -51,9 +57,16 @@ impl Peer {
     pub(crate) fn fresh_start(&mut self) {
         self.failures = 0;
         self.proof_at = None;
+        self.report_at = None;
     }
 
     pub(crate) fn rebase(&mut self, origin: Instant) {
-        self.proof_at = self.proof_at.map(|at| rebased(at, origin));
+        for at in [
+            &mut self.proof_at,
+            &mut self.report_at,
+            &mut self.flapping.until,
+        ] {
+            *at = at.map(|at| rebased(at, origin));
+        }
     }
 }

@@ -257,7 +257,7 @@ impl Engine {
         worst
     }
 
-    fn members<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a Member> {
+    pub(crate) fn members<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a Member> {
         let listings = peer.listings.iter();
         listings.filter_map(|(id, listed)| self.topologies.get(id)?.members.get(listed))
     }

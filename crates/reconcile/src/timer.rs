@@ -14,7 +14,7 @@ pub(crate) enum Timer {
     Audit,
     /// This peer may be dialled again.
     Attempt(NodeName),
-    /// Probes this peer, whose handshake fails, to see whether it was restarted.
+    /// Probes this peer, whose handshake fails or whose link flaps, to see whether it was restarted.
     Look(NodeName),
     /// This listed node gave itself the name of another listed one. Checks whether it still does.
     Verify(TopologyId, NodeName),

@@ -32,7 +32,7 @@ pub const FIELDS: &[Field] = &[
         "wait after a failure that passes by itself, doubled each time",
     )
     .default("\"1s\""),
-    Field::new("backoff_max", POSITIVE, "the longest such wait").default("\"30s\""),
+    Field::new("backoff_max", POSITIVE, "the longest such wait").default("\"5s\""),
     Field::new(
         "lasting_backoff_min",
         POSITIVE,
@@ -122,6 +122,8 @@ impl EngineOptions {
         };
         positive(&mut config.connect_timeout, self.connect_timeout);
         positive(&mut config.backoff_min, self.backoff_min);
+        // A file may set a long `backoff_min` alone.
+        config.backoff_max = config.backoff_max.max(config.backoff_min);
         positive(&mut config.backoff_max, self.backoff_max);
         positive(&mut config.lasting_backoff_min, self.lasting_backoff_min);
         positive(&mut config.lasting_backoff_max, self.lasting_backoff_max);
@@ -213,6 +215,12 @@ mod tests {
             .collect();
         let options: EngineOptions = toml::from_str(&text).unwrap();
         assert_eq!(options.config().unwrap(), Config::default());
+    }
+
+    #[test]
+    fn long_backoff_min_raises_the_default_of_backoff_max() {
+        let options: EngineOptions = toml::from_str("backoff_min = '10s'").unwrap();
+        assert_eq!(options.config().unwrap().backoff_max.as_secs(), 10);
     }
 
     #[test]

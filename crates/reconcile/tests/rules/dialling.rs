@@ -47,7 +47,7 @@ fn temporary_failure_is_retried_soon_and_reported_once() {
     let dials = world.dials(2);
     assert!(dials.len() > 10, "{dials:?}");
     let waits = dials.windows(2).map(|pair| pair[1] - pair[0]);
-    assert!(waits.max() <= Some(30), "{dials:?}");
+    assert!(waits.max() <= Some(5), "{dials:?}");
     assert_eq!(world.count(|e| matches!(e, Event::CannotConnect { .. })), 1);
     world.set(2, Behaviour::Fails(Reason::Timeout { step: Step::Port }));
     world.run(60);
@@ -113,7 +113,8 @@ fn a_lost_connection_that_stays_lost_backs_off() {
     world.run(600);
     let dials = world.dials(2);
     assert_eq!(dials[0], 21);
-    assert!(dials.len() < 45, "{dials:?}");
+    // One every 2.5 to 5 s.
+    assert!((120..=240).contains(&dials.len()), "{dials:?}");
 }
 
 #[test]

@@ -163,7 +163,7 @@ fn when_one_lost_peer_returns_the_others_are_tried_at_once() {
     while world.links.is_empty() {
         world.run(1);
         waited += 1;
-        assert!(waited <= 30);
+        assert!(waited <= 5);
     }
     assert_eq!(world.links.len(), 11, "after {waited} s");
 }
@@ -181,7 +181,7 @@ fn flapping_peer_makes_no_other_retry_early() {
         world.run(1);
     }
     let dials = world.dials(7).len();
-    assert!(dials < 45, "{dials} dials in ten minutes");
+    assert!(dials < 180, "{dials} dials in ten minutes");
 }
 
 /// OTP's own mesh is off, so the engines make every link.

@@ -3,9 +3,11 @@
 
 mod dialling;
 mod doubt;
+mod flapping;
 mod fleet;
 mod freeze;
 mod health;
+mod incarnation;
 mod leaving;
 mod links;
 mod membership;

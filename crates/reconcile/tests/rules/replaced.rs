@@ -55,3 +55,14 @@ fn a_crashed_peer_that_stays_listed_is_a_warning_with_the_reason() {
         assert_eq!(world.count(why), 1, "{}", fleet.report());
     }
 }
+
+#[test]
+fn a_crashed_peer_is_reported_after_most_of_a_minute() {
+    let mut fleet = Fleet::new(2);
+    fleet.stop(2);
+    let why = |e: &Event| matches!(e, Event::CannotConnect { .. });
+    fleet.run(35);
+    assert_eq!(fleet.nodes[0].1.count(why), 0, "{}", fleet.report());
+    fleet.run(15);
+    assert_eq!(fleet.nodes[0].1.count(why), 1, "{}", fleet.report());
+}

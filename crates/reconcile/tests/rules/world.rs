@@ -257,7 +257,7 @@ impl World {
         let silent = Behaviour::Fails(Reason::Timeout { step: Step::Port });
         let (result, proved) = match self.peers.get(&target.node).unwrap_or(&silent) {
             Behaviour::Lives => (Ok(()), false),
-            Behaviour::Fails(reason) => (Err(reason.clone()), false),
+            Behaviour::Fails(reason) => return Some(Err(reason.clone()).into()),
             Behaviour::Hangs => return None,
             Behaviour::OtherCookie => {
                 // The peer logs our node's dial and our full handshake, each as one line.
