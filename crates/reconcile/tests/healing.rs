@@ -1,642 +1,514 @@
-//! Several [`Healing`]s on a network in which paths can be cut, on a virtual clock.
+//! The rules for joins: one [`Healing`] among scripted nodes, on a virtual clock.
+//!
+//! `crates/sim` plays many agents together.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use proptest::prelude::*;
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::{Ask, Healing, HealingEvent, Mesh, Path};
-
-const MS: fn(u64) -> Duration = Duration::from_millis;
+use trunkline_reconcile::healing::{
+    Ask, Claims, Healing, HealingEvent, Hold, Listing, Path, Refusal, View,
+};
 
 fn name(n: usize) -> NodeName {
     format!("app@10.0.0.{n:03}").parse().expect("a node name")
 }
 
-fn agent(node: &NodeName) -> NodeName {
-    format!("trunkline-{node}").parse().expect("a node name")
+fn names(numbers: &[usize]) -> BTreeSet<NodeName> {
+    numbers.iter().copied().map(name).collect()
 }
 
-/// An answer on its way to the agent of a node.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Answer {
-    Looked(
-        NodeName,
-        Option<Vec<NodeName>>,
-        BTreeSet<NodeName>,
-        Vec<(NodeName, NodeName)>,
-    ),
-    Tested(NodeName, Option<BTreeSet<NodeName>>),
-    Dialled(NodeName, BTreeSet<NodeName>),
+fn path(one: usize, other: usize) -> Path {
+    Path::new(name(one), name(other))
 }
 
-struct World {
-    now: Duration,
-    agents: BTreeMap<NodeName, Healing>,
+/// The agent of one node. No other agent acts, and every request is answered at once.
+struct Cluster {
+    me: NodeName,
+    healing: Healing,
+    now: Instant,
     nodes: BTreeSet<NodeName>,
     links: BTreeSet<Path>,
-    /// The first can't open a connection to the second.
-    cut: BTreeSet<(NodeName, NodeName)>,
-    answers: BinaryHeap<Reverse<(Duration, usize, NodeName, Answer)>>,
-    count: usize,
-    looks: usize,
-    /// The most nodes that an agent had its own node dial at once.
-    dialled_at_once: usize,
-    events: Vec<(NodeName, HealingEvent)>,
-    dials: Vec<(NodeName, NodeName)>,
+    unlisted: BTreeSet<NodeName>,
+    without_agent: BTreeSet<NodeName>,
+    /// Nodes that answer no call.
+    silent: BTreeSet<NodeName>,
+    /// Paths that drop packets. A link on one stays, and carries nothing.
+    broken: BTreeSet<Path>,
+    /// The broken paths that other agents have found.
+    found: BTreeSet<Path>,
+    /// Pairs with different cookies for each other.
+    mismatched: BTreeSet<Path>,
+    /// The claims that are ahead of ours at other nodes.
+    earlier: Vec<BTreeSet<NodeName>>,
+    keep: bool,
+    asks: Vec<Ask>,
+    events: Vec<HealingEvent>,
 }
 
-impl World {
-    fn new(count: usize, without_agent: &[usize]) -> Self {
-        let nodes: BTreeSet<_> = (1..=count).map(name).collect();
-        let bare: Vec<_> = without_agent.iter().copied().map(name).collect();
-        let agents = nodes.iter().filter(|node| !bare.contains(node));
-        let agents = agents
-            .enumerate()
-            .map(|(seed, node)| (node.clone(), Healing::new(node.clone(), seed as u64)));
+impl Cluster {
+    fn new(me: usize, meshes: &[&[usize]]) -> Self {
+        let pairs = |mesh: &&[usize]| {
+            let pairs = mesh.iter().flat_map(|a| mesh.iter().map(move |b| (*a, *b)));
+            let pairs = pairs.filter(|(a, b)| a < b);
+            pairs.map(|(a, b)| path(a, b)).collect::<Vec<_>>()
+        };
         Self {
-            now: Duration::ZERO,
-            agents: agents.collect(),
-            nodes,
-            links: BTreeSet::new(),
-            cut: BTreeSet::new(),
-            answers: BinaryHeap::new(),
-            count: 0,
-            looks: 0,
-            dialled_at_once: 0,
+            me: name(me),
+            healing: Healing::new(name(me), 1),
+            now: Instant::ZERO,
+            nodes: names(&meshes.concat()),
+            links: meshes.iter().flat_map(pairs).collect(),
+            unlisted: BTreeSet::new(),
+            without_agent: BTreeSet::new(),
+            silent: BTreeSet::new(),
+            broken: BTreeSet::new(),
+            found: BTreeSet::new(),
+            mismatched: BTreeSet::new(),
+            earlier: Vec::new(),
+            keep: false,
+            asks: Vec::new(),
             events: Vec::new(),
-            dials: Vec::new(),
         }
     }
 
-    fn cut(&mut self, one: usize, other: usize) {
-        self.cut_one_way(one, other);
-        self.cut_one_way(other, one);
+    fn visitor(&mut self, node: usize) {
+        self.unlisted.insert(name(node));
+        self.without_agent.insert(name(node));
     }
 
-    fn cut_one_way(&mut self, from: usize, to: usize) {
-        self.cut.insert((name(from), name(to)));
+    /// Lets time pass. The first call tells the machine of the list and the links.
+    fn run(&mut self, millis: u64) {
+        if self.now == Instant::ZERO {
+            self.list();
+            for peer in self.peers(&self.me) {
+                self.healing.link_up(self.now, &peer);
+            }
+        }
+        for _ in 0..millis / 10 {
+            self.now = self.now + Duration::from_millis(10);
+            let mesh = self.mesh(&self.me);
+            for peer in self.nodes.difference(&self.unlisted) {
+                if !mesh.contains(peer) && !self.broken.contains(&self.path_to(peer)) {
+                    self.healing.wanted(self.now, peer);
+                }
+            }
+            self.healing.handle_timeout(self.now);
+            while let Some(ask) = self.healing.poll_ask() {
+                self.asks.push(ask.clone());
+                self.answer(ask);
+            }
+            (self.events).extend(std::iter::from_fn(|| self.healing.poll_event()));
+        }
     }
 
-    fn reaches(&self, from: &NodeName, to: &NodeName) -> bool {
-        !self.cut.contains(&(from.clone(), to.clone()))
+    fn answer(&mut self, ask: Ask) {
+        let now = self.now;
+        match ask {
+            Ask::Look { node } if !self.silent.contains(&node) => {
+                self.healing.viewed(now, &node, Some(self.view(&node)));
+            }
+            Ask::Test { from, to, .. } => {
+                let works = |to: &_| {
+                    !self
+                        .broken
+                        .contains(&Path::new(from.clone(), Clone::clone(to)))
+                };
+                let reached = to.into_iter().filter(works).collect();
+                self.healing.tested(now, &from, Some(&reached));
+            }
+            Ask::Claim { via, .. } => {
+                let mut claims = Claims::default();
+                claims.nodes = self.mesh(&via);
+                if via != self.me {
+                    claims.earlier.clone_from(&self.earlier);
+                }
+                self.healing.claimed(now, &via, Some(claims));
+            }
+            Ask::Dial { from, to, .. } => {
+                for to in to {
+                    self.link(Path::new(from.clone(), to));
+                }
+                self.healing.dialled(now, &from, &self.peers(&from));
+            }
+            Ask::CompareCookies { path, .. } => self.healing.cookies_differ(&path),
+            Ask::List => self.list(),
+            Ask::SendOff { visitor, .. } => self.unlink(|link| link.has(&visitor)),
+            _ => {}
+        }
+    }
+
+    fn list(&mut self) {
+        let mut listing = Listing::default();
+        listing.listed = &self.nodes - &self.unlisted;
+        listing.listed.remove(&self.me);
+        (listing.age, listing.keep) = (Some(Duration::ZERO), self.keep);
+        self.healing.listed(self.now, listing);
+    }
+
+    fn view(&self, node: &NodeName) -> View {
+        let mut view = View::default();
+        view.mesh.nodes = self.mesh(node);
+        let is_silent = |peer: &NodeName| {
+            self.silent.contains(peer)
+                || self.broken.contains(&Path::new(node.clone(), peer.clone()))
+        };
+        view.silent = self.peers(node).into_iter().filter(is_silent).collect();
+        view.mesh.agents = &(&view.mesh.nodes - &view.silent) - &self.without_agent;
+        if *node != self.me {
+            view.mesh.broken.clone_from(&self.found);
+        }
+        view
+    }
+
+    fn link(&mut self, link: Path) {
+        if !self.mismatched.contains(&link) && self.links.insert(link.clone()) {
+            for peer in self.own_end(&link) {
+                self.healing.link_up(self.now, &peer);
+            }
+        }
+    }
+
+    fn unlink(&mut self, ends: impl Fn(&Path) -> bool) {
+        let ended: Vec<_> = self.links.iter().filter(|it| ends(it)).cloned().collect();
+        for link in ended {
+            self.links.remove(&link);
+            for peer in self.own_end(&link) {
+                self.healing.link_down(self.now, &peer);
+            }
+        }
+    }
+
+    /// The peer of our node on this link, if it is ours.
+    fn own_end(&self, link: &Path) -> Vec<NodeName> {
+        let peers = self.nodes.iter().filter(|it| self.path_to(it) == *link);
+        peers.cloned().collect()
+    }
+
+    fn path_to(&self, peer: &NodeName) -> Path {
+        Path::new(self.me.clone(), peer.clone())
+    }
+
+    fn peers(&self, node: &NodeName) -> BTreeSet<NodeName> {
+        let is_linked =
+            |it: &&NodeName| self.links.contains(&Path::new(node.clone(), (*it).clone()));
+        self.nodes.iter().filter(is_linked).cloned().collect()
     }
 
     fn mesh(&self, node: &NodeName) -> BTreeSet<NodeName> {
-        let linked = |other: &&NodeName| {
-            self.links
-                .contains(&Path::new(node.clone(), (*other).clone()))
-        };
-        let mut mesh: BTreeSet<_> = self.nodes.iter().filter(linked).cloned().collect();
+        let mut mesh = self.peers(node);
         mesh.insert(node.clone());
         mesh
     }
 
-    /// Does what `global` does: connects all nodes of linked meshes with each other.
-    fn spread(&mut self) {
-        let links: Vec<_> = self.links.iter().cloned().collect();
-        for path in links {
-            let (one, other) = path.ends();
-            for far in self.mesh(other) {
-                if self.reaches(one, &far) || self.reaches(&far, one) {
-                    self.link(one, &far);
-                }
-            }
-        }
+    #[track_caller]
+    fn assert_mesh(&self, mesh: &[usize]) {
+        assert_eq!(self.mesh(&self.me), names(mesh));
     }
 
-    fn link(&mut self, one: &NodeName, other: &NodeName) {
-        if one != other && self.links.insert(Path::new(one.clone(), other.clone())) {
-            let now = Instant::at(self.now);
-            for (node, peer) in [(one, other), (other, one)] {
-                if let Some(agent) = self.agents.get_mut(node) {
-                    agent.link_up(now, peer);
-                }
-            }
-        }
+    fn hold(&self, peer: usize) -> Option<Hold> {
+        self.healing.held_back().get(&name(peer)).cloned()
     }
 
-    fn group(&mut self, numbers: &[usize]) {
-        for one in numbers {
-            for other in numbers {
-                self.link(&name(*one), &name(*other));
-            }
-        }
+    fn count(&self, is_counted: fn(&Ask) -> bool) -> usize {
+        self.asks.iter().filter(|ask| is_counted(ask)).count()
     }
+}
 
-    /// Does what the engines do: reports each listed node that answers and has no link as wanted.
-    fn want(&mut self) {
-        let now = Instant::at(self.now);
-        let nodes: Vec<_> = self.agents.keys().cloned().collect();
-        for node in nodes {
-            let mesh = self.mesh(&node);
-            let peers: Vec<_> = self
-                .nodes
-                .difference(&mesh)
-                .filter(|peer| self.reaches(&node, peer))
-                .cloned()
-                .collect();
-            let silent = self
-                .nodes
-                .difference(&mesh)
-                .any(|peer| !self.reaches(&node, peer));
-            let agent = self.agents.get_mut(&node).expect("an agent");
-            peers.iter().for_each(|peer| agent.wanted(now, peer));
-            if silent {
-                agent.unanswered(now);
-            }
-        }
-    }
+const fn is_send_off(ask: &Ask) -> bool {
+    matches!(ask, Ask::SendOff { .. })
+}
 
-    fn answer(&mut self, to: &NodeName, after: u64, answer: Answer) {
-        self.count += 1;
-        self.answers.push(Reverse((
-            self.now + MS(after),
-            self.count,
-            to.clone(),
-            answer,
-        )));
-    }
+#[test]
+fn newcomer_joins_at_once_and_releases_its_claims() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+    cluster.run(10);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+    assert_eq!(cluster.count(|it| matches!(it, Ask::Claim { .. })), 2);
+    assert_eq!(cluster.count(|it| matches!(it, Ask::Release { .. })), 2);
+}
 
-    fn ask(&mut self, node: &NodeName, ask: Ask) {
-        match ask {
-            Ask::Look { node: peer } => {
-                self.looks += 1;
-                let answer = if self.reaches(node, &peer) {
-                    let mesh = self.mesh(&peer);
-                    let agents = mesh.iter().filter(|node| self.agents.contains_key(*node));
-                    let agents: BTreeSet<_> = agents.take(8).cloned().collect();
-                    let others = agents.iter().filter(|agent| *agent != node);
-                    let broken = others.flat_map(|agent| self.agents[agent].found());
-                    let broken = broken
-                        .map(|path| {
-                            let (a, b) = path.ends();
-                            (a.clone(), b.clone())
-                        })
-                        .collect();
-                    if peer != *node
-                        && let Some(there) = self.agents.get_mut(&peer)
-                    {
-                        there.link_up(Instant::at(self.now), &agent(node));
-                        there.wanted(Instant::at(self.now), node);
-                    }
-                    Answer::Looked(peer, Some(mesh.into_iter().collect()), agents, broken)
-                } else {
-                    Answer::Looked(peer, None, BTreeSet::new(), vec![])
-                };
-                self.answer(node, 3, answer);
-            }
-            Ask::Test { via, from, to } => {
-                assert!(self.mesh(&via).contains(&from), "{via} can't ask {from}");
-                let all = to.len();
-                let there: BTreeSet<_> = to
-                    .into_iter()
-                    .filter(|to| self.reaches(&from, to))
-                    .collect();
-                let after = if there.len() == all { 5 } else { 1000 };
-                self.answer(node, after, Answer::Tested(from, Some(there)));
-            }
-            Ask::Dial { via, from, to } => {
-                // The agent's own connection to a peer ends when the nodes are connected.
-                let asked = via == *node || !self.mesh(node).contains(&via);
-                assert!(asked, "the agent of {node} left {via}");
-                if from == *node {
-                    self.dialled_at_once = self.dialled_at_once.max(to.len());
-                }
-                let linked = to.iter().cloned().collect();
-                for to in to {
-                    assert!(self.reaches(&from, &to), "{from} can't dial {to}");
-                    self.dials.push((from.clone(), to.clone()));
-                    self.link(&from, &to);
-                }
-                self.answer(node, 5, Answer::Dialled(from, linked));
-            }
-            other => panic!("{other:?}"),
-        }
-    }
+#[test]
+fn larger_mesh_acts_after_six_seconds() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3], &[4]]);
+    cluster.run(5_900);
+    assert_eq!(cluster.hold(4), Some(Hold::Queued(name(4))));
+    cluster.run(2_200);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
 
-    fn run(&mut self, time: Duration) {
-        let end = self.now + time;
-        let mut next_want = self.now;
-        while self.now < end {
-            if self.now >= next_want {
-                self.want();
-                next_want = self.now + MS(1000);
-            }
-            let nodes: Vec<_> = self.agents.keys().cloned().collect();
-            for node in &nodes {
-                while let Some(ask) = self.agents.get_mut(node).expect("an agent").poll_ask() {
-                    self.ask(node, ask);
-                }
-                while let Some(event) = self.agents.get_mut(node).expect("an agent").poll_event() {
-                    self.events.push((node.clone(), event));
-                }
-            }
-            let timers = self
-                .agents
-                .values()
-                .filter_map(|agent| agent.poll_timeout())
-                .map(Instant::since_start);
-            let answer = self.answers.peek().map(|Reverse((at, ..))| *at);
-            self.now = timers
-                .chain(answer)
-                .chain([next_want])
-                .min()
-                .expect("next_want is there")
-                .max(self.now)
-                .min(end);
-            while self
-                .answers
-                .peek()
-                .is_some_and(|Reverse((at, ..))| *at <= self.now)
-            {
-                let Reverse((_, _, node, answer)) = self.answers.pop().expect("just seen");
-                let (now, agent) = (
-                    Instant::at(self.now),
-                    self.agents.get_mut(&node).expect("an agent"),
-                );
-                match answer {
-                    Answer::Looked(peer, nodes, agents, broken) => {
-                        let broken = broken.into_iter().map(|(a, b)| Path::new(a, b)).collect();
-                        let mesh = nodes.map(|nodes| Mesh {
-                            nodes: nodes.into_iter().collect(),
-                            agents,
-                            broken,
-                        });
-                        agent.looked(now, &peer, mesh);
-                    }
-                    Answer::Tested(from, reached) => agent.tested(now, &from, reached.as_ref()),
-                    Answer::Dialled(from, linked) => agent.dialled(now, &from, &linked),
-                }
-            }
-            for agent in self.agents.values_mut() {
-                agent.handle_timeout(Instant::at(self.now));
-            }
-            self.check();
-            self.spread();
-        }
-        self.check_links();
-    }
+#[test]
+fn larger_mesh_acts_at_once_for_a_node_without_an_agent() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3], &[4]]);
+    cluster.without_agent = names(&[4]);
+    cluster.run(10);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
 
-    /// `global` leaves a mesh alone only if every pair in it can connect, also pairs whose links
-    /// are still being made.
-    fn check(&self) {
-        let mut left = self.nodes.clone();
-        while let Some(first) = left.pop_first() {
-            let mut joined = vec![first];
-            let mut at = 0;
-            while let Some(node) = joined.get(at).cloned() {
-                for other in self.mesh(&node) {
-                    if left.remove(&other) {
-                        joined.push(other);
-                    }
-                }
-                at += 1;
-            }
-            for (at, one) in joined.iter().enumerate() {
-                for other in &joined[at + 1..] {
-                    let apart = !self.reaches(one, other) && !self.reaches(other, one);
-                    assert!(!apart, "{one} and {other} are in one mesh");
-                }
-            }
-        }
-    }
+#[test]
+fn next_agent_acts_when_the_leader_does_not() {
+    let mut cluster = Cluster::new(2, &[&[1, 2, 3], &[4]]);
+    cluster.without_agent = names(&[4]);
+    cluster.run(2_900);
+    cluster.assert_mesh(&[1, 2, 3]);
+    cluster.run(2_200);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
 
-    /// Asserts that every mesh is complete.
-    fn check_links(&self) {
-        for node in &self.nodes {
-            for other in &self.mesh(node) {
-                assert_eq!(self.mesh(node), self.mesh(other));
-            }
-        }
-    }
+#[test]
+fn broken_path_is_reported_and_keeps_a_node_out_until_it_works() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+    cluster.broken.insert(path(2, 4));
+    cluster.run(30_000);
+    cluster.assert_mesh(&[4]);
+    assert_eq!(cluster.hold(1), Some(Hold::Broken(path(2, 4))));
+    cluster.broken.clear();
+    cluster.run(2_100);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+    let events = [HealingEvent::Broken, HealingEvent::Mended];
+    assert_eq!(cluster.events, events.map(|it| it(vec![path(2, 4)])));
+}
 
-    fn sizes(&self) -> Vec<usize> {
-        let meshes: BTreeSet<_> = self.nodes.iter().map(|node| self.mesh(node)).collect();
-        let mut sizes: Vec<_> = meshes.iter().map(BTreeSet::len).collect();
-        sizes.sort_unstable();
-        sizes
-    }
+#[test]
+fn silent_member_blocks_no_join() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+    cluster.silent = names(&[1]);
+    cluster.broken.insert(path(1, 4));
+    cluster.run(10);
+    cluster.assert_mesh(&[2, 3, 4]);
+}
 
-    fn broken(&self) -> Vec<(NodeName, String)> {
-        let broken = self.events.iter().filter_map(|(node, event)| match event {
-            HealingEvent::Broken(paths) => Some((node.clone(), paths[0].to_string())),
-            _ => None,
+#[test]
+fn peer_that_answers_no_call_is_named() {
+    let mut cluster = Cluster::new(2, &[&[1], &[2]]);
+    cluster.silent = names(&[1]);
+    cluster.run(5_000);
+    let event = HealingEvent::HeldBack(Hold::Silent(name(1)));
+    assert_eq!(cluster.events, [event]);
+}
+
+/// Node 4 is silent only for node 1, and other agents know that it can't reach node 5.
+#[test]
+fn silent_member_keeps_its_say_while_another_agent_finds_its_path_broken() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4], &[5]]);
+    cluster.without_agent = names(&[5]);
+    cluster.broken = [path(1, 4), path(4, 5)].into();
+    cluster.found = [path(4, 5)].into();
+    cluster.run(20_000);
+    assert_eq!(cluster.hold(5), Some(Hold::Broken(path(4, 5))));
+}
+
+/// Nodes notice a partition at different times. `global` would tear the mesh at each of them.
+#[test]
+fn dead_link_delays_a_join_after_a_lost_link() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4]]);
+    cluster.run(10);
+    cluster.broken.insert(path(3, 4));
+    cluster.unlink(|link| [path(1, 4), path(2, 4)].contains(link));
+    cluster.run(10_000);
+    assert_eq!(cluster.hold(1), Some(Hold::DeadLink(path(3, 4))));
+    cluster.broken.clear();
+    cluster.run(5_000);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
+
+#[test]
+fn member_that_is_silent_for_both_meshes_delays_no_join_after_a_lost_link() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4]]);
+    cluster.run(10);
+    cluster.silent = names(&[3]);
+    cluster.unlink(|link| [path(1, 4), path(2, 4)].contains(link));
+    cluster.run(2_100);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
+
+#[test]
+fn newcomer_goes_to_the_largest_mesh() {
+    let mut cluster = Cluster::new(5, &[&[1], &[2, 3, 4], &[5]]);
+    cluster.broken.insert(path(1, 2));
+    cluster.run(20_000);
+    cluster.assert_mesh(&[2, 3, 4, 5]);
+}
+
+#[test]
+fn node_that_is_left_out_takes_in_only_nodes_that_are_left_out_too() {
+    let mut cluster = Cluster::new(1, &[&[1], &[2, 3, 4], &[5]]);
+    cluster.broken.insert(path(1, 2));
+    cluster.run(20_000);
+    assert_eq!(cluster.hold(5), Some(Hold::Larger(path(1, 2))));
+    cluster.found.insert(path(3, 5));
+    cluster.run(2_100);
+    cluster.assert_mesh(&[1, 5]);
+}
+
+#[test]
+fn visitor_that_keeps_a_node_out_is_sent_off_after_the_list_is_read_again() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
+    cluster.visitor(9);
+    cluster.broken.insert(path(4, 9));
+    cluster.run(2_000);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+    let asks = cluster.asks.iter();
+    let asks: Vec<_> = asks
+        .filter(|it| **it == Ask::List || is_send_off(it))
+        .collect();
+    assert!(matches!(asks[..], [Ask::List, Ask::SendOff { .. }]));
+}
+
+#[test]
+fn member_that_an_old_list_lacks_is_not_sent_off() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
+    cluster.visitor(9);
+    cluster.broken.insert(path(4, 9));
+    cluster.run(0);
+    cluster.now = cluster.now + Duration::from_secs(1);
+    cluster.unlisted.clear();
+    cluster.run(20_000);
+    assert_eq!(cluster.count(is_send_off), 0);
+}
+
+#[test]
+fn visitor_stays_and_is_named_with_keep() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
+    cluster.visitor(9);
+    cluster.broken.insert(path(4, 9));
+    cluster.keep = true;
+    cluster.run(20_000);
+    let (visitor, peer) = (name(9), name(4));
+    assert_eq!(cluster.hold(1), Some(Hold::Visitor { visitor, peer }));
+    assert_eq!(cluster.count(is_send_off), 0);
+}
+
+#[test]
+fn node_stays_out_when_its_visitor_tears_the_mesh_twice() {
+    for (keep, expected) in [(false, [0, 1]), (true, [0, 0])] {
+        let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
+        cluster.nodes.insert(name(9));
+        cluster.visitor(9);
+        cluster.keep = keep;
+        cluster.run(10);
+        let stays_out = [2, 3].map(|thrown_out| {
+            cluster.link(path(1, 9));
+            cluster.run(8_000);
+            cluster.unlink(|link| link.has(&name(9)) || link.has(&name(thrown_out)));
+            cluster.run(10);
+            cluster.count(|it| matches!(it, Ask::StayOut { .. }))
         });
-        broken.collect()
+        assert_eq!(stays_out, expected);
     }
 }
 
 #[test]
-fn nodes_that_start_together_join_side_by_side() {
-    for without_agent in [&[][..], &[1], &[2]] {
-        let mut pair = World::new(2, without_agent);
-        pair.run(MS(200));
-        assert_eq!(pair.sizes(), [2], "{without_agent:?} have no agent");
+fn visitor_that_comes_and_goes_costs_no_link() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3]]);
+    cluster.nodes.insert(name(9));
+    cluster.visitor(9);
+    for _ in 0..5 {
+        cluster.run(1_000);
+        cluster.link(path(1, 9));
+        cluster.run(1_000);
+        cluster.unlink(|link| link.has(&name(9)));
     }
-    let mut world = World::new(8, &[]);
-    world.run(MS(200));
-    assert_eq!(world.sizes(), [8]);
-    let mut large = World::new(100, &[]);
-    large.run(MS(1000));
-    assert_eq!(large.sizes(), [100]);
+    assert_eq!(cluster.asks, []);
+}
+
+#[test]
+fn pair_whose_dial_failed_is_dialled_first_and_slowly_and_is_named() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+    cluster.mismatched.insert(path(2, 4));
+    cluster.run(10);
+    // `global` throws the newcomer out.
+    cluster.unlink(|link| link.has(&name(4)));
+    cluster.asks.clear();
+    cluster.run(60_000);
+    cluster.assert_mesh(&[4]);
+    let dials = cluster.count(|it| matches!(it, Ask::Dial { .. }));
+    assert!((2..8).contains(&dials), "{dials} dials");
+    let event = HealingEvent::HeldBack(Hold::Refused(path(2, 4), Refusal::Cookie));
+    assert!(cluster.events.contains(&event), "{:?}", cluster.events);
+    cluster.mismatched.clear();
+    cluster.run(32_000);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
+
+#[test]
+fn silent_member_is_dropped_only_if_it_is_unlisted() {
+    for (unlisted, drops) in [(&[1][..], 1), (&[], 0)] {
+        let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+        cluster.silent = names(&[1]);
+        cluster.broken.insert(path(1, 4));
+        cluster.unlisted = names(unlisted);
+        cluster.run(10);
+        let dropped = cluster.count(|it| matches!(it, Ask::DropIfDead { .. }));
+        assert_eq!(dropped, drops);
+    }
+}
+
+#[test]
+fn member_has_a_dead_host_dropped_when_it_leaves_the_list() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3]]);
+    cluster.run(10);
+    (cluster.silent, cluster.unlisted) = (names(&[3]), names(&[3]));
+    cluster.list();
+    cluster.run(10);
+    let (via, members, node) = (name(1), vec![name(1), name(2)], name(3));
     assert!(
-        large.looks < 1000,
-        "{} looks are nearer to each node at each other",
-        large.looks
-    );
-    assert!(
-        large.dialled_at_once < 30,
-        "{} nodes at once are too many for a slow host",
-        large.dialled_at_once
+        cluster
+            .asks
+            .contains(&Ask::DropIfDead { via, members, node })
     );
 }
 
 #[test]
-fn node_with_broken_path_stays_out_until_it_is_mended() {
-    let mut world = World::new(8, &[]);
-    world.cut(2, 3);
-    world.run(MS(60_000));
-    assert_eq!(world.sizes(), [1, 7]);
-    assert_eq!(world.mesh(&name(3)).len(), 1, "the first name is in");
-    let broken = world.broken();
-    assert!(
-        !broken.is_empty()
-            && broken
-                .iter()
-                .all(|(_, path)| *path == "app@10.0.0.002 and app@10.0.0.003")
-    );
-    let mut nodes: Vec<_> = broken.iter().map(|(node, _)| node).collect();
-    nodes.dedup();
-    assert_eq!(nodes.len(), broken.len(), "an agent names it once");
-    for end in [2, 3] {
-        assert!(nodes.contains(&&name(end)), "{end} is an end of it");
-    }
-    world.events.clear();
-    world.cut.clear();
-    world.run(MS(6_000));
-    assert_eq!(world.sizes(), [8]);
-    assert!(world.agents.values().all(|agent| agent.broken().is_empty()));
-    let mended = |(node, event): &(NodeName, HealingEvent)| {
-        matches!(event, HealingEvent::Mended(_)).then(|| node.clone())
-    };
-    let mended: BTreeSet<_> = world.events.iter().filter_map(mended).collect();
-    let named: BTreeSet<_> = broken.into_iter().map(|(node, _)| node).collect();
-    assert_eq!(mended, named, "who named it says its end");
+fn join_waits_for_the_claim_of_a_node_that_ours_does_not_reach() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4], &[5]]);
+    cluster.broken.insert(path(4, 5));
+    cluster.earlier = vec![names(&[5])];
+    cluster.run(900);
+    cluster.assert_mesh(&[4]);
+    cluster.earlier.clear();
+    cluster.run(500);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
 }
 
 #[test]
-fn two_halves_join_with_one_leader() {
-    let mut world = World::new(8, &[]);
-    world.group(&[1, 2, 3, 4]);
-    world.group(&[5, 6, 7, 8]);
-    world.run(MS(2_500));
-    assert_eq!(world.sizes(), [8]);
-}
-
-#[test]
-fn path_that_works_one_way_is_dialled_from_that_side() {
-    for (from, to) in [(2, 5), (5, 2)] {
-        let mut world = World::new(6, &[]);
-        world.cut_one_way(from, to);
-        world.run(MS(10_000));
-        assert_eq!(world.sizes(), [6]);
-        if from > to {
-            // OTP makes the greater name refuse the connection while it dials itself.
-            assert_eq!(world.dials[0], (name(to), name(from)), "it comes first");
-        }
-        assert!(world.dials.contains(&(name(to), name(from))), "{from} {to}");
-    }
-}
-
-#[test]
-fn node_that_the_leader_cannot_dial_joins_by_itself() {
-    let mut world = World::new(5, &[]);
-    world.group(&[1, 2, 3, 4]);
-    world.cut_one_way(1, 5);
-    world.run(MS(10_000));
-    assert_eq!(world.sizes(), [5]);
-}
-
-#[test]
-fn nodes_without_an_agent_are_skipped() {
-    let mut world = World::new(6, &[1, 2, 4]);
-    world.group(&[1, 2]);
-    world.run(MS(5_000));
-    assert_eq!(world.sizes(), [6]);
-}
-
-#[test]
-fn node_that_stays_out_does_not_delay_other_meshes() {
-    let mut world = World::new(8, &[]);
-    world.group(&[1, 2, 3, 4]);
-    world.group(&[5, 6, 7]);
-    world.cut(2, 8);
-    world.run(MS(10_000));
-    assert_eq!(world.sizes(), [1, 7]);
-    let mut three = World::new(9, &[]);
-    three.group(&[1, 2, 3, 4]);
-    three.group(&[5, 6, 7]);
-    three.group(&[8, 9]);
-    three.cut(2, 5);
-    three.run(MS(10_000));
-    assert_eq!(three.sizes(), [3, 6]);
-}
-
-#[test]
-fn next_agent_joins_a_peer_that_the_leader_does_not() {
-    let mut world = World::new(5, &[5]);
-    world.group(&[1, 2, 3, 4]);
-    world.cut_one_way(1, 5);
-    world.run(MS(15_000));
-    assert_eq!(world.sizes(), [5]);
-}
-
-/// An answer to a mesh request names only the first eight agents.
-#[test]
-fn ninth_agent_joins_a_peer_that_only_its_node_can_dial() {
-    let mut world = World::new(10, &[10]);
-    world.group(&[1, 2, 3, 4, 5, 6, 7, 8, 9]);
-    (1..9).for_each(|n| world.cut_one_way(n, 10));
-    world.run(MS(40_000));
-    assert_eq!(world.sizes(), [10]);
-}
-
-#[test]
-fn node_outside_of_global_does_not_keep_meshes_apart() {
-    let mut world = World::new(3, &[3]);
-    world.link(&name(1), &name(3));
-    world.link(&name(2), &name(3));
-    world.run(MS(20_000));
-    assert_eq!(world.sizes(), [3]);
-}
-
-fn mesh(nodes: &[&NodeName]) -> Mesh {
-    Mesh {
-        nodes: nodes.iter().map(|node| (*node).clone()).collect(),
-        agents: BTreeSet::from([nodes[0].clone()]),
-        broken: BTreeSet::new(),
+fn at_most_sixteen_nodes_join_a_small_mesh_at_once() {
+    for (ahead, mesh) in [(15, &[1, 2, 3][..]), (16, &[3])] {
+        let mut cluster = Cluster::new(3, &[&[1, 2], &[3]]);
+        cluster.earlier = vec![BTreeSet::new(); ahead];
+        cluster.run(1_000);
+        cluster.assert_mesh(mesh);
     }
 }
 
 #[test]
 fn nothing_is_dialled_for_a_peer_that_is_not_wanted_any_more() {
-    let (me, peer, third) = (name(1), name(2), name(3));
-    let mut healing = Healing::new(me.clone(), 1);
-    let now = Instant::at(MS(1));
-    healing.wanted(now, &peer);
-    assert!(matches!(healing.poll_ask(), Some(Ask::Look { .. })));
-    healing.looked(now, &me, Some(mesh(&[&me, &third])));
-    assert!(matches!(healing.poll_ask(), Some(Ask::Look { .. })));
-    healing.looked(now, &peer, Some(mesh(&[&peer])));
-    let tests: Vec<_> = std::iter::from_fn(|| healing.poll_ask()).collect();
-    assert!(matches!(tests[..], [Ask::Test { .. }, ..]));
-    healing.unwanted(now, &peer);
-    for test in tests {
-        if let Ask::Test { from, to, .. } = test {
-            healing.tested(now, &from, Some(&to.into_iter().collect()));
-        }
+    let mut cluster = Cluster::new(3, &[&[1, 2], &[3]]);
+    cluster.earlier = vec![BTreeSet::new(); 16];
+    cluster.run(10);
+    cluster.earlier.clear();
+    cluster.unlisted = names(&[1, 2]);
+    for peer in [1, 2] {
+        cluster.healing.unwanted(cluster.now, &name(peer));
     }
-    assert_eq!(healing.poll_ask(), None);
-}
-
-/// Nodes notice a dead link up to half a `net_ticktime` apart. `global` is about to tear such a
-/// mesh.
-#[test]
-fn mesh_with_a_dead_link_joins_no_other() {
-    let (me, dead, peer) = (name(1), name(2), name(3));
-    let mut healing = Healing::new(me.clone(), 1);
-    let now = Instant::at(MS(1));
-    healing.wanted(now, &peer);
-    healing.looked(now, &me, Some(mesh(&[&me, &dead])));
-    healing.looked(now, &peer, Some(mesh(&[&peer])));
-    while let Some(ask) = healing.poll_ask() {
-        match ask {
-            Ask::Look { .. } => {}
-            Ask::Test { from, to, .. } => {
-                let reached = to.into_iter().filter(|to| {
-                    Path::new(from.clone(), to.clone()) != Path::new(me.clone(), dead.clone())
-                });
-                healing.tested(now, &from, Some(&reached.collect()));
-            }
-            other => panic!("{other:?}"),
-        }
-    }
-    let broken = HealingEvent::Broken(vec![Path::new(me, dead)]);
-    assert_eq!(healing.poll_event(), Some(broken));
-}
-
-/// While `global` joins two meshes, their nodes see different parts of them.
-#[test]
-fn node_in_two_meshes_is_tested_too() {
-    let (me, shared, peer) = (name(1), name(2), name(3));
-    let mut healing = Healing::new(me.clone(), 1);
-    let now = Instant::at(MS(1));
-    healing.wanted(now, &peer);
-    healing.looked(now, &me, Some(mesh(&[&me, &shared])));
-    healing.looked(now, &peer, Some(mesh(&[&shared, &peer])));
-    let asks = std::iter::from_fn(|| healing.poll_ask());
-    let tested: BTreeSet<_> = asks
-        .filter_map(|ask| match ask {
-            Ask::Test { from, to, .. } => {
-                Some(to.into_iter().map(move |to| Path::new(from.clone(), to)))
-            }
-            _ => None,
-        })
-        .flatten()
-        .collect();
-    assert_eq!(
-        tested,
-        BTreeSet::from([Path::new(me, shared.clone()), Path::new(shared, peer)])
-    );
-}
-
-/// Otherwise two nodes that can't connect would take in the same third one again and again.
-#[test]
-fn first_node_goes_first_when_a_mesh_is_torn() {
-    let (first, second, third) = (name(1), name(2), name(3));
-    let now = Instant::at(MS(1000));
-    let goes_at = |me: &NodeName, seed: u64| {
-        let mut healing = Healing::new(me.clone(), seed);
-        for peer in [&first, &second, &third]
-            .into_iter()
-            .filter(|peer| *peer != me)
-        {
-            healing.link_up(Instant::at(MS(1)), peer);
-            healing.link_down(now, peer);
-        }
-        healing.wanted(now, &third);
-        healing.poll_timeout().expect("it waits")
-    };
-    for seed in 0..100 {
-        assert!(
-            goes_at(&first, seed) + MS(500) < goes_at(&second, seed + 1),
-            "{seed}"
-        );
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
-
-    /// [`World::check`] runs after every step.
-    #[test]
-    fn no_join_makes_a_mesh_that_cannot_hold(
-        groups in prop::collection::vec(0_usize..4, 9),
-        cuts in prop::collection::btree_set((1_usize..10, 1_usize..10), 0..12),
-    ) {
-        let mut world = World::new(9, &[]);
-        let pairs = |(from, to): &(usize, usize)| (name(*from), name(*to));
-        world.cut = cuts.iter().filter(|(from, to)| from != to).map(pairs).collect();
-        for group in 0..4 {
-            let mut together: Vec<usize> = Vec::new();
-            for n in (1..10).filter(|n| groups[n - 1] == group) {
-                let fits = |m: &usize| world.reaches(&name(n), &name(*m)) || world.reaches(&name(*m), &name(n));
-                if together.iter().all(fits) {
-                    together.push(n);
-                }
-            }
-            world.group(&together);
-        }
-        world.run(MS(20_000));
-        world.cut.clear();
-        world.run(MS(25_000));
-        prop_assert_eq!(world.sizes(), [9]);
-    }
+    cluster.run(20_000);
+    cluster.assert_mesh(&[3]);
 }
 
 /// Our own node must stay out, but its application connects it anyway.
 #[test]
 fn application_that_dials_by_itself_is_reported_once() {
-    let [a, b, c] = ["a@h", "b@h", "c@h"].map(|name| name.parse::<NodeName>().unwrap());
-    let broken = Path::new(b.clone(), c.clone());
-    let mesh = |nodes: &[&NodeName], agent: &NodeName| Mesh {
-        nodes: nodes.iter().copied().cloned().collect(),
-        agents: BTreeSet::from([agent.clone()]),
-        broken: BTreeSet::new(),
-    };
-    let now = |ms| Instant::at(MS(ms));
-    let mut healing = Healing::new(c.clone(), 1);
-    healing.wanted(now(0), &a);
-    healing.looked(now(1), &c, Some(mesh(&[&c], &c)));
-    let others = Mesh {
-        broken: BTreeSet::from([broken.clone()]),
-        ..mesh(&[&a, &b], &a)
-    };
-    healing.looked(now(2), &a, Some(others));
-    assert_eq!(
-        healing.poll_event(),
-        Some(HealingEvent::Broken(vec![broken.clone()]))
-    );
-    // The hidden node of a command-line tool is no such link.
-    let tool: NodeName = "trunkline-cli-1@h".parse().unwrap();
-    for peer in [&tool, &a, &tool, &a] {
-        healing.wanted(now(10), &a);
-        healing.link_up(now(20), peer);
-        healing.link_down(now(30), peer);
+    let mut cluster = Cluster::new(3, &[&[1, 2], &[3]]);
+    cluster.broken.insert(path(2, 3));
+    for _ in 0..3 {
+        cluster.run(5_000);
+        cluster.link(path(1, 3));
+        cluster.unlink(|link| link.has(&name(3)));
     }
-    let told = HealingEvent::DialsByItself(broken);
-    assert_eq!(healing.poll_event(), Some(told));
-    assert_eq!(healing.poll_event(), None);
+    cluster.run(10);
+    let broken = HealingEvent::Broken(vec![path(2, 3)]);
+    assert_eq!(
+        cluster.events,
+        [broken, HealingEvent::DialsByItself(path(2, 3))]
+    );
 }

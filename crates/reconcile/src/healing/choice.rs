@@ -20,8 +20,8 @@ const PATIENCE: Duration = Duration::from_secs(6);
 /// How long each agent of a mesh waits for the one before it.
 const TURN: Duration = Duration::from_secs(3);
 
-/// Nodes notice the same fault up to half a `net_ticktime` apart, which is 60 s by default.
-const NOTICED: Duration = Duration::from_secs(30);
+/// OTP ends a dead link within 1.25 times `net_ticktime`, which is 60 s by default.
+const NOTICED: Duration = Duration::from_secs(75);
 
 impl Healing {
     /// Joins the best mesh that is open to ours. If there is none, tests broken paths again.
@@ -92,7 +92,8 @@ impl Healing {
     /// Why a member that is silent in only one of the meshes holds this join back. It may not be
     /// frozen but behind a dead link, and `global` would tear the joined mesh.
     fn doubt(&self, mine: &Side, other: &Side) -> Option<Hold> {
-        let is_torn = self.unlisted.lost_member_within(self.now, NOTICED);
+        // The agent of the smaller mesh knows whether its node has lost a link.
+        let is_torn = self.unlisted.lost_member_within(self.now, NOTICED) || other.joins(mine);
         for (side, rest) in [(mine, other), (other, mine)] {
             for node in side.silent.difference(&rest.silent) {
                 let path = |peer: &NodeName| Path::new(peer.clone(), node.clone());
@@ -128,7 +129,11 @@ impl Healing {
         if place > 0 && ours.into_iter().flatten().any(|it| mine.crosses(other, it)) {
             return false;
         }
-        let is_theirs = other.size() < mine.size() && !other.agents.is_empty();
+        let is_theirs = match self.claims {
+            Some(_) => other.joins(mine),
+            // Without claims two newcomers could collide, so the best mesh takes them in one by one.
+            None => (others.iter()).any(|it| it.rank() < mine.rank() && !it.agents.is_empty()),
+        };
         let patience = match is_theirs || self.is_kept_out(other, mine, others) {
             true => PATIENCE,
             false => Duration::ZERO,

@@ -244,7 +244,9 @@ impl Findings {
     pub(super) fn held(&mut self, hold: &Hold, waited: Duration) {
         let is_queue = |hold: &Hold| matches!(hold, Hold::Queued(_));
         let is_said = self.said.contains(hold) || is_queue(hold) && self.said.iter().any(is_queue);
-        if is_said || waited < REPORTED_AFTER || matches!(hold, Hold::Broken(_)) {
+        // Our own agent's join is about to start, and a broken path has an event of its own.
+        let is_no_news = *hold == Hold::Queued(self.me.clone()) || matches!(hold, Hold::Broken(_));
+        if is_said || is_no_news || waited < REPORTED_AFTER {
             return;
         }
         if let Hold::Refused(path, _) = hold {

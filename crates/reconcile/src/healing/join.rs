@@ -189,13 +189,21 @@ impl Healing {
     /// A pair whose dial failed before comes first: if it fails again, no link is made. Then come
     /// the paths that only the lesser name can connect. After any other link `global` would make
     /// the greater name dial in vain, and that node refuses the other's connection meanwhile.
+    ///
+    /// A driver without claims leaves a peer as soon as our node is linked to it. So our node dials
+    /// before the others, which are then asked through it.
     fn start_dials(&mut self) {
         let Phase::Joining(join) = &mut self.phase else {
             return;
         };
-        let Join { trial, step, .. } = &mut **join;
+        let Join {
+            trial,
+            step,
+            sides: [_, other],
+            ..
+        } = &mut **join;
         let suspect = self.findings.suspect(&trial.paths);
-        let mut groups = [const { Vec::new() }; 3];
+        let mut groups = [const { Vec::new() }; 4];
         for path in &trial.paths {
             let (lesser, greater) = path.ends();
             let is_one_way = !trial.reaches(greater, lesser);
@@ -205,14 +213,18 @@ impl Healing {
                 true => (lesser, greater),
                 false => (greater, lesser),
             };
-            let [suspects, one_way, others] = &mut groups;
-            let group = match (
-                suspect == Some(path),
-                is_one_way && trial.has_reported(greater),
-            ) {
-                (true, _) => suspects,
-                (false, true) => one_way,
-                (false, false) => others,
+            let [suspects, one_way, own, others] = &mut groups;
+            let is_own = self.claims.is_none() && path.has(&self.me);
+            let group = if suspect == Some(path) {
+                suspects
+            } else if is_own && *to == other.via {
+                own
+            } else if is_one_way && trial.has_reported(greater) || is_own && *to == self.me {
+                one_way
+            } else if is_own {
+                own
+            } else {
+                others
             };
             group.push((from.clone(), to.clone()));
         }
@@ -244,6 +256,8 @@ impl Healing {
             .batches(pairs.iter().map(|(from, to)| (from, to)))
         {
             open.insert(from.clone(), to.clone());
+            let is_left = self.claims.is_none() && self.unlisted.is_linked(&via);
+            let via = if is_left { self.me.clone() } else { via };
             self.asks.push_back(Ask::Dial { via, from, to });
         }
     }

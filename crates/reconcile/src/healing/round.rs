@@ -46,6 +46,11 @@ impl Side {
         self.agents.first().or_else(first).unwrap_or(&self.via)
     }
 
+    /// Whether this mesh joins `other` by itself: it is the smaller one, and has an agent.
+    pub(super) fn joins(&self, other: &Self) -> bool {
+        self.size() < other.size() && !self.agents.is_empty()
+    }
+
     /// Whether a join with `other` needs this path. A node may be in both while `global` joins them.
     pub(super) fn crosses(&self, other: &Self, path: &Path) -> bool {
         let only = |side: &Self, rest: &Self, node| {
@@ -57,7 +62,7 @@ impl Side {
     }
 
     /// The best mesh has the lowest rank.
-    fn rank(&self) -> (Reverse<usize>, bool, &NodeName) {
+    pub(super) fn rank(&self) -> (Reverse<usize>, bool, &NodeName) {
         let has_visitors = !self.visitors.is_empty();
         (Reverse(self.size()), has_visitors, self.leader())
     }

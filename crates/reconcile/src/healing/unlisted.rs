@@ -59,6 +59,10 @@ impl Unlisted {
         self.links.insert(peer.clone(), is_listed);
     }
 
+    pub(super) fn is_linked(&self, peer: &NodeName) -> bool {
+        self.links.contains_key(peer)
+    }
+
     /// Whether our node has a link to a node that has left the list.
     pub(super) fn has_departed_link(&self) -> bool {
         (self.links.iter()).any(|(peer, was_listed)| *was_listed && self.is_unlisted(peer))
@@ -128,7 +132,7 @@ impl Healing {
             return;
         };
         // The agent of the smaller mesh sees whether its visitor comes back.
-        let is_theirs = other.size() < mine.size() && !other.agents.is_empty();
+        let is_theirs = other.joins(mine);
         let is_tolerated = |visitor: &&NodeName| {
             let at = self.unlisted.tried.get(*visitor);
             at.is_some_and(|at| self.now.saturating_since(*at) < TOLERATED)
