@@ -1,10 +1,12 @@
-//! No fault costs more `nodedown`s between living nodes than the same nodes lose without agents. `cargo xtask reliability` runs all faults
-//! on larger fleets.
+//! A sample of the reliability laboratory, with agents only and with fixed bounds. `cargo xtask reliability` runs all faults, and holds the
+//! agents against plain dialling.
 
 use std::time::Duration;
 
-use trunkline_interop::reliability::{Fault, Outcome, Source, Trial, fault};
-use trunkline_interop::wait::Took;
+use anyhow::Result;
+use trunkline_interop::otp::Release::{self, Otp25, Otp29};
+use trunkline_interop::reliability::{Fault, Mesh, Outcome, Source, Trial, Wait, fault, name};
+use trunkline_interop::wait::{self, Took};
 
 /// Enough for a broken path and others that reach both its ends.
 const NODES: u8 = 5;
@@ -18,6 +20,139 @@ const BOTH_NOTICE: usize = 2 * ONE_NOTICES;
 /// Polls and removals that fit into a test.
 const ENGINE: &str = "removal_grace = \"2s\"";
 const TOPOLOGY: &str = "polling_interval = \"500ms\"";
+
+/// Far more than a join takes on a busy machine, and far less than OTP takes to notice a dead host.
+const SOON: Duration = Duration::from_secs(20);
+
+/// The visitor of the faults `visitor` and `laptop`.
+const VISITOR: &str = "admin@10.20.0.200";
+
+#[test]
+fn arrival_joins_and_costs_no_link() {
+    let outcome = join("arrival", Otp29);
+    assert!(
+        saw_name_soon(&outcome) && outcome.wrongful == 0,
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn arrival_without_agent_is_taken_in() {
+    let outcome = join("arrival-without-agent", Otp25);
+    assert!(
+        saw_name_soon(&outcome) && outcome.wrongful == 0,
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn arrivals_join_the_largest_mesh_while_the_first_host_is_out() {
+    let trial = trial("first-host-out", Otp25);
+    let (outcome, status) = finish(&trial, |mesh| {
+        status_until(mesh, 1, |it| names_pair(it, 1, 2))
+    });
+    assert_eq!(
+        (outcome.still_apart, outcome.wrongful),
+        (1, 0),
+        "{outcome:?}"
+    );
+    assert!(saw_name_soon(&outcome), "{outcome:?}");
+    assert!(names_pair(&status, 1, 2), "{status}");
+}
+
+#[test]
+fn dead_unlisted_host_does_not_delay_its_replacement() {
+    let outcome = join("dead-host", Otp25);
+    assert!(
+        saw_name_soon(&outcome) && outcome.wrongful == 0,
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn node_joins_while_a_member_is_frozen() {
+    let outcome = join("frozen-member", Otp29);
+    assert_eq!(
+        (outcome.still_apart, outcome.wrongful),
+        (0, 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn node_joins_while_a_member_is_busy() {
+    let outcome = join("busy-member", Otp25);
+    assert_eq!(
+        (outcome.still_apart, outcome.wrongful),
+        (0, 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn node_joins_although_a_visitor_cannot_reach_it() {
+    let outcome = join("visitor", Otp29);
+    assert_eq!(outcome.still_apart, 0, "{outcome:?}");
+    // Both ends of the visitor's three links.
+    assert!(outcome.wrongful <= 6, "{outcome:?}");
+}
+
+#[test]
+fn laptop_that_redials_keeps_at_most_one_member_out() {
+    // Host 1 carries the laptop. It is in the mesh, or says why not.
+    let explains = |status: &str| {
+        let whole = status.contains("3 of 3 peers connected");
+        whole || status.contains(VISITOR) && !status.contains("being connected")
+    };
+    let trial = trial("laptop", Otp25);
+    let (outcome, status) = finish(&trial, |mesh| status_until(mesh, 1, explains));
+    // One member for the whole fault, and the others for some seconds after a tear.
+    assert!(outcome.apart <= trial.fault.lasts + SOON, "{outcome:?}");
+    assert!(explains(&status), "{status}");
+}
+
+#[test]
+fn cookie_of_one_pair_is_named_and_stops_tearing_the_mesh() {
+    let trial = trial("cookie-of-one-pair", Otp25);
+    let (outcome, (status, log)) = finish(&trial, |mesh| {
+        Ok((
+            status_until(mesh, 5, |it| names_pair(it, 2, 5))?,
+            mesh.log(),
+        ))
+    });
+    // Two tears, each of which throws out both nodes of the pair.
+    assert!(outcome.wrongful <= 2 * BOTH_NOTICE, "{outcome:?}");
+    assert!(names_pair(&status, 2, 5), "{status}");
+    let names_cookie = |line: &str| line.contains("cookie") && names_pair(line, 2, 5);
+    assert!(log.lines().any(names_cookie), "{log}");
+}
+
+#[test]
+fn address_that_the_api_freed_does_not_merge_two_clusters() {
+    let outcome = join("address-reused", Otp25);
+    assert_eq!(
+        (outcome.merged, outcome.wrongful),
+        (Some(false), 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn address_that_dns_freed_does_not_merge_two_clusters() {
+    let outcome = join("address-reused-dns", Otp29);
+    assert_eq!(
+        (outcome.merged, outcome.wrongful),
+        (Some(false), 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn rust_member_with_a_broken_path_does_not_flap() {
+    let outcome = join("rust-member", Otp25);
+    // OTP throws it out once, which costs 4. Each further attempt would cost as many.
+    assert!(outcome.wrongful <= 8, "{outcome:?}");
+}
 
 #[test]
 fn broken_path_costs_what_otp_alone_loses() {
@@ -52,6 +187,29 @@ fn replaced_host_joins_after_a_burst_limit() {
     costs_nothing("burst-limit");
 }
 
+/// Runs a fault around a join.
+fn join(name: &str, release: Release) -> Outcome {
+    finish(&trial(name, release), |_| Ok(())).0
+}
+
+fn saw_name_soon(outcome: &Outcome) -> bool {
+    outcome.name.is_some_and(|wait| wait <= Wait::Seen(SOON))
+}
+
+/// The first `trunkline status` of this host that is `wanted`, or the last one after 10 s.
+fn status_until(mesh: &Mesh, host: u8, wanted: impl Fn(&str) -> bool) -> Result<String> {
+    let found = wait::within(Duration::from_secs(10), || {
+        mesh.status(host).ok().filter(|it| wanted(it))
+    });
+    found.map_or_else(|| mesh.status(host), Ok)
+}
+
+/// Whether one line names both nodes, and none says "being connected".
+fn names_pair(text: &str, one: u8, other: u8) -> bool {
+    let both = |line: &str| line.contains(&name(one)) && line.contains(&name(other));
+    text.lines().any(both) && !text.contains("being connected")
+}
+
 /// Runs a fault of the source. It costs no link.
 fn costs_nothing(name: &str) {
     let mut fault = known(name);
@@ -60,21 +218,33 @@ fn costs_nothing(name: &str) {
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");
 }
 
-/// Runs a fault in a small fleet, which must be whole in the end.
+/// Runs a fault in a small fleet.
 fn run(fault: Fault) -> Outcome {
-    let _took = Took::new(fault.name);
     let mut trial = Trial::new(&fault);
     trial.setup.nodes = NODES;
-    trial.patience = Duration::from_secs(45);
     if fault.source == Source::Api {
         // No path breaks, so that a busy machine must not look like one.
         trial.setup.tick = 60;
         trial.setup.topology = TOPOLOGY.to_owned();
         trial.setup.engine = format!("{ENGINE}\n{}", fault.engine);
     }
-    let outcome = trial.run().expect("a fleet that meets its fault");
+    finish(&trial, |_| Ok(())).0
+}
+
+fn trial(name: &str, release: Release) -> Trial {
+    let mut trial = Trial::new(&known(name));
+    trial.setup.release = release;
+    trial
+}
+
+/// Runs a trial, and calls `look` just before its fault ends. The fleet must be whole in the end.
+fn finish<T>(trial: &Trial, look: impl FnOnce(&Mesh) -> Result<T>) -> (Outcome, T) {
+    let _took = Took::new(trial.fault.name);
+    let (outcome, seen) = trial
+        .run_and_look(look)
+        .expect("a fleet that meets its fault");
     assert!(outcome.whole.is_some(), "{outcome:?}");
-    outcome
+    (outcome, seen)
 }
 
 fn known(name: &str) -> Fault {

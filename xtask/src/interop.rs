@@ -34,7 +34,7 @@ const WAITING: &[(&str, &str)] = &[
     ("fleet_leaves", "4"),
     ("fly_beside_dns_cluster", "4"),
     ("fly_dns_troubles", "4"),
-    ("reliability", "3"),
+    ("reliability", "6"),
 ];
 
 /// So many more run side by side than there are cores.
