@@ -14,13 +14,13 @@ use trunkline_discovery::{Meter, Usage};
 use trunkline_node::{Resolve, SystemResolver};
 use trunkline_proto::{Instant, NodeName, Reason};
 use trunkline_reconcile::evidence::SourceId;
-use trunkline_reconcile::healing::Path;
+use trunkline_reconcile::healing::{Hold, Path};
 use trunkline_reconcile::{Config, Engine, Event, Membership, Status};
 
 use crate::change::{self, Change};
 use crate::driver::Driver;
 use crate::work::Work;
-use crate::{Member, MemberEvents};
+use crate::{Joins, Member, MemberEvents};
 
 /// The configuration of a cluster.
 #[derive(Debug)]
@@ -140,6 +140,19 @@ impl Cluster {
                 .upgrade()
                 .map_or_else(BTreeSet::new, |it| it.broken_paths()),
             usage: self.shared.usage(),
+        }
+    }
+
+    /// For each peer that answers and is not joined yet, the pair or node that holds it back.
+    pub fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        let member = self.member.upgrade();
+        member.map(|it| it.held_back()).unwrap_or_default()
+    }
+
+    /// Sets how the member is connected to peers from now on. Default: [`Joins::Tested`].
+    pub fn set_joins(&self, joins: Joins) {
+        if let Some(member) = self.member.upgrade() {
+            member.set_joins(joins);
         }
     }
 

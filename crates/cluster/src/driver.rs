@@ -135,6 +135,12 @@ impl Driver {
         }
         let answer = report.answer.map_err(Into::into);
         self.tell(|engine, now| engine.observe(now, &report.source, answer));
+        self.share_listing();
+    }
+
+    fn share_listing(&self) {
+        let listing = self.shared.engine().listing(self.shared.now());
+        self.work.member().set_listing(listing);
     }
 
     /// Old sources end before new ones start. The engine is told in between.
@@ -159,6 +165,7 @@ impl Driver {
             self.sources.start(topology);
         }
         self.shared.set_meters(self.sources.meters());
+        self.share_listing();
     }
 
     /// Handles the engine's events and actions.
@@ -255,6 +262,7 @@ impl Driver {
                 self.tell(|engine, now| engine.set_membership(now, membership));
             }
             MemberEvent::CookieChanged => self.tell(Engine::cookie_changed),
+            MemberEvent::ListingWanted => self.sources.poke(),
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
@@ -318,6 +326,7 @@ impl Driver {
             | MemberEvent::CookieChanged
             | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
+            | MemberEvent::ListingWanted
             | MemberEvent::Alert(_)
             | MemberEvent::AlertOver(_) => {}
         }

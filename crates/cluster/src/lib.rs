@@ -94,6 +94,7 @@ mod driver;
 pub mod epmd;
 mod error;
 mod exception;
+mod joining;
 pub mod member;
 mod node;
 #[doc(hidden)]
@@ -111,6 +112,7 @@ pub use change::Change;
 pub use cluster::{Cluster, ClusterConfig, ClusterEvent, ClusterStatus};
 pub use epmd::{Epmd, build_cx};
 pub use error::Error;
+pub use joining::Joins;
 pub use member::{Member, MemberError, MemberEvent, MemberEvents};
 pub use node::{HasCookie, NoCookie, Node, NodeBuilder};
 pub use pubsub::Subscription;

@@ -7,9 +7,11 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use trunkline_proto::{NodeName, Reason};
-use trunkline_reconcile::healing::Path;
+use trunkline_reconcile::healing::{Hold, Listing, Path};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
+
+use crate::Joins;
 
 /// A node whose links the engine maintains: an attached BEAM node, or a Rust node of our own.
 ///
@@ -46,6 +48,19 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
     fn broken_paths(&self) -> BTreeSet<Path> {
         BTreeSet::new()
     }
+
+    /// Why each peer of a waiting [`connect`](Self::connect) is not joined yet.
+    fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        BTreeMap::new()
+    }
+
+    /// Tells the member what the sources list, after each of their answers.
+    fn set_listing(&self, listing: Listing) {
+        drop(listing);
+    }
+
+    /// Sets how the member is connected to peers from now on.
+    fn set_joins(&self, _joins: Joins) {}
 
     /// Writes our entry into the member, where the agents of other nodes read it. By default
     /// nothing is written.
@@ -108,6 +123,8 @@ pub enum MemberEvent {
     LinkDown(NodeName, String),
     /// Links may have come or gone without an event, so the whole list is read now.
     LinksUnseen,
+    /// The member needs a new listing, so all sources should answer now.
+    ListingWanted,
     /// What an operator ordered for the member. It may be the same as before.
     Membership(Membership),
     /// Something an operator should know, in the form `what · where · what to do`.

@@ -1,4 +1,4 @@
-//! A Rust node as a member. It dials by itself.
+//! A Rust node as a member. A visible one joins meshes by the same rules as an attached node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,24 +7,34 @@ use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
-use trunkline_node::probe::{ProbeConfig, probe};
+use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
 use trunkline_node::{Node, NodeEvent, NodeEvents, NodeType, Target};
-use trunkline_proto::{NodeName, Reason};
+use trunkline_proto::{Flags, NodeName, Reason};
+use trunkline_reconcile::healing::{Hold, Listing, Path};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
+use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
-use crate::{Member, MemberError, MemberEvent, MemberEvents};
+use crate::joining::{Board, Joiner, Joining, Native, Own, Programs, Steps};
+use crate::own_name::probe;
+use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
 
 /// A [`Node`] of this program, kept connected by the engine.
 #[derive(Debug)]
 pub struct RustNode {
     node: Node,
     probing: ProbeConfig,
+    board: Arc<Board>,
+    /// Set if the node is visible, so that `global` keeps its mesh complete.
+    joining: Option<Joining>,
     _stop: Arc<DropGuard>,
 }
 
 impl RustNode {
     /// Takes a started node. `probing` sets how peers are probed, under the node's own name.
+    ///
+    /// A visible node then [serves calls](Node::serve_calls), because the agents of its peers ask
+    /// it before they join its mesh.
     pub fn new(node: Node, probing: ProbeConfig) -> (Self, MemberEvents) {
         let (events, received) = mpsc::unbounded_channel();
         let attached = MemberEvent::Attached {
@@ -32,17 +42,18 @@ impl RustNode {
         };
         events.send(attached).expect("the receiver is still here");
         let stop = CancellationToken::new();
-        let forward = forward(node.monitor_nodes_of(NodeType::All), events);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(forward));
-        let stop = Arc::new(stop.drop_guard());
-        (
-            Self {
-                node,
-                probing,
-                _stop: stop,
-            },
-            received,
-        )
+        let mut member = Self {
+            node,
+            probing,
+            board: Arc::default(),
+            joining: None,
+            _stop: Arc::new(stop.clone().drop_guard()),
+        };
+        member.joining = member.start_joiner(&events, &stop);
+        let links = member.node.monitor_nodes_of(NodeType::All);
+        let forward = forward(links, member.joining.clone(), events);
+        tokio::spawn(stop.run_until_cancelled_owned(forward));
+        (member, received)
     }
 
     /// The node itself.
@@ -50,11 +61,68 @@ impl RustNode {
         &self.node
     }
 
+    fn is_visible(&self) -> bool {
+        self.node.whereis(&atom!("global_name_server")).is_some()
+    }
+
+    fn start_joiner(
+        &self,
+        events: &mpsc::UnboundedSender<MemberEvent>,
+        stop: &CancellationToken,
+    ) -> Option<Joining> {
+        if !self.is_visible() {
+            return None;
+        }
+        let name = format!("rem-trunkline-{}", self.node.name()).parse().ok()?;
+        let (cookie, probing) = (self.probing.cookie.clone()?, self.probing.clone());
+        let own = Own::Rust(Native::serve(self.node.clone(), self.probing.clone()));
+        let (joining, requests) = Joining::channel();
+        let (board, events) = (Arc::clone(&self.board), events.clone());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+            let steps = Steps {
+                own,
+                hidden: HiddenNodes::start(name, &cookie, &probing).await.ok()?,
+                programs: Arc::new(Programs::new()),
+            };
+            Some(Joiner::new(steps, board, requests, events).run().await)
+        }));
+        Some(joining)
+    }
+
+    async fn greeting(&self, target: &Target) -> Result<Option<Greeting>, Reason> {
+        let config = ProbeConfig {
+            depth: Depth::Greeting,
+            ..self.probing.clone()
+        };
+        Ok(probe(&config, target).await.result?.greeting)
+    }
+
+    /// Has a visible peer joined when the join will hold. `None` for a peer that needs no test.
+    async fn join(&self, target: &Target) -> Option<Attempt> {
+        let joining = self.joining.as_ref().filter(|_| self.board.is_tested())?;
+        match self.greeting(target).await {
+            Ok(greeting) => {
+                let greeting = greeting.filter(|it| it.flags.contains(Flags::PUBLISHED))?;
+                let joined = joining.join(&self.probing, target.clone(), greeting.creation);
+                Some(Attempt {
+                    result: joined.await,
+                    creation: Some(greeting.creation),
+                    proved: true,
+                })
+            }
+            // `net_kernel:allow/1` on the peer may allow the node and not its probe.
+            Err(Reason::NotAllowed { .. }) => None,
+            Err(why) => {
+                joining.unanswered();
+                Some(Err(why).into())
+            }
+        }
+    }
+
     /// Fails for a peer that has left, which a visible node would bring back into its mesh, and for
     /// one that is too slow to be dialled twice.
     async fn check_membership(&self, target: &Target) -> Result<(), Reason> {
-        let is_hidden = self.node.whereis(&atom!("global_name_server")).is_none();
-        if is_hidden {
+        if !self.is_visible() {
             return Ok(());
         }
         match membership::check_peer(&self.probing, target).await {
@@ -69,13 +137,20 @@ impl RustNode {
     }
 }
 
-async fn forward(mut links: NodeEvents, events: mpsc::UnboundedSender<MemberEvent>) {
+async fn forward(
+    mut links: NodeEvents,
+    joining: Option<Joining>,
+    events: mpsc::UnboundedSender<MemberEvent>,
+) {
     while let Some(event) = links.next().await {
         let event = match event {
             NodeEvent::Up { peer, .. } => MemberEvent::LinkUp(peer),
             NodeEvent::Down { peer, reason, .. } => MemberEvent::LinkDown(peer, reason.to_string()),
             _ => continue,
         };
+        if let Some(joining) = &joining {
+            joining.event(&event);
+        }
         if events.send(event).is_err() {
             return;
         }
@@ -87,6 +162,9 @@ impl Member for RustNode {
     fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
         async move {
             let target = to_target(target);
+            if let Some(attempt) = self.join(&target).await {
+                return attempt;
+            }
             if let Err(why) = self.check_membership(&target).await {
                 return Err(why).into();
             }
@@ -102,15 +180,11 @@ impl Member for RustNode {
 
     fn look(&self, target: Dial) -> BoxFuture<'_, Attempt> {
         async move {
-            let seen = probe(&self.probing, &to_target(target)).await;
-            let greeting = seen
-                .result
-                .as_ref()
-                .ok()
-                .and_then(|found| found.greeting.as_ref());
+            let seen = self.greeting(&to_target(target)).await;
+            let greeting = seen.as_ref().ok().and_then(Option::as_ref);
             Attempt {
                 creation: greeting.map(|greeting| greeting.creation),
-                result: seen.result.map(drop),
+                result: seen.map(drop),
                 proved: false,
             }
         }
@@ -118,7 +192,14 @@ impl Member for RustNode {
     }
 
     fn links(&self) -> BoxFuture<'_, Result<BTreeSet<NodeName>, MemberError>> {
-        async move { Ok(self.node.connected().into_iter().collect()) }.boxed()
+        async move {
+            let links = self.node.connected().into_iter().collect();
+            if let Some(joining) = &self.joining {
+                joining.links(&links);
+            }
+            Ok(links)
+        }
+        .boxed()
     }
 
     /// Visible links end first and together, so that the mesh of the others stays whole.
@@ -148,6 +229,28 @@ impl Member for RustNode {
     /// Each Rust node is its own agent.
     fn find_agents(&self, among: Vec<NodeName>) -> BoxFuture<'_, BTreeMap<NodeName, bool>> {
         async move { among.into_iter().map(|peer| (peer, true)).collect() }.boxed()
+    }
+
+    fn give_up(&self, peer: &NodeName) {
+        if let Some(joining) = &self.joining {
+            joining.give_up(peer);
+        }
+    }
+
+    fn broken_paths(&self) -> BTreeSet<Path> {
+        self.board.broken()
+    }
+
+    fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        self.board.held_back()
+    }
+
+    fn set_listing(&self, listing: Listing) {
+        self.board.set_listing(listing);
+    }
+
+    fn set_joins(&self, joins: Joins) {
+        self.board.set_joins(joins);
     }
 }
 

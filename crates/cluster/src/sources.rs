@@ -79,6 +79,11 @@ impl Sources {
         self.kept.retain(|report| !ids.contains(&report.source));
     }
 
+    /// Has all sources answer now, as far as their limits allow.
+    pub(crate) fn poke(&self) {
+        self.running.values().flatten().for_each(SourceHandle::poke);
+    }
+
     /// The meters of all sources.
     pub(crate) fn meters(&self) -> BTreeMap<SourceId, Meter> {
         let running = self.running.values().flatten();

@@ -10,11 +10,11 @@ use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::{Cookie, NodeName};
 
-use super::mesh::Programs;
 use crate::MemberError;
+use crate::joining::Programs;
 
 /// The limit for a call that the node answers from memory.
-pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 /// A dial inside a BEAM can't be cancelled. It ends by itself after `net_setuptime` (at most 120 s)
 /// for each of its two stages.
@@ -25,9 +25,9 @@ const RELAY_LIMIT: Duration = Duration::from_secs(5);
 
 /// The attached BEAM node, called over our hidden connection.
 #[derive(Clone, Debug)]
-pub(super) struct Beam {
+pub(crate) struct Beam {
     pub(super) node: Node,
-    pub(super) name: NodeName,
+    pub(crate) name: NodeName,
     /// Limits the number of dials that the node makes at once.
     pub(super) dials: Arc<Semaphore>,
     /// `None` if the release has no `erl_scan` or `erl_parse`.
@@ -35,8 +35,18 @@ pub(super) struct Beam {
 }
 
 impl Beam {
+    /// Any node that `caller` is connected to.
+    pub(crate) fn of(caller: &Node, node: &NodeName, programs: Option<Arc<Programs>>) -> Self {
+        Self {
+            node: caller.clone(),
+            name: node.clone(),
+            dials: Arc::new(Semaphore::new(1)),
+            programs,
+        }
+    }
+
     /// `net_kernel:connect_node/1`: whether the link exists now.
-    pub(super) async fn connect_node(&self, peer: &NodeName) -> Result<bool, MemberError> {
+    pub(crate) async fn connect_node(&self, peer: &NodeName) -> Result<bool, MemberError> {
         // The semaphore is never closed.
         let _dial = self
             .dials
@@ -118,13 +128,13 @@ impl Beam {
 
     /// `global:disconnect/0`: leaves the other nodes without tearing their links. Hidden links
     /// stay.
-    pub(super) async fn global_disconnect(&self) -> Result<(), MemberError> {
+    pub(crate) async fn global_disconnect(&self) -> Result<(), MemberError> {
         self.ask("global", "disconnect", vec![]).await.map(drop)
     }
 
     /// `global:disconnect/0` on a connected peer. It cuts the link for its answer, so a missing
     /// answer counts as success.
-    pub(super) async fn global_disconnect_at(&self, peer: &NodeName) -> Result<(), MemberError> {
+    pub(crate) async fn global_disconnect_at(&self, peer: &NodeName) -> Result<(), MemberError> {
         match self.relay(peer, "global", "disconnect", vec![]).await {
             Err(MemberError::Failed(why)) if why.contains("noconnection") => Ok(()),
             other => other.map(drop),
@@ -137,18 +147,8 @@ impl Beam {
         self.ask("erlang", "disconnect_node", peer).await.map(drop)
     }
 
-    /// Parses Erlang text into the abstract form that `erl_eval:exprs/2` needs.
-    pub(super) async fn parse(&self, text: &str) -> Result<Term, MemberError> {
-        let tokens = self
-            .ask("erl_scan", "string", vec![Term::string(text)])
-            .await?;
-        let tokens = second(&tokens).ok_or_else(|| unexpected("erl_scan:string/1", &tokens))?;
-        let forms = self.ask("erl_parse", "parse_exprs", vec![tokens]).await?;
-        second(&forms).ok_or_else(|| unexpected("erl_parse:parse_exprs/1", &forms))
-    }
-
     /// Writes to the environment of the application `trunkline`, which need not exist in the node.
-    pub(super) async fn set_env(&self, key: &'static str, value: Term) -> Result<(), MemberError> {
+    pub(crate) async fn set_env(&self, key: &'static str, value: Term) -> Result<(), MemberError> {
         let args = vec![Term::atom("trunkline"), Term::atom(key), value];
         self.ask("application", "set_env", args).await.map(drop)
     }
@@ -290,16 +290,11 @@ fn address(answer: &Term) -> Option<IpAddr> {
 }
 
 /// The second element of `{ok, Value}` and `{ok, Value, _}`.
-pub(super) fn second(answer: &Term) -> Option<Term> {
+pub(crate) fn second(answer: &Term) -> Option<Term> {
     match answer.as_tuple()? {
         [ok, value, ..] if ok.is_atom("ok") => Some(value.clone()),
         _ => None,
     }
-}
-
-fn unexpected(function: &str, answer: &Term) -> MemberError {
-    let answer: String = answer.to_string().chars().take(120).collect();
-    MemberError::Failed(format!("{function} there gave {answer}"))
 }
 
 fn failed(module: &'static str, function: &'static str, why: &RpcError) -> MemberError {
@@ -310,11 +305,11 @@ fn failed(module: &'static str, function: &'static str, why: &RpcError) -> Membe
 }
 
 /// A timeout argument for Erlang functions.
-pub(super) fn millis(limit: Duration) -> Term {
+pub(crate) fn millis(limit: Duration) -> Term {
     Term::from(i64::try_from(limit.as_millis()).unwrap_or(i64::MAX))
 }
 
-pub(super) fn name(node: &NodeName) -> Result<Term, MemberError> {
+pub(crate) fn name(node: &NodeName) -> Result<Term, MemberError> {
     match Atom::new(node.as_str()) {
         Ok(atom) => Ok(Term::from(atom)),
         Err(why) => Err(MemberError::Failed(format!("{node}: {why}"))),
@@ -322,7 +317,7 @@ pub(super) fn name(node: &NodeName) -> Result<Term, MemberError> {
 }
 
 /// Skips atoms that are not node names. `nonode@nohost` is one, `undefined` isn't.
-pub(super) fn node_names(answer: &Term) -> BTreeSet<NodeName> {
+pub(crate) fn node_names(answer: &Term) -> BTreeSet<NodeName> {
     let items = answer.as_list().unwrap_or_default().iter();
     items
         .filter_map(|item| item.as_atom()?.as_str().parse().ok())

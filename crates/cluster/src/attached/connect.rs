@@ -1,9 +1,5 @@
 //! Makes the attached node connect to a peer, and finds out why that failed.
 
-use std::pin::pin;
-use std::time::Duration;
-
-use tokio::time::sleep;
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
 use trunkline_proto::handshake::Greeting;
@@ -11,16 +7,12 @@ use trunkline_proto::{Creation, Flags, Reason, Step};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use super::beam::Beam;
-use super::joining::Joining;
 use super::{Session, membership};
 use crate::MemberError;
 use crate::own_name::probe;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
 pub(super) type Probing = ProbeConfig;
-
-/// How often a peer that can't join yet is probed, because it may be gone.
-const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
 /// First gets the peer's greeting. If `global` keeps the node's mesh complete, the peer then joins
 /// when the join will hold. Otherwise, and for a hidden peer, the node dials it, unless it has
@@ -46,8 +38,9 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         .ok()
         .and_then(|found| found.greeting.as_ref());
     let is_visible = greeting.is_some_and(visible);
-    if let (Some(joining), true) = (&session.joining, is_visible) {
-        attempt.result = join(joining, probing, target).await;
+    let joining = (session.joining.as_ref()).filter(|_| session.board.is_tested());
+    if let (Some(joining), Some(creation), true) = (joining, attempt.creation, is_visible) {
+        attempt.result = joining.join(probing, target, creation).await;
         // The agent connected to the peer itself.
         attempt.proved |= attempt.result.is_err();
         return attempt;
@@ -74,7 +67,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         // `net_kernel:allow/1` on the peer may allow the node and not its probe.
         Err(why @ Reason::NotAllowed { .. }) => Some(why),
         Err(reason) => {
-            if let Some(joining) = &session.joining {
+            if let Some(joining) = joining {
                 joining.unanswered();
             }
             return Attempt {
@@ -99,16 +92,6 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         Err(why) => Err(unanswered(&why)),
     };
     attempt
-}
-
-async fn join(joining: &Joining, probing: &Probing, target: Target) -> Result<(), Reason> {
-    let mut joined = pin!(joining.join(target.clone()));
-    loop {
-        tokio::select! {
-            result = &mut joined => return result,
-            () = sleep(PROBE_AGAIN) => run(probing, Depth::Greeting, &target).await.result.map(drop)?,
-        }
-    }
 }
 
 /// The peer greets us, but the node can't connect to it. Checks whether the peer has our cookie. If

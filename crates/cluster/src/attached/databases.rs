@@ -12,7 +12,7 @@ use crate::MemberError;
 /// Fails if a database with other running members needs `node`, which is the attached one or
 /// connected to it. The error names the database and these members. Mnesia must be asked before the
 /// node leaves, because afterwards it lists only itself.
-pub(super) async fn release(beam: &Beam, node: &NodeName) -> Result<(), MemberError> {
+pub(crate) async fn release(beam: &Beam, node: &NodeName) -> Result<(), MemberError> {
     let mnesia = mnesia_members(beam, node).await?;
     needs("Mnesia", mnesia, node)?;
     let ra = ra_members(beam, node).await?;

@@ -1,16 +1,15 @@
 //! The agent's own hidden nodes: one for each form of its name (see [`crate::own_name`]).
 
-use std::sync::Arc;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{Node, StartError, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
 
-use trunkline_node::{Node, Resolve, StartError, Target};
-use trunkline_proto::{NodeName, Reason};
-
-use super::{AttachConfig, AttachError};
+use super::membership::caller;
 use crate::own_name::{OwnName, old_form};
 
 /// Both nodes. The agent connects to any BEAM node with only one of them.
 #[derive(Clone, Debug)]
-pub(super) struct HiddenNodes {
+pub(crate) struct HiddenNodes {
     new: Node,
     /// Connects only to nodes that refuse the name of `new`.
     old: Node,
@@ -18,21 +17,32 @@ pub(super) struct HiddenNodes {
 }
 
 impl HiddenNodes {
-    pub(super) async fn start(
-        config: &AttachConfig,
-        resolver: &Arc<dyn Resolve>,
-    ) -> Result<Self, AttachError> {
-        let new = config.agent_name()?;
+    /// Starts both. `new` begins with `rem-trunkline-`.
+    pub(crate) async fn start(
+        new: NodeName,
+        cookie: &Cookie,
+        probing: &ProbeConfig,
+    ) -> Result<Self, StartError> {
         let old = old_form(&new).expect("the agent's name begins with rem-trunkline-");
+        // A second agent must not replace the first one.
+        let node = |name| caller(name, cookie.clone(), probing).respect_existing();
         Ok(Self {
-            new: start(new, config, resolver).await?,
-            old: start(old, config, resolver).await?,
-            epmd_port: config.epmd_port,
+            new: node(new).start().await?,
+            old: node(old).start().await?,
+            epmd_port: probing.epmd_port,
         })
     }
 
+    /// The node that is connected to `peer`, if one is.
+    pub(crate) fn towards(&self, peer: &NodeName) -> &Node {
+        match self.old.connection(peer) {
+            Some(_) => &self.old,
+            None => &self.new,
+        }
+    }
+
     /// Connects to `target` under the name that it allows. Returns the node that has the connection.
-    pub(super) async fn connect(&self, target: &Target) -> Result<&Node, Reason> {
+    pub(crate) async fn connect(&self, target: &Target) -> Result<&Node, Reason> {
         let mut name = OwnName::towards(self.new.name(), &target.name, self.epmd_port);
         loop {
             let is_new = name.get() == self.new.name();
@@ -49,23 +59,4 @@ impl HiddenNodes {
     pub(super) const fn both(&self) -> [&Node; 2] {
         [&self.new, &self.old]
     }
-}
-
-async fn start(
-    name: NodeName,
-    config: &AttachConfig,
-    resolver: &Arc<dyn Resolve>,
-) -> Result<Node, StartError> {
-    let mut node = Node::builder(name)
-        .cookie(config.cookie.clone())
-        .epmd_port(config.epmd_port)
-        // A second agent must not replace the first one.
-        .respect_existing()
-        // The session decides when to dial.
-        .auto_connect(false)
-        .resolver(Arc::clone(resolver));
-    if let Some(tls) = &config.tls {
-        node = node.tls(tls.clone());
-    }
-    node.start().await
 }

@@ -7,11 +7,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
 use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
-use trunkline_node::{Node, Target};
-use trunkline_proto::{NodeName, Reason};
+use trunkline_node::{Node, NodeBuilder, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
 use trunkline_reconcile::Membership;
 
 use super::beam::{ANSWER_LIMIT, Beam};
@@ -32,7 +31,7 @@ pub async fn set(
     node: &NodeName,
     membership: Membership,
 ) -> Result<BTreeSet<NodeName>, MemberError> {
-    let beam = beam(caller, node);
+    let beam = Beam::of(caller, node, None);
     if membership == Membership::Left {
         check_can_leave(&beam).await?;
     }
@@ -58,7 +57,7 @@ pub async fn set(
 /// # Errors
 /// Names the database (Mnesia, Ra, Khepri) and its other running members.
 pub async fn check_databases(caller: &Node, node: &NodeName) -> Result<(), MemberError> {
-    databases::release(&beam(caller, node), node).await
+    databases::release(&Beam::of(caller, node, None), node).await
 }
 
 async fn check_can_leave(beam: &Beam) -> Result<(), MemberError> {
@@ -76,7 +75,7 @@ async fn check_can_leave(beam: &Beam) -> Result<(), MemberError> {
 }
 
 /// The membership of a connected node. `None` if it doesn't answer.
-pub(super) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Option<Membership> {
+pub(crate) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Option<Membership> {
     let args = vec![Term::atom("trunkline"), Term::atom(KEY), Term::nil()];
     let stored = caller.erpc(node, "application", "get_env", args, limit);
     Some(parse(&stored.await.ok()?))
@@ -103,20 +102,25 @@ pub(crate) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result
 }
 
 async fn start_caller(me: NodeName, probing: &ProbeConfig) -> Option<Node> {
+    let caller = caller(me, probing.cookie.clone()?, probing);
+    caller.follow_tick_time(false).start().await.ok()
+}
+
+/// A hidden node that reaches peers as the probes do, and dials only when it is told to.
+pub(crate) fn caller(me: NodeName, cookie: Cookie, probing: &ProbeConfig) -> NodeBuilder<Cookie> {
     let mut caller = Node::builder(me)
-        .cookie(probing.cookie.clone()?)
+        .cookie(cookie)
         .epmd_port(probing.epmd_port)
         .resolver(Arc::clone(&probing.resolver))
         .connect_timeout(probing.timeout)
-        .auto_connect(false)
-        .follow_tick_time(false);
+        .auto_connect(false);
     if let Some(tls) = &probing.tls {
         caller = caller.tls(tls.clone());
     }
     if let Some(port) = probing.peer_port {
         caller = caller.peer_port(port);
     }
-    caller.start().await.ok()
+    caller
 }
 
 /// A node without a known order is joined.
@@ -124,13 +128,4 @@ pub(super) fn parse(stored: &Term) -> Membership {
     let mut orders = [Membership::Draining, Membership::Left].into_iter();
     let order = orders.find(|order| stored.is_atom(order.as_str()));
     order.unwrap_or_default()
-}
-
-fn beam(caller: &Node, node: &NodeName) -> Beam {
-    Beam {
-        node: caller.clone(),
-        name: node.clone(),
-        dials: Arc::new(Semaphore::new(1)),
-        programs: None,
-    }
 }

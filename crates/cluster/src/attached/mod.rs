@@ -3,17 +3,15 @@
 //! No module of ours is loaded into it. We connect under a fixed name, run one watcher process
 //! there (`watcher.rs`, `watching.rs`), and attach again whenever the connection is lost.
 
-mod beam;
+pub(crate) mod beam;
 mod config;
 mod connect;
 mod cookie;
-mod databases;
+pub(crate) mod databases;
 mod entry;
 mod environment;
-mod hidden_nodes;
-mod joining;
+pub(crate) mod hidden_nodes;
 pub mod membership;
-mod mesh;
 mod other_agent;
 mod resolver;
 mod sampler;
@@ -32,7 +30,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, StartError};
 use trunkline_proto::{NameError, NodeName, Reason, Step};
-use trunkline_reconcile::healing::Path;
+use trunkline_reconcile::healing::{Hold, Listing, Path};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -42,11 +40,11 @@ use self::cookie::AgentCookie;
 pub use self::cookie::ReadCookie;
 pub use self::environment::NodeEnvironment;
 use self::hidden_nodes::HiddenNodes;
-use self::joining::{BrokenPaths, Joining};
 use self::resolver::NodeResolver;
 pub use self::sampler::{Sample, Sampler};
+use crate::joining::{Board, Joining};
 use crate::own_name::old_form;
-use crate::{Member, MemberError, MemberEvent, MemberEvents};
+use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
 
 /// The attached node as a [`Member`]. Dropping it closes the connection, which does not affect the
 /// application.
@@ -54,7 +52,7 @@ pub struct Attached {
     name: NodeName,
     probing: ProbeConfig,
     session: Arc<RwLock<Option<Session>>>,
-    broken: BrokenPaths,
+    board: Arc<Board>,
     _stop: DropGuard,
 }
 
@@ -66,6 +64,7 @@ struct Session {
     cookie: Arc<AgentCookie>,
     /// Set if `global` keeps the node's mesh complete. Peers then join it through this.
     joining: Option<Joining>,
+    board: Arc<Board>,
 }
 
 impl Session {
@@ -110,10 +109,15 @@ impl Attached {
             tls: config.tls.clone(),
             ..ProbeConfig::new(config.probe_name()?)
         };
-        let nodes = HiddenNodes::start(&config, &resolver).await?;
+        // Targets carry the port of peers, which the node may give as another than its own.
+        let dialling = ProbeConfig {
+            peer_port: None,
+            ..probing.clone()
+        };
+        let nodes = HiddenNodes::start(config.agent_name()?, &config.cookie, &dialling).await?;
         let (events, received) = mpsc::unbounded_channel();
         let cookie = AgentCookie::new(config.cookie, cookie_source, nodes.clone(), events.clone());
-        let broken = BrokenPaths::default();
+        let board = Arc::default();
         let stop = CancellationToken::new();
         let keeper = session::Keeper {
             nodes,
@@ -125,7 +129,7 @@ impl Attached {
             probing: probing.clone(),
             cookie: Arc::new(cookie),
             session: Arc::clone(&session),
-            broken: Arc::clone(&broken),
+            board: Arc::clone(&board),
             events,
             reading: AtomicBool::new(false),
             noticed: Mutex::default(),
@@ -136,7 +140,7 @@ impl Attached {
             name: config.node,
             probing,
             session,
-            broken,
+            board,
             _stop: stop.drop_guard(),
         };
         Ok((attached, received))
@@ -280,8 +284,19 @@ impl Member for Attached {
     }
 
     fn broken_paths(&self) -> BTreeSet<Path> {
-        let broken = self.broken.read().unwrap_or_else(PoisonError::into_inner);
-        broken.clone()
+        self.board.broken()
+    }
+
+    fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        self.board.held_back()
+    }
+
+    fn set_listing(&self, listing: Listing) {
+        self.board.set_listing(listing);
+    }
+
+    fn set_joins(&self, joins: Joins) {
+        self.board.set_joins(joins);
     }
 
     fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {

@@ -10,7 +10,7 @@ use trunkline_proto::NodeName;
 
 use super::NodeEnvironment;
 use super::beam::{millis, name, node_names, second};
-use super::mesh::{bind, value};
+use crate::joining::{bind, value};
 
 const CALL_LIMIT: Duration = Duration::from_secs(3);
 
@@ -154,7 +154,9 @@ impl Route<'_> {
             return Ok(programs);
         }
         let figures = self.parse(include_str!("programs/figures.erl")).await?;
-        let relay = self.parse(include_str!("programs/relay.erl")).await?;
+        let relay = self
+            .parse(include_str!("../joining/programs/relay.erl"))
+            .await?;
         Ok(self.programs.get_or_init(|| [figures, relay]))
     }
 

@@ -19,10 +19,9 @@ use trunkline_proto::{Creation, Reason, Step};
 use super::beam::Beam;
 use super::cookie::AgentCookie;
 use super::hidden_nodes::HiddenNodes;
-use super::joining::{BrokenPaths, Joiner, Joining};
-use super::mesh::{Programs, Seen};
 use super::watching::{Refused, Watching};
 use super::{Session, other_agent, say};
+use crate::joining::{Board, Joiner, Joining, Own, Programs, Steps};
 use crate::own_name::probe;
 use crate::{MemberError, MemberEvent};
 
@@ -33,7 +32,7 @@ pub(super) struct Keeper {
     pub(super) probing: ProbeConfig,
     pub(super) cookie: Arc<AgentCookie>,
     pub(super) session: Arc<RwLock<Option<Session>>>,
-    pub(super) broken: BrokenPaths,
+    pub(super) board: Arc<Board>,
     pub(super) events: mpsc::UnboundedSender<MemberEvent>,
     /// Whether it was reported that the node can't push link changes.
     pub(super) reading: AtomicBool,
@@ -227,7 +226,7 @@ impl Keeper {
         let Ok(probing) = self.follow(&beam).await else {
             return ended;
         };
-        match Programs::read(&beam).await {
+        match Programs::parsed_by(node, &beam.name).await {
             Ok(programs) => beam.programs = Some(Arc::new(programs)),
             Err(MemberError::Detached) => return ended,
             Err(MemberError::Failed(why)) => {
@@ -259,6 +258,7 @@ impl Keeper {
             probing,
             cookie: Arc::clone(&self.cookie),
             joining: joining.clone(),
+            board: Arc::clone(&self.board),
         }));
         say(
             &self.events,
@@ -293,14 +293,17 @@ impl Keeper {
         let Some(programs) = &beam.programs else {
             return Ok(None);
         };
-        match programs.look(beam, &beam.name).await {
-            Ok(Seen::Whole(_)) => {}
-            Ok(Seen::Partial) | Err(MemberError::Failed(_)) => return Ok(None),
-            Err(gone) => return Err(gone),
+        let steps = Steps {
+            own: Own::Beam(beam.clone()),
+            hidden: self.nodes.clone(),
+            programs: Arc::clone(programs),
+        };
+        if !steps.is_whole().await? {
+            return Ok(None);
         }
-        let (events, broken) = (self.events.clone(), Arc::clone(&self.broken));
-        let joiner = Joiner::new(beam.clone(), Arc::clone(programs), events, broken);
-        Ok(Some(joiner))
+        let (joining, requests) = Joining::channel();
+        let (board, events) = (Arc::clone(&self.board), self.events.clone());
+        Ok(Some((Joiner::new(steps, board, requests, events), joining)))
     }
 
     /// Reports why we are not attached, once for each reason.

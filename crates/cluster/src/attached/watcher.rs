@@ -147,7 +147,7 @@ fn down_reason(info: &Term) -> String {
         .unwrap_or_else(|| "no reason given".to_owned())
 }
 
-/// Also in `programs/look.erl`.
+/// Also in `joining/programs/look.erl` and `joining/native.rs`.
 const REGISTERED: &str = "trunkline_agent";
 
 const MEMBERSHIP: &str = "trunkline_membership";

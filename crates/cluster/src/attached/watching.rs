@@ -13,10 +13,10 @@ use trunkline_etf::{Pid, Term};
 use trunkline_node::{Message, Node, Process, SendError, SpawnError};
 use trunkline_proto::NodeName;
 
-use super::joining::Joining;
 use super::watcher::{self, Seen};
 use super::{membership, say};
 use crate::MemberEvent;
+use crate::joining::Joining;
 
 /// Watches the links of the attached node.
 pub(super) struct Watching<'a> {

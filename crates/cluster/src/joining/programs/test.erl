@@ -17,7 +17,7 @@
         gen_tcp:close(Socket)
     end,
     Tries = [{Node, erpc:send_request(node(), fun() -> Try(Node) end)} || Node <- To],
-    End = erlang:monotonic_time(millisecond) + 4000,
+    End = erlang:monotonic_time(millisecond) + 3500,
     Left = fun() -> max(0, End - erlang:monotonic_time(millisecond)) end,
     [Node || {Node, Request} <- Tries, (catch erpc:receive_response(Request, Left())) =:= ok]
 end)().

@@ -1,0 +1,80 @@
+//! The log lines of joins, in the form `what · where · what to do`.
+
+use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
+
+use crate::{MemberError, MemberEvent};
+
+pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
+    Some(match event {
+        HealingEvent::Broken(paths) => MemberEvent::Alert(format!(
+            "{} can't connect, so that not all nodes can be in one cluster · {me} · open the distribution port and \
+             EPMD's (4369) between these hosts",
+            list(&paths),
+        )),
+        HealingEvent::Mended(paths) => {
+            MemberEvent::AlertOver(format!("{} can connect again · {me}", list(&paths)))
+        }
+        HealingEvent::DialsByItself(path) => MemberEvent::Alert(format!(
+            "the application connects this node by itself although {path} can't connect: OTP cuts links between \
+             other nodes each time · {me} · set -kernel dist_auto_connect never, or repair the path",
+        )),
+        HealingEvent::HeldBack(hold) => {
+            let line = format!("a join is held back: {hold} · {me} · {}", hold.fix());
+            match hold {
+                // These end by themselves, or follow from an alert.
+                Hold::Queued(_) | Hold::Silent(_) | Hold::Larger(_) => MemberEvent::Note(line),
+                _ => MemberEvent::Alert(line),
+            }
+        }
+        _ => return None,
+    })
+}
+
+pub(super) fn sent_off(
+    [visitor, peer]: [&NodeName; 2],
+    result: &Result<(), MemberError>,
+    me: &NodeName,
+) -> MemberEvent {
+    let what = format!(
+        "the visible node {visitor}, which no source lists and which can't connect to {peer}"
+    );
+    let fix = "start that node with -hidden";
+    MemberEvent::Alert(match result {
+        Ok(()) => format!("disconnected {what} · {me} · {fix}"),
+        Err(why) => format!("not disconnecting {what}: {why} · {me} · {fix}, or list it"),
+    })
+}
+
+pub(super) fn stayed_out(
+    visitor: &NodeName,
+    result: &Result<(), MemberError>,
+    me: &NodeName,
+) -> MemberEvent {
+    let cause = format!(
+        "OTP cuts links between members each time the unlisted visible node {visitor} connects"
+    );
+    let fix = "start that node with -hidden, or stop it";
+    MemberEvent::Alert(match result {
+        Ok(()) => format!("this node has left the others: {cause} · {me} · {fix}"),
+        Err(why) => format!("{cause}, and this node can't leave the others: {why} · {me} · {fix}"),
+    })
+}
+
+pub(super) fn dropped(node: &NodeName, me: &NodeName) -> MemberEvent {
+    MemberEvent::Note(format!(
+        "disconnected {node} on all members: it is not listed, and its host answers none of them · {me}"
+    ))
+}
+
+/// At most this many paths are named. The status has all of them.
+const SHOWN: usize = 4;
+
+fn list(paths: &[Path]) -> String {
+    let shown: Vec<_> = paths.iter().take(SHOWN).map(ToString::to_string).collect();
+    let shown = shown.join(", ");
+    match paths.len().saturating_sub(SHOWN) {
+        0 => shown,
+        more => format!("{shown}, and {more} more pairs"),
+    }
+}

@@ -1,0 +1,84 @@
+//! Drives [`Healing`](trunkline_reconcile::healing::Healing) for a member whose mesh `global` keeps
+//! complete.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `request` | how a member hands peers and link events to the joiner |
+//! | `joiner` | the task: feeds the machine, and starts what it asks for |
+//! | `steps` | what it asks for: look, test, claim, dial, send off, drop |
+//! | `programs` | runs a step on a node: as Erlang text on a BEAM, as a function on a Rust node |
+//! | `native` | these functions of a Rust node |
+//! | `terms` | what agents write for each other |
+//! | `log` | the machine's events as log lines |
+
+mod joiner;
+mod log;
+mod native;
+mod programs;
+mod request;
+mod steps;
+mod terms;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::{Hold, Listing, Path};
+
+pub(crate) use joiner::Joiner;
+pub(crate) use native::Native;
+pub(crate) use programs::{Programs, bind, value};
+pub(crate) use request::Joining;
+pub(crate) use steps::{Own, Steps};
+
+use crate::cluster::lock;
+
+/// How a member is connected to the peers that it lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Joins {
+    /// Two meshes are joined only when every node of one reaches every node of the other.
+    #[default]
+    Tested,
+    /// Each listed peer is dialled without a test, as libcluster does.
+    Direct,
+}
+
+/// What a member and its joiner tell each other. It outlives the joiner.
+#[derive(Debug, Default)]
+pub(crate) struct Board {
+    joins: watch::Sender<Joins>,
+    /// The last listing, and when it was taken.
+    listing: watch::Sender<Option<(Listing, Instant)>>,
+    broken: Mutex<BTreeSet<Path>>,
+    held_back: Mutex<BTreeMap<NodeName, Hold>>,
+}
+
+impl Board {
+    pub(crate) fn is_tested(&self) -> bool {
+        *self.joins.borrow() == Joins::Tested
+    }
+
+    pub(crate) fn set_joins(&self, joins: Joins) {
+        self.joins.send_replace(joins);
+    }
+
+    pub(crate) fn set_listing(&self, listing: Listing) {
+        self.listing.send_replace(Some((listing, Instant::now())));
+    }
+
+    pub(crate) fn broken(&self) -> BTreeSet<Path> {
+        lock(&self.broken).clone()
+    }
+
+    pub(crate) fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        lock(&self.held_back).clone()
+    }
+
+    fn show(&self, broken: &BTreeSet<Path>, held_back: &BTreeMap<NodeName, Hold>) {
+        lock(&self.broken).clone_from(broken);
+        lock(&self.held_back).clone_from(held_back);
+    }
+}

@@ -1,0 +1,230 @@
+//! The programs as functions of a Rust node. Each has the arguments and the value of its Erlang text
+//! in `programs/`.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
+use trunkline_etf::{Term, atom, term};
+use trunkline_node::probe::{Depth, ProbeConfig, probe};
+use trunkline_node::{Exception, Node, Process, RpcError, Target};
+use trunkline_proto::{NodeName, Reason};
+
+use super::programs::MODULE;
+use super::steps::names;
+use crate::attached::beam::{name, node_names};
+use crate::cluster::lock;
+
+/// The same limits as in the Erlang texts.
+const SILENT_AFTER: Duration = Duration::from_secs(1);
+const CONNECT_LIMIT: Duration = Duration::from_millis(1500);
+const CLAIM_LASTS: Duration = Duration::from_secs(10);
+
+const FUNCTIONS: [&str; 8] = [
+    "look",
+    "found",
+    "test",
+    "claim",
+    "dial",
+    "knock",
+    "disconnect",
+    "relay",
+];
+
+/// A Rust node that takes part in joins, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Native {
+    pub(super) node: Node,
+    probing: ProbeConfig,
+    /// The addresses and ports that sources gave for waiting peers.
+    targets: Mutex<BTreeMap<NodeName, Target>>,
+    found: Mutex<Term>,
+    /// The agent, its nodes and the expiry of each claim, the oldest first.
+    claims: Mutex<Vec<(Term, Term, Instant)>>,
+    /// Its name tells other agents that this node has one.
+    _agent: Process,
+}
+
+impl Native {
+    /// Exports the functions.
+    pub(crate) fn serve(node: Node, probing: ProbeConfig) -> Arc<Self> {
+        let agent = node.process();
+        agent.register(&atom!("trunkline_agent"));
+        let native = Arc::new(Self {
+            node,
+            probing,
+            targets: Mutex::default(),
+            found: Mutex::new(Term::nil()),
+            claims: Mutex::default(),
+            _agent: agent,
+        });
+        for function in FUNCTIONS {
+            // A handler that held the node would keep it running.
+            let weak = Arc::downgrade(&native);
+            native.node.export(MODULE, function, move |args, _| {
+                let native = weak.upgrade();
+                async move {
+                    let value = match native {
+                        Some(native) => native.call(function, &args).await,
+                        None => None,
+                    };
+                    value.ok_or_else(|| Exception::Error(term!(undef)))
+                }
+            });
+        }
+        native
+    }
+
+    pub(super) fn set_found(&self, found: Term) {
+        *lock(&self.found) = found;
+    }
+
+    pub(super) fn set_targets<'a>(&self, targets: impl Iterator<Item = &'a Target>) {
+        *lock(&self.targets) = targets.map(|it| (it.name.clone(), it.clone())).collect();
+    }
+
+    pub(super) async fn connect(&self, peer: &Target) -> Result<(), Reason> {
+        let connected = self.node.connect(peer).await;
+        connected.map(drop).map_err(|error| error.into_reason())
+    }
+
+    /// `None` for arguments of another form.
+    async fn call(&self, function: &str, args: &[Term]) -> Option<Term> {
+        let node = |node: &Term| node.as_atom()?.as_str().parse().ok();
+        Some(match (function, args) {
+            ("look", []) => self.look().await,
+            ("found", []) => lock(&self.found).clone(),
+            ("test", [to]) => self.select(to, |peer| self.opens(peer)).await,
+            ("dial", [to]) => self.select(to, |peer| self.dials(peer)).await,
+            ("claim", [agent, nodes]) => self.claim(agent, nodes),
+            ("knock", [peer]) => self.knock(&node(peer)?).await.into(),
+            ("disconnect", [peer]) => {
+                self.node.disconnect(&node(peer)?);
+                true.into()
+            }
+            ("relay", [at, module, function, args, limit]) => {
+                let (module, function) = (module.as_atom()?.as_str(), function.as_atom()?.as_str());
+                let (args, limit) = (
+                    args.as_list()?.to_vec(),
+                    Duration::from_millis(limit.as_u64()?),
+                );
+                match self
+                    .relay(&node(at)?, (module, function, args), limit)
+                    .await
+                {
+                    Ok(value) => term!({ok, (value)}),
+                    Err(RpcError::Disconnected | RpcError::Timeout) => term!({error, noconnection}),
+                    Err(RpcError::Error { reason, .. }) => term!({failed, (reason)}),
+                    Err(_) => term!({failed, notsup}),
+                }
+            }
+            _ => return None,
+        })
+    }
+
+    async fn look(&self) -> Term {
+        let mut nodes = self.node.list();
+        nodes.push(self.node.name().clone());
+        let ask = async |node| {
+            let found = timeout(SILENT_AFTER, self.ask(node)).await.ok()??;
+            Some(Term::tuple([name(node).ok()?, found]))
+        };
+        let answers = join_all(nodes.iter().map(ask)).await.into_iter().flatten();
+        Term::tuple([true.into(), names(&nodes), Term::list(answers)])
+    }
+
+    /// What the agent of a member found, or `none`. `None` if the member doesn't answer.
+    async fn ask(&self, node: &NodeName) -> Option<Term> {
+        let call = |call| self.relay(node, call, SILENT_AFTER);
+        let agent = call(("erlang", "whereis", vec![term!(trunkline_agent)]));
+        let key = vec![term!(trunkline), term!(found), Term::nil()];
+        match tokio::join!(agent, call(("application", "get_env", key))) {
+            (Err(RpcError::Disconnected | RpcError::Timeout), _) => None,
+            (Ok(agent), found) if agent.as_pid().is_some() => match found {
+                Ok(found) => Some(found),
+                Err(_) => call((MODULE, "found", vec![])).await.ok(),
+            },
+            _ => Some(term!(none)),
+        }
+    }
+
+    async fn relay(
+        &self,
+        at: &NodeName,
+        (module, function, args): (&str, &str, Vec<Term>),
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        // Without a connection `erpc` would dial.
+        if at != self.node.name() && self.node.connection(at).is_none() {
+            return Err(RpcError::Disconnected);
+        }
+        self.node.erpc(at, module, function, args, limit).await
+    }
+
+    /// The nodes in the list `to` for which `works` gives true.
+    async fn select<F: Future<Output = bool>>(
+        &self,
+        to: &Term,
+        works: impl Fn(Target) -> F,
+    ) -> Term {
+        let to = node_names(to);
+        let results = join_all(to.iter().map(|node| works(self.target(node)))).await;
+        let passed = to.iter().zip(results).filter(|(_, works)| *works);
+        names(passed.map(|(node, _)| node))
+    }
+
+    fn target(&self, node: &NodeName) -> Target {
+        let known = lock(&self.targets).get(node).cloned();
+        known.unwrap_or_else(|| Target::new(node.clone()))
+    }
+
+    async fn opens(&self, peer: Target) -> bool {
+        let config = ProbeConfig {
+            depth: Depth::Port,
+            timeout: CONNECT_LIMIT,
+            ..self.probing.clone()
+        };
+        probe(&config, &peer).await.result.is_ok()
+    }
+
+    async fn dials(&self, peer: Target) -> bool {
+        self.connect(&peer).await.is_ok()
+    }
+
+    fn claim(&self, agent: &Term, nodes: &Term) -> Term {
+        let (mut claims, now) = (lock(&self.claims), Instant::now());
+        claims.retain(|(.., until)| *until > now);
+        let place = claims
+            .iter()
+            .take_while(|(other, ..)| other != agent)
+            .count();
+        let earlier = Term::list(claims.iter().take(place).map(|(_, nodes, _)| nodes.clone()));
+        claims.retain(|(other, ..)| other != agent);
+        if nodes.as_list().is_some_and(|nodes| !nodes.is_empty()) {
+            claims.insert(place, (agent.clone(), nodes.clone(), now + CLAIM_LASTS));
+        }
+        earlier
+    }
+
+    async fn knock(&self, peer: &NodeName) -> bool {
+        let ips = match peer.ip() {
+            Some(ip) => vec![ip],
+            None => (self.probing.resolver.resolve(peer.host()).await).unwrap_or_default(),
+        };
+        let port = self.probing.peer_port.unwrap_or(self.probing.epmd_port);
+        let answers = async |ip| match timeout(CONNECT_LIMIT, TcpStream::connect((ip, port))).await
+        {
+            Ok(Ok(_)) => true,
+            Ok(Err(why)) => !matches!(
+                why.kind(),
+                ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable
+            ),
+            Err(_) => false,
+        };
+        ips.is_empty() || join_all(ips.into_iter().map(answers)).await.contains(&true)
+    }
+}

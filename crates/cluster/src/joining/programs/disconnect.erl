@@ -1,0 +1,2 @@
+%% Ends this node's link to `Node`.
+erlang:disconnect_node(Node).

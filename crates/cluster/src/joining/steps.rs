@@ -1,0 +1,262 @@
+//! Carries out what [`Healing`](trunkline_reconcile::healing::Healing) asks for.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline_etf::Term;
+use trunkline_node::{Node, Target};
+use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_reconcile::Membership;
+use trunkline_reconcile::healing::{Claims, Path};
+
+use super::native::Native;
+use super::programs::{Program, Programs, Route};
+use super::request::{Greeted, closed};
+use super::terms::{Seen, binary_name, parse_claims, parse_look};
+use crate::MemberError;
+use crate::attached::beam::{Beam, name, node_names};
+use crate::attached::hidden_nodes::HiddenNodes;
+use crate::attached::{databases, membership};
+
+/// The time limits of the programs. The timeouts in their texts are shorter.
+const LOOK_LIMIT: Duration = Duration::from_secs(8);
+const TEST_LIMIT: Duration = Duration::from_secs(5);
+const CLAIM_LIMIT: Duration = Duration::from_secs(2);
+const DIAL_LIMIT: Duration = Duration::from_secs(20);
+
+/// A node tests at most this many others at once. Each test takes two sockets.
+const TESTED: usize = 64;
+
+/// Our own node.
+#[derive(Clone, Debug)]
+pub(crate) enum Own {
+    Beam(Beam),
+    Rust(Arc<Native>),
+}
+
+/// Our own node, and the means to ask others.
+#[derive(Clone, Debug)]
+pub(crate) struct Steps {
+    pub(crate) own: Own,
+    /// Connects to peers that our node has no link to.
+    pub(crate) hidden: HiddenNodes,
+    pub(crate) programs: Arc<Programs>,
+}
+
+impl Steps {
+    pub(super) fn me(&self) -> &NodeName {
+        match &self.own {
+            Own::Beam(beam) => &beam.name,
+            Own::Rust(native) => native.node.name(),
+        }
+    }
+
+    /// Whether `global` keeps the mesh of our node complete, and the node can run our programs.
+    pub(crate) async fn is_whole(&self) -> Result<bool, MemberError> {
+        Ok(self.read(self.me()).await? != Seen::Partial)
+    }
+
+    /// Reads the mesh of our own node or of a peer. Connects to the peer first.
+    pub(super) async fn look(
+        &self,
+        node: &NodeName,
+        peer: Option<Greeted>,
+    ) -> Result<Seen, Reason> {
+        let step = Step::Connect;
+        let Some(peer) = peer else {
+            return self.read(node).await.map_err(|_| Reason::Timeout { step });
+        };
+        let caller = self.hidden.connect(&peer.target).await?;
+        // The engine decides whether another incarnation is wanted too.
+        if caller.connection(node).map(|it| it.creation) != Some(peer.creation) {
+            return Err(Reason::Closed { step });
+        }
+        let membership = membership::read(caller, node, LOOK_LIMIT);
+        match tokio::join!(membership, self.read(node)) {
+            (Some(Membership::Left), _) => Err(Reason::Left),
+            (_, seen) => seen.map_err(|_| Reason::Timeout { step }),
+        }
+    }
+
+    async fn read(&self, node: &NodeName) -> Result<Seen, MemberError> {
+        let look = (&self.programs.look, vec![]);
+        match self.run([node, node], look, LOOK_LIMIT).await {
+            Ok(answer) => Ok(parse_look(&answer, self.me()).unwrap_or(Seen::Partial)),
+            // The node can't run our programs, so nothing can be tested there.
+            Err(MemberError::Failed(_)) => Ok(Seen::Partial),
+            Err(gone) => Err(gone),
+        }
+    }
+
+    /// The nodes in `to` that a node can open a connection to. `None` if it doesn't report.
+    pub(super) async fn test(
+        &self,
+        from: Route<'_>,
+        to: &[NodeName],
+    ) -> Option<BTreeSet<NodeName>> {
+        let mut reached = BTreeSet::new();
+        for to in to.chunks(TESTED) {
+            let test = (&self.programs.test, vec![names(to)]);
+            match self.run(from, test, TEST_LIMIT).await {
+                Ok(answer) => reached.extend(node_names(&answer)),
+                // The node can't run programs. If a path is broken, its dial shows that.
+                Err(MemberError::Failed(_)) => reached.extend(to.iter().cloned()),
+                Err(MemberError::Detached) => return None,
+            }
+        }
+        Some(reached)
+    }
+
+    /// Writes our claim into the queue of a node, and reads the links of the node that is asked.
+    pub(super) async fn claim(&self, at: Route<'_>, nodes: &BTreeSet<NodeName>) -> Option<Claims> {
+        let mut claims = Claims::default();
+        match self.write_claim(at, nodes).await {
+            Ok(earlier) => claims.earlier = parse_claims(&earlier),
+            // The node can't keep a queue.
+            Err(MemberError::Failed(_)) => {}
+            Err(MemberError::Detached) => return None,
+        }
+        let [via, _] = at;
+        let links = (self.caller(via)).erpc(via, "erlang", "nodes", vec![], CLAIM_LIMIT);
+        claims.nodes = node_names(&links.await.ok()?);
+        claims.nodes.insert(via.clone());
+        Some(claims)
+    }
+
+    pub(super) async fn release(&self, at: Route<'_>) {
+        // A claim that stays expires.
+        self.write_claim(at, &BTreeSet::new()).await.ok();
+    }
+
+    async fn write_claim(
+        &self,
+        at: Route<'_>,
+        nodes: &BTreeSet<NodeName>,
+    ) -> Result<Term, MemberError> {
+        let nodes = Term::list(nodes.iter().map(binary_name));
+        let claim = (&self.programs.claim, vec![binary_name(self.me()), nodes]);
+        self.run(at, claim, CLAIM_LIMIT).await
+    }
+
+    /// Connects a node to each in `to`. Returns which of these links exist afterwards; `None` if it
+    /// doesn't report.
+    pub(super) async fn dial(
+        &self,
+        from: Route<'_>,
+        to: &[NodeName],
+    ) -> Option<BTreeSet<NodeName>> {
+        let dial = (&self.programs.dial, vec![names(to)]);
+        Some(node_names(&self.run(from, dial, DIAL_LIMIT).await.ok()?))
+    }
+
+    /// Connects our node to a peer without a test.
+    pub(super) async fn connect(&self, peer: &Target) -> Result<(), Reason> {
+        match &self.own {
+            Own::Beam(beam) if beam.connect_node(&peer.name).await == Ok(true) => Ok(()),
+            Own::Beam(_) => closed(),
+            Own::Rust(native) => native.connect(peer).await,
+        }
+    }
+
+    /// Whether both ends of `path` say which cookie they have for the other, and these differ.
+    pub(super) async fn cookies_differ(&self, path: &Path, vias: &[NodeName; 2]) -> bool {
+        let salt = Term::binary(rand::random::<[u8; 16]>().to_vec());
+        let digest = async |at, peer| {
+            let cookie = (&self.programs.cookie, vec![name(peer).ok()?, salt.clone()]);
+            self.run(at, cookie, TEST_LIMIT).await.ok()
+        };
+        let (one, other) = path.ends();
+        let digests = tokio::join!(
+            digest([&vias[0], one], other),
+            digest([&vias[1], other], one)
+        );
+        matches!(digests, (Some(one), Some(other)) if one != other)
+    }
+
+    /// Makes a visitor leave its mesh, unless a database needs it there.
+    pub(super) async fn send_off(&self, [via, visitor]: Route<'_>) -> Result<(), MemberError> {
+        let beam = Beam::of(self.caller(via), via, Some(Arc::clone(&self.programs)));
+        databases::release(&beam, visitor).await?;
+        beam.global_disconnect_at(visitor).await
+    }
+
+    /// Makes our own node leave its mesh, unless a database needs it there.
+    pub(super) async fn stay_out(&self) -> Result<(), MemberError> {
+        match &self.own {
+            Own::Beam(beam) => {
+                databases::release(beam, &beam.name).await?;
+                beam.global_disconnect().await
+            }
+            Own::Rust(native) => {
+                native.node.global().disconnect().await;
+                Ok(())
+            }
+        }
+    }
+
+    /// Has all `members` disconnect `node`, if its host answers none of them. Returns whether they did.
+    pub(super) async fn drop_if_dead(
+        &self,
+        via: &NodeName,
+        members: &[NodeName],
+        node: &NodeName,
+    ) -> bool {
+        let Ok(node) = name(node) else {
+            return false;
+        };
+        let on_all = async |program| {
+            let run = |at| self.run([via, at], (program, vec![node.clone()]), TEST_LIMIT);
+            join_all(members.iter().map(run)).await
+        };
+        let answers = on_all(&self.programs.knock).await;
+        let mut answers = answers.iter().flatten().peekable();
+        let is_dead = answers.peek().is_some() && answers.all(|it| it.is_atom("false"));
+        if is_dead {
+            on_all(&self.programs.disconnect).await;
+        }
+        is_dead
+    }
+
+    /// Stores the paths that our agent knows as broken, and what it found itself. `trunkline nodes`
+    /// reads the first, other agents the second.
+    pub(super) async fn publish(&self, broken: Term, found: Term) {
+        match &self.own {
+            Own::Beam(beam) => {
+                // The next change writes both again.
+                beam.set_env("broken", broken).await.ok();
+                beam.set_env("found", found).await.ok();
+            }
+            Own::Rust(native) => native.set_found(found),
+        }
+    }
+
+    /// Closes the hidden connection to a peer.
+    pub(super) fn disconnect(&self, peer: &NodeName) {
+        self.hidden.towards(peer).disconnect(peer);
+    }
+
+    async fn run(
+        &self,
+        route: Route<'_>,
+        program: (&Program, Vec<Term>),
+        limit: Duration,
+    ) -> Result<Term, MemberError> {
+        let [via, _] = route;
+        (self.programs.run(self.caller(via), route, program, limit)).await
+    }
+
+    /// The node that can call `via`. A Rust node calls itself.
+    fn caller(&self, via: &NodeName) -> &Node {
+        match &self.own {
+            Own::Rust(native) if native.node.name() == via => &native.node,
+            _ => self.hidden.towards(via),
+        }
+    }
+}
+
+/// Every node name fits into an atom.
+pub(super) fn names<'a>(nodes: impl IntoIterator<Item = &'a NodeName>) -> Term {
+    Term::list(nodes.into_iter().filter_map(|node| name(node).ok()))
+}
