@@ -182,18 +182,28 @@ fn status_shows_why_a_topology_is_off() {
 }
 
 #[test]
-fn exposed_address_requires_the_token() {
+fn exposed_address_requires_the_token_except_for_the_codes_of_health_checks() {
     let port = free_port();
     let home = home(&format!(
         "[admin]\nlisten = '0.0.0.0:{port}'\ntoken = {{ env = 'ADMIN_TOKEN' }}"
     ));
     let _agent = Running::start(&mut run_in(&home, free_port()));
     until_healthy(port, "");
-    let said = |headers: &str| get(port, "/healthz", headers).unwrap();
+    let said = |headers: &str| get(port, "/api/v1/status", headers).unwrap();
     assert!(said("").starts_with("HTTP/1.0 401 Unauthorized"));
     assert!(said("Authorization: Bearer other\r\n").starts_with("HTTP/1.0 401"));
     let bearer = format!("Authorization: Bearer {TOKEN}\r\n");
-    assert_eq!(said(&bearer), "HTTP/1.0 200 OK: ok");
+    assert!(said(&bearer).starts_with("HTTP/1.0 200 OK: {"));
+
+    let said = |path, headers| get(port, path, headers).unwrap();
+    let unready = "HTTP/1.0 503 Service Unavailable: ";
+    for headers in ["", "Authorization: Bearer other\r\n"] {
+        assert_eq!(said("/healthz", headers), "HTTP/1.0 200 OK: ");
+        assert_eq!(said("/readyz", headers), unready);
+        assert!(said("/metrics", headers).starts_with("HTTP/1.0 401"));
+    }
+    assert_eq!(said("/healthz", &bearer), "HTTP/1.0 200 OK: ok");
+    assert_eq!(said("/readyz", &bearer), format!("{unready}0 of 1 nodes"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Access control of the admin address. On loopback it checks `Host` and `Origin`, so that no web page
-//! reaches the agent by DNS rebinding. On other addresses it requires the token.
+//! reaches the agent by DNS rebinding. On other addresses it requires the token. `/healthz` and `/readyz`
+//! give their status code without it, because a kubelet or a load balancer has none.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -36,7 +37,7 @@ impl Guard {
 
     /// Whether the request reads a file of the page, or reads within a session.
     fn needs_no_token(&self, request: &Request) -> bool {
-        matches!(*request.method(), Method::GET | Method::HEAD)
+        only_reads(request)
             && (page::files::contains(request.uri().path())
                 || self.sessions.admits(request.headers()))
     }
@@ -84,6 +85,10 @@ pub(super) async fn check(
     if code == StatusCode::UNAUTHORIZED && guard.needs_no_token(&request) {
         return next.run(request).await;
     }
+    if code == StatusCode::UNAUTHORIZED && is_health_check(&request) {
+        // The text of `/readyz` names nodes.
+        return next.run(request).await.status().into_response();
+    }
     let mut response = (code, Json(json!({ "error": what }))).into_response();
     if code == StatusCode::UNAUTHORIZED {
         let scheme = header::HeaderValue::from_static("Bearer");
@@ -92,6 +97,14 @@ pub(super) async fn check(
             .insert(header::WWW_AUTHENTICATE, scheme);
     }
     response
+}
+
+fn only_reads(request: &Request) -> bool {
+    matches!(*request.method(), Method::GET | Method::HEAD)
+}
+
+fn is_health_check(request: &Request) -> bool {
+    only_reads(request) && matches!(request.uri().path(), "/healthz" | "/readyz")
 }
 
 /// Whether every value of `name` is a loopback host. A request without the header passes unless it is
