@@ -26,6 +26,8 @@ pub mod admin;
 pub mod caller;
 pub mod config;
 mod cookie;
+#[doc(hidden)]
+pub mod dropped_lines;
 pub mod erl_flags;
 mod error;
 mod hooks;
@@ -36,6 +38,7 @@ mod live_status;
 pub mod look;
 mod metrics;
 pub mod name;
+mod optional;
 mod own_node;
 mod page;
 pub mod registered;

@@ -20,6 +20,7 @@ use trunkline_reconcile::Config;
 use crate::config::{AdminOptions, AgentConfig, ConfigError, HookOptions, TopologyOptions};
 use crate::identity;
 use crate::live_status::LiveStatus;
+use crate::optional::IfMissing;
 
 /// Reloads the configuration, one reload at a time.
 #[derive(Debug)]
@@ -27,6 +28,7 @@ pub(crate) struct Reloader {
     env: Env,
     cluster: Cluster,
     attached: Option<NodeEnvironment>,
+    if_missing: IfMissing,
     status: Arc<LiveStatus>,
     hooks: watch::Sender<HookOptions>,
     running: Mutex<Running>,
@@ -98,6 +100,7 @@ impl Reloader {
         env: &Env,
         cluster: Cluster,
         attached: Option<NodeEnvironment>,
+        if_missing: IfMissing,
         status: Arc<LiveStatus>,
     ) -> Self {
         let hooks = watch::Sender::new(config.hooks.clone());
@@ -112,6 +115,7 @@ impl Reloader {
             env: env.clone(),
             cluster,
             attached,
+            if_missing,
             status,
             hooks,
             running: Mutex::new(running),
@@ -153,7 +157,7 @@ impl Reloader {
 
     async fn apply(&self, running: &mut Running) -> Result<Reloaded, ConfigError> {
         let new = AgentConfig::load(running.config.file.as_deref(), &self.env)?;
-        new.check_hooks()?;
+        self.if_missing.check_hooks(&new)?;
         let mut built = new.build(&identity::build_cx(&self.env)?)?;
         let topologies = fingerprints(&new, &running.hasher);
         let mut reloaded = difference(&running.topologies, &topologies);

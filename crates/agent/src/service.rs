@@ -4,7 +4,6 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
-use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -21,6 +20,7 @@ use crate::hosts::HostResolver;
 use crate::identity::{self, Identity};
 use crate::live_status::{LiveStatus, strategies};
 use crate::metrics::LinkCounters;
+use crate::optional::{IfMissing, bind_admin_later};
 use crate::own_node::OwnNode;
 use crate::reload::{self, Reloaded, Reloader};
 use crate::socket::{self, Claim, Folders, Secrets};
@@ -56,8 +56,33 @@ impl Agent {
         cookie: FoundCookie,
         env: &Env,
     ) -> Result<Self, AgentError> {
+        Self::start_with(config, identity, cookie, env, IfMissing::Fail).await
+    }
+
+    /// As [`start`](Self::start), for an application that starts only afterwards. A webhook whose URL
+    /// can't be read and an admin address that is taken are only warnings. The agent takes the address
+    /// when it becomes free.
+    ///
+    /// # Errors
+    /// A bad option, or another agent of the same node.
+    pub async fn start_before_application(
+        config: AgentConfig,
+        identity: Identity,
+        cookie: FoundCookie,
+        env: &Env,
+    ) -> Result<Self, AgentError> {
+        Self::start_with(config, identity, cookie, env, IfMissing::Warn).await
+    }
+
+    async fn start_with(
+        config: AgentConfig,
+        identity: Identity,
+        cookie: FoundCookie,
+        env: &Env,
+        if_missing: IfMissing,
+    ) -> Result<Self, AgentError> {
         let epmd_port = identity::epmd_port(env)?;
-        config.check_hooks()?;
+        if_missing.check_hooks(&config)?;
         let topologies = config.build(&identity::build_cx(env)?)?;
         let folders = Folders::new(env.path("XDG_RUNTIME_DIR"));
         let (tls, tls_files) = crate::tls::of_node(&config.node, &config.flags)?.unzip();
@@ -65,10 +90,11 @@ impl Agent {
         if let Err(error) = &unix {
             warn_of_missing_socket(error, &folders);
         }
-        let tcp = admin::bind(config.admin.listen).await?;
+        let listen = config.admin.listen;
+        let tcp = if_missing.bind_admin(listen).await?;
         let cookie_source = cookie.source.to_string();
         let cookie = Arc::new(NodeCookie::new(cookie));
-        log_start(&config, env, &identity, &topologies, &tcp);
+        log_start(&config, env, &identity, &topologies, tcp.as_ref());
 
         let port = config.node.port.or_else(|| port_in_flags(&config));
         if tls.is_none() && port.is_none() && epmd_port == trunkline_proto::epmd::DEFAULT_PORT {
@@ -113,13 +139,14 @@ impl Agent {
         }
         let page = crate::page::start(&status, node.sampler(), &mut servers, &stop);
         let view = Arc::clone(&status) as Arc<dyn View>;
-        let guard = guard(&tcp, &config.admin)?;
+        let guard = guard(&config.admin);
         let has_token = config.admin.token.is_some();
         let reloader = Reloader::new(
             config,
             env,
             cluster.clone(),
             node.attached(),
+            if_missing,
             Arc::clone(&status),
         );
         let reloader = Arc::new(reloader);
@@ -133,8 +160,17 @@ impl Agent {
         } else {
             page
         };
-        let tcp = admin::serve(tcp, Arc::clone(&view), tcp_routes, guard, stop.clone());
-        servers.spawn(log_failure("the admin address", tcp));
+        let (tcp_view, tcp_stop) = (Arc::clone(&view), stop.clone());
+        servers.spawn(log_failure("the admin address", async move {
+            let tcp = match tcp {
+                None => tcp_stop.run_until_cancelled(bind_admin_later(listen)).await,
+                bound => bound,
+            };
+            match tcp {
+                Some(tcp) => admin::serve(tcp, tcp_view, tcp_routes, guard, tcp_stop).await,
+                None => Ok(()),
+            }
+        }));
         if let Ok(unix) = unix {
             let cookie = move || cookie.current();
             let secrets = Secrets { cookie, tls_files };
@@ -282,14 +318,11 @@ pub fn no_cookie() -> ConfigError {
     )
 }
 
-fn guard(listener: &TcpListener, admin: &AdminOptions) -> Result<Guard, AgentError> {
-    let addr = listener.local_addr().map_err(|error| {
-        let cure = "report this";
-        AgentError::operation(error.to_string(), "[admin] listen", cure)
-    })?;
+fn guard(admin: &AdminOptions) -> Guard {
+    let addr = admin.listen.unwrap_or(admin::DEFAULT_LISTEN);
     let secret_token = admin.token.as_ref();
     let secret_token = secret_token.map(|text| Zeroizing::new(text.expose().as_bytes().to_vec()));
-    Ok(Guard::new(addr.ip(), secret_token))
+    Guard::new(addr.ip(), secret_token)
 }
 
 async fn log_failure(what: &str, server: impl Future<Output = std::io::Result<()>>) {

@@ -17,7 +17,7 @@ pub(crate) fn log_start(
     env: &Env,
     identity: &Identity,
     topologies: &[Topology],
-    admin: &TcpListener,
+    admin: Option<&TcpListener>,
 ) {
     let (node, source) = (&identity.node, &identity.source);
     tracing::info!("serving {node}, named by {source}");
@@ -34,10 +34,17 @@ pub(crate) fn log_start(
             Some(why) => tracing::info!("topology {name} ({strategy}) is off, because {why}"),
         }
     }
+    if let Some(admin) = admin {
+        log_admin(admin);
+    }
+    warn_of_unknown_name(&names, identity);
+}
+
+/// Logs the admin address.
+pub(crate) fn log_admin(admin: &TcpListener) {
     if let Ok(addr) = admin.local_addr() {
         tracing::info!("status at http://{addr}/api/v1/status");
     }
-    warn_of_unknown_name(&names, identity);
 }
 
 /// Peers that look for other names never dial our node. It dials them all the same.

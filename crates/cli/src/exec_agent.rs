@@ -31,7 +31,7 @@ pub(crate) async fn start(
         node: named.node.clone(),
         source: named.source.to_string(),
     };
-    Ok(Agent::start(config, identity, cookie, env).await?)
+    Ok(Agent::start_before_application(config, identity, cookie, env).await?)
 }
 
 /// Returns when the node has answered for [`SETTLED`]. A BEAM registers its name some milliseconds before it

@@ -1,12 +1,12 @@
 //! The failure of a verb: one line on stderr and an exit code.
 
 use std::fmt;
-use std::io::Write as _;
 use std::process::ExitCode;
 
 use tracing::Level;
 
 use crate::logging::prefix;
+use crate::stderr;
 
 /// Why a verb failed: what happened, where, and what to do. No field holds a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Failure {
     /// Writes the line to stderr as a warning.
     pub(crate) fn warn(&self) {
         let prefix = prefix(Level::WARN);
-        writeln!(std::io::stderr(), "{prefix}trunkline: warning: {self}").ok();
+        stderr::write(format!("{prefix}trunkline: warning: {self}\n"));
     }
 
     /// Whether the command line, the environment or the configuration is wrong.
@@ -71,7 +71,7 @@ impl Failure {
     pub(crate) fn report(&self) -> ExitCode {
         // When stderr is closed, only the exit code is left.
         let prefix = prefix(Level::ERROR);
-        writeln!(std::io::stderr(), "{prefix}trunkline: {self}").ok();
+        stderr::write(format!("{prefix}trunkline: {self}\n"));
         ExitCode::from(self.code)
     }
 }

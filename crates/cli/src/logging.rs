@@ -1,7 +1,7 @@
 //! The log on stderr: `time level what · where · cure`, or JSON.
 
 use std::fmt;
-use std::io::{Write as _, stderr};
+use std::io::stderr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::fs::fstat;
@@ -137,8 +137,7 @@ impl Subscriber for Log {
     fn event(&self, event: &Event<'_>) {
         let mut line = String::new();
         if self.write(Writer::new(&mut line), event).is_ok() {
-            // A closed stderr must end neither the agent nor the release.
-            stderr().write_all(line.as_bytes()).ok();
+            crate::stderr::write(line);
         }
     }
 

@@ -23,6 +23,7 @@ mod program;
 mod relay;
 mod release;
 mod runtime;
+mod stderr;
 mod syntax_tree;
 mod usage;
 mod verb;
@@ -58,6 +59,15 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage::report(&error, &Cli::command()),
     };
+    if cli.verb.is_beside_application() {
+        stderr::never_block();
+    }
+    let code = run(cli);
+    stderr::flush();
+    code
+}
+
+fn run(cli: Cli) -> ExitCode {
     if let Err(failure) = logging::init(&cli.globals, cli.verb.default_log_level()) {
         return cli.verb.not_run(&failure);
     }

@@ -1,8 +1,9 @@
 //! The report of a panic, without secrets.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::io::Write as _;
 use std::panic::PanicHookInfo;
+
+use crate::stderr;
 
 /// Replaces the default hook, which prints the whole message.
 pub(crate) fn install() {
@@ -13,18 +14,16 @@ pub(crate) fn install() {
 fn report(info: &PanicHookInfo<'_>) {
     let message = info.payload().downcast_ref::<&'static str>();
     let place = info.location().map(ToString::to_string);
-    let mut stderr = std::io::stderr().lock();
-    writeln!(
-        stderr,
-        "trunkline: internal error: {} · {} · please report this line",
+    stderr::write(format!(
+        "trunkline: internal error: {} · {} · please report this line\n",
         message
             .copied()
             .unwrap_or("details withheld, they may hold a secret"),
         place.as_deref().unwrap_or("unknown place"),
-    )
-    .ok();
+    ));
     let backtrace = Backtrace::capture();
     if backtrace.status() == BacktraceStatus::Captured {
-        writeln!(stderr, "{backtrace}").ok();
+        stderr::write(format!("{backtrace}\n"));
     }
+    stderr::flush();
 }

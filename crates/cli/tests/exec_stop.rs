@@ -1,18 +1,22 @@
-//! `trunkline exec` stops soon after CMD, even when APIs, name servers or clients hang.
+//! `trunkline exec` stops soon after CMD, even when APIs, name servers or clients hang. Its log, webhook and admin
+//! address hold up neither the start nor the end.
 
 #![allow(clippy::unwrap_used, reason = "a test's helper fails by panicking")]
 
 mod util;
 
 use std::fs;
-use std::io::{Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, PipeReader, PipeWriter, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::process::Stdio;
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use util::free_port;
-use util::host::Host;
+use util::host::{Host, Running};
+use util::{free_port, stdout, trunkline};
 
 /// If `exec` waited for one of the hanging servers, it would take at least this long: the timeout of one attempt. The documentation
 /// promises two seconds, but a busy machine may need more.
@@ -154,6 +158,117 @@ fn all_of_them_at_once_do_not_delay_the_end() {
             .unwrap();
         streams.push(stream);
     });
+}
+
+/// A pipe that takes no further byte.
+fn full_pipe() -> (PipeReader, PipeWriter) {
+    let (reader, mut writer) = io::pipe().unwrap();
+    rustix::io::ioctl_fionbio(&writer, true).unwrap();
+    while writer.write(b"\n").is_ok() {}
+    rustix::io::ioctl_fionbio(&writer, false).unwrap();
+    (reader, writer)
+}
+
+/// Starts `exec` with this stderr and the default log level. CMD waits for a signal.
+fn logging_to(host: &Host, stderr: impl Into<Stdio>) -> Running {
+    let mut command = trunkline("exec -- /bin/sh -c");
+    command.arg("trap 'exit 3' TERM; echo ready; while :; do sleep 0.02; done");
+    command.current_dir(host.dir.path()).stderr(stderr);
+    host.surroundings(&mut command);
+    let running = Running::start(command);
+    assert_eq!(running.next_line(), "ready");
+    running
+}
+
+fn add_to_configuration(host: &Host, text: &str) {
+    let old = fs::read_to_string(host.path("trunkline.toml")).unwrap();
+    configure(host, &format!("{old}{text}"));
+}
+
+/// The answer of the admin address, as soon as it gives one.
+fn get(admin: &str, path: &str) -> String {
+    let begun = Instant::now();
+    let mut stream = loop {
+        match TcpStream::connect(admin) {
+            Ok(stream) => break stream,
+            Err(error) => assert!(begun.elapsed() < PATIENCE, "{error}"),
+        }
+        thread::sleep(Duration::from_millis(20));
+    };
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
+    io::read_to_string(stream).unwrap()
+}
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+#[test]
+fn full_stderr_delays_neither_the_start_nor_the_end() {
+    let (host, (_reader, writer)) = (Host::new(), full_pipe());
+    let running = logging_to(&host, writer.try_clone().unwrap());
+    running.signal("TERM");
+    assert_eq!(running.end().0.code(), Some(3));
+
+    let mut fails = host.exec("", &["/nowhere"]);
+    fails.stderr(writer);
+    assert_eq!(Running::start(fails).end().0.code(), Some(127));
+}
+
+#[test]
+fn lines_that_stderr_does_not_take_are_dropped_and_counted() {
+    let (host, (reader, writer)) = (Host::new(), full_pipe());
+    let admin = format!("127.0.0.1:{}", free_port());
+    add_to_configuration(&host, &format!("[admin]\nlisten = '{admin}'\n"));
+    let _running = logging_to(&host, writer);
+    // Each reload logs the name of the new topology. Together they exceed the queue.
+    for letter in ["a", "b", "c", "d", "e", "f"] {
+        let name = letter.repeat(50_000);
+        let topology = format!(
+            "[topologies.{name}]\nstrategy = 'epmd'\nhosts = ['{}']\n",
+            host.node
+        );
+        add_to_configuration(&host, &topology);
+        let mut reload = trunkline(&format!("reload {}", host.node));
+        host.surroundings(&mut reload);
+        stdout(&mut reload);
+    }
+    let metrics = get(&admin, "/metrics");
+    let count = |line: &str| {
+        line.strip_prefix("trunkline_log_lines_dropped_total ")?
+            .parse()
+            .ok()
+    };
+    assert!(metrics.lines().find_map(count) > Some(0_u64));
+
+    let (found, report) = mpsc::channel();
+    thread::spawn(move || {
+        let mut lines = BufReader::new(reader).lines().map_while(Result::ok);
+        found.send(lines.any(|line| line.contains("log lines were dropped")))
+    });
+    assert_eq!(report.recv_timeout(PATIENCE), Ok(true));
+}
+
+#[test]
+fn unset_webhook_and_taken_admin_port_are_only_warnings() {
+    let host = Host::new();
+    let admin = format!("127.0.0.1:{}", free_port());
+    let holder = TcpListener::bind(&admin).unwrap();
+    let text = format!("[admin]\nlisten = '{admin}'\n[hooks]\nwebhook = {{ env = 'UNSET' }}\n");
+    add_to_configuration(&host, &text);
+    let _running = logging_to(&host, fs::File::create(host.path("log")).unwrap());
+    let log = fs::read_to_string(host.path("log")).unwrap();
+    for words in ["UNSET", &format!("the admin address {admin} is taken")] {
+        let warns = |line: &str| line.contains(" WARN ") && line.contains(words);
+        assert!(log.lines().any(warns), "{words}: {log}");
+    }
+    let mut reload = trunkline(&format!("reload {}", host.node));
+    host.surroundings(&mut reload);
+    assert_eq!(stdout(&mut reload), "nothing changed\n");
+
+    // A child of another test may still have a copy of the socket. This ends it for all copies.
+    rustix::net::shutdown(&holder, rustix::net::Shutdown::Both).unwrap();
+    drop(holder);
+    assert!(get(&admin, "/healthz").ends_with("ok\n"));
 }
 
 /// Only a starting BEAM loses signals. Other programs may react to a second one.

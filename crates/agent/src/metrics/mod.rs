@@ -91,6 +91,11 @@ impl Page {
             "trunkline_reconnects",
             "Peers that were connected again after their link had ended",
             self.links.reconnects,
+        )?;
+        lines.counter(
+            "trunkline_log_lines_dropped",
+            "Log lines that were dropped, because the reader of stderr was too slow",
+            crate::dropped_lines::count(),
         )
     }
 

@@ -20,6 +20,7 @@ use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, kill_process, wait};
 use trunkline_discovery::platform::Env;
 
 use crate::failure::Failure;
+use crate::stderr;
 
 /// The running child. Dropping this doesn't end it.
 #[derive(Debug)]
@@ -42,6 +43,8 @@ impl Child {
     pub(crate) fn start(program: &Program, env: &Env) -> Result<Self, Failure> {
         let mut env = env.clone();
         notify::relay(&mut env);
+        // Our warnings come before the output of CMD.
+        stderr::flush();
         let child = command(program, &env)
             .spawn()
             .map_err(|error| program.not_started(&error))?;
@@ -53,6 +56,7 @@ impl Child {
 
     /// Replaces this process by `program`, with exactly the variables of `env`. Returns only when that fails.
     pub(crate) fn replace_us(program: &Program, env: &Env) -> Failure {
+        stderr::flush();
         program.not_started(&command(program, env).exec())
     }
 

@@ -103,6 +103,14 @@ impl Verb {
         }
     }
 
+    /// Whether an application or its cluster would wait while this verb waits for stderr.
+    pub(crate) const fn is_beside_application(&self) -> bool {
+        matches!(
+            self,
+            Self::Exec(_) | Self::Run(_) | Self::Env(_) | Self::Epmd(_)
+        )
+    }
+
     /// Whether a mistake in a configuration file in `/etc` is only a warning.
     pub(crate) fn is_lenient(&self) -> bool {
         match self {

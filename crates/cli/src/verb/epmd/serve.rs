@@ -125,6 +125,7 @@ fn start_daemon() -> io::Result<()> {
         .spawn()?;
     if reader.read_exact(&mut [0]).is_err() {
         // The daemon has printed its failure.
+        crate::stderr::flush();
         std::process::exit(daemon.wait()?.code().unwrap_or(1));
     }
     Ok(())
@@ -133,6 +134,7 @@ fn start_daemon() -> io::Result<()> {
 fn detach() -> io::Result<()> {
     rustix::process::setsid()?;
     let null = std::fs::File::options().write(true).open("/dev/null")?;
+    crate::stderr::flush();
     Ok(rustix::stdio::dup2_stderr(null)?)
 }
 

@@ -1,0 +1,15 @@
+//! Counts the log lines that this process has dropped. For Trunkline's own crates, and no part of the stable API.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+static DROPPED: AtomicU64 = AtomicU64::new(0);
+
+/// Counts a line.
+pub fn add_one() {
+    DROPPED.fetch_add(1, Ordering::Relaxed);
+}
+
+/// The lines since the start of the process.
+pub fn count() -> u64 {
+    DROPPED.load(Ordering::Relaxed)
+}
