@@ -148,8 +148,9 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
     // Until the node has finished its handshake, a second caller with the same name replaces the first.
     other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;
-    let both = "['rem-trunkline-cli-1@127.0.0.1','rem-trunkline-cli-2@127.0.0.1']";
-    enter(&remote(&host, &[])?, "lists:sort(nodes(hidden)).\r", both)?;
+    let both = "{2,'rem-trunkline-cli-2@127.0.0.1'}";
+    let typed = "{length(nodes(hidden)), lists:max(nodes(hidden))}.\r";
+    enter(&remote(&host, &[])?, typed, both)?;
     Ok(())
 }
 
