@@ -323,6 +323,16 @@ fn member_that_is_silent_for_both_meshes_delays_no_join_after_a_lost_link() {
 }
 
 #[test]
+fn silent_member_does_not_delay_a_restarted_node_without_an_agent() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
+    cluster.run(10);
+    (cluster.silent, cluster.without_agent) = (names(&[3]), names(&[4]));
+    cluster.unlink(|link| link.has(&name(4)));
+    cluster.run(700);
+    cluster.assert_mesh(&[1, 2, 3, 4]);
+}
+
+#[test]
 fn newcomer_goes_to_the_largest_mesh() {
     let mut cluster = Cluster::new(5, &[&[1], &[2, 3, 4], &[5]]);
     cluster.broken.insert(path(1, 2));
@@ -457,6 +467,16 @@ fn member_has_a_dead_host_dropped_when_it_leaves_the_list() {
             .asks
             .contains(&Ask::DropIfDead { via, members, node })
     );
+}
+
+#[test]
+fn minority_drops_no_host() {
+    let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
+    cluster.run(10);
+    (cluster.silent, cluster.unlisted) = (names(&[2, 3, 4]), names(&[4]));
+    cluster.list();
+    cluster.run(10_000);
+    assert_eq!(cluster.count(|it| matches!(it, Ask::DropIfDead { .. })), 0);
 }
 
 #[test]

@@ -92,15 +92,18 @@ impl Healing {
     /// Why a member that is silent in only one of the meshes holds this join back. It may not be
     /// frozen but behind a dead link, and `global` would tear the joined mesh.
     fn doubt(&self, mine: &Side, other: &Side) -> Option<Hold> {
-        // The agent of the smaller mesh knows whether its node has lost a link.
-        let is_torn = self.unlisted.lost_member_within(self.now, NOTICED) || other.joins(mine);
-        for (side, rest) in [(mine, other), (other, mine)] {
+        // A node without an agent may have restarted, and then only our agent can join it.
+        let is_torn =
+            self.unlisted.lost_member_within(self.now, NOTICED) && !other.agents.is_empty();
+        // The agent of the smaller mesh knows whether its own node has lost a link.
+        let is_theirs = is_torn || other.joins(mine);
+        for (side, rest, may_be_dead) in [(mine, other, is_torn), (other, mine, is_theirs)] {
             for node in side.silent.difference(&rest.silent) {
                 let path = |peer: &NodeName| Path::new(peer.clone(), node.clone());
                 let mut paths = rest.nodes.iter().map(path);
                 if let Some(path) = paths.find(|it| self.findings.broken.contains(it)) {
                     return Some(Hold::Broken(path));
-                } else if is_torn {
+                } else if may_be_dead {
                     return Some(Hold::DeadLink(path(&side.via)));
                 }
             }

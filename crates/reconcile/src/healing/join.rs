@@ -202,6 +202,8 @@ impl Healing {
             sides: [_, other],
             ..
         } = &mut **join;
+        // The agent has reached that peer from our node's host.
+        trial.add(&self.me, &other.via);
         let suspect = self.findings.suspect(&trial.paths);
         let mut groups = [const { Vec::new() }; 4];
         for path in &trial.paths {

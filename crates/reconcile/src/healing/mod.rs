@@ -163,6 +163,11 @@ impl Healing {
             self.unlisted.link_up(peer);
             let wanted = self.stop_waiting(peer);
             self.findings.link_up(peer, wanted);
+            // Without claims no later step would notice that our mesh has changed.
+            let is_outdated = matches!(self.phase, Phase::Looking { .. } | Phase::Testing(_));
+            if is_outdated && self.claims.is_none() && !self.views.is_empty() {
+                self.begin();
+            }
         }
     }
 

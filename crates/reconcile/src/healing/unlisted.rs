@@ -197,7 +197,12 @@ impl Healing {
             return;
         }
         let sides: Vec<_> = self.views.keys().filter_map(|via| self.side(via)).collect();
-        for side in &sides {
+        // Members that have lost most of the listed ones may be the ones that are cut off.
+        let is_majority = |side: &&Side| {
+            let listed = side.silent.intersection(&self.unlisted.listing.listed);
+            listed.count() < side.nodes.len()
+        };
+        for side in sides.iter().filter(is_majority).collect::<Vec<_>>() {
             for node in &side.silent {
                 let answers = sides.iter().any(|side| side.nodes.contains(node));
                 let is_suspect = !answers && self.unlisted.is_unlisted(node);
