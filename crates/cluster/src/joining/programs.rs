@@ -6,7 +6,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, FutureExt as _};
+use futures_util::future::{BoxFuture, FutureExt as _, try_join_all};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
@@ -84,10 +84,8 @@ impl Programs {
             &all.knock,
             &all.disconnect,
         ];
-        for program in programs {
-            all.parse(caller, [node, node], program, ANSWER_LIMIT)
-                .await?;
-        }
+        let parse = |program| all.parse(caller, [node, node], program, ANSWER_LIMIT);
+        try_join_all(programs.map(parse)).await?;
         Ok(all)
     }
 

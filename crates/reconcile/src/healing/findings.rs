@@ -88,7 +88,8 @@ impl Findings {
         let tested = views.values().flat_map(|view| &view.mesh.broken);
         let tested = tested.chain(&self.found).filter(|path| !is_inside(path));
         let tested: BTreeSet<_> = tested.cloned().collect();
-        let dialled = self.failed.keys().chain(self.refused.keys());
+        let dialled = self.refusals().map(|(path, _)| path);
+        let dialled = dialled.chain(self.refused.keys());
         let dialled = dialled.filter(|it| is_read(it.ends().0) && is_read(it.ends().1));
         let dialled = dialled.filter(|path| !is_inside(path));
         self.broken = tested.iter().chain(dialled).cloned().collect();
@@ -191,8 +192,11 @@ impl Findings {
         refusal.filter(|_| !self.found.contains(path))
     }
 
-    pub(super) fn refusals(&self) -> impl Iterator<Item = (Path, Refusal)> {
-        (self.failed.iter()).map(|(path, failed)| (path.clone(), failed.refusal))
+    /// The failed dials that are certain. One failure alone may be a race with a restart.
+    pub(super) fn refusals(&self) -> impl Iterator<Item = (&Path, Refusal)> {
+        let is_certain = |it: &Failed| it.times > 1 || it.refusal == Refusal::Cookie;
+        let certain = self.failed.iter().filter(move |(_, it)| is_certain(it));
+        certain.map(|(path, failed)| (path, failed.refusal))
     }
 
     pub(super) fn expire(&mut self, now: Instant) {

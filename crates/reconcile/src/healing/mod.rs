@@ -241,7 +241,8 @@ impl Healing {
 
     /// Pairs whose dial failed in a join of ours, for other agents.
     pub fn refused(&self) -> BTreeMap<Path, Refusal> {
-        self.findings.refusals().collect()
+        let refusals = self.findings.refusals();
+        refusals.map(|(path, why)| (path.clone(), why)).collect()
     }
 
     /// Why each waiting peer is not joined. A peer is missing until a round has looked at it.
