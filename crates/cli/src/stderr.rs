@@ -13,7 +13,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use trunkline_agent::dropped_lines;
 
-/// From now on [`write`] never blocks. If no thread can be started, it still does.
+/// From now on [`write()`] never blocks. If no thread can be started, it still does.
 pub(crate) fn never_block() {
     let writer = std::thread::Builder::new().name("log".into());
     HAS_WRITER.store(writer.spawn(write_queue).is_ok(), Ordering::Relaxed);
