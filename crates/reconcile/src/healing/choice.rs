@@ -39,7 +39,8 @@ impl Healing {
             });
             let doubt = self.doubt(mine, other);
             let hold = match (
-                self.hold_of(&known, [mine, other]).or(doubt.clone()),
+                self.hold_of(&known, [mine, other])
+                    .or_else(|| doubt.clone()),
                 larger,
             ) {
                 (Some(hold), _) => hold,
