@@ -20,6 +20,7 @@ use trunkline_reconcile::Config;
 use crate::config::{AdminOptions, AgentConfig, ConfigError, HookOptions, TopologyOptions};
 use crate::identity;
 use crate::live_status::LiveStatus;
+use crate::optional::IfMissing;
 
 /// Reloads the configuration, one reload at a time.
 #[derive(Debug)]
@@ -27,6 +28,7 @@ pub(crate) struct Reloader {
     env: Env,
     cluster: Cluster,
     attached: Option<NodeEnvironment>,
+    if_missing: IfMissing,
     status: Arc<LiveStatus>,
     hooks: watch::Sender<HookOptions>,
     running: Mutex<Running>,
@@ -98,6 +100,7 @@ impl Reloader {
         env: &Env,
         cluster: Cluster,
         attached: Option<NodeEnvironment>,
+        if_missing: IfMissing,
         status: Arc<LiveStatus>,
     ) -> Self {
         let hooks = watch::Sender::new(config.hooks.clone());
@@ -112,6 +115,7 @@ impl Reloader {
             env: env.clone(),
             cluster,
             attached,
+            if_missing,
             status,
             hooks,
             running: Mutex::new(running),
@@ -153,7 +157,7 @@ impl Reloader {
 
     async fn apply(&self, running: &mut Running) -> Result<Reloaded, ConfigError> {
         let new = AgentConfig::load(running.config.file.as_deref(), &self.env)?;
-        new.check_hooks()?;
+        self.if_missing.check_hooks(&new)?;
         let mut built = new.build(&identity::build_cx(&self.env)?)?;
         let topologies = fingerprints(&new, &running.hasher);
         let mut reloaded = difference(&running.topologies, &topologies);
@@ -169,8 +173,12 @@ impl Reloader {
         };
         let old = &running.config;
         reloaded.settings = engine != old.engine || new.admin.min_nodes != old.admin.min_nodes;
+        reloaded.settings |= new.joins != old.joins;
         reloaded.settings |= self.hooks.send_replace(new.hooks.clone()) != new.hooks;
         self.status.set_min_nodes(new.admin.min_nodes);
+        if new.joins != old.joins {
+            self.cluster.set_joins(new.joins);
+        }
         self.cluster
             .change(Change {
                 engine: (engine != old.engine).then(|| engine.clone()),
@@ -183,6 +191,7 @@ impl Reloader {
         // The other keys keep the values that are in force, so that the next reload compares with those.
         running.topologies = topologies;
         running.config.engine = engine;
+        running.config.joins = new.joins;
         running.config.admin.min_nodes = new.admin.min_nodes;
         running.config.topologies = new.topologies;
         Ok(reloaded)
