@@ -390,21 +390,23 @@ fn visitor_stays_and_is_named_with_keep() {
 }
 
 #[test]
-fn node_stays_out_when_its_visitor_tears_the_mesh_twice() {
-    for (keep, expected) in [(false, [0, 1]), (true, [0, 0])] {
+fn node_stays_out_when_a_visitor_that_tore_the_mesh_is_back_and_cannot_reach_a_member() {
+    for (is_broken, keep, stays_out) in [(true, false, 1), (false, false, 0), (true, true, 0)] {
         let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
         cluster.nodes.insert(name(9));
         cluster.visitor(9);
         cluster.keep = keep;
+        cluster.broken.extend(is_broken.then(|| path(3, 9)));
         cluster.run(10);
-        let stays_out = [2, 3].map(|thrown_out| {
-            cluster.link(path(1, 9));
-            cluster.run(8_000);
-            cluster.unlink(|link| link.has(&name(9)) || link.has(&name(thrown_out)));
-            cluster.run(10);
-            cluster.count(|it| matches!(it, Ask::StayOut { .. }))
-        });
-        assert_eq!(stays_out, expected);
+        cluster.link(path(1, 9));
+        cluster.unlink(|link| link.has(&name(9)) || link.has(&name(2)));
+        cluster.run(1_000);
+        cluster.link(path(1, 9));
+        cluster.run(1_000);
+        assert_eq!(
+            cluster.count(|it| matches!(it, Ask::StayOut { .. })),
+            stays_out
+        );
     }
 }
 

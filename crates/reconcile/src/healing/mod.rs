@@ -163,6 +163,9 @@ impl Healing {
             self.unlisted.link_up(peer);
             let wanted = self.stop_waiting(peer);
             self.findings.link_up(peer, wanted);
+            if self.unlisted.suspect() == Some(peer) {
+                self.wake();
+            }
             // Without claims no later step would notice that our mesh has changed.
             let is_outdated = matches!(self.phase, Phase::Looking { .. } | Phase::Testing(_));
             if is_outdated && self.claims.is_none() && !self.views.is_empty() {

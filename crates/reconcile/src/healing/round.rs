@@ -83,7 +83,8 @@ impl Healing {
             return;
         }
         self.release();
-        if self.waiting.is_empty() && !self.unlisted.has_departed_link() {
+        let has_unlisted = self.unlisted.has_departed_link() || self.unlisted.suspect().is_some();
+        if self.waiting.is_empty() && !has_unlisted {
             return self.rest();
         }
         self.look_around();
@@ -156,6 +157,9 @@ impl Healing {
             self.stop_waiting(node);
         }
         self.drop_dead(&mine);
+        if self.test_suspect(&mine) {
+            return;
+        }
         if self.waiting.is_empty() {
             self.findings.adopt_own(self.views.values());
             return self.rest();

@@ -14,6 +14,8 @@ use super::{Ask, Healing, Path, Phase, RETRY};
 pub(super) struct Trial {
     /// Our mesh and the one to join. `None` if only broken paths are tested again.
     pub(super) sides: Option<[Side; 2]>,
+    /// The visitor, if it is tested against our own mesh.
+    visitor: Option<NodeName>,
     /// The node through which each end is asked.
     pub(super) vias: BTreeMap<NodeName, NodeName>,
     pub(super) paths: BTreeSet<Path>,
@@ -42,6 +44,17 @@ impl Trial {
         let crosses = |path: &&Path| others.iter().any(|other| mine.crosses(other, path));
         trial.paths = paths.iter().filter(crosses).cloned().collect();
         (!trial.paths.is_empty()).then_some(trial)
+    }
+
+    /// A visitor against the other members of our mesh.
+    pub(super) fn of_visitor(mine: &Side, visitor: &NodeName) -> Self {
+        let members = mine.nodes.difference(&mine.visitors);
+        let paths = members.map(|member| Path::new(member.clone(), visitor.clone()));
+        Self {
+            paths: paths.filter(|path| !path.has(&mine.via)).collect(),
+            visitor: Some(visitor.clone()),
+            ..Self::through([mine])
+        }
     }
 
     fn through<'a>(sides: impl IntoIterator<Item = &'a Side>) -> Self {
@@ -148,6 +161,10 @@ impl Healing {
             _ => return,
         };
         let results: Vec<_> = trial.paths.iter().map(|it| (it, trial.works(it))).collect();
+        if let Some(visitor) = &trial.visitor {
+            let is_broken = results.iter().any(|(_, works)| *works == Some(false));
+            return self.suspect_tested(visitor.clone(), is_broken);
+        }
         let is_news = self.findings.tested(&results);
         let wait = self.jitter.spread(RETRY);
         self.retest = self.after(wait);

@@ -176,7 +176,7 @@ pub enum Ask {
     /// Call `global:disconnect/0` on our own node, unless it shares a database with its mesh. No
     /// result is reported. Our node joins again when the visitor is gone.
     StayOut {
-        /// A visitor that keeps dialling our node. `global` has torn the mesh twice over it.
+        /// A visitor that can't reach a member, and has dialled our node again after a tear.
         visitor: NodeName,
     },
     /// Have each of `members` open a TCP connection to the host of `node`. If that host answers

@@ -1,8 +1,8 @@
 //! Members that no source lists: visitors, and hosts that are dead.
 //!
 //! A *visitor* is visible, unlisted and without an agent: a shell, a cron job, a laptop. It neither
-//! leads nor counts. It is sent off when only its paths keep two meshes apart. If it keeps
-//! dialling our node, and `global` tears the mesh each time, our node stays out with it.
+//! leads nor counts. It is sent off when only its paths keep two meshes apart. If it dials
+//! our node again after `global` tore the mesh, and can't reach a member, our node stays out with it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -12,6 +12,7 @@ use trunkline_proto::{Instant, NodeName};
 
 use super::choice::visitor_of;
 use super::round::Side;
+use super::trial::Trial;
 use super::{Ask, CALM, CHECK, Healing, Listing, Path, Phase};
 
 /// A visitor that comes back is not sent off again for this time. Its node stays out meanwhile.
@@ -36,8 +37,8 @@ pub(super) struct Unlisted {
     lost: Option<(NodeName, Instant)>,
     /// When the last link to a listed node ended.
     cut: Option<Instant>,
-    /// The last visitor whose link ended together with such a link, and when.
-    tore: Option<(NodeName, Instant)>,
+    /// A visitor whose link ended together with such a link, and that was not tested since.
+    suspect: Option<NodeName>,
 }
 
 impl Unlisted {
@@ -79,20 +80,24 @@ impl Unlisted {
         self.cut.is_some_and(|at| now.saturating_since(at) < time)
     }
 
-    /// Notes the end of a link. Returns a visitor that has now torn the mesh for the second time.
-    fn link_down(&mut self, peer: &NodeName, now: Instant) -> Option<NodeName> {
+    fn link_down(&mut self, peer: &NodeName, now: Instant) {
         match self.links.remove(peer) {
             Some(true) => self.cut = Some(now),
             Some(false) if self.is_unknown(peer) => self.lost = Some((peer.clone(), now)),
             _ => {}
         }
-        let (visitor, at) = self.lost.clone()?;
-        if now.saturating_since(at) >= CALM || !self.lost_member_within(now, CALM) {
-            return None;
+        if let Some((visitor, at)) = &self.lost
+            && now.saturating_since(*at) < WATCH
+            && self.lost_member_within(now, WATCH)
+            && !self.listing.keep
+        {
+            self.suspect = Some(visitor.clone());
         }
-        let (last, before) = self.tore.replace((visitor.clone(), at))?;
-        let is_again = last == visitor && before < at && at.saturating_since(before) < TOLERATED;
-        is_again.then_some(visitor)
+    }
+
+    /// The visitor that may have torn the mesh, if it is back.
+    pub(super) fn suspect(&self) -> Option<&NodeName> {
+        self.suspect.as_ref().filter(|it| self.is_linked(it))
     }
 
     /// Notes a try at `node`, unless the last one is less than `wait` ago.
@@ -108,8 +113,10 @@ impl Unlisted {
 
 impl Healing {
     /// What the sources list now. Without it no node is a visitor, and no dead host is dropped.
+    /// A driver that calls this carries out every [`Ask`].
     pub fn listed(&mut self, now: Instant, listing: Listing) {
         self.now = now;
+        self.claims.get_or_insert_default();
         let known = &mut self.unlisted;
         let (had_departed, was_stale) = (known.has_departed_link(), known.read < known.asked);
         known.read = (listing.age).map(|age| Instant::at(now.since_start().saturating_sub(age)));
@@ -164,15 +171,29 @@ impl Healing {
         self.calm = self.calm.max(self.after(wait));
     }
 
+    /// Tests a visitor that may have torn our mesh against its members. Returns whether it does.
+    pub(super) fn test_suspect(&mut self, mine: &Side) -> bool {
+        let suspect = self.unlisted.suspect();
+        let visitor = suspect.filter(|it| mine.visitors.contains(*it) && mine.size() > 1);
+        let trial = visitor.map(|visitor| Trial::of_visitor(mine, visitor));
+        trial.map(|trial| self.test(trial)).is_some()
+    }
+
+    /// `global` would tear the mesh again over a visitor that can't reach a member.
+    pub(super) fn suspect_tested(&mut self, visitor: NodeName, is_broken: bool) {
+        self.unlisted.suspect = None;
+        if is_broken {
+            self.unlisted.tried.insert(visitor.clone(), self.now);
+            self.asks.push_back(Ask::StayOut { visitor });
+        }
+        self.pause(CALM);
+    }
+
     /// Our node has lost the link to `peer`. If that leaves it without a visitor that may dial
     /// again, it joins no mesh for a moment. Its claim makes others wait too.
     pub(super) fn watch_for_visitor(&mut self, peer: &NodeName) {
         let known = &mut self.unlisted;
-        if let Some(visitor) = known.link_down(peer, self.now)
-            && !known.listing.keep
-        {
-            self.asks.push_back(Ask::StayOut { visitor });
-        }
+        known.link_down(peer, self.now);
         let is_alone = !known.links.values().any(|was_listed| *was_listed);
         let is_due = |(visitor, at): &mut (NodeName, Instant)| {
             let is_sent_off = known.tried.contains_key(visitor);
