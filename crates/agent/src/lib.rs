@@ -28,6 +28,7 @@ pub mod config;
 mod cookie;
 pub mod erl_flags;
 mod error;
+mod held_back;
 mod hooks;
 pub mod hosts;
 mod http;

@@ -136,6 +136,7 @@ impl View for LiveStatus {
             links: engine.links.iter().map(ToString::to_string).collect(),
             broken_paths: status.broken_paths.iter().map(pair).collect(),
         }
+        .with_holds(&self.cluster.held_back())
     }
 
     fn min_nodes(&self) -> usize {

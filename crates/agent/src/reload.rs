@@ -169,8 +169,12 @@ impl Reloader {
         };
         let old = &running.config;
         reloaded.settings = engine != old.engine || new.admin.min_nodes != old.admin.min_nodes;
+        reloaded.settings |= new.joins != old.joins;
         reloaded.settings |= self.hooks.send_replace(new.hooks.clone()) != new.hooks;
         self.status.set_min_nodes(new.admin.min_nodes);
+        if new.joins != old.joins {
+            self.cluster.set_joins(new.joins);
+        }
         self.cluster
             .change(Change {
                 engine: (engine != old.engine).then(|| engine.clone()),
@@ -183,6 +187,7 @@ impl Reloader {
         // The other keys keep the values that are in force, so that the next reload compares with those.
         running.topologies = topologies;
         running.config.engine = engine;
+        running.config.joins = new.joins;
         running.config.admin.min_nodes = new.admin.min_nodes;
         running.config.topologies = new.topologies;
         Ok(reloaded)

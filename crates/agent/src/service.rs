@@ -92,6 +92,7 @@ impl Agent {
             Mode::Attach => OwnNode::attach(attach, cookie.clone(), cluster).await?,
             Mode::Member => OwnNode::member(attach, cluster).await?,
         };
+        cluster.set_joins(config.joins);
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: identity.node.to_string(),

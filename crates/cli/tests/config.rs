@@ -100,6 +100,7 @@ fn check_shows_what_an_agent_would_do() {
     assert_eq!(understood["node"]["name"], "app@10.0.0.5");
     assert_eq!(understood["node"]["cookie"], "$TOKEN");
     assert_eq!(understood["engine"]["removal_grace"], 30_000);
+    assert_eq!(understood["engine"]["joins"], "tested");
     assert_eq!(understood["topologies"][1]["sources"][0], "list/hosts");
     assert_eq!(understood["topologies"][0]["off"], "hosts is empty");
 }
@@ -385,4 +386,12 @@ fn check_reads_from_stdin_what_it_reads_from_a_file() {
     let wanted =
         "exit 2\nstderr: trunkline: the configuration is not UTF-8 · stdin:2 · save it as UTF-8\n";
     assert_eq!(said, wanted);
+}
+
+#[test]
+fn joins_is_tested_or_direct() {
+    let said = check("[engine]\njoins = 'direct'");
+    assert!(said.contains("joins: direct"), "{said}");
+    let said = check("[engine]\njoins = 'plain'");
+    assert!(said.contains(r#""tested" or "direct""#), "{said}");
 }

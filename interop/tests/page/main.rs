@@ -177,6 +177,31 @@ fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
 }
 
 #[test]
+fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
+    let lab = Lab::new()?;
+    let [a, b, c] = &[lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    let start = |host| Otp::on(host, Release::Otp25, &name(host), COOKIE, &["+S", "1"]);
+    let [_own, member, _newcomer] = [start(a)?, start(b)?, start(c)?];
+    member.eval("erlang:set_cookie('app@10.20.0.3', other)")?;
+    let connect = "true = net_kernel:connect_node('app@10.20.0.1')";
+    wait::until("a link", PATIENCE, || member.eval(connect).ok());
+    let _agent = agent(a, "", &[a, b, c])?;
+    let browser = Browser::start(a)?;
+    browser.open(PAGE)?;
+    browser.shows(
+        "#problems",
+        "app@10.20.0.2 and app@10.20.0.3 have different cookies",
+    )?;
+    browser.shows("#problems", "What to do: give both the same cookie")?;
+    browser.shows("#nodes", "held back")?;
+    browser.shows(&cell(a, "has no link to", c), "")?;
+    let blames_firewall = "return document.body.innerText.includes('firewall')";
+    assert_eq!(browser.run(blames_firewall)?, false);
+    browser.audit()?;
+    Ok(())
+}
+
+#[test]
 fn own_node_is_shown_in_its_region() -> Result<()> {
     let lab = Lab::new()?;
     let host = &lab.host(1)?;

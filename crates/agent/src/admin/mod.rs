@@ -112,8 +112,11 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
             "{name} no longer lists our own node, which has left\n"
         ));
     }
-    for [one, other] in &status.broken_paths {
-        text.push_str(&format!("no path between {one} and {other}\n"));
+    for pair @ [one, other] in &status.broken_paths {
+        text.push_str(&match status.cause_of(pair) {
+            Some(why) => format!("{one} and {other} can't connect ({})\n", why.code),
+            None => format!("no path between {one} and {other}\n"),
+        });
     }
     let absent = status.absent();
     for peer in absent.iter().take(MAX_ABSENT) {

@@ -4,6 +4,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de};
+use trunkline::Joins;
 use trunkline_discovery::config::{ConfigError, Field, Millis};
 use trunkline_reconcile::{Config, Fraction, OnRemoved};
 
@@ -46,6 +47,12 @@ pub const FIELDS: &[Field] = &[
         "how often a peer whose handshake fails is looked at, to see whether it was restarted",
     )
     .default("\"30s\""),
+    Field::new(
+        "joins",
+        "\"tested\" or \"direct\"",
+        "whether all paths between two meshes are tested before they join, or each listed peer is dialled without a test",
+    )
+    .default("\"tested\""),
     Field::new(
         "removal_misses",
         "a whole number of at least 1",
@@ -101,6 +108,7 @@ pub(super) struct EngineOptions {
     lasting_backoff_min: Option<Positive>,
     lasting_backoff_max: Option<Positive>,
     look_interval: Option<Positive>,
+    joins: Option<WrittenJoins>,
     removal_misses: Option<NonZeroU32>,
     removal_grace: Option<Millis>,
     removal_guard: Option<Share>,
@@ -111,6 +119,13 @@ pub(super) struct EngineOptions {
 }
 
 impl EngineOptions {
+    pub(super) const fn joins(&self) -> Joins {
+        match self.joins {
+            Some(WrittenJoins::Direct) => Joins::Direct,
+            Some(WrittenJoins::Tested) | None => Joins::Tested,
+        }
+    }
+
     /// # Errors
     /// A minimum that is above its maximum.
     pub(super) fn config(self) -> Result<Config, ConfigError> {
@@ -203,6 +218,13 @@ enum Removed {
     Disconnect,
 }
 
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum WrittenJoins {
+    Tested,
+    Direct,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -214,6 +236,7 @@ mod tests {
             .map(|field| format!("{} = {}\n", field.name, field.default.unwrap()))
             .collect();
         let options: EngineOptions = toml::from_str(&text).unwrap();
+        assert_eq!(options.joins(), Joins::default());
         assert_eq!(options.config().unwrap(), Config::default());
     }
 

@@ -21,6 +21,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use toml::{Table, Value};
+use trunkline::Joins;
 use trunkline_discovery::Env;
 use trunkline_discovery::config::{self as options, BuildCx, Field, read};
 use trunkline_discovery::strategies::{self, Strategy, Topology};
@@ -64,6 +65,8 @@ pub struct AgentConfig {
     pub node: NodeOptions,
     /// When to connect, and when to forget.
     pub engine: Config,
+    /// `[engine] joins`.
+    pub joins: Joins,
     /// Where to look for peers, sorted by name. Never empty.
     pub topologies: Vec<TopologyOptions>,
     /// The admin address and who may use it.
@@ -145,6 +148,7 @@ impl AgentConfig {
         Ok(Self {
             node: written.node,
             engine: written.engine,
+            joins: written.joins,
             topologies,
             admin: written.admin,
             hooks: written.hooks,
@@ -225,6 +229,7 @@ impl std::fmt::Debug for TopologyOptions {
 struct FileConfig {
     node: NodeOptions,
     engine: Config,
+    joins: Joins,
     topologies: Vec<TopologyOptions>,
     admin: AdminOptions,
     hooks: HookOptions,
@@ -235,6 +240,7 @@ impl FileConfig {
         let sections: Sections = read("", root, SECTIONS)?;
         let engine: engine::EngineOptions = read("engine", &sections.engine, ENGINE_FIELDS)?;
         Ok(Self {
+            joins: engine.joins(),
             engine: engine.config()?,
             node: NodeOptions::read(&sections.node)?,
             admin: AdminOptions::read(&sections.admin, env)?,

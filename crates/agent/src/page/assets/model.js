@@ -5,6 +5,9 @@ const NO_ANSWER = {
   text: "the node is linked, but could not be read",
   cure: "if this lasts, check its load and the network",
 };
+// The codes of a peer that answers, but whose join is held back. Open ports don't fix the first three.
+const NOT_PORTS = ["pair_cookie_mismatch", "dial_fails", "visitor"];
+const HOLDS = [...NOT_PORTS, "broken_path", "larger_mesh", "silent", "queued"];
 
 export function combine(status, mesh) {
   const byName = new Map();
@@ -21,7 +24,8 @@ export function combine(status, mesh) {
     node.links = mesh[i].links && new Set(mesh[i].links.map((at) => members[at]));
   });
 
-  const failing = [...byName.values()].filter((node) => status.node.attached && node.peer?.reason && !node.peer.missing);
+  const fails = (peer) => peer?.reason && !peer.missing && !HOLDS.includes(peer.reason.code);
+  const failing = [...byName.values()].filter((node) => status.node.attached && fails(node.peer));
   for (const [one, other] of [...status.broken_paths, ...failing.map((node) => [own.name, node.name])]) {
     named(one).broken.add(named(other));
     named(other).broken.add(named(one));
@@ -53,10 +57,18 @@ function ownState({ attached, membership, reason }) {
 function peerState({ peer, sample, links }, attached) {
   if (!attached) return { state: "unknown", tone: "muted" };
   const state = peer?.state.replaceAll("_", " ") ?? "not listed";
+  if (HOLDS.includes(peer?.reason?.code)) return { state: "held back", tone: peer.reason.lasting ? "bad" : "warn", reason: peer.reason };
   if (peer?.reason) return { state, tone: "bad", reason: peer.reason };
   if (sample && !links) return { state: "no answer", tone: "warn", reason: NO_ANSWER };
   const up = Boolean(links) || state.endsWith("connected");
   return { state, up, tone: up ? "good" : "warn" };
+}
+
+// Whether a hold explains this broken pair, so that the firewall is not at fault. The same rule as `AgentStatus::cause_of`.
+export function hasCause(ends, nodes) {
+  const absent = nodes.filter(({ peer }) => peer && !peer.missing && peer.state !== "connected");
+  const atEnds = absent.filter((node) => ends.includes(node.name));
+  return (atEnds.length ? atEnds : absent).some((node) => NOT_PORTS.includes(node.reason?.code));
 }
 
 // Each pair once, even if only one end reports it.

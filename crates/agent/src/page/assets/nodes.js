@@ -1,6 +1,7 @@
 // The totals, the problems with their cures, the sources, and the table of nodes.
 
 import { byId, count, html, show } from "./dom.js";
+import { hasCause } from "./model.js";
 
 const BROKEN_PATH = {
   text: "both nodes run, but they cannot connect to each other",
@@ -38,7 +39,7 @@ function drawProblems({ topologies, broken_paths }, nodes) {
   const problems = [
     ...topologies.map((it) => [it.name, { text: it.alarm, cure: it.cure }]),
     ...topologies.flatMap((it) => it.sources).map((it) => [it.id, { text: it.error, cure: it.cure }]),
-    ...broken_paths.map((ends) => [ends.join(" ↔ "), BROKEN_PATH]),
+    ...broken_paths.filter((ends) => !hasCause(ends, nodes)).map((ends) => [ends.join(" ↔ "), BROKEN_PATH]),
     ...nodes.map((node) => [node.name, node.reason]),
   ].filter(([, reason]) => reason?.text);
   byId("attention").hidden = !problems.length;

@@ -105,6 +105,9 @@ fn text_for_people(file: Option<&Path>, checked: &Checked, env: &Env) -> String 
         ""
     };
     line(format_args!("  node: {node}{cookie}{tls}"));
+    if config.joins == trunkline::Joins::Direct {
+        line(format_args!("  joins: direct, paths are not tested"));
+    }
     line(format_args!("  admin: {listen}{token}, ready with {nodes}"));
     for (topology, names) in topologies.iter().zip(names) {
         let what = match &topology.off {

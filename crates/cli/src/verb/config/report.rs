@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde::Serialize;
+use trunkline::Joins;
 use trunkline_agent::AgentConfig;
 use trunkline_agent::admin::DEFAULT_LISTEN;
 use trunkline_agent::config::{Checked, Finding};
@@ -62,6 +63,7 @@ struct EngineOut {
     backoff_max: u64,
     lasting_backoff_min: u64,
     lasting_backoff_max: u64,
+    joins: &'static str,
     removal_misses: u32,
     removal_grace: u64,
     removal_guard: f64,
@@ -129,7 +131,7 @@ impl<'a> Understood<'a> {
                 cookie: config.node.cookie.as_ref().map(|cookie| cookie.source()),
                 tls: config.node.tls.is_some(),
             },
-            engine: EngineOut::new(&config.engine),
+            engine: EngineOut::new(&config.engine, config.joins),
             topologies: topologies.iter().map(topology).collect(),
             admin: AdminOut {
                 listen: listen.unwrap_or(DEFAULT_LISTEN).to_string(),
@@ -142,7 +144,7 @@ impl<'a> Understood<'a> {
 }
 
 impl EngineOut {
-    fn new(config: &Config) -> Self {
+    fn new(config: &Config, joins: Joins) -> Self {
         Self {
             connect_timeout: millis(config.connect_timeout),
             max_connects: config.max_connects,
@@ -150,6 +152,10 @@ impl EngineOut {
             backoff_max: millis(config.backoff_max),
             lasting_backoff_min: millis(config.lasting_backoff_min),
             lasting_backoff_max: millis(config.lasting_backoff_max),
+            joins: match joins {
+                Joins::Direct => "direct",
+                _ => "tested",
+            },
             removal_misses: config.removal_misses,
             removal_grace: millis(config.removal_grace),
             removal_guard: config.removal_guard.get(),

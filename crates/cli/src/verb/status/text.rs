@@ -10,6 +10,8 @@ use crate::output::{SyntaxFlag, visible};
 /// The most lines in a section. The others are counted.
 const MAX_LINES: usize = 20;
 
+const OPEN_PORTS: &str = "open the distribution port and EPMD's (4369) between these hosts";
+
 pub(super) fn text(status: &AgentStatus, syntax: SyntaxFlag) -> String {
     let mut peers = BTreeMap::new();
     for topology in &status.topologies {
@@ -28,12 +30,9 @@ pub(super) fn text(status: &AgentStatus, syntax: SyntaxFlag) -> String {
     let named = |peer: &PeerStatus, says: String| (syntax.node(&peer.node), says);
     let away = away.iter().map(|peer| named(peer, why_not(peer, status)));
     section(&mut out, "not connected", columns(away.collect()));
-    let paths = status.broken_paths.iter().map(|[one, other]| {
-        format!(
-            "{} - {} · open the distribution port and EPMD's (4369) between these hosts",
-            syntax.node(one),
-            syntax.node(other)
-        )
+    let paths = status.broken_paths.iter().map(|pair @ [one, other]| {
+        let fix = status.cause_of(pair).map_or(OPEN_PORTS, |why| &why.cure);
+        format!("{} - {} · {fix}", syntax.node(one), syntax.node(other))
     });
     section(&mut out, "can't connect to each other", paths.collect());
     let unlisted = status.unlisted.iter().map(|peer| {
@@ -120,6 +119,9 @@ fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
             "fails its health check · it is connected once it passes".to_owned()
         }
         ("checking", _) => "waits for its first health check".to_owned(),
+        (_, Some(why)) if why.is_hold() => {
+            format!("held back ({}): {} · {}", why.code, why.text, why.cure)
+        }
         (_, Some(why)) => {
             let tried = match (peer.failures, peer.next_attempt_ms) {
                 (0, _) => String::new(),

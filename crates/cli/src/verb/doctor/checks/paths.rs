@@ -1,11 +1,14 @@
 //! Whether each member is connected to each other one.
 
+use std::collections::BTreeMap;
+
+use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
 use crate::verb::doctor::cluster::Cluster;
 use crate::verb::doctor::finding::{Check, Finding, list};
 
-pub(super) const PATHS: Check = Check("paths");
+const PATHS: Check = Check("paths");
 
 pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -69,4 +72,32 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
         findings,
         "all members that answer are connected with each other",
     )
+}
+
+/// The broken paths that an agent knows, and the joins that it holds back.
+pub(super) fn of_agent(status: &AgentStatus) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let pairs = status.broken_paths.iter();
+    let broken = pairs.filter(|pair| status.cause_of(pair).is_none());
+    let broken: Vec<_> = broken.map(|pair| pair.join(" - ")).collect();
+    if !broken.is_empty() {
+        let text = format!("the agents cannot connect {}", list(broken));
+        let cure = "open the ports of EPMD and of the nodes between their hosts";
+        findings.push(PATHS.fail("path_missing", text, cure));
+    }
+    let mut held = BTreeMap::new();
+    for peer in status.absent() {
+        if let Some(why) = peer.reason.as_ref().filter(|why| why.is_hold()) {
+            let (_, peers) = held.entry(&why.text).or_insert((why, Vec::new()));
+            peers.push(&peer.node);
+        }
+    }
+    for (why, peers) in held.into_values() {
+        let text = format!("the join with {} is held back: {}", list(peers), why.text);
+        // A broken path has failed above.
+        let is_told = matches!(why.code.as_str(), "broken_path" | "larger_mesh");
+        let finding = PATHS.fail("held_back", text, &why.cure);
+        findings.push(finding.warning_if(is_told || !why.lasting));
+    }
+    findings
 }

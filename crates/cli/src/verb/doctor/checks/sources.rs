@@ -16,7 +16,7 @@ use trunkline_discovery::{BuiltSource, DiscoverError, Quota};
 use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::Answer;
 
-use super::paths::PATHS;
+use super::paths;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::verb::doctor::finding::{Check, Finding, counted, list};
@@ -152,15 +152,7 @@ impl Sources {
         let absent = status.absent().into_iter();
         self.listed
             .extend(absent.filter_map(|peer| Some((peer.node.parse().ok()?, peer.port))));
-        if !status.broken_paths.is_empty() {
-            let pairs = list(status.broken_paths.iter().map(|pair| pair.join(" - ")));
-            let cure = "open the ports of EPMD and of the nodes between their hosts";
-            self.findings.push(PATHS.fail(
-                "path_missing",
-                format!("the agents cannot connect {pairs}"),
-                cure,
-            ));
-        }
+        self.findings.extend(paths::of_agent(status));
     }
 
     fn read_topology(&mut self, topology: &TopologyStatus) {
