@@ -75,6 +75,7 @@ mod health;
 mod incarnation;
 mod leaving;
 mod links;
+mod listing;
 mod membership;
 mod names;
 mod naming;

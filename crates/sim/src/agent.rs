@@ -12,7 +12,8 @@ use trunkline_reconcile::{Action, Config, Engine};
 
 use crate::joiner::{Done, Joiner};
 use crate::otp::What;
-use crate::world::{Line, Rule, Shared};
+use crate::shared::Shared;
+use crate::world::{Line, Rule};
 use task::{Goal, Task};
 
 pub(crate) use task::{Seen, closed, probe};
@@ -50,8 +51,10 @@ pub(crate) enum Wake {
     Timer,
     /// The agent asks the source.
     Ask,
-    /// The source answers.
-    Answer(Box<Result<Answer, Unknown>>),
+    /// It does so out of turn.
+    AskAgain,
+    /// The source answers, and whether that was its regular turn.
+    Answer(Box<Result<Answer, Unknown>>, bool),
     /// The agent looks for its node.
     Attach,
     /// The n-th packet of a task's probe arrives, or is lost.
@@ -62,7 +65,7 @@ pub(crate) enum Wake {
     AgentLink(usize, bool),
     /// The joiner with this number goes on.
     Joiner(u64, Done),
-    /// A node reported this while the host was frozen.
+    /// A node reports this.
     Reported(What),
 }
 
@@ -71,6 +74,9 @@ pub(crate) const ANY: u64 = 0;
 
 /// How often a node that doesn't run is looked for.
 const ATTACH_RETRY: Duration = Duration::from_secs(1);
+
+/// The same in the first seconds of an agent.
+const START_LOOK: Duration = Duration::from_millis(250);
 
 /// The time for a request to the agent's own node, or for a probe that is answered.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -99,7 +105,7 @@ impl Agent {
         };
         let wait = shared
             .chance
-            .between(Duration::ZERO, ATTACH_RETRY, &[life, 4]);
+            .between(Duration::ZERO, START_LOOK, &[life, 4]);
         agent.wake(shared, wait, Wake::Attach);
         agent.wake(shared, wait, Wake::Ask);
         agent
@@ -128,18 +134,24 @@ impl Agent {
                     self.engine.handle_timeout(now);
                 }
             }
-            Wake::Ask => {
+            Wake::Ask | Wake::AskAgain => {
                 self.questions += 1;
                 let (wait, answer) = shared.ask(self.questions);
-                self.wake(shared, wait, Wake::Answer(Box::new(answer)));
+                let is_regular = matches!(wake, Wake::Ask);
+                self.wake(shared, wait, Wake::Answer(Box::new(answer), is_regular));
             }
-            Wake::Answer(answer) => {
+            Wake::Answer(answer, is_regular) => {
                 self.engine.observe(now, &source(), *answer);
-                self.wake(shared, shared.interval, Wake::Ask);
+                if let Some(joiner) = &mut self.joiner {
+                    joiner.listed(self.engine.listing(now), shared);
+                }
+                if is_regular {
+                    self.wake(shared, shared.interval, Wake::Ask);
+                }
             }
             Wake::Attach => self.attach(shared),
             Wake::Probe(task, packet) => self.probe(task, packet, shared),
-            Wake::Links if self.attached => {
+            Wake::Links if self.attached && shared.otp.responds(self.node) => {
                 let links = self.links(shared);
                 self.engine.audit(now, &links);
             }
@@ -168,7 +180,7 @@ impl Agent {
     }
 
     /// A node reports something.
-    pub(crate) fn node_event(&mut self, what: What, shared: &mut Shared) {
+    fn node_event(&mut self, what: What, shared: &mut Shared) {
         match what {
             What::Answer {
                 ticket,
@@ -188,7 +200,6 @@ impl Agent {
             }
             What::Up(_) | What::Down(..) => {}
         }
-        self.settle(shared);
     }
 
     /// A link of the node came up, or was lost for this reason.
@@ -233,7 +244,10 @@ impl Agent {
         }
         self.attached = true;
         if shared.rule == Rule::Lead && shared.otp.keeps_whole() {
-            self.joiner = Some(Joiner::new(self.node, self.life, shared));
+            let joiner = self
+                .joiner
+                .insert(Joiner::new(self.node, self.life, shared));
+            joiner.listed(self.engine.listing(shared.now + self.ahead), shared);
         }
         let links = self.links(shared);
         self.engine.me_up(self.now(shared), &links);
@@ -304,9 +318,12 @@ impl Agent {
                 shared.otp.leave(self.node);
                 self.engine.leave_result(now, &topology, Ok(()));
             }
-            // Every node has an agent.
             Action::FindAgents { leaver, among } => {
-                let found = among.into_iter().map(|peer| (peer, true)).collect();
+                let has_agent = |peer: NodeName| {
+                    let node = shared.number_of(&peer)?;
+                    Some((peer, shared.has_agent[node]))
+                };
+                let found = among.into_iter().filter_map(has_agent).collect();
                 self.engine.agents(now, &leaver, &found);
             }
             Action::AskLeave { peer } => {
