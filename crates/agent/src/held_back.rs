@@ -11,7 +11,13 @@ use crate::status::{AgentStatus, PeerStatus, ReasonStatus};
 const NOT_PORTS: [&str; 3] = ["pair_cookie_mismatch", "dial_fails", "visitor"];
 
 /// The codes of all other holds.
-const OTHER_HOLDS: [&str; 4] = ["broken_path", "larger_mesh", "silent", "queued"];
+const OTHER_HOLDS: [&str; 5] = [
+    "broken_path",
+    "dead_link",
+    "larger_mesh",
+    "silent",
+    "queued",
+];
 
 impl From<&Hold> for ReasonStatus {
     fn from(hold: &Hold) -> Self {
@@ -19,7 +25,7 @@ impl From<&Hold> for ReasonStatus {
             code: hold.code().to_owned(),
             text: hold.to_string(),
             cure: hold.fix().to_owned(),
-            lasting: !matches!(hold, Hold::Silent(_) | Hold::Queued(_)),
+            lasting: !matches!(hold, Hold::DeadLink(_) | Hold::Silent(_) | Hold::Queued(_)),
         }
     }
 }
@@ -109,6 +115,7 @@ mod tests {
             Hold::Refused(path.clone(), Refusal::Cookie),
             Hold::Refused(path.clone(), Refusal::Unknown),
             visitor(),
+            Hold::DeadLink(path.clone()),
             Hold::Larger(path),
             Hold::Silent(name("c")),
             Hold::Queued(name("b")),

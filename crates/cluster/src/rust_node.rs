@@ -75,16 +75,23 @@ impl RustNode {
         }
         let name = format!("rem-trunkline-{}", self.node.name()).parse().ok()?;
         let (cookie, probing) = (self.probing.cookie.clone()?, self.probing.clone());
-        let own = Own::Rust(Native::serve(self.node.clone(), self.probing.clone()));
+        let native = Native::serve(self.node.clone(), probing.clone(), Arc::clone(&self.board));
         let (joining, requests) = Joining::channel();
         let (board, events) = (Arc::clone(&self.board), events.clone());
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+            let hidden = match HiddenNodes::start(name, &cookie, &probing).await {
+                Ok(hidden) => hidden,
+                Err(why) => {
+                    tracing::warn!("peers join without a test of all paths: {why}");
+                    return board.set_joins(Joins::Direct);
+                }
+            };
             let steps = Steps {
-                own,
-                hidden: HiddenNodes::start(name, &cookie, &probing).await.ok()?,
+                own: Own::Rust(native),
+                hidden,
                 programs: Arc::new(Programs::new()),
             };
-            Some(Joiner::new(steps, board, requests, events).run().await)
+            match Joiner::new(steps, board, requests, events).run().await {}
         }));
         Some(joining)
     }
@@ -143,12 +150,17 @@ async fn forward(
     events: mpsc::UnboundedSender<MemberEvent>,
 ) {
     while let Some(event) = links.next().await {
-        let event = match event {
-            NodeEvent::Up { peer, .. } => MemberEvent::LinkUp(peer),
-            NodeEvent::Down { peer, reason, .. } => MemberEvent::LinkDown(peer, reason.to_string()),
+        let (event, hidden) = match event {
+            NodeEvent::Up { peer, hidden, .. } => (MemberEvent::LinkUp(peer), hidden),
+            NodeEvent::Down {
+                peer,
+                reason,
+                hidden,
+                ..
+            } => (MemberEvent::LinkDown(peer, reason.to_string()), hidden),
             _ => continue,
         };
-        if let Some(joining) = &joining {
+        if let Some(joining) = joining.as_ref().filter(|_| !hidden) {
             joining.event(&event);
         }
         if events.send(event).is_err() {
@@ -193,11 +205,10 @@ impl Member for RustNode {
 
     fn links(&self) -> BoxFuture<'_, Result<BTreeSet<NodeName>, MemberError>> {
         async move {
-            let links = self.node.connected().into_iter().collect();
             if let Some(joining) = &self.joining {
-                joining.links(&links);
+                joining.links(self.node.list().into_iter().collect());
             }
-            Ok(links)
+            Ok(self.node.connected().into_iter().collect())
         }
         .boxed()
     }

@@ -17,10 +17,12 @@ impl Engine {
             keep: self.config.on_removed == OnRemoved::KeepAll,
             ..Listing::default()
         };
-        for member in topologies.flat_map(|it| it.members.values()) {
-            // One sample without a node proves nothing.
+        let members =
+            topologies.flat_map(|it| it.members.values().map(|member| (it.doubted, member)));
+        for (is_doubted, member) in members {
+            // One sample without a node proves nothing, and neither does a list that is doubted.
             let is_sampled = member.presence.any(Kind::Sampling) && !member.absent;
-            let names = match member.presence.is_listed() || is_sampled {
+            let names = match member.presence.is_listed() || is_sampled || is_doubted {
                 true => &mut listing.listed,
                 false => &mut listing.missing,
             };

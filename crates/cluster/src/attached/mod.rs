@@ -233,7 +233,7 @@ impl Member for Attached {
             let session = self.session()?;
             let links = session.beam.nodes("connected").await?;
             if let Some(joining) = &session.joining {
-                joining.links(&links);
+                joining.links(session.beam.nodes("visible").await?);
             }
             Ok(links)
         }

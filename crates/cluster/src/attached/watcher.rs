@@ -136,6 +136,13 @@ pub(super) fn parse(message: &Term) -> Option<Seen> {
     }
 }
 
+/// Whether this message of the watcher is about the link to a hidden node.
+pub(super) fn is_of_hidden_node(message: &Term) -> bool {
+    let info = message.as_tuple().and_then(|event| event.get(2)?.as_list());
+    let hidden = tuple([atom("node_type"), atom("hidden")]);
+    info.is_some_and(|info| info.contains(&hidden))
+}
+
 fn down_reason(info: &Term) -> String {
     let pairs = info.as_list().unwrap_or_default().iter();
     pairs

@@ -166,7 +166,7 @@ impl Watching<'_> {
             Some(Seen::Membership(membership)) => MemberEvent::Membership(membership),
             Some(Seen::Watching) | None => return,
         };
-        if let Some(joining) = self.joining {
+        if let Some(joining) = self.joining.filter(|_| !watcher::is_of_hidden_node(term)) {
             joining.event(&event);
         }
         say(self.events, event);

@@ -52,6 +52,8 @@ pub(crate) struct Joiner {
     chores: JoinSet<Done>,
     /// Claims and releases. Only the first one runs.
     claims: VecDeque<BoxFuture<'static, Done>>,
+    /// How many claims were released. The answer to one from before is ignored.
+    released: u64,
     testers: Arc<Semaphore>,
 }
 
@@ -81,6 +83,7 @@ impl Joiner {
             dials: JoinSet::new(),
             chores: JoinSet::new(),
             claims: VecDeque::new(),
+            released: 0,
             testers: Arc::new(Semaphore::new(TESTERS)),
         }
     }
@@ -137,6 +140,9 @@ impl Joiner {
 
     fn request(&mut self, request: Request) {
         match request {
+            Request::Join(peer, answer) if self.links.contains(&peer.target.name) => {
+                answer.send(Ok(())).ok();
+            }
             Request::Join(peer, answer) => {
                 let (now, name) = (self.now(), peer.target.name.clone());
                 self.waiting.insert(name.clone(), (peer, answer));

@@ -14,6 +14,7 @@ use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Exception, Node, Process, RpcError, Target};
 use trunkline_proto::{NodeName, Reason};
 
+use super::Board;
 use super::programs::MODULE;
 use super::steps::names;
 use crate::attached::beam::{name, node_names};
@@ -40,6 +41,7 @@ const FUNCTIONS: [&str; 8] = [
 pub(crate) struct Native {
     pub(super) node: Node,
     probing: ProbeConfig,
+    board: Arc<Board>,
     /// The addresses and ports that sources gave for waiting peers.
     targets: Mutex<BTreeMap<NodeName, Target>>,
     found: Mutex<Term>,
@@ -50,13 +52,14 @@ pub(crate) struct Native {
 }
 
 impl Native {
-    /// Exports the functions.
-    pub(crate) fn serve(node: Node, probing: ProbeConfig) -> Arc<Self> {
+    /// Exports the functions. They fail with `undef` while joins are direct.
+    pub(crate) fn serve(node: Node, probing: ProbeConfig, board: Arc<Board>) -> Arc<Self> {
         let agent = node.process();
         agent.register(&atom!("trunkline_agent"));
         let native = Arc::new(Self {
             node,
             probing,
+            board,
             targets: Mutex::default(),
             found: Mutex::new(Term::nil()),
             claims: Mutex::default(),
@@ -66,7 +69,7 @@ impl Native {
             // A handler that held the node would keep it running.
             let weak = Arc::downgrade(&native);
             native.node.export(MODULE, function, move |args, _| {
-                let native = weak.upgrade();
+                let native = weak.upgrade().filter(|it| it.board.is_tested());
                 async move {
                     let value = match native {
                         Some(native) => native.call(function, &args).await,
@@ -158,8 +161,8 @@ impl Native {
         (module, function, args): (&str, &str, Vec<Term>),
         limit: Duration,
     ) -> Result<Term, RpcError> {
-        // Without a connection `erpc` would dial.
-        if at != self.node.name() && self.node.connection(at).is_none() {
+        // Without a connection `erpc` would dial. Hidden nodes are no members, and not exposed.
+        if at != self.node.name() && !self.node.list().contains(at) {
             return Err(RpcError::Disconnected);
         }
         self.node.erpc(at, module, function, args, limit).await

@@ -39,7 +39,7 @@ pub(super) enum Request {
     Unanswered,
     Up(NodeName),
     Down(NodeName),
-    /// All links of our node.
+    /// All visible links of our node.
     Links(BTreeSet<NodeName>),
 }
 
@@ -90,6 +90,7 @@ impl Joining {
         self.send(Request::Unanswered);
     }
 
+    /// An event of a visible link.
     pub(crate) fn event(&self, event: &MemberEvent) {
         match event {
             MemberEvent::LinkUp(peer) => self.send(Request::Up(peer.clone())),
@@ -98,8 +99,8 @@ impl Joining {
         }
     }
 
-    pub(crate) fn links(&self, links: &BTreeSet<NodeName>) {
-        self.send(Request::Links(links.clone()));
+    pub(crate) fn links(&self, visible: BTreeSet<NodeName>) {
+        self.send(Request::Links(visible));
     }
 
     fn send(&self, request: Request) {

@@ -101,8 +101,8 @@ impl Steps {
             let test = (&self.programs.test, vec![names(to)]);
             match self.run(from, test, TEST_LIMIT).await {
                 Ok(answer) => reached.extend(node_names(&answer)),
-                // The node can't run programs. If a path is broken, its dial shows that.
-                Err(MemberError::Failed(_)) => reached.extend(to.iter().cloned()),
+                // The node can't run programs, so the other end's test decides, and that end dials.
+                Err(MemberError::Failed(_)) => {}
                 Err(MemberError::Detached) => return None,
             }
         }
@@ -203,16 +203,20 @@ impl Steps {
         members: &[NodeName],
         node: &NodeName,
     ) -> bool {
-        let Ok(node) = name(node) else {
+        let (Ok(atom), nodes) = (name(node), [node.clone()]) else {
             return false;
         };
         let on_all = async |program| {
-            let run = |at| self.run([via, at], (program, vec![node.clone()]), TEST_LIMIT);
+            let run = |at| self.run([via, at], (program, vec![atom.clone()]), TEST_LIMIT);
             join_all(members.iter().map(run)).await
         };
-        let answers = on_all(&self.programs.knock).await;
-        let mut answers = answers.iter().flatten().peekable();
-        let is_dead = answers.peek().is_some() && answers.all(|it| it.is_atom("false"));
+        // Without EPMD a firewall may admit the distribution port only.
+        let tests = join_all(members.iter().map(|at| self.test([via, at], &nodes)));
+        let (knocks, tests) = tokio::join!(on_all(&self.programs.knock), tests);
+        let mut knocks = knocks.iter().flatten().peekable();
+        let is_dead = knocks.peek().is_some()
+            && knocks.all(|it| it.is_atom("false"))
+            && tests.iter().flatten().all(BTreeSet::is_empty);
         if is_dead {
             on_all(&self.programs.disconnect).await;
         }

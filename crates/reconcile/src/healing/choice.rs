@@ -94,8 +94,9 @@ impl Healing {
     /// frozen but behind a dead link, and `global` would tear the joined mesh.
     fn doubt(&self, mine: &Side, other: &Side) -> Option<Hold> {
         // A node without an agent may have restarted, and then only our agent can join it.
-        let is_torn =
-            self.unlisted.lost_member_within(self.now, NOTICED) && !other.agents.is_empty();
+        let mut lost = self.unlisted.lost_within(self.now, NOTICED);
+        let is_member = |node| other.nodes.contains(node) || other.silent.contains(node);
+        let is_torn = lost.any(is_member) && !other.agents.is_empty();
         // The agent of the smaller mesh knows whether its own node has lost a link.
         let is_theirs = is_torn || other.joins(mine);
         for (side, rest, may_be_dead) in [(mine, other, is_torn), (other, mine, is_theirs)] {

@@ -13,7 +13,7 @@ use trunkline_proto::{Instant, NodeName};
 
 use super::round::Side;
 use super::trial::Trial;
-use super::{Ask, Claims, Healing, Hold, Path, Phase, RETRY};
+use super::{Ask, CALM, Claims, Healing, Hold, Path, Phase, RETRY};
 
 /// At most this many single nodes join at once, or a quarter of the mesh's size if that is more.
 const SIDE_BY_SIDE: usize = 16;
@@ -138,7 +138,12 @@ impl Healing {
         let [mine, other] = &mut join.sides;
         // A single node needs no test against a waiting peer, which its agent has reached.
         let is_single = mine.nodes.len() == 1;
-        let is_reached = |node: &NodeName| is_single && self.waiting.contains_key(node);
+        let is_reached = |node: &NodeName| {
+            let refusal = self
+                .findings
+                .refusal(&Path::new(self.me.clone(), node.clone()));
+            is_single && self.waiting.contains_key(node) && refusal.is_none()
+        };
         let is_new = |side: &Side, node| !side.nodes.contains(node) && !side.silent.contains(node);
         let new: Vec<_> = theirs
             .nodes
@@ -271,6 +276,9 @@ impl Healing {
 
     /// The node of an [`Ask::Dial`] didn't report, so nothing is known of its dials.
     pub fn dial_unreported(&mut self, now: Instant, from: &NodeName) {
+        // Without a pause the next round would ask the same node at once.
+        self.now = now;
+        self.calm = self.calm.max(self.after(CALM));
         self.end_dials(now, from, None);
     }
 

@@ -134,7 +134,7 @@ impl Healing {
         self.now = now;
         let idle = matches!(self.phase, Phase::Idle { .. }) && self.waiting.is_empty();
         if idle && self.ask_others <= now {
-            self.ask_others = self.after(CHECK);
+            self.ask_others = self.after(self.unlisted.check_interval());
             self.look_around();
         }
     }
@@ -155,7 +155,7 @@ impl Healing {
         }
     }
 
-    /// A link of our node came up, hidden ones included.
+    /// A link of our node came up. A driver that calls [`Healing::listed`] reports visible ones only.
     pub fn link_up(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
         if !is_helper(peer) {

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::{Ask, CHECK, Healing, Hold, Path, Phase, RETRY, View};
+use super::{Ask, Healing, Hold, Path, Phase, RETRY, View};
 
 /// How long a round waits for a mesh. Reading one takes a second if a member is silent.
 const LOOK: Duration = Duration::from_millis(1300);
@@ -96,7 +96,7 @@ impl Healing {
         let until = self.findings.next_expiry();
         self.phase = Phase::Idle { until };
         if self.unlisted.has_departed_link() {
-            self.pause(CHECK);
+            self.pause(self.unlisted.check_interval());
         }
     }
 
@@ -154,7 +154,10 @@ impl Healing {
             return self.pause(RETRY);
         };
         for node in mine.nodes.iter().chain(&mine.silent) {
-            self.stop_waiting(node);
+            // The link may have ended since our mesh was read.
+            if self.claims.is_none() || self.unlisted.is_linked(node) {
+                self.stop_waiting(node);
+            }
         }
         self.drop_dead(&mine);
         if self.test_suspect(&mine) {

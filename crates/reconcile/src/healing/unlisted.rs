@@ -21,6 +21,9 @@ const TOLERATED: Duration = Duration::from_secs(30);
 /// How long a node that has lost its visitor waits for it to dial again, before it joins others.
 const WATCH: Duration = Duration::from_secs(2);
 
+/// See [`Unlisted::check_interval`].
+const CHECK_PER_LINK: Duration = Duration::from_millis(300);
+
 /// What the sources list, and what was done about the nodes that they don't.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Unlisted {
@@ -35,8 +38,8 @@ pub(super) struct Unlisted {
     tried: BTreeMap<NodeName, Instant>,
     /// The last link to a visitor that ended, and when.
     lost: Option<(NodeName, Instant)>,
-    /// When the last link to a listed node ended.
-    cut: Option<Instant>,
+    /// When the link to each listed node last ended.
+    cut: BTreeMap<NodeName, Instant>,
     /// A visitor whose link ended together with such a link, and that was not tested since.
     suspect: Option<NodeName>,
 }
@@ -75,20 +78,37 @@ impl Unlisted {
         before.any(|peer| self.listing.listed.contains(peer))
     }
 
-    /// Whether a link to a listed node has ended in this time.
-    pub(super) fn lost_member_within(&self, now: Instant, time: Duration) -> bool {
-        self.cut.is_some_and(|at| now.saturating_since(at) < time)
+    /// The listed nodes whose links have ended in this time.
+    pub(super) fn lost_within(
+        &self,
+        now: Instant,
+        time: Duration,
+    ) -> impl Iterator<Item = &NodeName> {
+        let recent = self
+            .cut
+            .iter()
+            .filter(move |(_, at)| now.saturating_since(**at) < time);
+        recent.map(|(node, _)| node)
+    }
+
+    /// The time between two looks that only check. It grows with the mesh, whose members are all
+    /// asked, so that each of them gets about as many calls in a fleet of any size.
+    pub(super) fn check_interval(&self) -> Duration {
+        let links = u32::try_from(self.links.len()).unwrap_or(u32::MAX);
+        CHECK.max(CHECK_PER_LINK.saturating_mul(links))
     }
 
     fn link_down(&mut self, peer: &NodeName, now: Instant) {
+        self.cut
+            .retain(|node, _| self.listing.listed.contains(node));
         match self.links.remove(peer) {
-            Some(true) => self.cut = Some(now),
+            Some(true) => drop(self.cut.insert(peer.clone(), now)),
             Some(false) if self.is_unknown(peer) => self.lost = Some((peer.clone(), now)),
             _ => {}
         }
         if let Some((visitor, at)) = &self.lost
             && now.saturating_since(*at) < WATCH
-            && self.lost_member_within(now, WATCH)
+            && self.lost_within(now, WATCH).next().is_some()
             && !self.listing.keep
         {
             self.suspect = Some(visitor.clone());
@@ -139,7 +159,7 @@ impl Healing {
             return;
         };
         // The agent of the smaller mesh sees whether its visitor comes back.
-        let is_theirs = other.joins(mine);
+        let is_theirs = other.joins(mine) && visitors.keys().any(|it| other.nodes.contains(*it));
         let is_tolerated = |visitor: &&NodeName| {
             let at = self.unlisted.tried.get(*visitor);
             at.is_some_and(|at| self.now.saturating_since(*at) < TOLERATED)
@@ -149,12 +169,12 @@ impl Healing {
         }
         // By an old list a new member without an agent would be a visitor.
         let asked = self.unlisted.asked;
+        if self.unlisted.read < asked {
+            return;
+        }
         if asked.is_none_or(|at| self.now.saturating_since(at) >= CHECK) {
             self.unlisted.asked = Some(self.now);
             return self.asks.push_back(Ask::List);
-        }
-        if self.unlisted.read < asked {
-            return;
         }
         for (visitor, peer) in visitors {
             self.unlisted.try_now(visitor, self.now, TOLERATED);
@@ -194,10 +214,11 @@ impl Healing {
     pub(super) fn watch_for_visitor(&mut self, peer: &NodeName) {
         let known = &mut self.unlisted;
         known.link_down(peer, self.now);
-        let is_alone = !known.links.values().any(|was_listed| *was_listed);
+        // A visitor that only comes and goes, such as a cron job, delays nothing.
+        let is_torn = known.suspect.is_some() && !known.links.values().any(|listed| *listed);
         let is_due = |(visitor, at): &mut (NodeName, Instant)| {
             let is_sent_off = known.tried.contains_key(visitor);
-            self.now.saturating_since(*at) < CALM && (is_alone || is_sent_off)
+            self.now.saturating_since(*at) < CALM && (is_torn || is_sent_off)
         };
         if let Some((visitor, _)) = known.lost.take_if(is_due) {
             self.release();

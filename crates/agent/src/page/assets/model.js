@@ -7,7 +7,7 @@ const NO_ANSWER = {
 };
 // The codes of a peer that answers, but whose join is held back. Open ports don't fix the first three.
 const NOT_PORTS = ["pair_cookie_mismatch", "dial_fails", "visitor"];
-const HOLDS = [...NOT_PORTS, "broken_path", "larger_mesh", "silent", "queued"];
+const HOLDS = [...NOT_PORTS, "broken_path", "dead_link", "larger_mesh", "silent", "queued"];
 
 export function combine(status, mesh) {
   const byName = new Map();

@@ -132,6 +132,10 @@ fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
         }
         ("discovered", None) if !status.node.attached => "waits for our own node".to_owned(),
         ("discovered", None) => "not dialled".to_owned(),
+        ("waiting", None) => {
+            let wait = duration(peer.next_attempt_ms.unwrap_or_default());
+            format!("its links keep ending after a few seconds · dialled again in {wait}")
+        }
         _ => "being connected".to_owned(),
     }
 }

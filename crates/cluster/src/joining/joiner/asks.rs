@@ -18,7 +18,7 @@ const MAX_VISITORS: usize = 256;
 pub(super) enum Done {
     Looked(NodeName, Result<Seen, Reason>),
     Tested(NodeName, Option<BTreeSet<NodeName>>),
-    Claimed(NodeName, Option<Claims>),
+    Claimed(u64, NodeName, Option<Claims>),
     Dialled(NodeName, Option<BTreeSet<NodeName>>),
     CookiesDiffer(Path),
     SentOff(NodeName, MemberEvent),
@@ -31,7 +31,8 @@ pub(super) enum Done {
 
 impl Joiner {
     pub(super) fn ask(&mut self, ask: Ask) {
-        let steps = self.steps.clone();
+        self.released += u64::from(matches!(ask, Ask::Release { .. }));
+        let (steps, released) = (self.steps.clone(), self.released);
         match ask {
             Ask::Look { node } => self.look(node),
             Ask::Test { via, from, to } => {
@@ -45,7 +46,7 @@ impl Joiner {
             }
             Ask::Claim { via, at, nodes } => self.claims.push_back(Box::pin(async move {
                 let claims = steps.claim([&via, &at], &nodes).await;
-                Done::Claimed(via, claims)
+                Done::Claimed(released, via, claims)
             })),
             Ask::Release { via, at } => self.claims.push_back(Box::pin(async move {
                 steps.release([&via, &at]).await;
@@ -112,7 +113,8 @@ impl Joiner {
         match done {
             Done::Looked(node, seen) => self.looked(&node, seen),
             Done::Tested(from, reached) => self.healing.tested(now, &from, reached.as_ref()),
-            Done::Claimed(via, claims) => self.healing.claimed(now, &via, claims),
+            Done::Claimed(released, ..) if released != self.released => {}
+            Done::Claimed(_, via, claims) => self.healing.claimed(now, &via, claims),
             Done::Dialled(from, Some(linked)) => self.healing.dialled(now, &from, &linked),
             Done::Dialled(from, None) => self.healing.dial_unreported(now, &from),
             Done::CookiesDiffer(path) => self.healing.cookies_differ(&path),
@@ -141,12 +143,7 @@ impl Joiner {
         let is_rust = matches!(self.steps.own, Own::Rust(_));
         let mut view = None;
         match seen {
-            Ok(Seen::Whole(seen)) => {
-                // Their link events may have been missed.
-                let linked = seen.mesh.nodes.iter().filter(|_| is_own);
-                linked.for_each(|peer| self.answer(peer, Ok(())));
-                view = Some(seen);
-            }
+            Ok(Seen::Whole(seen)) => view = Some(seen),
             Ok(Seen::Partial) if is_own => {
                 let peers: Vec<_> = self.waiting.keys().cloned().collect();
                 peers.iter().for_each(|peer| self.connect(peer));
