@@ -32,6 +32,15 @@ fn agents_are_no_worse_than_plain_dialling() {
     }
 }
 
+/// Cases that failed once in `cargo xtask sim`. Add yours.
+#[test]
+fn found_cases_keep_healthy_nodes_in_the_largest_mesh() {
+    for seed in [17, 4307, 7981] {
+        let played = Case::random(seed).play(Rule::Lead, false);
+        assert_eq!(played.wrong, [""; 0], "case {seed}");
+    }
+}
+
 #[test]
 fn one_broken_path_costs_far_fewer_links_than_with_plain_dialling() {
     let sum = sum(Trouble::BrokenPath);
