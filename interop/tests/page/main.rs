@@ -198,15 +198,6 @@ fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
     let blames_firewall = "return document.body.innerText.includes('firewall')";
     assert_eq!(browser.run(blames_firewall)?, false);
     browser.audit()?;
-    std::fs::write(
-        "/work/tmp/engine-shot.b64",
-        browser.devtools(
-            "Page.captureScreenshot",
-            json!({"captureBeyondViewport": true}),
-        )?["data"]
-            .as_str()
-            .unwrap(),
-    )?; // SHOT
     Ok(())
 }
 
