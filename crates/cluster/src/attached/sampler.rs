@@ -132,11 +132,13 @@ impl Route<'_> {
             call = eval(relay, bindings);
         }
         let answer = self.call_first(call).await?;
-        let unwrapped = self
-            .rest
-            .iter()
-            .try_fold(answer, |answer, _| second(&value(&answer)?));
-        unwrapped.ok_or(RpcError::Disconnected)
+        self.rest.iter().try_fold(answer, |answer, _| {
+            let relayed = value(&answer).ok_or(RpcError::Disconnected)?;
+            second(&relayed).ok_or_else(|| match relayed.as_tuple() {
+                Some([tag, _]) if tag.is_atom("failed") => RpcError::NotSupported,
+                _ => RpcError::Disconnected,
+            })
+        })
     }
 
     async fn call_first(&self, (module, function, args): Call) -> Result<Term, RpcError> {

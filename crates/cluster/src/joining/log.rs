@@ -23,7 +23,9 @@ pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
             let line = format!("a join is held back: {hold} · {me} · {}", hold.fix());
             match hold {
                 // These end by themselves, or follow from an alert.
-                Hold::Queued(_) | Hold::Silent(_) | Hold::Larger(_) => MemberEvent::Note(line),
+                Hold::Queued(_) | Hold::DeadLink(_) | Hold::Silent(_) | Hold::Larger(_) => {
+                    MemberEvent::Note(line)
+                }
                 _ => MemberEvent::Alert(line),
             }
         }

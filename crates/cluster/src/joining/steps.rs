@@ -20,10 +20,10 @@ use crate::attached::beam::{Beam, name, node_names};
 use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::{databases, membership};
 
-/// The time limits of the programs. The timeouts in their texts are shorter.
+/// The time limits of the programs.
 const LOOK_LIMIT: Duration = Duration::from_secs(8);
 const TEST_LIMIT: Duration = Duration::from_secs(5);
-const CLAIM_LIMIT: Duration = Duration::from_secs(2);
+const CLAIM_LIMIT: Duration = Duration::from_secs(4);
 const DIAL_LIMIT: Duration = Duration::from_secs(20);
 
 /// A node tests at most this many others at once. Each test takes two sockets.

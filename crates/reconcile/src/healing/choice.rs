@@ -173,12 +173,27 @@ impl Healing {
         self.place(mine, None) > 0 && idle < RETRY.checked_div(2).unwrap_or_default()
     }
 
+    /// Whether a link of our node came up a moment ago. A larger mesh takes longer for each join.
+    pub(super) fn is_growing(&self) -> bool {
+        let moment = self.unlisted.check_interval().checked_div(5);
+        self.now.saturating_since(self.progress) < moment.unwrap_or_default()
+    }
+
+    /// Whether it can be our agent's turn for any waiting peer.
+    pub(super) fn may_act(&self, mine: &Side) -> bool {
+        self.idle_since(self.waiting.values().min()) >= TURN.saturating_mul(self.place(mine, None))
+    }
+
     /// Waits for the next round. Agents that don't lead slow down once the cause is known.
     pub(super) fn pause_round(&mut self, mine: &Side) {
         let newest = self.waiting.values().max().copied().unwrap_or(self.now);
         let is_new = self.now.saturating_since(newest) < CHECK;
         let acts = self.place(mine, None) == 0 || !self.findings.found.is_empty();
-        self.pause(if is_new || acts { RETRY } else { CHECK });
+        let wait = match is_new || acts {
+            true => RETRY,
+            false => self.unlisted.check_interval(),
+        };
+        self.pause(wait);
     }
 
     /// How many agents of our mesh come before ours. Those that are in `other` too miss no link.

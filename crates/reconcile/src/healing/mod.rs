@@ -66,6 +66,10 @@ pub struct Healing {
     progress: Instant,
     /// The meshes of this round, by the node that was asked.
     views: BTreeMap<NodeName, View>,
+    /// The nodes whose meshes were requested and have not arrived.
+    reading: BTreeSet<NodeName>,
+    /// When the running round began.
+    began: Option<Instant>,
     /// No mesh is joined before this.
     calm: Instant,
     /// Broken paths are not tested again before this.
@@ -87,10 +91,9 @@ enum Phase {
     Idle {
         until: Option<Instant>,
     },
-    /// Reads meshes. The next batch has at most `width` peers.
+    /// Reads meshes.
     Looking {
         open: BTreeSet<NodeName>,
-        width: usize,
         until: Instant,
     },
     Testing(Box<Trial>),
@@ -109,6 +112,8 @@ impl Healing {
             holds: BTreeMap::new(),
             progress: Instant::ZERO,
             views: BTreeMap::new(),
+            reading: BTreeSet::new(),
+            began: None,
             calm: Instant::ZERO,
             retest: Instant::ZERO,
             ask_others: Instant::ZERO,
@@ -270,6 +275,7 @@ impl Healing {
             Phase::Testing(trial) if trial.sides.is_none() => None,
             _ => return,
         };
+        self.began = None;
         self.resume();
         if let (Phase::Idle { until: Some(until) }, Some(due)) = (&mut self.phase, due) {
             *until = due.min(*until);
@@ -279,7 +285,8 @@ impl Healing {
     /// Begins a round. An agent that probably doesn't lead waits first: most joins are over by
     /// then, and each round asks every member.
     fn resume(&mut self) {
-        if self.unlisted.has_listed_link_before(&self.me) {
+        let first = self.unlisted.first_listed_link();
+        if first.is_some_and(|first| *first < self.me) {
             self.pause(RETRY);
         } else {
             self.begin();
@@ -308,8 +315,22 @@ impl Healing {
         self.hold(&peers, hold);
     }
 
+    /// The same for the waiting peers that have no cause yet.
+    fn hold_others(&mut self, hold: &Hold) {
+        let unheld = self
+            .waiting
+            .keys()
+            .filter(|it| !self.holds.contains_key(*it));
+        let unheld: Vec<_> = unheld.cloned().collect();
+        self.hold(&unheld, hold);
+    }
+
+    /// Ends a round. A slow round makes the wait as long, so that overloaded nodes get fewer.
     fn pause(&mut self, wait: Duration) {
-        let wait = self.jitter.spread(wait);
+        let took = self.began.take().map(|at| self.now.saturating_since(at));
+        let wait = self
+            .jitter
+            .spread(wait.max(took.unwrap_or_default().min(CHECK)));
         let until = Some(self.after(wait));
         self.phase = Phase::Idle { until };
     }

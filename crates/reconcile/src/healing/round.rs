@@ -15,10 +15,11 @@ const LOOK: Duration = Duration::from_millis(1300);
 /// How long a round waits for listed peers that haven't answered yet and could be a larger mesh.
 const GATHER: Duration = Duration::from_millis(400);
 
-/// Two peers are read at first, so that one that is busy or has a dead link doesn't decide.
-const FIRST_WIDTH: usize = 2;
+/// This many peers are read together, so that one that is busy or has a dead link doesn't decide.
+const BATCH: usize = 2;
 
-/// After this many meshes the largest one will do. In a cold start every peer is a mesh.
+/// After this many meshes the largest one will do. In a cold start every peer is a mesh. No
+/// more than these are read at once, so that slow answers don't cause more load.
 const SAMPLE: usize = 6;
 
 /// One mesh of a round.
@@ -72,6 +73,7 @@ impl Healing {
     /// Begins a round if there is something to look at.
     pub(super) fn begin(&mut self) {
         self.views.clear();
+        self.began = None;
         self.findings.expire(self.now);
         // While `global` cuts links, a mesh is outdated as soon as it is read.
         if self.calm > self.now {
@@ -86,6 +88,15 @@ impl Healing {
         let has_unlisted = self.unlisted.has_departed_link() || self.unlisted.suspect().is_some();
         if self.waiting.is_empty() && !has_unlisted {
             return self.rest();
+        }
+        // Each look asks every member, which would slow down the joins that others are making.
+        if !has_unlisted
+            && self.is_growing()
+            && let Some(first) = self.unlisted.first_listed_link()
+            && *first < self.me
+        {
+            self.hold_others(&Hold::Queued(first.clone()));
+            return self.pause(RETRY);
         }
         self.look_around();
     }
@@ -103,17 +114,20 @@ impl Healing {
     /// Reads the mesh of our own node.
     pub(super) fn look_around(&mut self) {
         self.views.clear();
-        self.look([self.me.clone()].into(), FIRST_WIDTH);
+        self.began = Some(self.now);
+        self.look([self.me.clone()].into());
     }
 
-    fn look(&mut self, open: BTreeSet<NodeName>, width: usize) {
+    fn look(&mut self, open: BTreeSet<NodeName>) {
         let looks = open.iter().map(|node| Ask::Look { node: node.clone() });
         self.asks.extend(looks);
         let until = self.after(LOOK);
-        self.phase = Phase::Looking { open, width, until };
+        self.reading.extend(open.iter().cloned());
+        self.phase = Phase::Looking { open, until };
     }
 
     pub(super) fn take_view(&mut self, node: &NodeName, view: Option<View>) {
+        self.reading.remove(node);
         let is_read = view.is_some();
         match view {
             Some(view) => drop(self.views.insert(node.clone(), view)),
@@ -145,9 +159,9 @@ impl Healing {
 
     /// The requested meshes are read, or their time is over. Reads more, or chooses what to do.
     pub(super) fn meshes_read(&mut self) {
-        let (slow, width) = match &self.phase {
-            Phase::Looking { open, width, .. } => (open.clone(), *width),
-            _ => (BTreeSet::new(), FIRST_WIDTH),
+        let slow = match &self.phase {
+            Phase::Looking { open, .. } => open.clone(),
+            _ => BTreeSet::new(),
         };
         let Some(mine) = self.side(&self.me) else {
             self.hold_all(&Hold::Silent(self.me.clone()));
@@ -171,12 +185,7 @@ impl Healing {
             self.hold([peer], &Hold::Silent(peer.clone()));
         }
         if self.observes(&mine) {
-            let unheld = self
-                .waiting
-                .keys()
-                .filter(|it| !self.holds.contains_key(*it));
-            let unheld: Vec<_> = unheld.cloned().collect();
-            self.hold(&unheld, &Hold::Queued(mine.leader().clone()));
+            self.hold_others(&Hold::Queued(mine.leader().clone()));
             return self.pause_round(&mine);
         }
         let others = self.others(&mine);
@@ -194,25 +203,23 @@ impl Healing {
             let is_sampled = self.views.len() > SAMPLE && self.is_unhindered(best);
             best.size() >= mine.size() && (unknown.len() < best.size() || is_sampled)
         });
-        // Peers that are known to be silent are read last, and only beside others or when no mesh
-        // was found.
-        let (silent, mut next): (Vec<_>, Vec<_>) = (unread.into_iter())
-            .filter(|peer| !slow.contains(*peer))
-            .partition(|peer| self.holds.get(*peer) == Some(&Hold::Silent((*peer).clone())));
-        if !next.is_empty() || width == FIRST_WIDTH {
-            next.extend(silent);
-        }
-        if !is_enough && !next.is_empty() {
-            let next = next.into_iter().take(width).cloned().collect();
-            return self.look(next, width.saturating_mul(2));
+        let next = unread.iter().filter(|peer| !self.reading.contains(**peer));
+        let next: BTreeSet<_> = next.take(BATCH).map(|peer| (*peer).clone()).collect();
+        let is_needed = self.views.len() <= SAMPLE || self.may_act(&mine);
+        if !is_enough && is_needed && !next.is_empty() {
+            return match self.reading.len() < SAMPLE {
+                true => self.look(next),
+                false => self.pause(RETRY),
+            };
         }
         let first = self.waiting.values().min().copied().unwrap_or(self.now);
         let gathered = Instant::at(first.since_start().saturating_add(GATHER));
-        if !is_enough && unknown.len() > slow.len() && self.now < gathered {
+        if !is_enough && unknown.len() > unread.len() && self.now < gathered {
             let until = Some(gathered);
             self.phase = Phase::Idle { until };
             return;
         }
+        self.hold_others(&Hold::Queued(mine.leader().clone()));
         self.choose(&mine, &others);
     }
 

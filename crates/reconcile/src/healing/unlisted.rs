@@ -72,10 +72,11 @@ impl Unlisted {
         (self.links.iter()).any(|(peer, was_listed)| *was_listed && self.is_unlisted(peer))
     }
 
-    /// Whether our node has a link to a listed node whose name sorts before `me`.
-    pub(super) fn has_listed_link_before(&self, me: &NodeName) -> bool {
-        let mut before = self.links.keys().take_while(|peer| *peer < me);
-        before.any(|peer| self.listing.listed.contains(peer))
+    /// The first listed node by name that our node has a link to.
+    pub(super) fn first_listed_link(&self) -> Option<&NodeName> {
+        self.links
+            .keys()
+            .find(|it| self.listing.listed.contains(*it))
     }
 
     /// The listed nodes whose links have ended in this time.

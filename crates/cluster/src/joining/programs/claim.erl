@@ -1,21 +1,23 @@
 %% Writes the claim of the agent `Me` into this node's queue of joins, or removes it if `Nodes` is empty. Returns the nodes of
 %% each claim that is ahead of it. A process keeps the queue, so no two agents change it at once. It ends with its last claim.
-(fun() ->
-    Keep = fun Keep(Claims) ->
-        receive
-            {claim, From, Agent, Claimed} ->
-                Now = erlang:monotonic_time(millisecond),
-                Live = [Claim || {_, _, Until} = Claim <- Claims, Until > Now],
-                {Ahead, Rest} = lists:splitwith(fun({Other, _, _}) -> Other =/= Agent end, Live),
-                From ! {claims, [Others || {_, Others, _} <- Ahead]},
-                Keep(Ahead ++ [{Agent, Claimed, Now + 10000} || Claimed =/= []] ++ lists:keydelete(Agent, 1, Rest));
-            _ ->
-                Keep(Claims)
-        after 10000 ->
-            ok
-        end
-    end,
-    whereis(trunkline_claims) =:= undefined andalso (catch register(trunkline_claims, spawn(fun() -> Keep([]) end))),
+begin
+    whereis(trunkline_claims) =:= undefined andalso (catch register(trunkline_claims, spawn(erlang, apply, [
+        fun Keep(Claims) ->
+            receive
+                {claim, From, Agent, Claimed} ->
+                    Now = erlang:monotonic_time(millisecond),
+                    Live = [Claim || {_, _, Until} = Claim <- Claims, Until > Now],
+                    {Ahead, Rest} = lists:splitwith(fun({Other, _, _}) -> Other =/= Agent end, Live),
+                    From ! {claims, [Others || {_, Others, _} <- Ahead]},
+                    Keep(Ahead ++ [{Agent, Claimed, Now + 10000} || Claimed =/= []] ++ lists:keydelete(Agent, 1, Rest));
+                _ ->
+                    Keep(Claims)
+            after 10000 ->
+                ok
+            end
+        end,
+        [[]]
+    ]))),
     trunkline_claims ! {claim, self(), Me, Nodes},
-    receive {claims, Earlier} -> Earlier after 1000 -> [] end
-end)().
+    receive {claims, Earlier} -> Earlier after 5000 -> [] end
+end.

@@ -1,27 +1,31 @@
 %% Returns whether `global` keeps this node's mesh complete, its members, and `{Node, Answer}` for those that answer within a
 %% second. The answer is what the member's agent found, or `none` without an agent. Only linked nodes are asked, because a call
-%% would make a missing link. Each is asked by a process of its own, because a full link suspends the sender.
+%% would make a missing link. Each call has a process of its own, because a full link suspends the sender. No fun is made for a
+%% member, because `erl_eval` is slow at that.
 (fun() ->
-    On = fun(Key) -> application:get_env(kernel, Key, true) =/= false end,
-    Whole = On(connect_all) andalso On(prevent_overlapping_partitions)
+    Whole = application:get_env(kernel, connect_all, true) =/= false
+        andalso application:get_env(kernel, prevent_overlapping_partitions, true) =/= false
         andalso init:get_argument(hidden) =:= error,
     Nodes = [node() | nodes()],
-    Ask = fun(Node) ->
-        true = Node =:= node() orelse lists:member(Node, nodes()),
-        Found = erpc:send_request(Node, application, get_env, [trunkline, found, []]),
-        try is_pid(erpc:call(Node, erlang, whereis, [trunkline_agent])) of
-            false -> none;
-            true -> try erpc:receive_response(Found) catch error:{exception, undef, _} -> erpc:call(Node, trunkline, found, []) end
-        catch
-            error:{erpc, notsup} -> none
-        end
-    end,
-    Asked = [{Node, spawn_monitor(fun() -> exit(catch {answer, Ask(Node)}) end)} || Whole, Node <- Nodes],
     End = erlang:monotonic_time(millisecond) + 1000,
-    Await = fun({Pid, Monitor}) ->
-        receive {'DOWN', Monitor, _, _, Result} -> Result
-        after max(0, End - erlang:monotonic_time(millisecond)) -> exit(Pid, kill)
-        end
+    Ask = fun(Node, Module, Function, Args) ->
+        lists:member(Node, [node() | nodes()]) andalso erpc:send_request(node(), rpc, call, [Node, Module, Function, Args, 1000])
     end,
-    {Whole, Nodes, [{Node, Answer} || {Node, Asker} <- Asked, {answer, Answer} <- [Await(Asker)]]}
+    Await = fun(Request) -> catch erpc:receive_response(Request, max(0, End - erlang:monotonic_time(millisecond))) end,
+    Asked = [
+        {Node, Ask(Node, erlang, whereis, [trunkline_agent]), Ask(Node, application, get_env, [trunkline, found, []])}
+        || Whole, Node <- Nodes
+    ],
+    Answers = [
+        case {Await(Agent), Await(Found)} of
+            {Pid, List} when is_pid(Pid), is_list(List) -> [{Node, List}];
+            {Pid, {badrpc, {'EXIT', {undef, _}}}} when is_pid(Pid) -> [{Node, rpc:call(Node, trunkline, found, [], 200)}];
+            {Pid, _} when is_pid(Pid) -> [{Node, []}];
+            {undefined, _} -> [{Node, none}];
+            {{badrpc, notsup}, _} -> [{Node, none}];
+            _ -> []
+        end
+        || {Node, Agent, Found} <- Asked
+    ],
+    {Whole, Nodes, lists:append(Answers)}
 end)().

@@ -16,7 +16,7 @@
         {ok, Socket} = gen_tcp:connect(Ip, Port, [Family], 1500),
         gen_tcp:close(Socket)
     end,
-    Tries = [{Node, erpc:send_request(node(), fun() -> Try(Node) end)} || Node <- To],
+    Tries = [{Node, erpc:send_request(node(), erlang, apply, [Try, [Node]])} || Node <- To],
     End = erlang:monotonic_time(millisecond) + 3500,
     Left = fun() -> max(0, End - erlang:monotonic_time(millisecond)) end,
     [Node || {Node, Request} <- Tries, (catch erpc:receive_response(Request, Left())) =:= ok]
