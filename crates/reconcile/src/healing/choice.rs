@@ -15,7 +15,7 @@ use super::trial::Trial;
 use super::{CHECK, Healing, Hold, Path, RETRY};
 
 /// How long the larger mesh waits for the agent of the smaller one.
-const PATIENCE: Duration = Duration::from_secs(6);
+pub(super) const PATIENCE: Duration = Duration::from_secs(6);
 
 /// How long each agent of a mesh waits for the one before it.
 const TURN: Duration = Duration::from_secs(3);
@@ -170,13 +170,18 @@ impl Healing {
     /// have had little time or are making progress.
     pub(super) fn observes(&self, mine: &Side) -> bool {
         let idle = self.idle_since(self.waiting.values().min());
-        self.place(mine, None) > 0 && idle < RETRY.checked_div(2).unwrap_or_default()
+        self.place(mine, None) > 0 && idle < self.moment()
     }
 
     /// Whether a link of our node came up a moment ago. A larger mesh takes longer for each join.
     pub(super) fn is_growing(&self) -> bool {
+        self.now.saturating_since(self.progress) < self.moment()
+    }
+
+    /// A second in a small mesh.
+    fn moment(&self) -> Duration {
         let moment = self.unlisted.check_interval().checked_div(5);
-        self.now.saturating_since(self.progress) < moment.unwrap_or_default()
+        moment.unwrap_or_default()
     }
 
     /// Whether it can be our agent's turn for any waiting peer.

@@ -16,7 +16,7 @@ use super::trial::Trial;
 use super::{Ask, CALM, Claims, Healing, Hold, Path, Phase, RETRY};
 
 /// At most this many single nodes join at once, or a quarter of the mesh's size if that is more.
-const SIDE_BY_SIDE: usize = 16;
+pub(super) const SIDE_BY_SIDE: usize = 16;
 
 /// The wait before a claim is repeated, for each full batch of joins that is ahead of it.
 const QUEUE: Duration = Duration::from_millis(200);

@@ -8,6 +8,7 @@
 //! | file | step |
 //! |---|---|
 //! | `round` | reads our own mesh and those of the waiting peers; a silent member has no say |
+//! | `line` | makes the nodes of a large cold start go in the order of their names |
 //! | `choice` | picks the largest mesh that ours can join, if it is our agent's turn |
 //! | `trial` | tests every member of one mesh against every member of the other |
 //! | `join` | claims both meshes against concurrent joins, and has every pair dialled |
@@ -21,6 +22,7 @@ mod choice;
 mod findings;
 mod hold;
 mod join;
+mod line;
 mod round;
 mod trial;
 mod types;

@@ -16,7 +16,7 @@ const LOOK: Duration = Duration::from_millis(1300);
 const GATHER: Duration = Duration::from_millis(400);
 
 /// This many peers are read together, so that one that is busy or has a dead link doesn't decide.
-const BATCH: usize = 2;
+pub(super) const BATCH: usize = 2;
 
 /// After this many meshes the largest one will do. In a cold start every peer is a mesh. No
 /// more than these are read at once, so that slow answers don't cause more load.
@@ -118,7 +118,7 @@ impl Healing {
         self.look([self.me.clone()].into());
     }
 
-    fn look(&mut self, open: BTreeSet<NodeName>) {
+    pub(super) fn look(&mut self, open: BTreeSet<NodeName>) {
         let looks = open.iter().map(|node| Ask::Look { node: node.clone() });
         self.asks.extend(looks);
         let until = self.after(LOOK);
@@ -189,6 +189,9 @@ impl Healing {
             return self.pause_round(&mine);
         }
         let others = self.others(&mine);
+        if self.waits_in_line(&mine, &others) {
+            return;
+        }
         let is_unread = |peer: &&NodeName| {
             let mut views = self.views.values();
             !views.any(|view| view.mesh.nodes.contains(*peer))
@@ -200,7 +203,8 @@ impl Healing {
             .collect::<BTreeSet<_>>();
         let best = others.iter().find(|it| self.is_open(&mine, it));
         let is_enough = best.is_some_and(|best| {
-            let is_sampled = self.views.len() > SAMPLE && self.is_unhindered(best);
+            let is_followed = best.size() > 1 && self.batches_ahead(&mine) > 0;
+            let is_sampled = (is_followed || self.views.len() > SAMPLE) && self.is_unhindered(best);
             best.size() >= mine.size() && (unknown.len() < best.size() || is_sampled)
         });
         let next = unread.iter().filter(|peer| !self.reading.contains(**peer));
@@ -258,7 +262,7 @@ impl Healing {
     }
 
     /// Whether the agents of this mesh know of no path that keeps it out of another one.
-    fn is_unhindered(&self, side: &Side) -> bool {
+    pub(super) fn is_unhindered(&self, side: &Side) -> bool {
         let view = self.views.get(&side.via);
         view.is_none_or(|view| view.mesh.broken.is_empty() && view.refused.is_empty())
     }
