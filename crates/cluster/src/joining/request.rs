@@ -1,6 +1,8 @@
 //! Requests to join peers, and how a member makes them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
@@ -12,12 +14,17 @@ use trunkline_proto::{Creation, NodeName, Reason, Step};
 use crate::MemberEvent;
 use crate::own_name::probe;
 
-/// How often a peer that can't join yet is probed, because it may be gone.
+/// How often a peer that can't join yet is probed, because it may be gone. That is for each 16
+/// peers that wait, so that the probes of a cold start don't grow with the square of the fleet.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
 /// Accepts peers that should join the mesh of our node.
 #[derive(Clone, Debug)]
-pub(crate) struct Joining(mpsc::UnboundedSender<Request>);
+pub(crate) struct Joining {
+    requests: mpsc::UnboundedSender<Request>,
+    /// How many calls of [`join`](Self::join) run.
+    waiting: Arc<AtomicU32>,
+}
 
 /// The other end of a [`Joining`].
 #[derive(Debug)]
@@ -46,7 +53,11 @@ pub(super) enum Request {
 impl Joining {
     pub(crate) fn channel() -> (Self, Requests) {
         let (sender, requests) = mpsc::unbounded_channel();
-        (Self(sender), Requests(requests))
+        let joining = Self {
+            requests: sender,
+            waiting: Arc::default(),
+        };
+        (joining, Requests(requests))
     }
 
     /// Joins `target`, which greeted us as `creation`, to the mesh of our node as soon as the join
@@ -62,6 +73,7 @@ impl Joining {
             ..probing.clone()
         };
         let (answer, answered) = oneshot::channel();
+        self.waiting.fetch_add(1, Ordering::Relaxed);
         let _wanted = Wanted(self, target.name.clone());
         let greeted = Greeted {
             target: target.clone(),
@@ -71,6 +83,7 @@ impl Joining {
         let gone = async {
             loop {
                 sleep(PROBE_AGAIN).await;
+                sleep(PROBE_AGAIN * (self.waiting.load(Ordering::Relaxed) / 16)).await;
                 probe(&probing, &target).await.result?;
             }
         };
@@ -105,7 +118,7 @@ impl Joining {
 
     fn send(&self, request: Request) {
         // If the joiner has ended, the request has no effect any more.
-        self.0.send(request).ok();
+        self.requests.send(request).ok();
     }
 }
 
@@ -113,6 +126,7 @@ struct Wanted<'a>(&'a Joining, NodeName);
 
 impl Drop for Wanted<'_> {
     fn drop(&mut self) {
+        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
         self.0.give_up(&self.1);
     }
 }

@@ -17,6 +17,9 @@ use super::{CHECK, Healing, Hold, Path, RETRY};
 /// How long the larger mesh waits for the agent of the smaller one.
 pub(super) const PATIENCE: Duration = Duration::from_secs(6);
 
+/// How long an agent that doesn't lead leaves a waiting peer to the others, before it reads why.
+const MOMENT: Duration = Duration::from_secs(1);
+
 /// How long each agent of a mesh waits for the one before it.
 const TURN: Duration = Duration::from_secs(3);
 
@@ -148,7 +151,8 @@ impl Healing {
             .iter()
             .filter_map(|it| self.waiting.get(it))
             .min();
-        self.idle_since(since) >= patience.saturating_add(TURN.saturating_mul(place))
+        let wait = patience.saturating_add(TURN.saturating_mul(place));
+        self.idle_since(since) >= self.unlisted.scaled(wait)
     }
 
     /// Whether `other` has a broken path to a mesh that this round has not read. That mesh may be
@@ -170,23 +174,18 @@ impl Healing {
     /// have had little time or are making progress.
     pub(super) fn observes(&self, mine: &Side) -> bool {
         let idle = self.idle_since(self.waiting.values().min());
-        self.place(mine, None) > 0 && idle < self.moment()
+        self.place(mine, None) > 0 && idle < self.unlisted.scaled(MOMENT)
     }
 
-    /// Whether a link of our node came up a moment ago. A larger mesh takes longer for each join.
+    /// Whether a link of our node came up a moment ago.
     pub(super) fn is_growing(&self) -> bool {
-        self.now.saturating_since(self.progress) < self.moment()
-    }
-
-    /// A second in a small mesh.
-    fn moment(&self) -> Duration {
-        let moment = self.unlisted.check_interval().checked_div(5);
-        moment.unwrap_or_default()
+        self.now.saturating_since(self.progress) < self.unlisted.scaled(MOMENT)
     }
 
     /// Whether it can be our agent's turn for any waiting peer.
     pub(super) fn may_act(&self, mine: &Side) -> bool {
-        self.idle_since(self.waiting.values().min()) >= TURN.saturating_mul(self.place(mine, None))
+        let wait = TURN.saturating_mul(self.place(mine, None));
+        self.idle_since(self.waiting.values().min()) >= self.unlisted.scaled(wait)
     }
 
     /// Waits for the next round. Agents that don't lead slow down once the cause is known.
@@ -196,7 +195,7 @@ impl Healing {
         let acts = self.place(mine, None) == 0 || !self.findings.found.is_empty();
         let wait = match is_new || acts {
             true => RETRY,
-            false => self.unlisted.check_interval(),
+            false => self.unlisted.scaled(CHECK),
         };
         self.pause(wait);
     }

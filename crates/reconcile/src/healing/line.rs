@@ -1,19 +1,15 @@
 //! Makes the nodes of a large cold start go in the order of their names.
 //!
 //! If all of them read the first few nodes, those would answer none in time. So a single node first
-//! reads the peers that are one batch of joins ahead of it. It waits while they are alone too, and
+//! reads the peers that are a batch of joins ahead of it. It waits while they are alone too, and
 //! then joins their mesh. Beside a running cluster they are not alone, so it doesn't wait.
 
 use alloc::collections::BTreeSet;
-use core::time::Duration;
 
 use super::choice::PATIENCE;
 use super::join::SIDE_BY_SIDE;
 use super::round::{BATCH, Side};
-use super::{Healing, Hold};
-
-/// The wait before the peers ahead are read again, for each batch ahead.
-const STEP: Duration = Duration::from_millis(500);
+use super::{Healing, Hold, RETRY};
 
 impl Healing {
     /// How many full batches of listed nodes come before ours. None if our node is not alone.
@@ -28,10 +24,11 @@ impl Healing {
     pub(super) fn waits_in_line(&mut self, mine: &Side, others: &[Side]) -> bool {
         let batches = self.batches_ahead(mine);
         let since = self.waiting.values().min().copied().unwrap_or(self.now);
-        if self.now.saturating_since(since) >= PATIENCE.saturating_mul(batches) {
+        if self.now.saturating_since(since) >= self.unlisted.scaled(PATIENCE) || batches == 0 {
             return false;
         }
-        let place = self.listed_ahead().saturating_sub(SIDE_BY_SIDE);
+        let place = self.listed_ahead();
+        let place = place.saturating_sub(SIDE_BY_SIDE.max(place.wrapping_div(3)));
         let listed = self.unlisted.listed().take_while(|it| **it < self.me);
         let waiting = listed
             .enumerate()
@@ -52,7 +49,7 @@ impl Healing {
             self.look(ahead);
         } else {
             self.hold_all(&Hold::Queued(first));
-            self.pause(STEP.saturating_mul(batches));
+            self.pause(RETRY);
         }
         true
     }

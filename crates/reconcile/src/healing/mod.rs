@@ -141,7 +141,7 @@ impl Healing {
         self.now = now;
         let idle = matches!(self.phase, Phase::Idle { .. }) && self.waiting.is_empty();
         if idle && self.ask_others <= now {
-            self.ask_others = self.after(self.unlisted.check_interval());
+            self.ask_others = self.after(self.unlisted.scaled(CHECK));
             self.look_around();
         }
     }

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::{Ask, Healing, Hold, Path, Phase, RETRY, View};
+use super::{Ask, CHECK, Healing, Hold, Path, Phase, RETRY, View};
 
 /// How long a round waits for a mesh. Reading one takes a second if a member is silent.
 const LOOK: Duration = Duration::from_millis(1300);
@@ -107,7 +107,7 @@ impl Healing {
         let until = self.findings.next_expiry();
         self.phase = Phase::Idle { until };
         if self.unlisted.has_departed_link() {
-            self.pause(self.unlisted.check_interval());
+            self.pause(self.unlisted.scaled(CHECK));
         }
     }
 
@@ -121,7 +121,7 @@ impl Healing {
     pub(super) fn look(&mut self, open: BTreeSet<NodeName>) {
         let looks = open.iter().map(|node| Ask::Look { node: node.clone() });
         self.asks.extend(looks);
-        let until = self.after(LOOK);
+        let until = self.after(self.unlisted.scaled(LOOK));
         self.reading.extend(open.iter().cloned());
         self.phase = Phase::Looking { open, until };
     }
@@ -209,7 +209,8 @@ impl Healing {
         });
         let next = unread.iter().filter(|peer| !self.reading.contains(**peer));
         let next: BTreeSet<_> = next.take(BATCH).map(|peer| (*peer).clone()).collect();
-        let is_needed = self.views.len() <= SAMPLE || self.may_act(&mine);
+        // An agent that only observes reads the cause if few peers wait.
+        let is_needed = self.waiting.len() <= SAMPLE || self.may_act(&mine);
         if !is_enough && is_needed && !next.is_empty() {
             return match self.reading.len() < SAMPLE {
                 true => self.look(next),

@@ -21,9 +21,6 @@ const TOLERATED: Duration = Duration::from_secs(30);
 /// How long a node that has lost its visitor waits for it to dial again, before it joins others.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// See [`Unlisted::check_interval`].
-const CHECK_PER_LINK: Duration = Duration::from_millis(300);
-
 /// What the sources list, and what was done about the nodes that they don't.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Unlisted {
@@ -92,11 +89,11 @@ impl Unlisted {
         recent.map(|(node, _)| node)
     }
 
-    /// The time between two looks that only check. It grows with the mesh, whose members are all
-    /// asked, so that each of them gets about as many calls in a fleet of any size.
-    pub(super) fn check_interval(&self) -> Duration {
-        let links = u32::try_from(self.links.len()).unwrap_or(u32::MAX);
-        CHECK.max(CHECK_PER_LINK.saturating_mul(links))
+    /// `wait`, once for each 16 listed nodes and at most 8 times. A large fleet takes longer to
+    /// answer, and each look asks all its members. No ordinary join waits for such a time.
+    pub(super) fn scaled(&self, wait: Duration) -> Duration {
+        let times = self.listing.listed.len().wrapping_div(16).clamp(1, 8);
+        wait.saturating_mul(u32::try_from(times).unwrap_or(1))
     }
 
     fn link_down(&mut self, peer: &NodeName, now: Instant) {
