@@ -159,10 +159,12 @@ impl Healing {
 
     /// The requested meshes are read, or their time is over. Reads more, or chooses what to do.
     pub(super) fn meshes_read(&mut self) {
-        let slow = match &self.phase {
-            Phase::Looking { open, .. } => open.clone(),
-            _ => BTreeSet::new(),
-        };
+        // Reads of earlier rounds may be unanswered too.
+        let is_silent = |peer: &&NodeName| matches!(self.holds.get(*peer), Some(Hold::Silent(_)));
+        let mut slow: BTreeSet<_> = self.reading.iter().filter(is_silent).cloned().collect();
+        if let Phase::Looking { open, .. } = &self.phase {
+            slow.extend(open.iter().cloned());
+        }
         let Some(mine) = self.side(&self.me) else {
             self.hold_all(&Hold::Silent(self.me.clone()));
             return self.pause(RETRY);
