@@ -239,11 +239,6 @@ fn each_reason_from_a_real_fault() -> Result<()> {
 
     let mut cases = vec![
         Case::new(at("cookie", 2), "cookie_mismatch", "cookies differ"),
-        Case::only_attached(
-            at("differs", 2),
-            "differs_from_here",
-            "not from the attached node",
-        ),
         Case::new(at("nobody", 2), "not_registered", "knows no node nobody"),
         Case::new(at("app", 3), "epmd_unreachable", "refuses"),
         Case::new(at("app", 4), "epmd_unreachable", "does not answer"),
@@ -269,15 +264,24 @@ fn each_reason_from_a_real_fault() -> Result<()> {
     let place = Place::new(host(1), app.name(), COOKIE);
     let mut list: Vec<&str> = cases.iter().map(|case| case.listed.as_str()).collect();
     let listed_moved = at("moved", 8);
-    list.push(&listed_moved);
+    let stale = at("differs", 2);
+    list.extend([listed_moved.as_str(), &stale]);
     place.list(&list)?;
     // A node loads its TLS modules at the first connection, which can take longer than a ping waits.
     for n in [10, 11] {
         place.say(&["ping", &at("tls", n), "--timeout", "120s"])?;
     }
     let mut wrong = ping_all(&place, &cases);
+    let begun = std::time::Instant::now();
     let agent = place.run("agent.log")?;
     wrong.extend(agent_says(&agent, &cases));
+
+    // Only the attached node has another cookie for this peer.
+    let pair = format!("{} and {stale} have different cookies", app.name());
+    let is_named = || agent.output().contains(&pair).then_some(());
+    if wait::within(SOON, is_named).is_none() {
+        wrong.push(format!("no line says that {pair}"));
+    }
 
     // Another name at that address: `ping` names it, the agent uses it.
     let pang = place.ping(&listed_moved)?;
@@ -298,7 +302,7 @@ fn each_reason_from_a_real_fault() -> Result<()> {
     // Nothing is said twice, and nobody's log fills: one line for the node's own dial, one for the agent's proof, one for each
     // of two pings; the second try of the node where the proof succeeds.
     let lines = || agent.lines().len();
-    let marks = || [rejected(&cookie), rejected(&cookie27), rejected(&differs)];
+    let marks = || [rejected(&cookie), rejected(&cookie27)];
     let (said, before) = (lines(), marks());
     wait::stays("quiet", QUIET, || match (lines(), marks()) {
         (now, marks) if now == said && marks == before => Ok(()),
@@ -312,6 +316,12 @@ fn each_reason_from_a_real_fault() -> Result<()> {
     assert!(
         before.iter().all(|lines| (1..=4).contains(lines)),
         "{before:?}"
+    );
+    // That pair is dialled again, but after the first two times less often than by plain dialling.
+    let dials = rejected(&differs) as u64;
+    assert!(
+        (1..=2 + begun.elapsed().as_secs() / 5).contains(&dials),
+        "{dials}"
     );
     Ok(())
 }
