@@ -29,6 +29,8 @@ pub mod config;
 pub mod dropped_lines;
 mod error;
 mod first_round;
+#[doc(hidden)]
+pub mod health;
 mod held_back;
 mod hooks;
 pub mod hosts;

@@ -12,6 +12,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
+use crate::health::Health;
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -148,6 +149,10 @@ impl View for LiveStatus {
 
     fn first_round_ended(&self) -> Option<bool> {
         Some(*self.first_round.borrow())
+    }
+
+    fn health(&self) -> Option<Health> {
+        Some(Health::default())
     }
 
     fn min_nodes(&self) -> usize {

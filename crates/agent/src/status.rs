@@ -12,6 +12,9 @@ use trunkline_reconcile::evidence::{Kind, SourceId};
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Alarm, PeerState, bridge, other_image};
 
+use crate::admin::View;
+use crate::health::Health;
+
 /// The whole status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentStatus {
@@ -66,6 +69,19 @@ pub(crate) struct FullStatus {
     /// Older agents leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_round_ended: Option<bool>,
+    /// Older agents leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) health: Option<Health>,
+}
+
+impl FullStatus {
+    pub(crate) fn of(view: &dyn View) -> Self {
+        Self {
+            status: view.status(),
+            first_round_ended: view.first_round_ended(),
+            health: view.health(),
+        }
+    }
 }
 
 /// The node that the agent serves.

@@ -67,6 +67,8 @@ pub mod eval;
 mod exception;
 #[cfg(any(doc, doctest))]
 pub mod guide;
+#[doc(hidden)]
+pub mod health;
 mod images;
 mod joining;
 pub mod low_level;

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 pub use bind::{AdminError, DEFAULT_LISTEN, bind};
 pub use guard::Guard;
 
+use crate::health::Health;
 use crate::http;
 use crate::metrics::{self, LinkCounts};
 use crate::status::{AgentStatus, FullStatus};
@@ -32,6 +33,11 @@ pub trait View: Send + Sync + 'static {
     fn status(&self) -> AgentStatus;
     /// Whether the first round of connects has ended. The status has it as `first_round_ended`, unless it is `None`.
     fn first_round_ended(&self) -> Option<bool> {
+        None
+    }
+    /// The key `health` of the status.
+    #[doc(hidden)]
+    fn health(&self) -> Option<Health> {
         None
     }
     /// How many nodes `/readyz` requires, including this one.
@@ -76,10 +82,7 @@ pub async fn serve(
 }
 
 async fn status(State(view): State<Arc<dyn View>>) -> Json<FullStatus> {
-    Json(FullStatus {
-        first_round_ended: view.first_round_ended(),
-        status: view.status(),
-    })
+    Json(FullStatus::of(&*view))
 }
 
 async fn metrics(State(view): State<Arc<dyn View>>) -> Response {

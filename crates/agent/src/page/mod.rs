@@ -23,9 +23,8 @@ use trunkline::ClusterEvent;
 use trunkline::attached::Sampler;
 
 use self::history::History;
-use crate::admin::View as _;
 use crate::live_status::LiveStatus;
-use crate::status::millis;
+use crate::status::{FullStatus, millis};
 
 /// The pause between two events `status`, and the shortest one between two events `mesh`.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -114,7 +113,7 @@ impl Subscriber {
                 () = self.feed.stop.cancelled() => return None,
                 () = sleep_until(self.next_status) => {
                     self.next_status = Instant::now() + INTERVAL;
-                    return Some(json_event("status", &self.feed.status.status()));
+                    return Some(json_event("status", &FullStatus::of(&*self.feed.status)));
                 }
                 _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
                 _ = self.history.changed() => {}

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::folders::path_in;
 use super::{Folders, claim};
+use crate::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 use crate::tls::TlsFiles;
 
@@ -216,6 +217,13 @@ impl LocalAgent {
     pub fn first_round_ended(&self) -> Option<bool> {
         let status: FullStatus = serde_json::from_str(&self.json).ok()?;
         status.first_round_ended
+    }
+
+    /// The key `health` of its status. Empty from an older agent.
+    #[doc(hidden)]
+    pub fn health(&self) -> Health {
+        let status = serde_json::from_str::<FullStatus>(&self.json);
+        status.ok().and_then(|it| it.health).unwrap_or_default()
     }
 
     /// The cookie with which the agent reaches its node.

@@ -1,0 +1,50 @@
+//! The key `health` of the status.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use trunkline::health::Links;
+
+/// What the agent knows beyond who is connected.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Health {
+    /// The alarms that are raised now.
+    pub alarms: Vec<ActiveAlarm>,
+    /// How long the node has left a request of the agent unanswered, in milliseconds. Null while it answers.
+    pub silent_ms: Option<u64>,
+    /// The node's links at the latest reading. Empty while the node is silent or the agent isn't attached.
+    pub links: Links,
+    /// Peers that are on their way out as planned, or have gone that way and aren't back.
+    pub draining: BTreeSet<String>,
+    /// The last loss of the link to each peer.
+    pub last_losses: BTreeMap<String, Loss>,
+}
+
+/// Something that needs a person.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ActiveAlarm {
+    /// `node_silent`, `link_saturated`, `link_stalled`, `mnesia_partitioned` or `certificate_expires`.
+    pub code: String,
+    /// The peer that it is about, if any.
+    pub peer: Option<String>,
+    /// One sentence.
+    pub text: String,
+    /// What to do about it.
+    pub cure: String,
+    /// How long the cause has lasted, in milliseconds.
+    pub lasted_ms: u64,
+}
+
+/// The end of a link.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Loss {
+    /// How long ago, in milliseconds.
+    pub ago_ms: u64,
+    /// OTP's `nodedown_reason`.
+    pub reason: String,
+    /// Whether the peer or this node left, drained or stopped on purpose.
+    pub planned: bool,
+}
