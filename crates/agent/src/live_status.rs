@@ -12,7 +12,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
-use crate::health::Health;
+use crate::health::{Alarms, Health};
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -32,6 +32,7 @@ pub(crate) struct LiveStatus {
     pub(crate) strategies: RwLock<Strategies>,
     pub(crate) min_nodes: AtomicUsize,
     pub(crate) links: LinkCounters,
+    pub(crate) alarms: Alarms,
     pub(crate) started: Instant,
     /// Whether the first round of connects has ended.
     pub(crate) first_round: watch::Sender<bool>,
@@ -152,7 +153,10 @@ impl View for LiveStatus {
     }
 
     fn health(&self) -> Option<Health> {
-        Some(Health::default())
+        Some(Health {
+            alarms: self.alarms.active(),
+            ..Health::default()
+        })
     }
 
     fn min_nodes(&self) -> usize {

@@ -17,6 +17,7 @@ use crate::admin::{self, Guard, View};
 use crate::config::{AdminOptions, AgentConfig, ConfigError, Mode};
 use crate::error::AgentError;
 use crate::first_round;
+use crate::health::{self, Alarms};
 use crate::hosts::HostResolver;
 use crate::identity::name::warn_of_two_names;
 use crate::identity::rotation::NodeCookie;
@@ -135,6 +136,7 @@ impl Agent {
             strategies: RwLock::new(strategies),
             min_nodes: AtomicUsize::new(config.admin.min_nodes),
             links: LinkCounters::default(),
+            alarms: Alarms::new(identity.node.to_string(), cluster.clone()),
             started: Instant::now(),
             first_round: watch::Sender::new(false),
         });
@@ -161,6 +163,7 @@ impl Agent {
         );
         let reloader = Arc::new(reloader);
         crate::hooks::start(&status, &reloader.hooks(), &mut servers, &stop);
+        health::start(&status, &node, &mut servers, &stop);
         // The page and the hooks have subscribed.
         drop(paused);
         let orders = reload::route(Arc::clone(&reloader));

@@ -375,6 +375,23 @@ pub(crate) fn unlisted(peers: &[engine::PeerStatus]) -> Vec<PeerStatus> {
     peers.iter().filter(stray).map(PeerStatus::new).collect()
 }
 
+/// Milliseconds in their two largest units: `3 d 4 h`, `12 min 5 s`.
+#[doc(hidden)]
+pub fn duration(ms: u64) -> String {
+    let seconds = ms / 1000;
+    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    let (large, small) = match (days, hours, minutes) {
+        (0, 0, 0) => return format!("{seconds} s"),
+        (0, 0, _) => ((minutes, "min"), (seconds % 60, "s")),
+        (0, _, _) => ((hours, "h"), (minutes % 60, "min")),
+        _ => ((days, "d"), (hours % 24, "h")),
+    };
+    match small.0 {
+        0 => format!("{} {}", large.0, large.1),
+        rest => format!("{} {} {rest} {}", large.0, large.1, small.1),
+    }
+}
+
 /// A duration in milliseconds, the unit of all durations in JSON.
 pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)

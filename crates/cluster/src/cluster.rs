@@ -176,6 +176,18 @@ impl Cluster {
         self.shared.publish(&ClusterEvent::Alert(text));
     }
 
+    /// Sends an event of the caller to all subscribers. It is not logged.
+    #[doc(hidden)]
+    pub fn publish(&self, event: &ClusterEvent) {
+        self.shared.publish(event);
+    }
+
+    /// [`ClusterStatus::detached`], without the cost of the whole status.
+    #[doc(hidden)]
+    pub fn detached(&self) -> Option<Reason> {
+        self.shared.detached()
+    }
+
     /// Makes no new links and leaves existing ones alone, for an application that drains before it
     /// ends. Attempts that have not reached the node yet are given up.
     pub fn stop_dialling(&self) {
@@ -271,6 +283,34 @@ pub enum ClusterEvent {
     Alert(String),
     /// The cause of an alert has ended.
     AlertOver(String),
+    /// The agent raised an alarm about its node or a link.
+    #[doc(hidden)]
+    AlarmRaised {
+        /// Its code in the status.
+        code: &'static str,
+        /// The peer that it is about, if any.
+        peer: Option<String>,
+        /// The line in the log.
+        line: String,
+    },
+    /// Such an alarm has ended.
+    #[doc(hidden)]
+    AlarmEnded {
+        /// Its code in the status.
+        code: &'static str,
+        /// The peer that it was about, if any.
+        peer: Option<String>,
+        /// The line in the log.
+        line: String,
+    },
+    /// The member answers again after a silence of at least 2 s.
+    #[doc(hidden)]
+    NodePaused {
+        /// How long it was silent.
+        lasted: Duration,
+        /// The line in the log.
+        line: String,
+    },
 }
 
 impl ClusterEvent {
@@ -280,6 +320,8 @@ impl ClusterEvent {
             Self::Engine(event) => event.is_warning(),
             Self::Detached { .. } | Self::CookieRefused { .. } | Self::Alert(_) => true,
             Self::Attached { .. } | Self::Note(_) | Self::AlertOver(_) => false,
+            Self::AlarmRaised { .. } => true,
+            Self::AlarmEnded { .. } | Self::NodePaused { .. } => false,
         }
     }
 
@@ -314,6 +356,9 @@ impl fmt::Display for ClusterEvent {
                 "not attached (cookie_mismatch): the node refuses the agent's cookie · {node} · put the node's cookie into {place}"
             ),
             Self::Note(text) | Self::Alert(text) | Self::AlertOver(text) => f.write_str(text),
+            Self::AlarmRaised { line, .. }
+            | Self::AlarmEnded { line, .. }
+            | Self::NodePaused { line, .. } => f.write_str(line),
         }
     }
 }

@@ -39,6 +39,7 @@ impl Kind {
                 | Event::Returned { .. },
             ) => Some(Self::Recovery),
             ClusterEvent::Attached { .. } | ClusterEvent::AlertOver(_) => Some(Self::Recovery),
+            ClusterEvent::AlarmEnded { .. } => Some(Self::Recovery),
             other => other.is_warning().then_some(Self::Alarm),
         }
     }
@@ -119,6 +120,9 @@ fn peer(event: &ClusterEvent) -> Option<String> {
             | Event::UnlistedButConnected { peer }
             | Event::ConnectedAfterLeave { peer },
         ) => Some(peer.to_string()),
+        ClusterEvent::AlarmRaised { peer, .. } | ClusterEvent::AlarmEnded { peer, .. } => {
+            peer.clone()
+        }
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus};
+use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus, duration};
 
 use crate::other_image;
 use crate::output::{SyntaxFlag, visible};
@@ -228,22 +228,6 @@ fn columns(rows: Vec<(String, String)>) -> Vec<String> {
     let rows = rows.into_iter();
     rows.map(|(name, says)| format!("{name:width$}  {says}"))
         .collect()
-}
-
-/// The two largest units: `3 d 4 h`, `12 min 5 s`.
-fn duration(ms: u64) -> String {
-    let seconds = ms / 1000;
-    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
-    let (large, small) = match (days, hours, minutes) {
-        (0, 0, 0) => return format!("{seconds} s"),
-        (0, 0, _) => ((minutes, "min"), (seconds % 60, "s")),
-        (0, _, _) => ((hours, "h"), (minutes % 60, "min")),
-        _ => ((days, "d"), (hours % 24, "h")),
-    };
-    match small.0 {
-        0 => format!("{} {}", large.0, large.1),
-        rest => format!("{} {} {rest} {}", large.0, large.1, small.1),
-    }
 }
 
 #[cfg(test)]
