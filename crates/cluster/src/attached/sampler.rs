@@ -74,6 +74,27 @@ impl Sampler {
         }
     }
 
+    /// Runs `work` with the route to the last member of `hops`, or to the own node if there is none. Each call may take `limit`.
+    /// `None` while the agent isn't attached.
+    #[doc(hidden)]
+    pub async fn with_route<T>(
+        &self,
+        hops: &[NodeName],
+        limit: Duration,
+        work: impl AsyncFnOnce(Route<'_>) -> T,
+    ) -> Option<T> {
+        let beam;
+        let route = match (&self.own, hops) {
+            (Own::Attached(node), _) => {
+                beam = node.beam()?;
+                Route::new(&beam.node, &beam.name, limit).over(hops)
+            }
+            (Own::Rust(me), [first, rest @ ..]) => Route::new(me, first, limit).over(rest),
+            (Own::Rust(me), []) => Route::new(me, me.name(), limit),
+        };
+        Some(work(route).await)
+    }
+
     async fn read_via(&self, me: &Node, first: &NodeName, rest: &[NodeName]) -> Option<Sample> {
         let route = Route::new(me, first, CALL_LIMIT).over(rest);
         match self

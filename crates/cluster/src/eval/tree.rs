@@ -4,7 +4,7 @@ use trunkline_etf::Term;
 
 /// The arguments with which `erl_eval:expr/5` returns the value of `expression`. Unlike `exprs/2`
 /// it doesn't run the linter, which takes longer than most programs.
-pub(super) fn expr_args(expression: Term, bindings: Term) -> Vec<Term> {
+pub(crate) fn expr_args(expression: Term, bindings: Term) -> Vec<Term> {
     let none = || Term::atom("none");
     vec![expression, bindings, none(), none(), Term::atom("value")]
 }

@@ -19,7 +19,7 @@ pub struct LinkHealth {
     pub queued_bytes: Option<u64>,
     /// Above this many queued bytes the node suspends senders.
     pub queue_limit_bytes: Option<u64>,
-    /// Bytes that wait in the kernel for the peer.
+    /// Bytes that wait in the socket for the peer.
     pub unsent_bytes: Option<u64>,
     /// Bytes a second that the peer has acknowledged.
     pub sent_bytes_per_s: Option<u64>,
@@ -27,8 +27,12 @@ pub struct LinkHealth {
     pub received_bytes_per_s: Option<u64>,
     /// Segments that were sent again since the link was made.
     pub retransmissions: Option<u64>,
+    /// The share of the segments to the peer that were lost lately. A first reading gives that of the link's whole life.
+    pub lost_percent: Option<u64>,
     /// Time since the last data from the peer, in milliseconds.
     pub last_input_ms: Option<u64>,
+    /// Time since the last acknowledgement from the peer's kernel, in milliseconds. A frozen node's kernel still sends them.
+    pub last_ack_ms: Option<u64>,
     /// Time since the link was made, in milliseconds.
     pub age_ms: Option<u64>,
 }

@@ -1,5 +1,9 @@
 //! The health of a node's links. For Trunkline's own crates, and no part of the stable API.
 
+mod counters;
 mod link;
+mod reading;
+mod tcp_info;
 
 pub use self::link::{LinkHealth, LinkState, Links};
+pub use self::reading::Reading;

@@ -1,0 +1,174 @@
+//! Reads the links of a node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use trunkline_etf::{Term, term};
+use trunkline_node::RpcError;
+use trunkline_proto::NodeName;
+
+use super::counters::{Counters, Earlier, Limits, PortCounters};
+use super::tcp_info::TcpInfo;
+use super::{LinkHealth, Links};
+use crate::eval::tree::{atom, call, expr_args, variable};
+use crate::eval::{Program, Route, node_names, ok_value};
+
+static LINKS: Program = Program::new(include_str!("links.erl"));
+
+/// The loaded program, compressed by the first node that could.
+static PACKED: OnceLock<Term> = OnceLock::new();
+
+/// The counters of one node's visible links at one time.
+#[derive(Clone, Debug, Default)]
+pub struct Reading {
+    /// The node's monotonic time.
+    at_ms: i64,
+    limits: Limits,
+    peers: BTreeSet<NodeName>,
+    rows: BTreeMap<NodeName, Row>,
+}
+
+#[derive(Clone, Debug)]
+struct Row {
+    /// The port or process that controls the link. The next link to the same peer has another one.
+    id: Term,
+    counters: Counters,
+}
+
+impl Reading {
+    /// Reads the last node of `route`. A node that can't run the program gives its links without figures.
+    ///
+    /// # Errors
+    ///
+    /// The node is silent, or a link on the route is missing.
+    pub async fn read(route: Route<'_>) -> Result<Self, RpcError> {
+        match run(route).await.map(|answer| Self::parse(&answer)) {
+            Ok(Some(reading)) => Ok(reading),
+            Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => Err(why),
+            _ => Ok(Self {
+                peers: node_names(&route.call("erlang", "nodes", vec![]).await?),
+                ..Self::default()
+            }),
+        }
+    }
+
+    /// The visible nodes that the node is connected to.
+    pub const fn peers(&self) -> &BTreeSet<NodeName> {
+        &self.peers
+    }
+
+    /// The health of each link. An earlier reading of the same node adds the rates, and makes the state surer.
+    pub fn links(&self, earlier: Option<&Self>) -> Links {
+        let health = |peer| {
+            let row = self.rows.get(peer)?;
+            let earlier = earlier.and_then(|it| it.before(self.at_ms, peer, row));
+            Some(row.counters.health(self.limits, earlier))
+        };
+        let peers = self.peers.iter();
+        peers
+            .map(|peer| (peer.to_string(), health(peer).unwrap_or_default()))
+            .collect()
+    }
+
+    /// Takes over the recent losses from the previous reading. A caller that reads again and again does this before it keeps a
+    /// reading, because a link with little traffic shows its losses only over several of them.
+    #[must_use]
+    pub fn after(mut self, earlier: Option<&Self>) -> Self {
+        for (peer, row) in &mut self.rows {
+            if let Some(earlier) = earlier.and_then(|it| it.before(self.at_ms, peer, row)) {
+                row.counters.recent = row.counters.losses(Some(earlier));
+            }
+        }
+        self
+    }
+
+    /// Whether a link is bad or may be, so that a second reading is worth a short wait.
+    pub fn is_doubtful(&self) -> bool {
+        let is_bad = |link: LinkHealth| link.state.is_bad();
+        let mut rows = self.rows.values();
+        rows.any(|row| row.counters.is_doubtful(self.limits))
+            || self.links(None).into_values().any(is_bad)
+    }
+
+    /// This reading of the link that `later` describes at `now_ms`.
+    fn before(&self, now_ms: i64, peer: &NodeName, later: &Row) -> Option<Earlier<'_>> {
+        let row = self.rows.get(peer).filter(|row| row.id == later.id)?;
+        let ago_ms = u64::try_from(now_ms.checked_sub(self.at_ms)?).ok()?;
+        let counters = &row.counters;
+        (ago_ms > 0).then_some(Earlier { counters, ago_ms })
+    }
+
+    fn parse(answer: &Term) -> Option<Self> {
+        let bytes = Bytes::copy_from_slice(answer.as_binary()?);
+        let answer = Term::decode(&bytes, &trunkline_etf::Limits::default()).ok()?;
+        let [now, tick_time, limit, visible, rows] = answer.as_tuple()? else {
+            return None;
+        };
+        let peers = node_names(visible);
+        let rows = rows.as_list()?.iter().filter_map(row);
+        Some(Self {
+            at_ms: now.as_i64()?,
+            limits: Limits {
+                queue_bytes: limit.as_u64(),
+                tick_time_ms: tick_time.as_u64(),
+            },
+            rows: rows.filter(|(peer, _)| peers.contains(peer)).collect(),
+            peers,
+        })
+    }
+}
+
+/// Sends the program compressed, so that it fits into one packet. A larger request would stall a link with an MTU black hole.
+async fn run(route: Route<'_>) -> Result<Term, RpcError> {
+    let packed = match pack(route.over(&[])).await {
+        Ok(packed) => packed,
+        Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => return Err(why),
+        Err(_) => return LINKS.run(route, &[]).await,
+    };
+    let args = call("erlang", "binary_to_term", [variable("data")]);
+    let unpack = call("erlang", "apply", [atom("erl_eval"), atom("expr"), args]);
+    let bindings = Term::map([(Term::atom("data"), packed.clone())]);
+    route.eval(expr_args(unpack, bindings)).await
+}
+
+async fn pack(route: Route<'_>) -> Result<&'static Term, RpcError> {
+    if let Some(packed) = PACKED.get() {
+        return Ok(packed);
+    }
+    let args = vec![
+        Term::list(LINKS.load(route, &[]).await?),
+        term!([compressed]),
+    ];
+    let packed = route.call("erlang", "term_to_binary", args).await?;
+    Ok(PACKED.get_or_init(|| packed))
+}
+
+fn row(row: &Term) -> Option<(NodeName, Row)> {
+    let [peer, id, queue, socket] = row.as_tuple()? else {
+        return None;
+    };
+    let socket = |at: usize| ok_value(socket.as_tuple()?.get(at)?)?.as_list();
+    let counters = Counters {
+        queued_bytes: queue.as_tuple().and_then(|it| it.get(3)?.as_u64()),
+        port: socket(0).and_then(port_counters),
+        tcp: socket(1).and_then(|it| TcpInfo::parse(it.first()?.as_tuple()?.get(3)?.as_binary()?)),
+        recent: None,
+    };
+    let id = id.clone();
+    Some((peer.as_atom()?.as_str().parse().ok()?, Row { id, counters }))
+}
+
+fn port_counters(pairs: &[Term]) -> Option<PortCounters> {
+    let count = |key| {
+        pairs.iter().find_map(|pair| match pair.as_tuple()? {
+            [name, count] if name.is_atom(key) => count.as_u64(),
+            _ => None,
+        })
+    };
+    Some(PortCounters {
+        received_bytes: count("recv_oct")?,
+        sent_bytes: count("send_oct")?,
+        pending_bytes: count("send_pend")?,
+    })
+}
