@@ -51,3 +51,36 @@ groups:
         annotations:
           summary: The answers of {{ $labels.topology }} look wrong at {{ $labels.instance }}
           description: Run trunkline status on that host.
+      - alert: TrunklineNodeSilent
+        expr: trunkline_alarms{code="node_silent"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The node at {{ $labels.instance }} does not answer
+          description: Look at the processor, memory and swap of that host, and run trunkline status there.
+      - alert: TrunklineMnesiaPartitioned
+        expr: trunkline_alarms{code="mnesia_partitioned"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Mnesia is partitioned at {{ $labels.instance }}
+          description: The nodes are connected, but their data diverges. Run trunkline status on that host.
+      - alert: TrunklineLinkStalled
+        expr: trunkline_alarms{code="link_stalled"} > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Links of the node at {{ $labels.instance }} carry nothing
+          description: OTP ends such a link after net_ticktime. Run trunkline doctor on that host.
+      - alert: TrunklineLinkSaturated
+        expr: trunkline_alarms{code="link_saturated"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Links of the node at {{ $labels.instance }} are saturated
+          description: Their senders are suspended. Run trunkline doctor on that host.
+      - alert: TrunklineCertificateExpires
+        expr: trunkline_alarms{code="certificate_expires"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate that the agent at {{ $labels.instance }} knows ends within 14 days
+          description: Run trunkline status on that host for its owner and date, and renew it.

@@ -1,7 +1,7 @@
 //! The agent's current state, as the admin address and the unix socket report it.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
 
@@ -12,7 +12,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
-use crate::health::{Alarms, Health};
+use crate::health::{Alarms, Health, LatestLinks, Silence};
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -31,8 +31,11 @@ pub(crate) struct LiveStatus {
     pub(crate) release: RwLock<Option<String>>,
     pub(crate) strategies: RwLock<Strategies>,
     pub(crate) min_nodes: AtomicUsize,
+    pub(crate) unready_when_silent: AtomicBool,
     pub(crate) links: LinkCounters,
     pub(crate) alarms: Alarms,
+    pub(crate) silence: Silence,
+    pub(crate) latest_links: LatestLinks,
     pub(crate) started: Instant,
     /// Whether the first round of connects has ended.
     pub(crate) first_round: watch::Sender<bool>,
@@ -58,8 +61,11 @@ impl LiveStatus {
         known.extend(strategies(set));
     }
 
-    pub(crate) fn set_min_nodes(&self, nodes: usize) {
-        self.min_nodes.store(nodes, Ordering::Relaxed);
+    /// Sets what `/readyz` requires.
+    pub(crate) fn set_readiness(&self, min_nodes: usize, unready_when_silent: bool) {
+        self.min_nodes.store(min_nodes, Ordering::Relaxed);
+        self.unready_when_silent
+            .store(unready_when_silent, Ordering::Relaxed);
     }
 
     pub(crate) fn release(&self) -> Option<String> {
@@ -153,14 +159,22 @@ impl View for LiveStatus {
     }
 
     fn health(&self) -> Option<Health> {
+        let silent_ms = self.silence.ms();
+        let links = silent_ms.is_none().then(|| self.latest_links.current());
         Some(Health {
             alarms: self.alarms.active(),
+            silent_ms,
+            links: links.unwrap_or_default(),
             ..Health::default()
         })
     }
 
     fn min_nodes(&self) -> usize {
         self.min_nodes.load(Ordering::Relaxed)
+    }
+
+    fn unready_when_silent(&self) -> bool {
+        self.unready_when_silent.load(Ordering::Relaxed)
     }
 
     fn metrics(&self) -> String {

@@ -43,7 +43,7 @@ pub struct Reloaded {
     pub changed: Vec<String>,
     /// Removed topologies. Links to their nodes stay.
     pub removed: Vec<String>,
-    /// Whether `[engine]`, `[hooks]` or `min_nodes` changed.
+    /// Whether `[engine]`, `[hooks]` or a key of `[admin]` that needs no restart changed.
     pub settings: bool,
     /// Changed keys that take effect only after a restart of the agent.
     pub restart: Vec<&'static str>,
@@ -175,7 +175,9 @@ impl Reloader {
         reloaded.settings = engine != old.engine || new.admin.min_nodes != old.admin.min_nodes;
         reloaded.settings |= new.joins != old.joins;
         reloaded.settings |= self.hooks.send_replace(new.hooks.clone()) != new.hooks;
-        self.status.set_min_nodes(new.admin.min_nodes);
+        reloaded.settings |= new.unready_when_silent != old.unready_when_silent;
+        self.status
+            .set_readiness(new.admin.min_nodes, new.unready_when_silent);
         if new.joins != old.joins {
             self.cluster.set_joins(new.joins);
         }
@@ -193,6 +195,7 @@ impl Reloader {
         running.config.engine = engine;
         running.config.joins = new.joins;
         running.config.admin.min_nodes = new.admin.min_nodes;
+        running.config.unready_when_silent = new.unready_when_silent;
         running.config.topologies = new.topologies;
         Ok(reloaded)
     }

@@ -17,7 +17,7 @@ use crate::admin::{self, Guard, View};
 use crate::config::{AdminOptions, AgentConfig, ConfigError, Mode};
 use crate::error::AgentError;
 use crate::first_round;
-use crate::health::{self, Alarms};
+use crate::health::{self, Alarms, LatestLinks, Silence};
 use crate::hosts::HostResolver;
 use crate::identity::name::warn_of_two_names;
 use crate::identity::rotation::NodeCookie;
@@ -135,8 +135,11 @@ impl Agent {
             release: RwLock::new(env.text("RELEASE_ROOT").map(str::to_owned)),
             strategies: RwLock::new(strategies),
             min_nodes: AtomicUsize::new(config.admin.min_nodes),
+            unready_when_silent: config.unready_when_silent.into(),
             links: LinkCounters::default(),
             alarms: Alarms::new(identity.node.to_string(), cluster.clone()),
+            silence: Silence::default(),
+            latest_links: LatestLinks::default(),
             started: Instant::now(),
             first_round: watch::Sender::new(false),
         });

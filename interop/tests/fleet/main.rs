@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod alarms;
 mod api_troubles;
 mod digitalocean_stand_in;
 mod droplet_names;

@@ -22,10 +22,10 @@ use tokio_util::sync::CancellationToken;
 pub use bind::{AdminError, DEFAULT_LISTEN, bind};
 pub use guard::Guard;
 
-use crate::health::Health;
+use crate::health::{Health, NODE_SILENT};
 use crate::http;
 use crate::metrics::{self, LinkCounts};
-use crate::status::{AgentStatus, FullStatus};
+use crate::status::{AgentStatus, FullStatus, duration};
 
 /// The state that the routes report.
 pub trait View: Send + Sync + 'static {
@@ -42,6 +42,11 @@ pub trait View: Send + Sync + 'static {
     }
     /// How many nodes `/readyz` requires, including this one.
     fn min_nodes(&self) -> usize;
+    /// Whether `/readyz` fails during the alarm `node_silent`.
+    #[doc(hidden)]
+    fn unready_when_silent(&self) -> bool {
+        false
+    }
     /// The answer to `/metrics`, in Prometheus' text format.
     fn metrics(&self) -> String {
         metrics::page(self.status(), LinkCounts::default())
@@ -91,7 +96,24 @@ async fn metrics(State(view): State<Arc<dyn View>>) -> Response {
 }
 
 async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
-    readiness(&view.status(), view.min_nodes())
+    let answer = readiness(&view.status(), view.min_nodes());
+    let health = view.health().unwrap_or_default();
+    with_silence(answer, &health, view.unready_when_silent())
+}
+
+/// A silent node is unready only on request, because an overload would take the whole fleet off its load balancer.
+fn with_silence(
+    (mut code, mut text): (StatusCode, String),
+    health: &Health,
+    is_unready: bool,
+) -> (StatusCode, String) {
+    if let Some(time) = health.silent_ms.map(duration) {
+        text.insert_str(0, &format!("the node has not answered for {time}\n"));
+    }
+    if is_unready && health.alarms.iter().any(|it| it.code == NODE_SILENT) {
+        code = StatusCode::SERVICE_UNAVAILABLE;
+    }
+    (code, text)
 }
 
 /// `/readyz` names at most this many absent peers, because load balancers read it every few seconds.
@@ -160,6 +182,23 @@ mod tests {
             (code, said),
             (StatusCode::SERVICE_UNAVAILABLE, text("1 of 2"))
         );
+    }
+
+    #[test]
+    fn readyz_names_a_silence_and_fails_for_its_alarm_only_on_request() {
+        let said = |silent_ms: u64, code: &str, is_unready| {
+            let health =
+                serde_json::json!({ "silent_ms": silent_ms, "alarms": [{ "code": code }] });
+            let health = serde_json::from_value(health).unwrap();
+            let ready = (StatusCode::OK, "2 of 1 nodes\n".to_owned());
+            let (code, text) = with_silence(ready, &health, is_unready);
+            format!("{} {text}", code.as_u16())
+        };
+        let text =
+            |code, time| format!("{code} the node has not answered for {time}\n2 of 1 nodes\n");
+        assert_eq!(said(32_000, "node_silent", false), text(200, "32 s"));
+        assert_eq!(said(32_000, "node_silent", true), text(503, "32 s"));
+        assert_eq!(said(3000, "link_stalled", true), text(200, "3 s"));
     }
 
     #[test]

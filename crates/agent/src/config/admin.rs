@@ -29,6 +29,12 @@ pub const FIELDS: &[Field] = &[
         "how many nodes /readyz waits for, including this one",
     )
     .default("1"),
+    Field::new(
+        "unready_when_silent",
+        "true or false",
+        "whether /readyz fails when the node has not answered for 10 s",
+    )
+    .default("false"),
 ];
 
 /// `[admin]`.
@@ -81,10 +87,16 @@ impl AdminOptions {
     }
 }
 
+/// The key `unready_when_silent`, for which the released [`AdminOptions`] has no field.
+pub(super) fn unready_when_silent(table: &Table) -> Result<bool, ConfigError> {
+    read("admin", table, FIELDS).map(|raw: Raw| raw.unready_when_silent)
+}
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Raw {
     listen: Option<SocketAddr>,
     token: Option<Secret>,
     min_nodes: Option<NonZeroU32>,
+    unready_when_silent: bool,
 }

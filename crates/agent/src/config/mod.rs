@@ -82,6 +82,7 @@ pub struct AgentConfig {
     pub file: Option<PathBuf>,
     /// The node's flags, as far as the environment or its command shows them.
     pub flags: ErlFlags,
+    pub(crate) unready_when_silent: bool,
     pub(crate) hooks: HookOptions,
     document: Option<Document>,
 }
@@ -187,6 +188,7 @@ impl AgentConfig {
             joins: written.joins,
             topologies,
             admin: written.admin,
+            unready_when_silent: written.unready_when_silent,
             hooks: written.hooks,
             chosen,
             file: file.map(Path::to_owned),
@@ -273,6 +275,7 @@ struct FileConfig {
     joins: Joins,
     topologies: Vec<TopologyOptions>,
     admin: AdminOptions,
+    unready_when_silent: bool,
     hooks: HookOptions,
 }
 
@@ -290,6 +293,12 @@ impl FileConfig {
             engine,
             node: references::read("node", &sections.node, env, NodeOptions::read)?,
             admin: references::read("admin", &sections.admin, env, admin)?,
+            unready_when_silent: references::read(
+                "admin",
+                &sections.admin,
+                env,
+                admin::unready_when_silent,
+            )?,
             hooks: references::read("hooks", &sections.hooks, env, hooks)?,
             topologies: topologies(sections.topologies)?,
         })

@@ -10,12 +10,16 @@ use trunkline_proto::control_chars::escape;
 use super::ActiveAlarm;
 use crate::status::{duration, millis};
 
+pub(crate) const NODE_SILENT: &str = "node_silent";
+pub(super) const LINK_STALLED: &str = "link_stalled";
+pub(super) const LINK_SATURATED: &str = "link_saturated";
+
 /// Every code, the most urgent first.
 pub(crate) const CODES: [&str; 5] = [
-    "node_silent",
+    NODE_SILENT,
     "mnesia_partitioned",
-    "link_stalled",
-    "link_saturated",
+    LINK_STALLED,
+    LINK_SATURATED,
     "certificate_expires",
 ];
 

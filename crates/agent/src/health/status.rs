@@ -11,7 +11,7 @@ use trunkline::health::Links;
 pub struct Health {
     /// The alarms that are raised now.
     pub alarms: Vec<ActiveAlarm>,
-    /// How long the node has left a request of the agent unanswered, in milliseconds. Null while it answers.
+    /// How long the node has left a request of the agent unanswered, in milliseconds. Null below 2 s.
     pub silent_ms: Option<u64>,
     /// The node's links at the latest reading. Empty while the node is silent or the agent isn't attached.
     pub links: Links,

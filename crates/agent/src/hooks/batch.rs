@@ -132,6 +132,36 @@ mod tests {
     use super::*;
 
     #[test]
+    fn alarm_and_its_end_have_their_kind_and_peer_and_a_pause_is_no_event() {
+        let (code, peer, line) = ("link_stalled", || Some("b@h".to_owned()), String::new);
+        let lasted = std::time::Duration::from_secs(3);
+        let mut batch = Batch::default();
+        for event in [
+            ClusterEvent::AlarmRaised {
+                code,
+                peer: peer(),
+                line: line(),
+            },
+            ClusterEvent::NodePaused {
+                lasted,
+                line: line(),
+            },
+            ClusterEvent::AlarmEnded {
+                code,
+                peer: peer(),
+                line: line(),
+            },
+        ] {
+            batch.add(&event, &Kind::ALL);
+        }
+        let events = batch.events.into_iter().map(|it| (it.kind, it.peer));
+        assert_eq!(
+            Vec::from_iter(events),
+            [(Kind::Alarm, peer()), (Kind::Recovery, peer())]
+        );
+    }
+
+    #[test]
     fn alarm_among_many_joins_is_kept_and_stays_text() {
         let mut batch = Batch::default();
         let join = ClusterEvent::Engine(Event::Connected {

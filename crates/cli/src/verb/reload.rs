@@ -59,7 +59,7 @@ impl Changed {
     fn text(&self) -> String {
         let settings = self
             .settings
-            .then(|| "[engine], [hooks] or min_nodes".to_owned());
+            .then(|| "[engine], [hooks] or [admin]".to_owned());
         let settings = settings.into_iter().collect();
         let cookie = self
             .cookie

@@ -10,6 +10,39 @@ use trunkline_interop::{wait, workspace};
 use crate::service::site::{A, B, COOKIE, PATIENCE, Site, node};
 
 #[test]
+fn each_alarm_of_the_agent_fires_one_rule() -> Result<()> {
+    installed("promtool", "prometheus")?;
+    let alerts = [
+        ("node_silent", "TrunklineNodeSilent"),
+        ("mnesia_partitioned", "TrunklineMnesiaPartitioned"),
+        ("link_stalled", "TrunklineLinkStalled"),
+        ("link_saturated", "TrunklineLinkSaturated"),
+        ("certificate_expires", "TrunklineCertificateExpires"),
+    ];
+    let expr = "count by (alertname) (ALERTS{alertstate='firing'})";
+    let tests = alerts.map(|(code, alert)| {
+        let fired = json!({ "labels": format!("{{alertname='{alert}'}}"), "value": 1 });
+        json!({
+            "interval": "1m",
+            "input_series": [{ "series": format!("trunkline_alarms{{code='{code}'}}"), "values": "0+0x15 2+0x15" }],
+            "promql_expr_test": [
+                { "expr": expr, "eval_time": "15m", "exp_samples": [] },
+                { "expr": expr, "eval_time": "30m", "exp_samples": [fired] },
+            ],
+        })
+    });
+    let rules = workspace::root().join("packaging/monitoring/rules.yml");
+    let dir = tempfile::tempdir()?;
+    let file = dir.path().join("test.yml");
+    fs::write(
+        &file,
+        json!({ "rule_files": [rules], "tests": tests }).to_string(),
+    )?;
+    run(Command::new("promtool").args(["test", "rules"]).arg(file))?;
+    Ok(())
+}
+
+#[test]
 fn rules_and_dashboard_work_in_a_real_prometheus() -> Result<()> {
     installed("prometheus", "prometheus")?;
     let examples = workspace::root().join("packaging/monitoring");

@@ -1,5 +1,9 @@
 //! `trunkline status`: the status of the agent on this host, problems first.
 
+mod away;
+mod link;
+#[cfg(test)]
+mod tests;
 mod text;
 
 use std::process::ExitCode;
@@ -25,7 +29,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     if args.output.json {
         output::text(&output::json_line(&agent.json))?;
     } else {
-        output::text(&text::text(&agent.status, args.syntax))?;
+        output::text(&text::text(&agent.status, &agent.health(), args.syntax))?;
     }
     output::done()
 }

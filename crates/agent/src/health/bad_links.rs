@@ -1,0 +1,227 @@
+//! Decides from a series of readings when a link gets the alarm `link_saturated` or `link_stalled`, and when that ends.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use trunkline::health::{LinkHealth, LinkState, Links};
+
+use super::ActiveAlarm;
+use super::alarms::{LINK_SATURATED, LINK_STALLED};
+use super::figures::bytes;
+use crate::status::millis;
+
+/// So many stalled readings in a row raise the alarm. That is 10 s, well before OTP ends the link.
+const STALLED: usize = 3;
+
+/// So many bad readings among the last [`WINDOW`] raise the alarm. That is at least 15 s, and a full queue may dip below its
+/// limit in between.
+const SATURATED: usize = 4;
+const WINDOW: usize = 6;
+
+/// So many readings in a row without its cause end an alarm.
+const CALM: usize = 4;
+
+const SATURATED_CURE: &str =
+    "find the sender with trunkline doctor, then send less or give the path more bandwidth";
+const STALLED_CURE: &str =
+    "run trunkline doctor, and check whether the peer is frozen or the path drops packets";
+
+/// The links that were saturated or stalled in a recent reading.
+#[derive(Default)]
+pub(super) struct BadLinks(BTreeMap<String, Trouble>);
+
+impl BadLinks {
+    /// Takes the next reading. A link that has ended, or whose end is planned, has no alarm.
+    pub(super) fn observe(&mut self, links: &Links, is_planned: impl Fn(&str) -> bool) {
+        let mut before = std::mem::take(&mut self.0);
+        for (peer, link) in links {
+            let known = before.remove(peer).filter(|_| !is_new(link));
+            let trouble = known.or_else(|| is_bad(link.state).then(Trouble::new));
+            if let Some(mut trouble) = trouble.filter(|_| !is_planned(peer)) {
+                trouble.observe(link);
+                if trouble.in_last(CALM, is_bad) > 0 {
+                    self.0.insert(peer.clone(), trouble);
+                }
+            }
+        }
+    }
+
+    /// The causes for each of the two codes.
+    pub(super) fn alarms(&self) -> [(&'static str, Vec<ActiveAlarm>); 2] {
+        [LINK_STALLED, LINK_SATURATED].map(|code| {
+            let raised = self.0.iter().filter(|(_, it)| it.code == Some(code));
+            (code, raised.map(|(peer, it)| it.alarm(peer)).collect())
+        })
+    }
+}
+
+fn is_bad(state: LinkState) -> bool {
+    matches!(state, LinkState::Saturated | LinkState::Stalled)
+}
+
+/// Rates need two readings of the same link.
+fn is_new(link: &LinkHealth) -> bool {
+    link.state != LinkState::Unknown && link.sent_bytes_per_s.is_none()
+}
+
+struct Trouble {
+    /// The last [`WINDOW`] known states, the newest first.
+    states: Vec<LinkState>,
+    since: Instant,
+    /// The latest bad figures, and the time from the first bad reading to them.
+    figures: LinkHealth,
+    lasted: Duration,
+    /// The alarm that is raised.
+    code: Option<&'static str>,
+}
+
+impl Trouble {
+    fn new() -> Self {
+        Self {
+            states: Vec::new(),
+            since: Instant::now(),
+            figures: LinkHealth::default(),
+            lasted: Duration::ZERO,
+            code: None,
+        }
+    }
+
+    fn observe(&mut self, link: &LinkHealth) {
+        if link.state == LinkState::Unknown {
+            return;
+        }
+        self.states.insert(0, link.state);
+        self.states.truncate(WINDOW);
+        if is_bad(link.state) {
+            (self.figures, self.lasted) = (link.clone(), self.since.elapsed());
+        }
+        let stalled = |readings| self.in_last(readings, |state| state == LinkState::Stalled);
+        let saturated = is_bad(link.state) && self.in_last(WINDOW, is_bad) >= SATURATED;
+        self.code = match self.code {
+            _ if stalled(STALLED) == STALLED => Some(LINK_STALLED),
+            Some(LINK_STALLED) if stalled(CALM) > 0 => self.code,
+            Some(LINK_SATURATED) => self.code,
+            // A link that stalls again and again is named after its latest state.
+            _ if saturated && link.state == LinkState::Stalled => Some(LINK_STALLED),
+            _ => saturated.then_some(LINK_SATURATED),
+        };
+    }
+
+    fn in_last(&self, readings: usize, such: fn(LinkState) -> bool) -> usize {
+        let states = self.states.iter().take(readings);
+        states.filter(|state| such(**state)).count()
+    }
+
+    fn alarm(&self, peer: &str) -> ActiveAlarm {
+        let link = &self.figures;
+        let (what, cure) = match self.code {
+            Some(LINK_STALLED) => ("carries nothing", STALLED_CURE),
+            _ => ("is saturated, so its senders are suspended", SATURATED_CURE),
+        };
+        let waiting = [link.queued_bytes, link.unsent_bytes].into_iter().flatten();
+        let waiting = waiting.reduce(u64::saturating_add).filter(|n| *n > 0);
+        let sent = link.sent_bytes_per_s.filter(|n| *n > 0);
+        let parts = [
+            Some(format!("the link to {peer} {what}")),
+            waiting.map(|n| format!("{} queued", bytes(n))),
+            sent.map(|n| format!("{}/s out", bytes(n))),
+        ];
+        ActiveAlarm {
+            peer: Some(peer.to_owned()),
+            text: Vec::from_iter(parts.into_iter().flatten()).join("; "),
+            cure: cure.to_owned(),
+            lasted_ms: millis(self.lasted),
+            ..ActiveAlarm::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::readings::INTERVAL;
+    use super::*;
+
+    /// A sign for each reading: `.` good, `~` lossy, `?` unknown, `!` saturated, `x` stalled, `-` no link, `n` a new good link, `p`
+    /// stalled and planned. The result has the alarm after each: `!`, `x` or `.`.
+    fn alarms(readings: &str) -> String {
+        let mut bad = BadLinks::default();
+        let each = readings.chars().map(|sign| {
+            let link = LinkHealth {
+                state: match sign {
+                    '!' => LinkState::Saturated,
+                    'x' | 'p' => LinkState::Stalled,
+                    '~' => LinkState::Lossy,
+                    '?' => LinkState::Unknown,
+                    _ => LinkState::Good,
+                },
+                sent_bytes_per_s: (!"n?".contains(sign)).then_some(0),
+                ..LinkHealth::default()
+            };
+            let links = (sign != '-').then(|| ("b@h".to_owned(), link));
+            bad.observe(&Links::from_iter(links), |_| sign == 'p');
+            match bad.alarms().map(|(_, causes)| causes.len()) {
+                [0, 0] => '.',
+                [1, 0] => 'x',
+                [0, 1] => '!',
+                both => panic!("{both:?}"),
+            }
+        });
+        each.collect()
+    }
+
+    #[test]
+    fn bursts_and_loss_raise_no_alarm() {
+        for readings in ["!!!....!!!...", "xx....xx...", "!..!..!..!..", "~~~~~~~~"] {
+            assert_eq!(alarms(readings), ".".repeat(readings.len()), "{readings}");
+        }
+    }
+
+    #[test]
+    fn alarm_comes_when_the_cause_stays_and_does_not_flap() {
+        assert_eq!(alarms("!!!!.!...!....!"), "...!!!!!!!!!!..");
+        assert_eq!(alarms("!!.!.!"), ".....!");
+        assert_eq!(alarms("xxx.x...."), "..xxxxxx.");
+        assert_eq!(alarms("xx.xx.xx"), "....xxxx");
+    }
+
+    #[test]
+    fn link_has_one_alarm_at_a_time() {
+        assert_eq!(alarms("!!!!x!xxx!!!!"), "...!!!!!xxxx!");
+    }
+
+    #[test]
+    fn alarm_ends_with_its_link_and_not_by_unknown_figures() {
+        assert_eq!(alarms("xxx-x"), "..x..");
+        assert_eq!(alarms("xxxn"), "..x.");
+        assert_eq!(alarms("xxx?????"), "..xxxxxx");
+    }
+
+    #[test]
+    fn planned_stop_raises_no_alarm() {
+        assert_eq!(alarms("pppppp"), "......");
+        assert_eq!(alarms("xxxp"), "..x.");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn alarm_has_the_figures_and_lasts_from_the_first_bad_reading() {
+        let link = LinkHealth {
+            state: LinkState::Saturated,
+            queued_bytes: Some(1 << 20),
+            unsent_bytes: Some(1 << 19),
+            sent_bytes_per_s: Some(120 << 10),
+            ..LinkHealth::default()
+        };
+        let mut bad = BadLinks::default();
+        for _ in 0..SATURATED {
+            bad.observe(&[("b@h".to_owned(), link.clone())].into(), |_| false);
+            tokio::time::advance(INTERVAL).await;
+        }
+        let [_, (_, causes)] = bad.alarms();
+        assert_eq!(
+            causes[0].text,
+            "the link to b@h is saturated, so its senders are suspended; 1.5 MiB queued; 120 KiB/s out"
+        );
+        assert_eq!(causes[0].lasted_ms, 15_000);
+    }
+}

@@ -1,0 +1,149 @@
+//! Reads the links of the agent's own node, for the status and the alarms.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, sleep};
+use trunkline::ClusterEvent;
+use trunkline::attached::Sampler;
+use trunkline::health::{Links, Reading};
+use trunkline_node::RpcError;
+use trunkline_reconcile::Event;
+
+use super::UNTIL_ANSWERED;
+use super::bad_links::BadLinks;
+use crate::live_status::LiveStatus;
+use crate::status::millis;
+
+/// The time between two readings.
+pub(super) const INTERVAL: Duration = Duration::from_secs(5);
+
+/// How often the agent looks whether it is attached, so that the first reading comes soon.
+const DETACHED: Duration = Duration::from_secs(1);
+
+/// Older figures aren't shown. This allows for one slow reading.
+const CURRENT: Duration = Duration::from_secs(12);
+
+/// The latest figures, and when they were read.
+#[derive(Debug, Default)]
+pub(crate) struct LatestLinks(Mutex<Option<(Links, Instant)>>);
+
+impl LatestLinks {
+    /// Empty if the figures are stale.
+    pub(crate) fn current(&self) -> Links {
+        let latest = self.lock().clone();
+        let Some((mut links, at)) = latest.filter(|(_, at)| at.elapsed() <= CURRENT) else {
+            return Links::new();
+        };
+        for age in links.values_mut().filter_map(|link| link.age_ms.as_mut()) {
+            *age = age.saturating_add(millis(at.elapsed()));
+        }
+        links
+    }
+
+    fn set(&self, links: Links) {
+        *self.lock() = Some((links, Instant::now()));
+    }
+
+    /// Drops the figures of links that end, because the peer may have a new link before the next reading.
+    async fn forget_ended(&self, mut events: UnboundedReceiver<ClusterEvent>) {
+        while let Some(event) = events.recv().await {
+            match (event, &mut *self.lock()) {
+                (ClusterEvent::Engine(Event::Lost { peer, .. }), Some((links, _))) => {
+                    links.remove(peer.as_str());
+                }
+                (ClusterEvent::Detached { .. }, latest) => *latest = None,
+                _ => {}
+            }
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<(Links, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Reads until it is dropped, with at most one request under way.
+pub(super) async fn watch(status: Arc<LiveStatus>, sampler: Sampler) {
+    let ends = status.latest_links.forget_ended(status.cluster.events());
+    tokio::join!(ends, read(&status, &sampler));
+}
+
+async fn read(status: &LiveStatus, sampler: &Sampler) {
+    let mut earlier = None;
+    let mut bad = BadLinks::default();
+    loop {
+        let reading = sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
+            Reading::read(route).await
+        });
+        let (links, pause) = match reading.await {
+            Some(Ok(reading)) => {
+                let links = reading.links(earlier.as_ref());
+                earlier = Some(reading.after(earlier.as_ref()));
+                (links, INTERVAL)
+            }
+            None | Some(Err(RpcError::Disconnected)) => {
+                earlier = None;
+                (Links::new(), DETACHED)
+            }
+            // The figures become stale. A failure is no sign that an alarm's cause has ended.
+            Some(Err(why)) => {
+                tracing::debug!("cannot read the links: {why} · {}", status.node);
+                sleep(INTERVAL).await;
+                continue;
+            }
+        };
+        bad.observe(&links, |peer| {
+            (peer.parse()).is_ok_and(|peer| status.cluster.is_planned(&peer))
+        });
+        for (code, causes) in bad.alarms() {
+            status.alarms.set(code, causes);
+        }
+        status.latest_links.set(links);
+        sleep(pause).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc;
+    use trunkline::health::LinkHealth;
+
+    use super::*;
+
+    fn latest() -> LatestLinks {
+        let link = LinkHealth {
+            age_ms: Some(1000),
+            ..LinkHealth::default()
+        };
+        let latest = LatestLinks::default();
+        latest.set(
+            ["b@h", "c@h"]
+                .map(|peer| (peer.into(), link.clone()))
+                .into(),
+        );
+        latest
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn age_counts_on_and_stale_figures_are_not_shown() {
+        let latest = latest();
+        tokio::time::advance(INTERVAL).await;
+        assert_eq!(latest.current()["b@h"].age_ms, Some(6000));
+        tokio::time::advance(CURRENT).await;
+        assert_eq!(latest.current(), Links::new());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn figures_of_a_lost_link_are_dropped_at_once() {
+        let latest = latest();
+        let (sender, events) = mpsc::unbounded_channel();
+        let (peer, why) = ("b@h".parse().unwrap(), String::new());
+        let lost = ClusterEvent::Engine(Event::Lost { peer, why });
+        sender.send(lost).unwrap();
+        drop(sender);
+        latest.forget_ended(events).await;
+        assert_eq!(Vec::from_iter(latest.current().into_keys()), ["c@h"]);
+    }
+}

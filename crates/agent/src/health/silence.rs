@@ -1,0 +1,202 @@
+//! Notices that the attached node doesn't answer: the alarm `node_silent`, and shorter pauses.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+use trunkline::ClusterEvent;
+use trunkline::attached::Sampler;
+use trunkline_node::RpcError;
+use trunkline_proto::{Reason, Step};
+
+use super::alarms::NODE_SILENT;
+use super::{ActiveAlarm, UNTIL_ANSWERED};
+use crate::live_status::LiveStatus;
+use crate::status::{duration, millis};
+
+/// The time between an answer and the next request. A pause is measured up to this much too short.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often a silence is counted while it lasts.
+const STEP: Duration = Duration::from_millis(250);
+
+/// A step that takes longer means that the agent itself did not run, so the rest isn't counted against the node.
+const LONGEST_STEP: Duration = Duration::from_secs(1);
+
+/// From this length on a silence is shown and logged.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// From this length on it is an alarm.
+const ALARM: Duration = Duration::from_secs(10);
+
+/// A node that wakes up may close or refuse the agent's first attempts to attach again.
+const WAKING: Duration = Duration::from_secs(5);
+
+const CURE: &str = "look at its host's processor, memory and swap, and for a stopped process or a call that blocks the schedulers";
+
+/// How long the node has been silent, for the status.
+#[derive(Debug, Default)]
+pub(crate) struct Silence(AtomicU64);
+
+impl Silence {
+    /// `None` while it answers.
+    pub(crate) fn ms(&self) -> Option<u64> {
+        Some(self.0.load(Ordering::Relaxed)).filter(|ms| *ms >= millis(PAUSE))
+    }
+}
+
+/// Asks the node every second, with at most one request under way.
+pub(super) async fn watch(status: Arc<LiveStatus>, sampler: Sampler) {
+    let mut count = Count::default();
+    loop {
+        let mut request = pin!(sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
+            route.call("erlang", "node", vec![]).await
+        }));
+        let answer = loop {
+            let before = Instant::now();
+            match timeout(STEP, &mut request).await {
+                Ok(answer) => break answer,
+                Err(_) => count.waited(before.elapsed()),
+            }
+            show(&status, count.silent);
+        };
+        let before = Instant::now();
+        if let None | Some(Err(RpcError::Disconnected | RpcError::Timeout)) = answer {
+            sleep(STEP).await;
+            count.detached(before.elapsed(), status.cluster.detached().as_ref());
+            show(&status, count.silent);
+            continue;
+        }
+        let lasted = std::mem::take(&mut count).silent;
+        show(&status, Duration::ZERO);
+        if lasted >= PAUSE {
+            let (time, node) = (duration(millis(lasted)), &status.node);
+            let line = format!("the node did not answer for {time}, and answers again · {node}");
+            tracing::info!("{line}");
+            let event = ClusterEvent::NodePaused { lasted, line };
+            status.cluster.publish(&event);
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+fn show(status: &LiveStatus, silent: Duration) {
+    status.silence.0.store(millis(silent), Ordering::Relaxed);
+    let alarm = (silent >= ALARM).then(|| ActiveAlarm {
+        text: "the node does not answer".to_owned(),
+        cure: CURE.to_owned(),
+        lasted_ms: millis(silent),
+        ..ActiveAlarm::default()
+    });
+    status.alarms.set(NODE_SILENT, Vec::from_iter(alarm));
+}
+
+/// The time for which the agent ran and got no answer.
+#[derive(Default)]
+struct Count {
+    silent: Duration,
+    /// The part of it since the node began to close or refuse connections.
+    refused: Duration,
+}
+
+impl Count {
+    /// A request has been unanswered for a further `step`.
+    fn waited(&mut self, step: Duration) {
+        self.silent += step.min(LONGEST_STEP);
+    }
+
+    /// The agent has been without a connection for a further `step`. It ends after `net_ticktime` of silence, and the
+    /// kernel still accepts new ones for a frozen node.
+    fn detached(&mut self, step: Duration, reason: Option<&Reason>) {
+        let goes_on = self.silent >= PAUSE;
+        let is_silent = match reason {
+            Some(Reason::Timeout {
+                step: Step::Greeting | Step::Handshake,
+            }) => true,
+            Some(
+                Reason::NotRegistered { .. }
+                | Reason::EpmdUnreachable { refused: true, .. }
+                | Reason::PortUnreachable { refused: true, .. },
+            ) => false,
+            // These begin no silence: the agent's connection also times out when the agent was paused.
+            None
+            | Some(
+                Reason::Timeout { .. }
+                | Reason::EpmdUnreachable { .. }
+                | Reason::PortUnreachable { .. },
+            ) => goes_on,
+            Some(_) => {
+                self.refused += step.min(LONGEST_STEP);
+                goes_on && self.refused < WAKING
+            }
+        };
+        match is_silent {
+            true => self.waited(step),
+            false => *self = Self::default(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const S: fn(u64) -> Duration = Duration::from_secs;
+    const TICK_TIMEOUT: Reason = Reason::Timeout {
+        step: Step::Connect,
+    };
+    const NO_GREETING: Reason = Reason::Timeout {
+        step: Step::Greeting,
+    };
+
+    /// The silence after a request that waited for `seconds`, and then after each time without a connection.
+    fn silence(seconds: u64, then: &[(u64, Reason)]) -> u64 {
+        let mut count = Count::default();
+        (0..seconds * 4).for_each(|_| count.waited(STEP));
+        for (seconds, reason) in then {
+            (0..seconds * 4).for_each(|_| count.detached(STEP, Some(reason)));
+        }
+        count.silent.as_secs()
+    }
+
+    #[test]
+    fn pause_of_the_agent_is_not_counted_against_the_node() {
+        let mut count = Count::default();
+        count.waited(S(3600));
+        assert!(count.silent < PAUSE);
+        for _ in 0..100 {
+            count.detached(STEP, Some(&TICK_TIMEOUT));
+        }
+        assert_eq!(count.silent, Duration::ZERO);
+    }
+
+    #[test]
+    fn silence_goes_on_after_the_agents_connection_has_timed_out() {
+        let waking = (2, Reason::AlreadyConnected);
+        assert_eq!(
+            silence(60, &[(6, TICK_TIMEOUT), (30, NO_GREETING), waking]),
+            98
+        );
+    }
+
+    #[test]
+    fn node_that_is_frozen_when_the_agent_starts_is_silent() {
+        assert_eq!(silence(0, &[(12, NO_GREETING)]), 12);
+    }
+
+    #[test]
+    fn node_that_has_ended_or_refuses_the_agent_is_not_silent() {
+        let gone = Reason::NotRegistered {
+            alive: "a".to_owned(),
+            registered: String::new(),
+        };
+        let closed = Reason::Closed {
+            step: Step::Connect,
+        };
+        assert_eq!(silence(30, &[(1, gone)]), 0);
+        assert_eq!(silence(30, &[(6, Reason::CookieMismatch)]), 0);
+        assert_eq!(silence(1, &[(3, closed)]), 0);
+    }
+}

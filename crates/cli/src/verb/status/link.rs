@@ -1,0 +1,76 @@
+//! What `status` says about the link to a peer.
+
+use std::cmp::Reverse;
+
+use trunkline::health::{LinkHealth, LinkState};
+use trunkline_agent::health::Health;
+use trunkline_agent::health::figures::{bytes, round_trip};
+use trunkline_agent::status::{PeerStatus, duration};
+
+use super::text::join;
+
+/// Sorts connected peers: bad links, then failing health checks, then the youngest links.
+pub(super) fn order(peer: &PeerStatus, health: &Health) -> impl Ord + use<> {
+    let state = health.links.get(&peer.node).map(|link| link.state);
+    let bad = state.filter(|state| state.is_bad());
+    (Reverse(bad), peer.health != "failing", age(peer, health))
+}
+
+/// `for 3 d 4 h · good, round trip 0.4 ms, 12 B/s out, 2.0 KiB/s in`
+pub(super) fn text(peer: &PeerStatus, health: &Health) -> String {
+    let age = age(peer, health).map(|ms| format!("for {}", duration(ms)));
+    let unlisted = peer.missing.then(|| "no longer listed".to_owned());
+    let failing = (peer.health == "failing").then(|| "fails its health check".to_owned());
+    let figures = health.links.get(&peer.node).map(figures);
+    join(&[
+        &list([age, unlisted, failing]),
+        &figures.unwrap_or_default(),
+    ])
+}
+
+/// Empty if no loss is known.
+pub(super) fn last_loss(peer: &PeerStatus, health: &Health) -> String {
+    let loss = health.last_losses.get(&peer.node);
+    loss.map_or_else(String::new, |loss| {
+        let why = if loss.planned {
+            "planned"
+        } else {
+            &loss.reason
+        };
+        format!("last lost {} ago ({why})", duration(loss.ago_ms))
+    })
+}
+
+/// The agent's own count begins again when the agent restarts, so the node's figure takes precedence.
+fn age(peer: &PeerStatus, health: &Health) -> Option<u64> {
+    let link = health.links.get(&peer.node);
+    link.and_then(|link| link.age_ms).or(peer.connected_ms)
+}
+
+/// Figures that are unknown, or say nothing about a good link, are left out.
+fn figures(link: &LinkHealth) -> String {
+    let state = match link.state {
+        LinkState::Unknown => "health unknown",
+        known => known.as_str(),
+    };
+    let if_bad = |figure: Option<u64>| figure.filter(|n| *n > 0 && link.state.is_bad());
+    let limit = link
+        .queue_limit_bytes
+        .map(|n| format!(" (limit {})", bytes(n)));
+    let queued = link.queued_bytes.filter(|n| *n > 0);
+    list([
+        Some(state.to_owned()),
+        link.rtt_us
+            .map(|us| format!("round trip {}", round_trip(us))),
+        link.sent_bytes_per_s.map(|n| format!("{}/s out", bytes(n))),
+        link.received_bytes_per_s
+            .map(|n| format!("{}/s in", bytes(n))),
+        queued.map(|n| format!("{} queued{}", bytes(n), limit.unwrap_or_default())),
+        if_bad(link.lost_percent).map(|n| format!("{n} % lost")),
+        if_bad(link.last_input_ms).map(|ms| format!("last input {} ago", duration(ms))),
+    ])
+}
+
+fn list<const N: usize>(parts: [Option<String>; N]) -> String {
+    Vec::from_iter(parts.into_iter().flatten()).join(", ")
+}
