@@ -182,6 +182,10 @@ impl View for LiveStatus {
         // No metric counts the other peers. The texts of their reasons take megabytes when thousands are dead.
         let counted = |peer: &PeerStatus| peer.state == PeerState::Connected || peer.missing;
         status.engine.peers.retain(counted);
-        metrics::page(self.complete(status), self.links.read())
+        metrics::page(
+            self.complete(status),
+            self.links.read(),
+            self.health().unwrap_or_default(),
+        )
     }
 }

@@ -49,7 +49,11 @@ pub trait View: Send + Sync + 'static {
     }
     /// The answer to `/metrics`, in Prometheus' text format.
     fn metrics(&self) -> String {
-        metrics::page(self.status(), LinkCounts::default())
+        metrics::page(
+            self.status(),
+            LinkCounts::default(),
+            self.health().unwrap_or_default(),
+        )
     }
 }
 

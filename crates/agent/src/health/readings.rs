@@ -94,9 +94,7 @@ async fn read(status: &LiveStatus, sampler: &Sampler) {
                 continue;
             }
         };
-        bad.observe(&links, |peer| {
-            (peer.parse()).is_ok_and(|peer| status.cluster.is_planned(&peer))
-        });
+        bad.observe(&links, |_| false);
         for (code, causes) in bad.alarms() {
             status.alarms.set(code, causes);
         }

@@ -2,6 +2,7 @@
 //!
 //! Labels hold names from the configuration and no names of peers, so that the number of series is bounded.
 
+mod alarms;
 mod links;
 mod process;
 
@@ -17,6 +18,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
 use self::process::Process;
+use crate::health::Health;
 use crate::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus};
 
 pub(crate) use links::{LinkCounters, LinkCounts};
@@ -25,11 +27,12 @@ pub(crate) use links::{LinkCounters, LinkCounts};
 pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
 /// Renders the page.
-pub(crate) fn page(status: AgentStatus, links: LinkCounts) -> String {
+pub(crate) fn page(status: AgentStatus, links: LinkCounts, health: Health) -> String {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Page {
         status,
         links,
+        health,
         process: Process::read(),
         now: SystemTime::now(),
     }));
@@ -43,6 +46,7 @@ pub(crate) fn page(status: AgentStatus, links: LinkCounts) -> String {
 struct Page {
     status: AgentStatus,
     links: LinkCounts,
+    health: Health,
     process: Option<Process>,
     now: SystemTime,
 }
@@ -51,6 +55,7 @@ impl Collector for Page {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut lines = Lines(encoder);
         self.agent(&mut lines)?;
+        alarms::encode(&self.health, &mut lines)?;
         self.peers(&mut lines)?;
         self.sources(&mut lines)?;
         match &self.process {
@@ -276,6 +281,8 @@ mod tests {
             }],
             "broken_paths": [["b@h", "c@h"]],
         });
+        let stalled = json!({ "code": "link_stalled" });
+        let health = json!({ "silent_ms": 2500, "alarms": [stalled, stalled] });
         let mut registry = Registry::default();
         registry.register_collector(Box::new(Page {
             status: serde_json::from_value(status).unwrap(),
@@ -283,6 +290,7 @@ mod tests {
                 lost: 2,
                 reconnects: 1,
             },
+            health: serde_json::from_value(health).unwrap(),
             process: None,
             now: UNIX_EPOCH + Duration::from_secs(1_800_000_000),
         }));
@@ -301,6 +309,9 @@ mod tests {
             format!(
                 "trunkline_source_last_answer_timestamp_seconds{{{labels},source=\"tag\"}} 1799999997.5"
             ),
+            "trunkline_alarms{code=\"link_stalled\"} 2".to_owned(),
+            "trunkline_alarms{code=\"mnesia_partitioned\"} 0".to_owned(),
+            "trunkline_node_silent_seconds 2.5".to_owned(),
             "trunkline_broken_paths 1".to_owned(),
             "trunkline_links_lost_total 2".to_owned(),
             "trunkline_reconnects_total 1".to_owned(),
