@@ -242,8 +242,9 @@ impl Agent {
     }
 
     /// Dials no more peers and keeps the existing links: for an application that drains before it ends.
+    /// The peers' agents learn that its end is planned.
     pub fn stop_dialling(&self) {
-        self.cluster.stop_dialling();
+        self.cluster.announce_stop();
     }
 
     /// Ends the agent within two seconds. An attached node keeps its links.

@@ -19,6 +19,7 @@ use trunkline_reconcile::{Config, Engine, Event, Membership, Status};
 
 use crate::change::{self, Change};
 use crate::driver::Driver;
+use crate::planned::{Held, Plans};
 use crate::work::Work;
 use crate::{Joins, Member, MemberEvents};
 
@@ -52,7 +53,7 @@ impl ClusterConfig {
 /// everything.
 #[derive(Clone)]
 pub struct Cluster {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     /// The driver owns it and drops it at its end.
     member: Weak<dyn Member>,
     changes: mpsc::UnboundedSender<(Change, oneshot::Sender<()>)>,
@@ -88,7 +89,7 @@ impl Cluster {
         events: MemberEvents,
         config: ClusterConfig,
     ) -> (Self, Paused) {
-        let mut engine = Engine::new(me, config.engine, config.seed);
+        let mut engine = Engine::new(me.clone(), config.engine, config.seed);
         for topology in &config.topologies {
             enter(&mut engine, topology);
         }
@@ -101,6 +102,8 @@ impl Cluster {
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),
+            plans: Mutex::new(Plans::new(me)),
+            held: Mutex::default(),
         });
         let member: Arc<dyn Member> = Arc::new(member);
         let there = Arc::downgrade(&member);
@@ -129,11 +132,15 @@ impl Cluster {
 
     /// The present state.
     pub fn status(&self) -> ClusterStatus {
-        let now = self.shared.now();
         let membership = self.shared.engine().membership();
+        let mut engine = self.shared.engine_status();
+        for topology in &mut engine.topologies {
+            let is_held = self.shared.held().has_alarm(&topology.topology);
+            topology.alarm.take_if(|_| is_held);
+        }
         ClusterStatus {
             membership,
-            engine: self.shared.engine().status(now),
+            engine,
             detached: self.shared.detached(),
             broken_paths: self
                 .member
@@ -374,11 +381,26 @@ pub(crate) struct Shared {
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
     meters: Mutex<BTreeMap<SourceId, Meter>>,
+    /// These two and `engine` are locked in the order `plans`, `held`, `engine`.
+    plans: Mutex<Plans>,
+    held: Mutex<Held>,
 }
 
 impl Shared {
     pub(crate) fn engine(&self) -> MutexGuard<'_, Engine> {
         lock(&self.engine)
+    }
+
+    pub(crate) fn engine_status(&self) -> Status {
+        self.engine().status(self.now())
+    }
+
+    pub(crate) fn plans(&self) -> MutexGuard<'_, Plans> {
+        lock(&self.plans)
+    }
+
+    pub(crate) fn held(&self) -> MutexGuard<'_, Held> {
+        lock(&self.held)
     }
 
     pub(crate) fn now(&self) -> Instant {
@@ -410,6 +432,12 @@ impl Shared {
 
     pub(crate) fn say(&self, event: &ClusterEvent) {
         event.log(event);
+        self.publish(event);
+    }
+
+    /// Reports a warning that a plan explains as information.
+    pub(crate) fn say_planned(&self, event: &ClusterEvent, cause: &str) {
+        tracing::info!("{event} · planned: {cause}");
         self.publish(event);
     }
 

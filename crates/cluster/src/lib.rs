@@ -77,6 +77,8 @@ pub mod member;
 mod node;
 #[doc(hidden)]
 pub mod own_name;
+#[doc(hidden)]
+pub mod planned;
 mod pubsub;
 #[doc(hidden)]
 pub mod rust_node;

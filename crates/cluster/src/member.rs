@@ -13,6 +13,7 @@ use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
 
 use crate::Joins;
 use crate::joining::Board;
+use crate::planned::Notice;
 
 /// A node whose links the engine maintains: an attached BEAM node, or a Rust node of our own.
 ///
@@ -73,6 +74,20 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
     #[doc(hidden)]
     fn board(&self) -> Option<&Board> {
         None
+    }
+
+    /// Sends a notice to those of `peers` that the member is visibly linked to. No part of the
+    /// stable API.
+    #[doc(hidden)]
+    fn tell(&self, _notice: Notice, _peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    /// Whether a linked peer is in `init:stop/0`; `None` if it doesn't say. No part of the stable
+    /// API.
+    #[doc(hidden)]
+    fn is_stopping(&self, _peer: NodeName) -> BoxFuture<'_, Option<bool>> {
+        async { None }.boxed()
     }
 
     /// Writes our entry into the member, where the agents of other nodes read it. By default
@@ -146,6 +161,9 @@ pub enum MemberEvent {
     Alert(String),
     /// The cause of an alert has ended.
     AlertOver(String),
+    /// The member or a peer says what it is about to do.
+    #[doc(hidden)]
+    Notice(Notice),
 }
 
 /// The events of a member.

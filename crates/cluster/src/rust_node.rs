@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
 use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
-use trunkline_node::{Node, NodeEvent, NodeEvents, NodeType, Target};
+use trunkline_node::{Message, Node, NodeEvent, NodeEvents, NodeType, Process, Target};
 use trunkline_proto::{Flags, NodeName, Reason};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -16,6 +17,7 @@ use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
 use crate::joining::{Board, Joiner, Joining, Native, Own, Programs, Steps};
 use crate::own_name::probe;
+use crate::planned::{self, Notice};
 use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
 
 /// A [`Node`] of this program, kept connected by the engine.
@@ -50,7 +52,12 @@ impl RustNode {
         };
         member.joining = member.start_joiner(&events, &stop);
         let links = member.node.monitor_nodes_of(NodeType::All);
-        let forward = forward(links, member.joining.clone(), events);
+        let agent = member.node.process();
+        if member.joining.is_some() {
+            // The name tells other agents that this node has one.
+            agent.register(&atom!("trunkline_agent"));
+        }
+        let forward = forward(agent, links, member.joining.clone(), events);
         tokio::spawn(stop.run_until_cancelled_owned(forward));
         (member, received)
     }
@@ -144,11 +151,34 @@ impl RustNode {
 }
 
 async fn forward(
+    mut agent: Process,
     mut links: NodeEvents,
     joining: Option<Joining>,
     events: mpsc::UnboundedSender<MemberEvent>,
 ) {
-    while let Some(event) = links.next().await {
+    let pass_on = |message| {
+        if let Message::Term(term) = message
+            && let Some(notice) = Notice::parse(&term)
+        {
+            events.send(MemberEvent::Notice(notice)).ok();
+        }
+    };
+    loop {
+        let event = tokio::select! {
+            biased;
+            event = links.next() => event,
+            Some(message) = agent.recv() => {
+                pass_on(message);
+                continue;
+            }
+        };
+        let Some(event) = event else { return };
+        // The notice of a peer that stops came before the end of its link.
+        if matches!(event, NodeEvent::Down { .. }) {
+            while let Ok(message) = agent.recv_timeout(Duration::ZERO).await {
+                pass_on(message);
+            }
+        }
         let (event, hidden) = match event {
             NodeEvent::Up { peer, hidden, .. } => (MemberEvent::LinkUp(peer), hidden),
             NodeEvent::Down {
@@ -245,6 +275,14 @@ impl Member for RustNode {
         if let Some(joining) = &self.joining {
             joining.give_up(peer);
         }
+    }
+
+    fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        async move { planned::send_from(&self.node, &notice, &peers) }.boxed()
+    }
+
+    fn is_stopping(&self, peer: NodeName) -> BoxFuture<'_, Option<bool>> {
+        async move { planned::is_stopping(&self.node, &peer, &peer).await }.boxed()
     }
 
     fn board(&self) -> Option<&Board> {

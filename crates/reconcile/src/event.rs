@@ -201,6 +201,14 @@ pub enum Alarm {
 impl Event {
     /// Whether an operator should look at it.
     pub const fn is_warning(&self) -> bool {
+        // An operator ordered that.
+        if let Self::CannotConnect {
+            reason: Reason::Left,
+            ..
+        } = self
+        {
+            return false;
+        }
         matches!(
             self,
             Self::SourceFailed { .. }

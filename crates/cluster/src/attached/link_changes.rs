@@ -164,6 +164,7 @@ impl LinkChanges<'_> {
             Some(Seen::Up(peer)) => MemberEvent::LinkUp(peer),
             Some(Seen::Down(peer, why)) => MemberEvent::LinkDown(peer, why),
             Some(Seen::Membership(membership)) => MemberEvent::Membership(membership),
+            Some(Seen::Notice(notice)) => return say(self.events, MemberEvent::Notice(notice)),
             Some(Seen::Watching) | None => return,
         };
         if let Some(joining) = self.joining.filter(|_| !watcher::is_of_hidden_node(term)) {

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Node, NodeBuilder, Target};
@@ -16,11 +17,14 @@ use trunkline_reconcile::Membership;
 use super::beam::{ANSWER_LIMIT, Beam};
 use super::{databases, watcher};
 use crate::MemberError;
+use crate::eval::node_atom;
 use crate::own_name::OwnName;
+use crate::planned::{Notice, RECEIVER};
 
 const KEY: &str = "membership";
 
-/// Stores `membership` in the BEAM node `node`, which `caller` is connected to, and tells its agent.
+/// Stores `membership` in the BEAM node `node`, which `caller` is connected to, and tells its agent
+/// and those of its peers.
 /// [`Membership::Left`] also ends the node's visible links. Returns the visible nodes that it was
 /// connected to.
 ///
@@ -46,10 +50,21 @@ pub async fn set(
     // The watcher forwards this before the ends of the links, so the agent doesn't repair them.
     let order = watcher::membership_message(node, membership);
     beam.ask("erlang", "send", order).await?;
+    tell(&beam, &Notice::new(node, membership.into()), &links).await;
     if membership == Membership::Left {
         beam.global_disconnect().await?;
     }
     Ok(links)
+}
+
+/// Makes the node send a notice to the agents of `peers`. A lost notice costs only a warning there.
+pub(super) async fn tell(beam: &Beam, notice: &Notice, peers: &BTreeSet<NodeName>) {
+    let sends = peers.iter().map(|peer| {
+        let receiver = Term::tuple([Term::atom(RECEIVER), node_atom(peer)]);
+        let options = Term::list(["noconnect", "nosuspend"].map(Term::atom));
+        beam.ask("erlang", "send", vec![receiver, notice.to_term(), options])
+    });
+    join_all(sends).await;
 }
 
 /// Checks that no database on `node` would be partitioned if the node left.

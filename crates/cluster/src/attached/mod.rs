@@ -43,6 +43,7 @@ use self::resolver::NodeResolver;
 pub use self::sampler::{Sample, Sampler};
 use crate::joining::{Board, Joining};
 use crate::own_name::old_form;
+use crate::planned::{Notice, is_stopping};
 use crate::{Member, MemberError, MemberEvent, MemberEvents};
 
 /// The attached node as a [`Member`]. Dropping it closes the connection, which does not affect the
@@ -284,6 +285,26 @@ impl Member for Attached {
 
     fn board(&self) -> Option<&Board> {
         Some(&self.board)
+    }
+
+    fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        async move {
+            if let Ok(Session { beam, .. }) = self.session()
+                && let Ok(mut links) = beam.nodes("visible").await
+            {
+                links.retain(|link| peers.contains(link));
+                membership::tell(&beam, &notice, &links).await;
+            }
+        }
+        .boxed()
+    }
+
+    fn is_stopping(&self, peer: NodeName) -> BoxFuture<'_, Option<bool>> {
+        async move {
+            let beam = self.session().ok()?.beam;
+            is_stopping(&beam.node, &beam.name, &peer).await
+        }
+        .boxed()
     }
 
     fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {

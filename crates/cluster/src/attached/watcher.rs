@@ -1,4 +1,5 @@
-//! The only process that we run on the attached node. It forwards the link events of `net_kernel`.
+//! The only process that we run on the attached node. It forwards the link events of `net_kernel`
+//! and the notices of peers, and tells the peers when the node stops.
 //!
 //! `erl_eval` runs it from an expression, so no module is loaded there. It is linked to us and ends
 //! with our connection.
@@ -9,6 +10,8 @@ use trunkline_reconcile::Membership;
 
 use super::membership;
 use crate::eval::node_atom;
+use crate::eval::tree::{atom, call, form, list, operator, tuple, variable};
+use crate::planned::{Notice, RECEIVER, TAG, Word};
 
 /// The messages of the watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +24,8 @@ pub(super) enum Seen {
     Down(NodeName, String),
     /// An operator gave this order.
     Membership(Membership),
+    /// The node or a peer says what it is about to do.
+    Notice(Notice),
 }
 
 /// The module, function and arguments of the watcher.
@@ -28,9 +33,23 @@ pub(super) enum Seen {
 /// ```erlang
 /// net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
 /// catch register(trunkline_agent, self()),
+/// process_flag(trap_exit, true),
+/// monitor(process, kernel_safe_sup),
 /// Agent ! trunkline_watching,
-/// (fun Forward() -> receive Event -> Agent ! Event, Forward() end end)()
+/// (fun Forward() ->
+///     receive
+///         {'EXIT', _, Reason} -> TELL(unwatched), CHECK, exit(Reason);
+///         {'DOWN', _, _, _, _} -> CHECK;
+///         Event -> erlang:send(Agent, Event, [noconnect])
+///     after 1000 -> CHECK
+///     end,
+///     Forward()
+/// end)()
+/// %% CHECK is [TELL(stopping) || {stopping, _} <- [init:get_status()]]
 /// ```
+///
+/// `kernel_safe_sup` ends after all other applications, and before the links. It also ends when an
+/// application's crash takes the node down, but `init` is not `stopping` then.
 ///
 /// `erl_eval:exprs/2` runs it through `erpc:execute_call/4`. An exception there (`undef` if the
 /// release has no `erl_eval`) is then our exit reason, and not an error report in the node's log.
@@ -55,12 +74,7 @@ pub(super) fn raised<'a>(agent: &Pid, reason: &'a Term) -> &'a Term {
 
 /// The arguments of `erl_eval:exprs/2`: the expressions in abstract form, and the bindings.
 fn expressions(agent: &Pid) -> Vec<Term> {
-    use crate::eval::tree::{atom, call, form, list, operator, tuple, variable};
-
-    let send = |message| operator(variable("agent"), "!", message);
-    let clause = |patterns, body| Term::list([form("clause", [patterns, Term::nil(), body])]);
     let apply = |function| form("call", [function, Term::nil()]);
-
     let options = list([
         tuple([atom("node_type"), atom("all")]),
         atom("nodedown_reason"),
@@ -70,28 +84,82 @@ fn expressions(agent: &Pid) -> Vec<Term> {
     let register = call(
         "erlang",
         "register",
-        [atom(REGISTERED), call("erlang", "self", [])],
-    );
-    let pass_on = Term::list([send(variable("event")), apply(variable("forward"))]);
-    let receive = form(
-        "receive",
-        [clause(Term::list([variable("event")]), pass_on)],
+        [atom(RECEIVER), call("erlang", "self", [])],
     );
     let forward = form(
         "named_fun",
         [
             Term::atom("forward"),
-            clause(Term::nil(), Term::list([receive])),
+            Term::list([clause([], [receive(), apply(variable("forward"))])]),
         ],
     );
     let body = [
         subscribe,
         form("catch", [register]),
-        send(atom(WATCHING)),
+        call("erlang", "process_flag", [atom("trap_exit"), atom("true")]),
+        call(
+            "erlang",
+            "monitor",
+            [atom("process"), atom("kernel_safe_sup")],
+        ),
+        operator(variable("agent"), "!", atom(WATCHING)),
         apply(forward),
     ];
     let agent = Term::tuple([Term::atom("agent"), agent.clone().into()]);
     vec![Term::list(body), Term::list([agent])]
+}
+
+/// Handles one message.
+fn receive() -> Term {
+    let any = || variable("_");
+    let exit = tuple([atom("EXIT"), any(), variable("reason")]);
+    let end = call("erlang", "exit", [variable("reason")]);
+    let down = tuple([atom("DOWN"), any(), any(), any(), any()]);
+    let clauses = Term::list([
+        clause([exit], [tell(Word::Unwatched), check(), end]),
+        clause([down], [check()]),
+        clause([variable("event")], [to_agent(variable("event"))]),
+    ]);
+    let timeout = form("integer", [CHECK_INTERVAL_MS.into()]);
+    form("receive", [clauses, timeout, Term::list([check()])])
+}
+
+/// Tells of a stop, if the node is in one.
+fn check() -> Term {
+    let stopping = tuple([atom(Word::Stopping.as_str()), variable("_")]);
+    let status = list([call("init", "get_status", [])]);
+    for_each(stopping, status, tell(Word::Stopping))
+}
+
+/// Sends a [`Notice`] to the agents of all visible peers, and to ours.
+fn tell(word: Word) -> Term {
+    let me = call("erlang", "node", []);
+    let notice = tuple([atom(TAG), me, atom(word.as_str()), list([])]);
+    let receiver = tuple([atom(RECEIVER), variable("node")]);
+    let options = list([atom("noconnect"), atom("nosuspend")]);
+    let send = call("erlang", "send", [receiver, notice.clone(), options]);
+    let to_peers = for_each(variable("node"), call("erlang", "nodes", []), send);
+    form("block", [Term::list([to_peers, to_agent(notice)])])
+}
+
+/// The watcher outlives our connection for a moment, and must not dial us then.
+fn to_agent(message: Term) -> Term {
+    let options = list([atom("noconnect")]);
+    call("erlang", "send", [variable("agent"), message, options])
+}
+
+fn for_each(pattern: Term, items: Term, body: Term) -> Term {
+    form(
+        "lc",
+        [body, Term::list([form("generate", [pattern, items])])],
+    )
+}
+
+fn clause<const P: usize, const B: usize>(patterns: [Term; P], body: [Term; B]) -> Term {
+    form(
+        "clause",
+        [Term::list(patterns), Term::nil(), Term::list(body)],
+    )
 }
 
 /// The arguments of `erlang:send/2` on `node` that pass an order to its agent. A message to
@@ -99,7 +167,7 @@ fn expressions(agent: &Pid) -> Vec<Term> {
 pub(super) fn membership_message(node: &NodeName, membership: Membership) -> Vec<Term> {
     let order = [MEMBERSHIP, membership.as_str()].map(Term::atom);
     vec![
-        Term::tuple([Term::atom(REGISTERED), node_atom(node)]),
+        Term::tuple([Term::atom(RECEIVER), node_atom(node)]),
         Term::tuple(order),
     ]
 }
@@ -108,6 +176,9 @@ pub(super) fn membership_message(node: &NodeName, membership: Membership) -> Vec
 pub(super) fn parse(message: &Term) -> Option<Seen> {
     if message.is_atom(WATCHING) {
         return Some(Seen::Watching);
+    }
+    if let Some(notice) = Notice::parse(message) {
+        return Some(Seen::Notice(notice));
     }
     if let [tag, order] = message.as_tuple()?
         && tag.is_atom(MEMBERSHIP)
@@ -143,8 +214,8 @@ fn down_reason(info: &Term) -> String {
         .unwrap_or_else(|| "no reason given".to_owned())
 }
 
-/// Also in `joining/programs/look.erl` and `joining/native.rs`.
-const REGISTERED: &str = "trunkline_agent";
+/// An application can take long to stop, and its peers should know meanwhile.
+const CHECK_INTERVAL_MS: i64 = 1000;
 
 const MEMBERSHIP: &str = "trunkline_membership";
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use trunkline_etf::{Term, atom, term};
+use trunkline_etf::{Term, term};
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
-use trunkline_node::{Exception, Node, Process, RpcError, Target};
+use trunkline_node::{Exception, Node, RpcError, Target};
 use trunkline_proto::{NodeName, Reason};
 
 use super::Board;
@@ -46,15 +46,11 @@ pub(crate) struct Native {
     found: Mutex<Term>,
     /// The agent, its nodes and the expiry of each claim, the oldest first.
     claims: Mutex<Vec<(Term, Term, Instant)>>,
-    /// Its name tells other agents that this node has one.
-    _agent: Process,
 }
 
 impl Native {
     /// Exports the functions. They fail with `undef` while joins are direct.
     pub(crate) fn serve(node: Node, probing: ProbeConfig, board: Arc<Board>) -> Arc<Self> {
-        let agent = node.process();
-        agent.register(&atom!("trunkline_agent"));
         let native = Arc::new(Self {
             node,
             probing,
@@ -62,7 +58,6 @@ impl Native {
             targets: Mutex::default(),
             found: Mutex::new(Term::nil()),
             claims: Mutex::default(),
-            _agent: agent,
         });
         for function in FUNCTIONS {
             // A handler that held the node would keep it running.

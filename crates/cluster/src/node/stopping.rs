@@ -8,6 +8,7 @@ use trunkline_etf::{atom, term};
 use trunkline_node::global::GlobalError;
 use trunkline_node::{Message, Shutdown};
 
+use crate::planned::{self, Notice, Word};
 use crate::{Error, Node};
 
 impl Node {
@@ -32,20 +33,30 @@ impl Node {
         }
         let failure = failure.or_else(|| given_up.borrow().clone().map(Error::TooManyRestarts));
         if !self.shared.stopped.is_cancelled() {
-            self.shutdown(SHUTDOWN_LIMIT).await;
+            match failure {
+                Some(_) => self.stop(SHUTDOWN_LIMIT).await,
+                None => self.shutdown(SHUTDOWN_LIMIT).await,
+            };
         }
         failure.map_or(Ok(()), Err)
     }
 
     /// Stops discovery, terminates the servers, newest first, sends what is queued and closes the
     /// connections. A server that still runs at half of `limit` is killed, and the older ones get
-    /// another quarter. The result names what was cut short.
+    /// another quarter. The result names what was cut short. The agents of visible peers learn that
+    /// the stop is planned, and log no warning.
     ///
     /// Cancel safe: the shutdown goes on.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn shutdown(&self, limit: Duration) -> Shutdown {
+        let notice = Notice::new(self.name(), Word::Stopping);
+        planned::send_from(self.core(), &notice, &self.core().list());
+        self.stop(limit).await
+    }
+
+    async fn stop(&self, limit: Duration) -> Shutdown {
         let (node, begun) = (self.clone(), Instant::now());
         // The caller may be a process, which the shutdown ends.
         let task = tokio::spawn(async move {

@@ -1,6 +1,8 @@
 //! The task that drives the engine. It passes in answers, link events, results and timers, and runs
 //! the actions.
 
+mod reports;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +17,12 @@ use trunkline_proto::{Instant, NodeName, Reason};
 use trunkline_reconcile::evidence::TopologyId;
 use trunkline_reconcile::{Action, Engine};
 
+use self::reports::Presence;
 use crate::bursts::Bursts;
 use crate::change::{self, Change};
 use crate::cluster::{ClusterEvent, Shared};
 use crate::images::OtherImages;
+use crate::planned::Telling;
 use crate::sharing::Agents;
 use crate::sources::Sources;
 use crate::work::{Done, Work};
@@ -42,20 +46,8 @@ pub(crate) struct Driver {
     missed_epmd: bool,
     images: OtherImages,
     bursts: Bursts,
+    telling: Telling,
 }
-
-/// What the log already says about the member.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Presence {
-    Attached,
-    /// It disappeared a moment ago and may be restarting.
-    Awaited,
-    Away,
-}
-
-/// A node that stops also ends its agent under `exec`, and a restarted node is back by then. Only a
-/// node that stays away is worth a warning.
-const RESTART: Duration = Duration::from_secs(20);
 
 /// The member is attached, and its first list of links has not arrived yet.
 #[derive(Default)]
@@ -92,6 +84,7 @@ impl Driver {
         let agents = Arc::new(Agents::new(Arc::clone(&shared), work.member()));
         Self {
             changes,
+            telling: Telling::new(Arc::clone(work.member())),
             sources: Sources::new(me, Arc::clone(&agents)),
             agents,
             shared,
@@ -189,19 +182,16 @@ impl Driver {
     /// Handles the engine's events and actions.
     fn flush(&mut self) {
         self.bursts.log_ended();
+        self.release_held();
         loop {
             let mut engine = self.shared.engine();
             let (event, action) = (engine.poll_event(), engine.poll_action());
-            let connect_timeout = engine.config().connect_timeout;
             drop(engine);
             if event.is_none() && action.is_none() {
-                return;
+                return self.telling.flush(&self.shared.plans());
             }
-            if let Some(event) = event.and_then(|event| self.images.report(event)) {
-                match self.bursts.admit(&event, connect_timeout) {
-                    true => self.shared.say(&event),
-                    false => self.shared.say_counted(&event),
-                }
+            if let Some(event) = event {
+                self.engine_event(event);
             }
             if let Some(action) = action {
                 self.begin(action);
@@ -226,7 +216,8 @@ impl Driver {
     async fn next(&mut self) -> Input {
         let due = self.shared.engine().poll_timeout();
         let due = due.map(|at| self.shared.clock(at));
-        let due = due.into_iter().chain(self.bursts.due()).min();
+        let held = self.shared.held().due();
+        let due = [due, self.bursts.due(), held].into_iter().flatten().min();
         let timer = async {
             match due {
                 Some(at) => sleep_until(at).await,
@@ -238,6 +229,10 @@ impl Driver {
             () = self.shared.stop.cancelled() => Input::Stop,
             () = self.shared.woken.notified() => Input::Woken,
             Some(event) = self.events.recv() => Input::Member(event),
+            notice = self.telling.next() => match notice {
+                Some(notice) => Input::Member(MemberEvent::Notice(notice)),
+                None => Input::Done(Done::Nothing),
+            },
             // A task that was given up has no result.
             Some(done) = self.tasks.join_next() => Input::Done(done.unwrap_or(Done::Nothing)),
             Some(done) = self.dials.join_next() => Input::Done(done.unwrap_or(Done::Nothing)),
@@ -256,12 +251,18 @@ impl Driver {
     fn woken(&mut self) {
         self.dials.abort_all();
         self.agents.leave();
+        if self.shared.plans().is_stopping() {
+            let links = self.shared.engine().linked_nodes();
+            links.iter().for_each(|peer| self.telling.inform(peer));
+        }
     }
 
     fn member(&mut self, event: MemberEvent) {
         match event {
             MemberEvent::Attached { node } => {
                 self.presence = Presence::Attached;
+                self.shared.plans().attached();
+                self.shared.held().attached();
                 self.sources.node_runs(true);
                 if std::mem::take(&mut self.missed_epmd) {
                     self.sources.poke();
@@ -287,6 +288,7 @@ impl Driver {
                 self.detached(Reason::CookieMismatch, &event);
             }
             MemberEvent::Membership(membership) => {
+                self.shared.plans().set_membership(membership);
                 self.tell(|engine, now| engine.set_membership(now, membership));
             }
             MemberEvent::CookieChanged => self.tell(Engine::cookie_changed),
@@ -304,49 +306,18 @@ impl Driver {
         }
     }
 
-    fn detached(&mut self, reason: Reason, event: &ClusterEvent) {
-        let passes = !reason.is_lasting();
-        self.sources.node_runs(false);
-        self.attaching = None;
-        self.shared.set_detached(Some(reason));
-        match self.presence {
-            Presence::Attached if passes => {
-                self.presence = Presence::Awaited;
-                let node = self.shared.engine().me().clone();
-                self.shared.say_awaited(&node, event);
-                let time = self.time;
-                self.tasks.spawn(async move {
-                    tokio::time::sleep(RESTART).await;
-                    Done::StaysAway(time)
-                });
-            }
-            Presence::Awaited if passes => {}
-            _ => {
-                self.presence = Presence::Away;
-                self.shared.say(event);
-            }
-        }
-        self.tell(Engine::me_down);
-    }
-
-    /// The node disappeared and did not restart in time. `time` is the attachment for which the
-    /// timer was set.
-    fn stays_away(&mut self, time: u64) {
-        if self.presence == Presence::Awaited && time == self.time {
-            self.presence = Presence::Away;
-            if let Some(reason) = self.shared.detached() {
-                let node = self.shared.engine().me().clone();
-                self.shared.say(&ClusterEvent::Detached { node, reason });
-            }
-        }
-    }
-
-    fn link(&self, event: MemberEvent) {
+    /// Notices keep their order among the link events.
+    fn link(&mut self, event: MemberEvent) {
         match event {
-            MemberEvent::LinkUp(peer) => self.tell(|engine, now| engine.link_up(now, &peer)),
+            MemberEvent::LinkUp(peer) => {
+                self.shared.plans().link_began(&peer);
+                self.tell(|engine, now| engine.link_up(now, &peer));
+            }
             MemberEvent::LinkDown(peer, why) => {
+                self.shared.plans().link_ended(&peer, &why);
                 self.tell(|engine, now| engine.link_down(now, &peer, &why));
             }
+            MemberEvent::Notice(notice) => self.notice(&notice),
             MemberEvent::LinksUnseen => self.tell(Engine::links_unseen),
             MemberEvent::Attached { .. }
             | MemberEvent::Detached { .. }

@@ -1,0 +1,170 @@
+//! The message that a node sends to `trunkline_agent` on its visible peers.
+//!
+//! ```erlang
+//! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}]}
+//! ```
+//!
+//! It travels over the link itself, so it arrives before the link's end. A node without an agent
+//! drops it, and an agent that doesn't know it ignores it. It never makes a link, and never waits
+//! for a full one.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use trunkline_etf::{Atom, Term};
+use trunkline_node::Node;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::Membership;
+
+use crate::eval::{millis, node_atom};
+
+/// The registered name of an agent's process. Also in `joining/programs/look.erl` and
+/// `joining/native.rs`.
+pub(crate) const RECEIVER: &str = "trunkline_agent";
+
+pub(crate) const TAG: &str = "trunkline_plan";
+
+/// A notice names at most this many other nodes.
+pub(super) const MAX_AWAY: usize = 32;
+
+/// What a node says about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// The node.
+    pub from: NodeName,
+    /// Its state.
+    pub word: Word,
+    /// Other nodes that it saw stop on purpose, and how long each may still stay away.
+    pub away: Vec<(NodeName, Duration)>,
+}
+
+/// The state in a [`Notice`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Word {
+    /// Its agent has just attached, and asks for the receiver's notice.
+    Hello,
+    /// It is an ordinary member.
+    Joined,
+    /// `trunkline drain`.
+    Draining,
+    /// `trunkline leave`.
+    Left,
+    /// It shuts down in order.
+    Stopping,
+    /// Its agent has ended, so no notice will announce its stop.
+    Unwatched,
+}
+
+impl Word {
+    const ALL: [Self; 6] = [
+        Self::Hello,
+        Self::Joined,
+        Self::Draining,
+        Self::Left,
+        Self::Stopping,
+        Self::Unwatched,
+    ];
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Hello => "hello",
+            Self::Joined => "joined",
+            Self::Draining => "draining",
+            Self::Left => "left",
+            Self::Stopping => "stopping",
+            Self::Unwatched => "unwatched",
+        }
+    }
+}
+
+impl From<Membership> for Word {
+    fn from(membership: Membership) -> Self {
+        match membership {
+            Membership::Draining => Self::Draining,
+            Membership::Left => Self::Left,
+            _ => Self::Joined,
+        }
+    }
+}
+
+impl Notice {
+    /// A notice that names no other node.
+    pub fn new(from: &NodeName, word: Word) -> Self {
+        Self {
+            from: from.clone(),
+            word,
+            away: Vec::new(),
+        }
+    }
+
+    pub(crate) fn to_term(&self) -> Term {
+        let away = self.away.iter().map(|(node, left)| {
+            let name = Term::binary(node.as_str().as_bytes().to_vec());
+            Term::tuple([name, millis(*left)])
+        });
+        Term::tuple([
+            Term::atom(TAG),
+            node_atom(&self.from),
+            Term::atom(self.word.as_str()),
+            Term::list(away),
+        ])
+    }
+
+    /// `None` for any other message, and for a word of a later version.
+    pub(crate) fn parse(message: &Term) -> Option<Self> {
+        let [tag, from, word, away, ..] = message.as_tuple()? else {
+            return None;
+        };
+        if !tag.is_atom(TAG) {
+            return None;
+        }
+        let away = away.as_list()?.iter().take(MAX_AWAY).filter_map(|item| {
+            let [node, left] = item.as_tuple()? else {
+                return None;
+            };
+            let node = std::str::from_utf8(node.as_binary()?).ok()?.parse().ok()?;
+            Some((node, Duration::from_millis(left.as_u64()?)))
+        });
+        Some(Self {
+            from: from.as_atom()?.as_str().parse().ok()?,
+            word: (Word::ALL.into_iter()).find(|known| word.is_atom(known.as_str()))?,
+            away: away.collect(),
+        })
+    }
+}
+
+/// Sends the notice from a Rust node to those of `peers` that it is visibly connected to.
+pub(crate) fn send_from(node: &Node, notice: &Notice, peers: &[NodeName]) {
+    let (sender, message) = (node.process(), notice.to_term());
+    let receiver = Atom::new(RECEIVER).expect("the name is short");
+    for peer in node.list().iter().filter(|peer| peers.contains(peer)) {
+        sender.send((&receiver, peer), &message).now_or_never();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline_etf::term;
+
+    use super::*;
+
+    #[test]
+    fn notice_is_read_back_and_other_messages_are_ignored() {
+        for word in Word::ALL {
+            let notice = Notice {
+                away: vec![("b@h".parse().unwrap(), Duration::from_secs(7))],
+                ..Notice::new(&"a@h".parse().unwrap(), word)
+            };
+            assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
+        }
+        let node = || Term::atom("a@h");
+        for other in [
+            term!(hello),
+            term!({trunkline_plan, (node()), hibernating, []}),
+            term!({trunkline_plan, nameless, left, []}),
+            term!({nodedown, (node()), left, []}),
+        ] {
+            assert_eq!(Notice::parse(&other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! What the agent asks and tells a [`Cluster`] about plans.
+
+use std::collections::BTreeSet;
+
+use trunkline_proto::NodeName;
+use trunkline_reconcile::Event;
+
+use crate::{Cluster, ClusterEvent};
+
+impl Cluster {
+    /// Whether this node, a peer or our own, drains, has left, stops or has stopped on purpose. While
+    /// our own node stops or has left, that holds for every peer.
+    #[doc(hidden)]
+    pub fn is_planned(&self, node: &NodeName) -> bool {
+        let plans = self.shared.plans();
+        plans.has(node) || plans.cause_of_loss(node).is_some()
+    }
+
+    /// Whether an event that was just received is the planned end of a link, or of our own node. It
+    /// is then no warning, whatever [`ClusterEvent::is_warning`] says.
+    #[doc(hidden)]
+    pub fn is_planned_end(&self, event: &ClusterEvent) -> bool {
+        let plans = self.shared.plans();
+        match event {
+            ClusterEvent::Engine(Event::Lost { peer, .. }) => plans.cause_of_loss(peer).is_some(),
+            ClusterEvent::Detached { .. } => plans.is_stopping(),
+            _ => false,
+        }
+    }
+
+    /// The peers that are on their way out as planned, or have gone that way and aren't back. Our own
+    /// node is among them when it stops or has stopped.
+    #[doc(hidden)]
+    pub fn draining(&self) -> BTreeSet<NodeName> {
+        self.shared.plans().shown()
+    }
+
+    /// As [`stop_dialling`](Self::stop_dialling), and tells the peers that our node stops on purpose.
+    #[doc(hidden)]
+    pub fn announce_stop(&self) {
+        self.shared.plans().stop();
+        self.stop_dialling();
+    }
+}

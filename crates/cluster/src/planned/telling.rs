@@ -1,0 +1,129 @@
+//! Sends the notices of our node, and asks a peer that can't send its own any more.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+use trunkline_node::Node;
+use trunkline_proto::NodeName;
+
+use super::{Notice, Plans, Word};
+use crate::Member;
+use crate::attached::beam::ANSWER_LIMIT;
+use crate::eval::Route;
+
+/// A node and its agent often get SIGTERM together, or the agent first. For this long after the
+/// agent's end the node is asked whether it stops.
+const ASKED_FOR: Duration = Duration::from_secs(60);
+
+/// Up to OTP 27 every stop takes more than a second.
+const ASK_INTERVAL: Duration = Duration::from_millis(400);
+
+/// At most this many peers are asked at once.
+const MAX_ASKED: usize = 8;
+
+pub(crate) struct Telling {
+    member: Arc<dyn Member>,
+    /// Peers that wait for our hello, and for our news.
+    to_greet: BTreeSet<NodeName>,
+    to_inform: BTreeSet<NodeName>,
+    /// At most one task, so that no requests pile up on a frozen node.
+    sending: JoinSet<()>,
+    /// Each gives its peer if that stops.
+    asking: JoinSet<Option<NodeName>>,
+    asked: BTreeMap<NodeName, AbortHandle>,
+}
+
+impl Telling {
+    pub(crate) fn new(member: Arc<dyn Member>) -> Self {
+        Self {
+            member,
+            to_greet: BTreeSet::new(),
+            to_inform: BTreeSet::new(),
+            sending: JoinSet::new(),
+            asking: JoinSet::new(),
+            asked: BTreeMap::new(),
+        }
+    }
+
+    /// Asks the peer's agent for its news.
+    pub(crate) fn greet(&mut self, peer: &NodeName) {
+        self.to_greet.insert(peer.clone());
+    }
+
+    /// Sends the peer our news, if there is any.
+    pub(crate) fn inform(&mut self, peer: &NodeName) {
+        self.to_inform.insert(peer.clone());
+    }
+
+    /// Reacts to the notice of a peer.
+    pub(crate) fn hear(&mut self, Notice { from, word, .. }: &Notice) {
+        if matches!(word, Word::Hello | Word::Stopping | Word::Unwatched)
+            && let Some(asking) = self.asked.remove(from)
+        {
+            asking.abort();
+        }
+        self.asked.retain(|_, asking| !asking.is_finished());
+        match word {
+            Word::Hello => self.inform(from),
+            Word::Unwatched if self.asked.len() < MAX_ASKED => {
+                let asking = ask(Arc::clone(&self.member), from.clone());
+                self.asked.insert(from.clone(), self.asking.spawn(asking));
+            }
+            _ => {}
+        }
+    }
+
+    /// Sends what waits, unless earlier notices are still on their way.
+    pub(crate) fn flush(&mut self, plans: &Plans) {
+        if !self.sending.is_empty() || self.to_greet.is_empty() && self.to_inform.is_empty() {
+            return;
+        }
+        let (greeted, informed) = (
+            std::mem::take(&mut self.to_greet),
+            std::mem::take(&mut self.to_inform),
+        );
+        let hello = [(plans.hello(), greeted)];
+        let notices = hello.into_iter().chain(plans.news().zip(Some(informed)));
+        let notices: Vec<_> = notices.filter(|(_, peers)| !peers.is_empty()).collect();
+        if notices.is_empty() {
+            return;
+        }
+        let member = Arc::clone(&self.member);
+        self.sending.spawn(async move {
+            for (notice, peers) in notices {
+                member.tell(notice, peers.into_iter().collect()).await;
+            }
+        });
+    }
+
+    /// Returns when a task has ended, with the notice for a peer that was found stopping.
+    pub(crate) async fn next(&mut self) -> Option<Notice> {
+        tokio::select! {
+            Some(asked) = self.asking.join_next() => Some(Notice::new(&asked.ok()??, Word::Stopping)),
+            Some(_) = self.sending.join_next() => None,
+            else => std::future::pending().await,
+        }
+    }
+}
+
+/// Whether `peer` is in `init:stop/0`. `caller` asks through `via`, unless that is the peer.
+pub(crate) async fn is_stopping(caller: &Node, via: &NodeName, peer: &NodeName) -> Option<bool> {
+    let route = Route::new(caller, via, ANSWER_LIMIT).to(peer);
+    let status = route.call("init", "get_status", vec![]).await.ok()?;
+    Some(status.as_tuple()?.first()?.is_atom(Word::Stopping.as_str()))
+}
+
+/// Ends at the first question that gets no answer.
+async fn ask(member: Arc<dyn Member>, peer: NodeName) -> Option<NodeName> {
+    let end = Instant::now() + ASKED_FOR;
+    while Instant::now() < end {
+        sleep(ASK_INTERVAL).await;
+        if member.is_stopping(peer.clone()).await? {
+            return Some(peer);
+        }
+    }
+    None
+}
