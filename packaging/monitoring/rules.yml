@@ -17,7 +17,7 @@ groups:
           summary: The agent at {{ $labels.instance }} cannot reach its node
           description: Run trunkline status on that host.
       - alert: TrunklinePeersAway
-        expr: trunkline_peers_listed - trunkline_peers_connected > 0
+        expr: trunkline_peers_listed - trunkline_peers_connected - (trunkline_peers_away_as_planned or 0 * trunkline_peers_listed) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

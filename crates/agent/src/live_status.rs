@@ -75,7 +75,7 @@ impl LiveStatus {
 
     /// Counts lost and repaired links until `stop`.
     pub(crate) async fn count_links(self: Arc<Self>, stop: CancellationToken) {
-        let counting = self.links.follow(self.cluster.events());
+        let counting = self.links.follow(&self.cluster);
         stop.run_until_cancelled(counting).await;
     }
 
@@ -165,6 +165,7 @@ impl View for LiveStatus {
             alarms: self.alarms.active(),
             silent_ms,
             links: links.unwrap_or_default(),
+            draining: (self.cluster.draining().iter().map(ToString::to_string)).collect(),
             ..Health::default()
         })
     }
@@ -179,13 +180,11 @@ impl View for LiveStatus {
 
     fn metrics(&self) -> String {
         let mut status = self.cluster.status();
+        let planned = metrics::PlannedAway::count(&status.engine, &self.cluster);
         // No metric counts the other peers. The texts of their reasons take megabytes when thousands are dead.
         let counted = |peer: &PeerStatus| peer.state == PeerState::Connected || peer.missing;
         status.engine.peers.retain(counted);
-        metrics::page(
-            self.complete(status),
-            self.links.read(),
-            self.health().unwrap_or_default(),
-        )
+        let health = self.health().unwrap_or_default();
+        planned.page() + &metrics::page(self.complete(status), self.links.read(), health)
     }
 }

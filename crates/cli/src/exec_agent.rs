@@ -120,6 +120,11 @@ impl<'a> ExecAgent<'a> {
         }
     }
 
+    /// Whether the child was told to stop.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.get()
+    }
+
     /// Tells the hooks that the node has crashed.
     pub(crate) fn alert_of_crash(&self, cause: &str) {
         if let Some((node, agent)) = &*self.running.borrow() {

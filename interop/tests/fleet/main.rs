@@ -17,6 +17,7 @@ mod grows;
 mod ipv6;
 mod lab;
 mod leaves;
+mod planned;
 mod reliability;
 mod replaced;
 mod short_list;

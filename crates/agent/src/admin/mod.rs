@@ -100,8 +100,9 @@ async fn metrics(State(view): State<Arc<dyn View>>) -> Response {
 }
 
 async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
-    let answer = readiness(&view.status(), view.min_nodes());
-    let health = view.health().unwrap_or_default();
+    let (mut status, health) = (view.status(), view.health().unwrap_or_default());
+    show_planned(&mut status, &health);
+    let answer = readiness(&status, view.min_nodes());
     with_silence(answer, &health, view.unready_when_silent())
 }
 
@@ -118,6 +119,17 @@ fn with_silence(
         code = StatusCode::SERVICE_UNAVAILABLE;
     }
     (code, text)
+}
+
+/// Gives each peer that stopped on purpose the code `draining` in place of its dial's.
+fn show_planned(status: &mut AgentStatus, health: &Health) {
+    let peers = status.topologies.iter_mut().flat_map(|it| &mut it.peers);
+    let planned = peers.filter(|peer| health.draining.contains(&peer.node));
+    for why in planned.filter_map(|peer| peer.reason.as_mut()) {
+        if why.code != "left" {
+            "draining".clone_into(&mut why.code);
+        }
+    }
 }
 
 /// `/readyz` names at most this many absent peers, because load balancers read it every few seconds.

@@ -15,7 +15,8 @@ pub struct Health {
     pub silent_ms: Option<u64>,
     /// The node's links at the latest reading. Empty while the node is silent or the agent isn't attached.
     pub links: Links,
-    /// Peers that are on their way out as planned, or have gone that way and aren't back.
+    /// Peers that are on their way out as planned, or have gone that way and aren't back. The own node is among them
+    /// when it stops or has stopped.
     pub draining: BTreeSet<String>,
     /// The last loss of the link to each peer.
     pub last_losses: BTreeMap<String, Loss>,

@@ -66,14 +66,30 @@ impl Batch {
 
     /// Adds the event if its kind is wanted.
     pub(super) fn add(&mut self, event: &ClusterEvent, wanted: &[Kind]) {
-        let Some(kind) = Kind::of(event).filter(|kind| wanted.contains(kind)) else {
-            return;
+        if let Some(kind) = Kind::of(event).filter(|kind| wanted.contains(kind)) {
+            self.push(kind, event, &event.to_string());
+        }
+    }
+
+    /// Adds the planned end of a link or of the node, which is a loss and no alarm.
+    pub(super) fn add_planned_end(&mut self, event: &ClusterEvent, wanted: &[Kind]) {
+        let line = match event {
+            ClusterEvent::Detached { node, .. } => {
+                format!("the node has stopped · {node} · planned")
+            }
+            _ => format!("{event} · planned"),
         };
+        if wanted.contains(&Kind::Loss) {
+            self.push(Kind::Loss, event, &line);
+        }
+    }
+
+    fn push(&mut self, kind: Kind, event: &ClusterEvent, line: &str) {
         if self.events.iter().filter(|it| it.kind == kind).count() >= MAX_OF_A_KIND {
             self.omitted += 1;
             return;
         }
-        let line = event.to_string().replace(is_control, " ");
+        let line = line.replace(is_control, " ");
         self.events.push(Entry {
             time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
             kind,

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use trunkline::ClusterEvent;
+use trunkline::{Cluster, ClusterEvent};
 use trunkline_discovery::config::SecretText;
 
 use self::batch::Batch;
@@ -32,6 +32,7 @@ pub(crate) fn start(
     for hook in [Hook::Command, Hook::Webhook] {
         let queue = Queue {
             hook,
+            cluster: status.cluster.clone(),
             events: status.cluster.events(),
             options: options.clone(),
             next: Batch::default(),
@@ -80,6 +81,7 @@ impl Hook {
 /// The events that wait for one hook.
 struct Queue {
     hook: Hook,
+    cluster: Cluster,
     events: mpsc::UnboundedReceiver<ClusterEvent>,
     options: watch::Receiver<HookOptions>,
     next: Batch,
@@ -130,7 +132,10 @@ impl Queue {
         }
         let options = self.options.borrow();
         if self.hook.target(&options).is_some() {
-            self.next.add(event, &options.events);
+            match self.cluster.is_planned_end(event) {
+                true => self.next.add_planned_end(event, &options.events),
+                false => self.next.add(event, &options.events),
+            }
         }
     }
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tokio::sync::mpsc::UnboundedReceiver;
-use trunkline::ClusterEvent;
+use trunkline::{Cluster, ClusterEvent};
 use trunkline_reconcile::Event;
 
 /// A copy of the counters.
@@ -12,7 +11,7 @@ use trunkline_reconcile::Event;
 pub(crate) struct LinkCounts {
     /// Links to listed peers that ended.
     pub(crate) lost: u64,
-    /// Peers that were connected again after their link had ended.
+    /// Peers that were connected again after an unplanned end of their link.
     pub(crate) reconnects: u64,
 }
 
@@ -25,16 +24,18 @@ pub(crate) struct LinkCounters {
 
 impl LinkCounters {
     /// Counts events until the cluster ends.
-    pub(crate) async fn follow(&self, mut events: UnboundedReceiver<ClusterEvent>) {
+    pub(crate) async fn follow(&self, cluster: &Cluster) {
+        let mut events = cluster.events();
         let mut away = BTreeSet::new();
         while let Some(event) = events.recv().await {
+            let is_planned = cluster.is_planned_end(&event);
             let ClusterEvent::Engine(event) = event else {
                 continue;
             };
             match event {
                 Event::Lost { peer, .. } => {
                     self.lost.fetch_add(1, Ordering::Relaxed);
-                    away.insert(peer);
+                    away.extend((!is_planned).then_some(peer));
                 }
                 Event::Connected { peer } if away.remove(&peer) => {
                     self.reconnects.fetch_add(1, Ordering::Relaxed);

@@ -4,6 +4,7 @@
 
 mod alarms;
 mod links;
+mod planned;
 mod process;
 
 use std::fmt;
@@ -22,6 +23,7 @@ use crate::health::Health;
 use crate::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus};
 
 pub(crate) use links::{LinkCounters, LinkCounts};
+pub(crate) use planned::PlannedAway;
 
 /// The content type of the page.
 pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
@@ -94,7 +96,7 @@ impl Page {
         )?;
         lines.counter(
             "trunkline_reconnects",
-            "Peers that were connected again after their link had ended",
+            "Peers that were connected again after an unplanned end of their link",
             self.links.reconnects,
         )?;
         lines.counter(

@@ -109,6 +109,15 @@ impl StopSignal {
         self.decide(signal, at_the_terminal())
     }
 
+    /// Whether the child died of this signal, or reports as a shell does that its own child did.
+    pub(crate) fn has_caused(self, ended: super::Ended) -> bool {
+        let number = self.signal.as_raw();
+        match ended {
+            super::Ended::Killed(signal) => i32::from(signal) == number,
+            super::Ended::Exited(code) => i32::from(code) == 128 + number,
+        }
+    }
+
     fn decide(&mut self, signal: Signal, at_the_terminal: bool) -> Action {
         match signal {
             Signal::CHILD => Action::Reap,

@@ -112,6 +112,8 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     };
     match ended {
         Ended::Exited(0) => {}
+        // A script without a trap, or a BEAM that has just started, dies of the signal to stop.
+        _ if agent.is_stopping() && stop.has_caused(ended) => {}
         Ended::Exited(code) => agent.alert_of_crash(&format!("exit code {code}")),
         Ended::Killed(signal) => agent.alert_of_crash(&format!("signal {signal}")),
     }

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod node;
+mod planned;
 mod port_mappers;
 mod pretend;
 mod rust_nodes;

@@ -11,7 +11,7 @@ use trunkline::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::health::CheckKind;
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, HealthCheck, Source, SourceCx};
-use trunkline_proto::{Creation, NodeName};
+use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -144,6 +144,7 @@ struct State {
     dialled: Vec<NodeName>,
     panic_at: Option<NodeName>,
     held: bool,
+    failures: BTreeMap<NodeName, Reason>,
 }
 
 /// The test's side of the member.
@@ -187,6 +188,16 @@ impl Pretender {
         self.state.lock().unwrap().links.clear();
     }
 
+    /// Ends the link to the peer, and makes dials fail like this. With `None` they succeed.
+    pub(crate) fn set_failure(&self, peer: &str, reason: Option<Reason>) {
+        let mut state = self.state.lock().unwrap();
+        state.links.remove(&name(peer));
+        state.failures.remove(&name(peer));
+        state
+            .failures
+            .extend(reason.map(|reason| (name(peer), reason)));
+    }
+
     pub(crate) fn panic_at(&self, peer: &str) {
         self.state.lock().unwrap().panic_at = Some(name(peer));
     }
@@ -210,6 +221,9 @@ impl Member for Lent {
     fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
         let mut state = self.state.lock().unwrap();
         state.dialled.push(target.node.clone());
+        if let Some(reason) = state.failures.get(&target.node).cloned() {
+            return async { Err(reason).into() }.boxed();
+        }
         let panics = state.panic_at.as_ref() == Some(&target.node);
         if !panics {
             state.links.insert(target.node.clone());

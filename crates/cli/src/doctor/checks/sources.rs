@@ -46,6 +46,11 @@ pub(crate) fn of_other_images(nodes: &BTreeSet<String>) -> Option<Finding> {
     other_image::line(nodes.iter().map(String::as_str)).map(|line| SOURCE.ok(line))
 }
 
+fn of_planned_stop(node: &str) -> Finding {
+    let text = format!("{node} was stopped on purpose, and is not back yet");
+    SOURCE.warn("stopped", text, "wait for the deploy, or start the node")
+}
+
 /// Some strategies name their peers after the node `me`.
 pub(crate) async fn check(
     agents: &[LocalAgent],
@@ -57,7 +62,7 @@ pub(crate) async fn check(
     if !agents.is_empty() {
         agents
             .iter()
-            .for_each(|agent| sources.read_agent(&agent.status));
+            .for_each(|agent| sources.read_agent(&agent.status, &agent.health().draining));
         return sources;
     }
     let has_file = !matches!(cx.config_file(), Ok(None));
@@ -153,8 +158,10 @@ impl Sources {
         self.listed.extend(listed);
     }
 
-    fn read_agent(&mut self, status: &AgentStatus) {
-        if let (false, Some(why)) = (status.node.attached, &status.node.reason) {
+    fn read_agent(&mut self, status: &AgentStatus, draining: &BTreeSet<String>) {
+        if !status.node.attached && draining.contains(&status.node.name) {
+            self.findings.push(of_planned_stop(&status.node.name));
+        } else if let (false, Some(why)) = (status.node.attached, &status.node.reason) {
             let text = format!(
                 "the agent is not attached to {}: {}",
                 status.node.name, why.text
@@ -172,6 +179,9 @@ impl Sources {
             .extend(apart.into_iter().map(|peer| peer.node.clone()));
         for peer in absent {
             match &peer.reason {
+                Some(why) if why.code != "left" && draining.contains(&peer.node) => {
+                    self.findings.push(of_planned_stop(&peer.node));
+                }
                 // A dial of the bridge address would only find silence.
                 Some(why) if why.cure == bridge::FIX => {
                     let finding = NAME.fail("name_mismatch", &why.text, &why.cure);

@@ -1,0 +1,173 @@
+//! What is reported when a node goes on purpose, and when it fails.
+
+use std::time::Duration;
+
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::sleep;
+use trunkline::planned::{Notice, Word};
+use trunkline::{ClusterEvent, MemberEvent};
+use trunkline_proto::{Reason, Step};
+
+use crate::pretend::{Stage, name, until};
+
+const ALL: [&str; 3] = ["me@h", "a@h", "b@h"];
+const CLOSED: Reason = Reason::Closed {
+    step: Step::Connect,
+};
+const NONE: [&str; 0] = [];
+
+struct Scene {
+    stage: Stage,
+    events: UnboundedReceiver<ClusterEvent>,
+}
+
+impl Scene {
+    /// Three nodes that have been connected for a minute.
+    async fn whole() -> Self {
+        let stage = Stage::new();
+        stage.attach();
+        stage.list(&ALL).await;
+        until(|| stage.cluster.status().engine.connected() == 2).await;
+        sleep(Duration::from_secs(60)).await;
+        let events = stage.cluster.events();
+        Self { stage, events }
+    }
+
+    fn says(&self, node: &str, word: Word) {
+        (self.stage).tell(MemberEvent::Notice(Notice::new(&name(node), word)));
+    }
+
+    fn goes(&self, node: &str, why: &str) {
+        self.stage.member.set_failure(node, Some(CLOSED));
+        (self.stage).tell(MemberEvent::LinkDown(name(node), why.to_owned()));
+    }
+
+    /// The first words of the warnings in the next seconds, in each of which the source lists `listed`.
+    async fn warnings(&mut self, seconds: u32, listed: &[&str]) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for _ in 0..seconds {
+            self.stage.list(listed).await;
+            sleep(Duration::from_secs(1)).await;
+            while let Ok(event) = self.events.try_recv() {
+                if event.is_warning() && !self.stage.cluster.is_planned_end(&event) {
+                    let line = event.to_string();
+                    warnings.push(line.split(' ').take(2).collect::<Vec<_>>().join(" "));
+                }
+            }
+        }
+        warnings
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_peer_is_a_warning_only_after_five_minutes() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    scene.goes("a@h", "connection_closed");
+    assert_eq!(scene.warnings(295, &ALL).await, NONE);
+    assert_eq!(scene.stage.cluster.draining(), [name("a@h")].into());
+    assert_eq!(scene.warnings(10, &ALL).await, ["cannot connect"]);
+    assert!(!scene.stage.cluster.is_planned(&name("a@h")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn peer_that_comes_back_is_never_a_warning_and_its_next_crash_is() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    scene.goes("a@h", "connection_closed");
+    assert_eq!(scene.warnings(100, &ALL).await, NONE);
+    scene.stage.member.set_failure("a@h", None);
+    assert_eq!(scene.warnings(400, &ALL).await, NONE);
+    scene.goes("a@h", "connection_closed");
+    let warnings = scene.warnings(60, &ALL).await;
+    assert_eq!(warnings, ["connection lost:", "cannot connect"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_while_draining_and_silence_while_stopping_are_warnings() {
+    for (word, why) in [
+        (Word::Draining, "connection_closed"),
+        (Word::Unwatched, "connection_closed"),
+        (Word::Stopping, "net_tick_timeout"),
+    ] {
+        let mut scene = Scene::whole().await;
+        scene.says("a@h", word);
+        scene.goes("a@h", why);
+        let warnings = scene.warnings(60, &ALL).await;
+        assert_eq!(warnings, ["connection lost:", "cannot connect"], "{word:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_peer_that_returns_with_another_cookie_is_a_warning_at_once() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    scene.goes("a@h", "connection_closed");
+    (scene.stage.member).set_failure("a@h", Some(Reason::CookieMismatch));
+    assert_eq!(scene.warnings(10, &ALL).await, ["cannot connect"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn peer_that_has_left_is_no_warning_as_long_as_it_runs() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Left);
+    scene.goes("a@h", "disconnect");
+    scene.stage.member.set_failure("a@h", Some(Reason::Left));
+    assert_eq!(scene.warnings(900, &ALL).await, NONE);
+    scene.stage.member.set_failure("a@h", Some(CLOSED));
+    assert_eq!(scene.warnings(290, &ALL).await, NONE);
+    assert_eq!(scene.warnings(90, &ALL).await, ["cannot connect"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn source_may_drop_stopping_nodes_early_but_no_others() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    scene.says("me@h", Word::Stopping);
+    assert_eq!(scene.warnings(120, &["b@h"]).await, NONE);
+    assert_eq!(
+        scene.stage.cluster.status().engine.topologies[0].alarm,
+        None
+    );
+
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    assert_eq!(scene.warnings(120, &["me@h", "b@h"]).await, NONE);
+
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    assert_eq!(scene.warnings(120, &["me@h"]).await, ["the source"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_node_that_stopped_is_a_warning_only_after_five_minutes() {
+    let mut scene = Scene::whole().await;
+    scene.says("me@h", Word::Stopping);
+    scene.goes("a@h", "net_kernel_terminated");
+    scene.stage.tell(MemberEvent::Detached { reason: CLOSED });
+    assert_eq!(scene.warnings(295, &ALL).await, NONE);
+    assert_eq!(scene.warnings(10, &ALL).await, ["not attached"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_agent_learns_from_a_peer_which_nodes_stopped_before() {
+    for is_told in [true, false] {
+        let stage = Stage::new();
+        let events = stage.cluster.events();
+        let mut scene = Scene { stage, events };
+        scene.stage.member.set_failure("a@h", Some(CLOSED));
+        scene.stage.attach();
+        assert_eq!(scene.warnings(1, &ALL).await, NONE);
+        let stopped = is_told.then(|| (name("a@h"), Duration::from_secs(100)));
+        scene.stage.tell(MemberEvent::Notice(Notice {
+            away: stopped.into_iter().collect(),
+            ..Notice::new(&name("b@h"), Word::Joined)
+        }));
+        let soon = scene.warnings(4, &ALL).await;
+        let later = scene.warnings(100, &ALL).await;
+        assert_eq!(
+            [soon.len(), later.len()],
+            [!is_told, is_told].map(usize::from)
+        );
+    }
+}
