@@ -103,6 +103,7 @@ async fn stopped_peer_that_returns_with_another_cookie_is_a_warning_at_once() {
     let mut scene = Scene::whole().await;
     scene.says("a@h", Word::Stopping);
     scene.goes("a@h", "connection_closed");
+    assert_eq!(scene.warnings(1, &ALL).await, NONE);
     (scene.stage.member).set_failure("a@h", Some(Reason::CookieMismatch));
     assert_eq!(scene.warnings(10, &ALL).await, ["cannot connect"]);
 }
