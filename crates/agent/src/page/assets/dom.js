@@ -16,15 +16,18 @@ export function show(id, ...children) {
   patch(byId(id), html("div", {}, ...children));
 }
 
+// A new element with `data-key` is inserted, so that the following ones keep their place.
 function patch(target, source) {
   const present = [...target.childNodes];
-  const wanted = [...source.childNodes];
-  wanted.forEach((node, i) => {
-    const old = present[i];
-    if (!old) target.append(node);
-    else if (old.isEqualNode(node)) return;
+  const keys = new Set(present.map((node) => node.dataset?.key));
+  let next = 0;
+  for (const node of [...source.childNodes]) {
+    const isNew = node.dataset?.key && !keys.has(node.dataset.key);
+    const old = present[isNew ? next : next++];
+    if (!old || isNew) target.insertBefore(node, old ?? null);
+    else if (old.isEqualNode(node)) continue;
     else if (old.cloneNode().isEqualNode(node.cloneNode())) patch(old, node);
     else old.replaceWith(node);
-  });
-  present.slice(wanted.length).forEach((node) => node.remove());
+  }
+  present.slice(next).forEach((node) => node.remove());
 }

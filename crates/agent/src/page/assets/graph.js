@@ -8,7 +8,7 @@ const MAX_NUMBERED = 30;
 const MAX_LINES = 450;
 const REGION_COLORS = 6;
 
-export function drawGraph({ nodes, own, links, broken }) {
+export function drawGraph({ nodes, own, links, broken, bad }) {
   const selected = nodes.find((node) => node.name === byId("selected").value) ?? own;
   show("selected", nodes.map((node) => html("option", { value: node.name }, node.name)));
   if (byId("selected").value !== selected.name) byId("selected").value = selected.name;
@@ -26,12 +26,14 @@ export function drawGraph({ nodes, own, links, broken }) {
     hosts.map((group) => svg("path", { class: "host", d: ring.arc(group), "stroke-width": 7 })),
     lines("link", links.length > MAX_LINES ? [] : links),
     lines(nodes.length > MAX_NUMBERED ? "linked thin" : "linked", links.filter((pair) => pair.includes(selected))),
+    lines(bad.length > MAX_NUMBERED ? "ailing thin" : "ailing", bad.slice(0, MAX_LINES).map(({ from, to }) => [from, to])),
     lines("broken", broken),
     nodes.map((node) => marker(node, ring, node === selected)),
     ring.hasNames && nodes.map((node) => label(node, ring))));
 
   show("regions", named.map(([name, group], i) => html("li", { class: color(i) }, `${name} (${group.length})`)),
-    hosts.length > 0 && html("li", { class: "unlinked" }, "Same host"), html("li", { class: "broken" }, "Broken path"));
+    hosts.length > 0 && html("li", { class: "host" }, "Same host"),
+    html("li", { class: "line ailing" }, "Bad link"), html("li", { class: "line broken" }, "Broken path"));
   const seen = selected.links ? `sees ${selected.links.size} of ${count(nodes.length - 1, "other node")}` : "has not been read";
   show("graph-note", `${selected.name} ${seen}.`, links.length > MAX_LINES && " Only its links are drawn.");
 }
@@ -54,7 +56,7 @@ function layout(nodes, regions, width) {
 }
 
 function marker(node, { point, dot }, isSelected) {
-  const r = isSelected || !node.up ? Math.max(dot, 5) : dot;
+  const r = isSelected || node.tone === "bad" || node.tone === "warn" ? Math.max(dot, 5) : dot;
   return svg("g", { class: node.tone, transform: `translate(${point(node)})`, "data-node": node.name },
     svg("title", {}, `${node.name}: ${node.state}`),
     isSelected && svg("circle", { class: "halo", r: r + 4 }),

@@ -4,9 +4,10 @@ import { byId, show } from "./dom.js";
 import { drawGraph } from "./graph.js";
 import { drawMatrix } from "./matrix.js";
 import { combine } from "./model.js";
-import { drawNodes, drawSummary } from "./nodes.js";
+import { drawNodes } from "./nodes.js";
 import { connect, signIn } from "./stream.js";
-import { drawTimeline } from "./timeline.js";
+import { drawSummary } from "./summary.js";
+import { drawTimeline, toggleIncident } from "./timeline.js";
 
 const MAX_ENTRIES = 50000;
 const ENTRIES_PER_PAGE = 50;
@@ -15,6 +16,8 @@ const SCROLL_PAUSE_MS = 150;
 let status;
 let mesh = [];
 let entries = [];
+let folded;
+let isLost = false;
 let shownEntries = ENTRIES_PER_PAGE;
 let isStale = false;
 let isDrawing = false;
@@ -38,7 +41,8 @@ async function draw() {
       isStale = false;
       byId("cluster").hidden = false;
       const cluster = combine(status, mesh);
-      for (const part of [drawSummary, drawGraph, drawMatrix, () => drawTimeline(entries, shownEntries), drawNodes]) {
+      const [summary, timeline] = [() => drawSummary(cluster, isLost), () => drawTimeline(entries, folded, shownEntries)];
+      for (const part of [summary, drawNodes, drawMatrix, drawGraph, timeline]) {
         await idleFrame();
         if (status) part(cluster);
       }
@@ -51,19 +55,23 @@ async function draw() {
 function showConnection(text, tone) {
   show("connection", text);
   byId("connection").className = `badge ${tone}`;
-  byId("cluster").classList.toggle("stale", tone === "bad");
+  isLost = tone === "bad";
+  byId("cluster").classList.toggle("stale", isLost);
+  draw();
 }
 
 const handlers = {
   open() {
-    // Each stream starts with the whole timeline.
+    // Each stream starts with the whole timeline, and an earlier reading may be of any age.
     entries = [];
+    mesh = [];
     byId("login").hidden = true;
     showConnection("Live", "good");
   },
   event(name, data) {
     if (name === "status") status = data;
     if (name === "mesh") mesh = data;
+    if (name === "incidents") folded = data;
     if (name === "timeline") entries = entries.concat(data).slice(-MAX_ENTRIES);
     draw();
   },
@@ -91,8 +99,15 @@ byId("graph").onclick = ({ target }) => {
   draw();
 };
 
-byId("older").onclick = () => {
-  shownEntries *= 2;
+byId("events").onclick = ({ target }) => {
+  toggleIncident(target);
+  draw();
+};
+
+// First the rest of the time span, then the whole day.
+byId("older").onclick = ({ target }) => {
+  if (target.value) byId("span").value = target.value;
+  else shownEntries *= 2;
   draw();
 };
 

@@ -1,81 +1,147 @@
-// Who sees whom: a table for a small cluster, one pixel for each pair in a large one.
+// The links by direction: a table for a small cluster, one pixel for each pair in a large one.
 
 import { byId, html, show, svg } from "./dom.js";
-import { linkState } from "./model.js";
+import { UNKNOWN, bytes, duration, figure, number, rate, roundTrip, terms } from "./figures.js";
+import { cellState } from "./model.js";
+import { CELLS } from "./signs.js";
 
 const MIN_CELL_PX = 22;
-const MAX_CIRCLES = 50;
-const SIGNS = { linked: "✓", broken: "✕", unlinked: "–", unknown: "?", self: "" };
-const WORDS = { linked: "sees", broken: "cannot reach", unlinked: "has no link to", unknown: "has not reported on", self: "is" };
+// The size of a sign above the pixels.
+const MARK_PX = 16;
+const MAX_MARKS = 100;
+// The age of a reading is shown from this age on.
+const OLD_MS = 10000;
 const MOVES = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] };
 
-const map = byId("map");
-const sentence = (from, to) => `${from.name} ${WORDS[linkState(from, to)]} ${to.name}`;
+const [table, map] = [byId("matrix"), byId("map")];
 let nodes = [];
+// Row and column. Until the user picks a cell, the worst link is shown.
 let cursor;
+let worst;
+
+show("signs", Object.entries(CELLS).map(([state, { sign, name }]) => html("li", {}, html("i", { class: `cell ${state}` }, sign), name)));
 
 export function drawMatrix(cluster) {
   nodes = cluster.nodes;
+  worst = cluster.bad[0] && [cluster.bad[0].from.number - 1, cluster.bad[0].to.number - 1];
   const fits = nodes.length * MIN_CELL_PX < map.parentElement.clientWidth * 0.5;
   map.hidden = fits;
-  byId("matrix").hidden = !fits;
+  table.hidden = !fits;
   if (fits) drawTable();
-  else drawPixels();
-  drawMarks(cluster.broken);
-  if (cursor && !fits) moveTo(...cursor);
-  else show("cell", "Each row shows what one node sees.", !fits && " Point at a cell, or use the arrow keys.");
+  else drawPixels(cluster);
+  drawCursor();
+}
+
+function sentence(from, to) {
+  if (from === to) return from.name;
+  const state = cellState(from, to);
+  const { verb, health } = CELLS[state];
+  return `${from.name} ${verb} ${to.name}${health ? `: ${health}` : ""}`;
 }
 
 function drawTable() {
   const cell = (from, to) => {
-    const [state, title] = [linkState(from, to), sentence(from, to)];
-    return html("td", { class: state, title, "aria-label": title }, SIGNS[state]);
+    const state = cellState(from, to);
+    return html("td", { class: `cell ${state}`, "aria-label": sentence(from, to) }, CELLS[state]?.sign);
   };
   const name = (node) => html("th", { scope: "row", title: node.name },
     html("span", { class: "clip" }, html("span", { class: "number" }, node.number), node.name));
   show("matrix",
-    html("thead", {}, html("tr", {}, html("td"),
+    html("thead", {}, html("tr", {}, html("td", {}, "from ↓ to →"),
       nodes.map((node) => html("th", { scope: "col", "aria-label": node.name }, node.number)))),
     html("tbody", {}, nodes.map((from) => html("tr", {}, name(from), nodes.map((to) => cell(from, to))))));
 }
 
-function drawPixels() {
+function drawPixels(cluster) {
   const canvas = map.firstElementChild;
   canvas.width = canvas.height = nodes.length;
   const style = getComputedStyle(map);
-  const rgba = (state) => [...style.getPropertyValue(`--${state}`).match(/\w\w/g).map((hex) => parseInt(hex, 16)), 255];
-  const colors = Object.fromEntries(Object.keys(SIGNS).map((state) => [state, rgba(state)]));
+  const rgba = (state) => [...style.getPropertyValue(`--cell-${state}`).match(/\w\w/g).map((hex) => parseInt(hex, 16)), 255];
+  const colors = Object.fromEntries([...Object.keys(CELLS), "self"].map((state) => [state, rgba(state)]));
   const image = new ImageData(nodes.length, nodes.length);
   nodes.forEach((from, row) =>
-    nodes.forEach((to, column) => image.data.set(colors[linkState(from, to)], 4 * (row * nodes.length + column))));
+    nodes.forEach((to, column) => image.data.set(colors[cellState(from, to)], 4 * (row * nodes.length + column))));
   canvas.getContext("2d").putImageData(image, 0, 0);
+  drawMarks(cluster);
 }
 
-// Names the regions above their columns, and circles broken paths, which are easy to miss as single pixels.
-function drawMarks(broken) {
+// Names the regions above their columns, and puts signs on bad cells, which are easy to miss as single pixels.
+function drawMarks({ broken, bad }) {
   const percent = (cells) => `${(100 * cells) / nodes.length}%`;
   const regions = [...Map.groupBy(nodes, (node) => node.region)].filter(([name]) => name);
-  const circle = (from, to) => svg("circle", { cx: percent(to.number - 0.5), cy: percent(from.number - 0.5), r: 4 });
+  const reach = (MARK_PX * nodes.length) / map.clientWidth;
+  const marks = [];
+  for (const { from, to } of [...broken.flatMap(([a, b]) => [{ from: a, to: b }, { from: b, to: a }]), ...bad]) {
+    if (marks.length === MAX_MARKS) break;
+    const [x, y, state] = [to.number - 0.5, from.number - 0.5, cellState(from, to)];
+    const covers = (it) => it.state === state && Math.abs(it.x - x) < reach && Math.abs(it.y - y) < reach;
+    if (!marks.some(covers)) marks.push({ x, y, state });
+  }
   show("marks",
     regions.map(([name, group]) =>
-      svg("foreignObject", { x: percent(group[0].number - 1), y: -24, width: percent(group.length), height: 20 },
+      svg("foreignObject", { x: percent(group[0].number - 1), y: -28, width: percent(group.length), height: 20 },
         html("small", { class: "clip" }, name))),
-    broken.slice(0, MAX_CIRCLES).flatMap(([a, b]) => [circle(a, b), circle(b, a)]));
+    marks.map(({ x, y, state }) => svg("svg", { class: `cell ${state}`, x: percent(x), y: percent(y) },
+      svg("circle", { r: MARK_PX / 2 }), svg("text", {}, CELLS[state].sign))));
 }
+
+function drawCursor() {
+  const at = (cursor ?? worst)?.map((it) => Math.min(it, nodes.length - 1));
+  table.querySelector(".chosen")?.classList.remove("chosen");
+  byId("cursor").hidden = !at;
+  if (!at) {
+    show("cell", "A cell is the link from its row to its column. Point at it, or use the arrow keys.");
+    return show("link-figures");
+  }
+  table.tBodies[0]?.rows[at[0]]?.cells[at[1] + 1]?.classList.add("chosen");
+  const [top, left, width] = [...at, 1].map((it) => `${(100 * it) / nodes.length}%`);
+  Object.assign(byId("cursor").style, { top, left, width });
+  const [from, to] = at.map((it) => nodes[it]);
+  const age = from.sample?.health?.age_ms;
+  show("cell", sentence(from, to), from.links?.has(to) && age >= OLD_MS && ` (read ${duration(age)} ago)`);
+  show("link-figures", linkFigures(from, to));
+}
+
+function linkFigures(from, to) {
+  const [link, back, state] = [from.figures?.get(to), to.figures?.get(from), cellState(from, to)];
+  if (!link && back && state === "unasked") {
+    return terms([["Arrives", figure(rate(back.received_bytes_per_s))], ["Last arrival", figure(ago(back.last_input_ms))]]);
+  }
+  if (!link) {
+    const isLeftOut = from.links?.has(to) && state !== "unknown";
+    return isLeftOut && html("div", { class: "note" }, "In a cluster of this size, only this node's links and the worst ones have figures. ",
+      "trunkline top shows the others.");
+  }
+  const badIf = (cause) => state === cause && "bad";
+  const limit = link.queued_bytes !== null && link.queue_limit_bytes ? ` of ${bytes(link.queue_limit_bytes)}` : "";
+  return terms([
+    ["Round trip", figure(roundTrip(link.rtt_us))],
+    ["Queued", figure(bytes(link.queued_bytes) + limit, badIf("saturated"))],
+    ["In the kernel", figure(bytes(link.unsent_bytes))],
+    ["Sent again", figure(number(link.retransmissions), badIf("lossy"))],
+    ["Sends", figure(rate(link.sent_bytes_per_s))],
+    ["Receives", figure(rate(link.received_bytes_per_s))],
+    ["Last input", figure(ago(link.last_input_ms), badIf("stalled"))],
+    ["Age", figure(duration(link.age_ms))],
+  ]);
+}
+
+const ago = (ms) => (ms === null ? UNKNOWN : `${duration(ms)} ago`);
 
 function moveTo(...position) {
   cursor = position.map((at) => Math.max(0, Math.min(nodes.length - 1, Math.floor(at))));
-  const [top, left, width] = [...cursor, 1].map((at) => `${(100 * at) / nodes.length}%`);
-  Object.assign(byId("cursor").style, { top, left, width });
-  byId("cursor").hidden = false;
-  show("cell", sentence(nodes[cursor[0]], nodes[cursor[1]]));
+  drawCursor();
 }
 
 map.onpointermove = map.onpointerdown = ({ offsetX, offsetY }) =>
   moveTo(...[offsetY, offsetX].map((px) => (px / map.clientWidth) * nodes.length));
 
-map.onkeydown = (event) => {
+table.onpointermove = table.onpointerdown = ({ target }) => {
+  if (target.matches(".cell")) moveTo(target.parentElement.sectionRowIndex, target.cellIndex - 1);
+};
+
+table.onkeydown = map.onkeydown = (event) => {
   if (!MOVES[event.key]) return;
   event.preventDefault();
-  moveTo(...MOVES[event.key].map((step, axis) => (cursor?.[axis] ?? 0) + step * (event.shiftKey ? 10 : 1)));
+  moveTo(...MOVES[event.key].map((step, axis) => ((cursor ?? worst)?.[axis] ?? 0) + step * (event.shiftKey ? 10 : 1)));
 };

@@ -1,9 +1,15 @@
 // Combines the events `status` and `mesh` into one list of nodes.
 
+import { BAD_STATES, CELLS } from "./signs.js";
+
 const compare = new Intl.Collator("en", { numeric: true }).compare;
 const NO_ANSWER = {
   text: "the node is linked, but could not be read",
   cure: "if this lasts, check its load and the network",
+};
+const OWN_SILENT = {
+  text: "the node does not answer its agent",
+  cure: "check whether it is stopped, swapping or overloaded",
 };
 // The codes of a peer that answers, but whose join is held back. Open ports don't fix the first three.
 const NOT_PORTS = ["pair_cookie_mismatch", "dial_fails", "visitor"];
@@ -18,15 +24,20 @@ export function combine(status, mesh) {
   };
   const own = named(status.node.name);
   for (const peer of [...status.topologies.flatMap((it) => it.peers), ...status.unlisted]) named(peer.node).peer = peer;
-  const members = status.node.attached ? mesh.map((member) => named(member.node)) : [];
-  members.forEach((node, i) => {
-    node.sample = mesh[i];
-    node.links = mesh[i].links && new Set(mesh[i].links.map((at) => members[at]));
-  });
+  for (const name of status.links ?? []) named(name).isLinked = true;
+  for (const name of status.health?.draining ?? []) if (byName.has(name)) named(name).isPlanned = true;
+  own.isPlanned = Boolean(status.node.membership);
 
+  // All that the agent knows about links comes from its node. While that is silent, the status is out of date.
+  const isBlind = !status.node.attached || Boolean(status.health?.silent_ms) || mesh[0]?.links === null;
+  const members = isBlind ? [] : mesh.map((member) => named(member.node));
+  members.forEach((node, i) => addSample(node, mesh[i], members));
+
+  const isExpected = (name) => !byName.get(name)?.isPlanned;
+  const brokenPaths = isBlind ? [] : status.broken_paths.filter((ends) => ends.every(isExpected));
   const fails = (peer) => peer?.reason && !peer.missing && !HOLDS.includes(peer.reason.code);
-  const failing = [...byName.values()].filter((node) => status.node.attached && fails(node.peer));
-  for (const [one, other] of [...status.broken_paths, ...failing.map((node) => [own.name, node.name])]) {
+  const failing = [...byName.values()].filter((node) => !isBlind && !own.isPlanned && !node.isPlanned && fails(node.peer));
+  for (const [one, other] of [...brokenPaths, ...failing.map((node) => [own.name, node.name])]) {
     named(one).broken.add(named(other));
     named(other).broken.add(named(one));
   }
@@ -40,27 +51,47 @@ export function combine(status, mesh) {
   const regions = new Map(nodes.filter(regionOf).map((node) => [node.host, regionOf(node)]));
   for (const node of nodes) {
     node.region = regions.get(node.host) ?? "";
-    Object.assign(node, node === own ? ownState(status.node) : peerState(node, status.node.attached));
+    Object.assign(node, node === own ? ownState(status.node, isBlind) : peerState(node, own, isBlind));
   }
   nodes.sort((a, b) => compare(a.region, b.region) || compare(a.host, b.host) || compare(a.name, b.name));
   nodes.forEach((node, i) => (node.number = i + 1));
-  const links = pairs(nodes, "links");
-  return { status, own, nodes, links, broken: pairs(nodes, "broken") };
+  const bad = badLinks(members);
+  for (const [node, links] of Map.groupBy(bad, (link) => link.from)) node.badLinks = links.length;
+  return { status, own, nodes, isBlind, bad, brokenPaths, links: pairs(nodes, "links"), broken: pairs(nodes, "broken") };
 }
 
-function ownState({ attached, membership, reason }) {
+function addSample(node, sample, members) {
+  const { states = {}, figures = [] } = sample.health ?? {};
+  const stateOf = ([state, positions]) => positions.map((at) => [members[at], state in CELLS ? state : "unknown"]);
+  node.sample = sample;
+  node.links = sample.links && new Set(sample.links.map((at) => members[at]));
+  node.states = new Map(Object.entries(states).flatMap(stateOf));
+  node.figures = new Map(figures.map((link) => [members[link.to], link]));
+  node.isHealthKnown = node.links?.size === 0 || (Boolean(sample.health) && !states.unknown);
+}
+
+// The worst first. A link may end badly when one of its nodes is on its way out.
+function badLinks(members) {
+  const links = members.flatMap((from) => [...from.states].map(([to, state]) => ({ from, to, state })));
+  return BAD_STATES.flatMap((state) => links.filter((it) => it.state === state && !it.from.isPlanned && !it.to.isPlanned));
+}
+
+function ownState({ attached, membership, reason }, isBlind) {
   if (!attached) return { state: "not attached", tone: "bad", reason };
-  if (!membership) return { state: "this node", tone: "good", up: true };
-  return { state: membership, tone: "warn", reason: { text: "an operator took the node out", cure: "run trunkline join" } };
+  if (isBlind) return { state: "no answer", tone: "bad", reason: OWN_SILENT };
+  if (membership) return { state: membership, tone: "planned", up: membership !== "left" };
+  return { state: "this node", tone: "good", up: true };
 }
 
-function peerState({ peer, sample, links }, attached) {
-  if (!attached) return { state: "unknown", tone: "muted" };
+function peerState({ peer, sample, links, isLinked, isPlanned }, own, isBlind) {
+  if (isBlind) return { state: "unknown", tone: "muted" };
   const state = peer?.state.replaceAll("_", " ") ?? "not listed";
+  const up = Boolean(links || isLinked) || state.endsWith("connected");
+  if (isPlanned) return { state: "draining", tone: "planned", up };
+  if (own.isPlanned && !up) return { state: "not connected", tone: "muted" };
   if (HOLDS.includes(peer?.reason?.code)) return { state: "held back", tone: peer.reason.lasting ? "bad" : "warn", reason: peer.reason };
   if (peer?.reason) return { state, tone: "bad", reason: peer.reason };
-  if (sample && !links) return { state: "no answer", tone: "warn", reason: NO_ANSWER };
-  const up = Boolean(links) || state.endsWith("connected");
+  if (sample && !links) return { state: "no answer", tone: "warn", reason: NO_ANSWER, up };
   return { state, up, tone: up ? "good" : "warn" };
 }
 
@@ -77,9 +108,10 @@ function pairs(nodes, relation) {
     [...(a[relation] ?? [])].filter((b) => a.number < b.number || !b[relation]?.has(a)).map((b) => [a, b]));
 }
 
-export function linkState(from, to) {
+// A key of `CELLS`, or "self".
+export function cellState(from, to) {
   if (from === to) return "self";
-  if (from.links?.has(to)) return "linked";
+  if (from.links?.has(to)) return from.states.get(to) ?? (from.sample.health ? "good" : "unknown");
   if (from.broken.has(to)) return "broken";
-  return from.links ? "unlinked" : "unknown";
+  return from.links ? "unlinked" : "unasked";
 }

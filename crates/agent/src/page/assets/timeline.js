@@ -1,27 +1,52 @@
-// The events of the last day: a histogram for each kind, and the list.
+// The events of the last day: a histogram for each kind, and the list. An incident unfolds into its events.
 
 import { byId, count, html, show, svg } from "./dom.js";
+import { number } from "./figures.js";
 
 const HOUR_MS = 3600000;
+const DAY_HOURS = 24;
+const MAX_NAMED = 3;
 const BUCKETS = 96;
 const LANES = { join: "Joins", loss: "Losses", source: "Sources" };
 
 const minute = new Intl.DateTimeFormat([], { weekday: "short", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 const second = new Intl.DateTimeFormat([], { ...minute.resolvedOptions(), hour12: undefined, second: "2-digit" });
 
-export function drawTimeline(entries, limit) {
+const unfolded = new Set();
+
+export function toggleIncident(clicked) {
+  const key = clicked.closest("summary")?.closest("li").dataset.key;
+  if (key && !unfolded.delete(key)) unfolded.add(key);
+}
+
+// `folded` is the event `incidents`. Until it comes, the list shows this agent's own entries.
+export function drawTimeline(ownEntries, folded, limit) {
+  const isFolded = folded && byId("view").value === "folded";
+  const entries = isFolded ? folded.incidents : ownEntries;
   // The agent's clock may be ahead of the browser's.
-  const end = Math.max(Date.now(), entries.at(-1)?.at_ms ?? 0) + 1;
+  const end = Math.max(Date.now(), ownEntries.at(-1)?.at_ms ?? 0, entries.at(-1)?.at_ms ?? 0) + 1;
   const span = byId("span").value * HOUR_MS;
   const start = end - span;
   const filter = byId("event-filter").value.trim().toLowerCase();
-  const shown = entries.filter((it) => it.at_ms >= start && (!filter || `${it.kind} ${it.text}`.toLowerCase().includes(filter)));
+  const has = (...texts) => texts.join(" ").toLowerCase().includes(filter);
+  const found = filter ? entries.filter((it) => has(it.kind, it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
+  const shown = found.filter((it) => it.at_ms >= start);
   const ticks = [minute.format(start), minute.format(start + span / 2), "now"];
   show("lanes",
     Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => it.kind === kind), start, span)),
     html("div", { class: "axis" }, ticks.map((tick) => html("span", {}, tick))));
-  show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, "No events."));
-  byId("older").hidden = shown.length <= limit;
+  show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, "No events in this time."));
+  show("unasked", isFolded && unasked(folded.unasked));
+
+  const earlier = span < DAY_HOURS * HOUR_MS ? found.length - shown.length : 0;
+  const isCut = shown.length > limit;
+  Object.assign(byId("older"), { hidden: !isCut && !earlier, value: isCut ? "" : DAY_HOURS });
+  show("older", isCut ? "Show older events" : `Show the last day (${number(earlier)} more)`);
+}
+
+function unasked(nodes) {
+  const more = nodes.length > MAX_NAMED ? ` and ${nodes.length - MAX_NAMED} more` : "";
+  return nodes.length > 0 && `Events may be missing: no agent answered for ${nodes.slice(0, MAX_NAMED).join(", ")}${more}.`;
 }
 
 function lane(kind, entries, start, span) {
@@ -38,8 +63,18 @@ function lane(kind, entries, start, span) {
   ];
 }
 
-function row({ at_ms, kind, warning, text }) {
+const time = (ms) => html("time", { class: "muted" }, second.format(ms));
+
+function row({ at_ms, kind, warning, text, events = [], omitted = 0 }) {
   const [tone, label] = kind !== "other" ? [kind, kind] : warning ? ["warn", "warning"] : ["muted", "note"];
-  return html("li", {}, html("time", { class: "muted" }, second.format(at_ms)),
-    html("span", { class: `badge ${tone}` }, label), html("p", {}, text));
+  // A loss without a warning was planned.
+  const badge = html("span", { class: `badge ${kind === "loss" && !warning ? "muted" : tone}` }, label);
+  if (!events.length) return html("li", {}, time(at_ms), badge, html("p", {}, text));
+  const key = `${at_ms} ${kind} ${events[0].node} ${events[0].text}`;
+  const isOpen = unfolded.has(key);
+  return html("li", { "data-key": key }, time(at_ms), badge,
+    html("details", isOpen ? { open: "" } : {},
+      html("summary", {}, text, " ", html("small", {}, count(events.length + omitted, "event"))),
+      isOpen && events.map((raw) => html("p", {}, time(raw.at_ms), html("b", {}, raw.node), html("span", {}, raw.text))),
+      isOpen && omitted > 0 && html("small", {}, `${number(omitted)} more are not shown here.`)));
 }

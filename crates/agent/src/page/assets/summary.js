@@ -1,0 +1,112 @@
+// The headline, the totals, the problems with their fixes, and the sources.
+
+import { byId, count, html, show } from "./dom.js";
+import { UNKNOWN, bytes, duration, figure, number, terms, toneOf } from "./figures.js";
+import { hasCause } from "./model.js";
+import { BAD_STATES, CELLS } from "./signs.js";
+
+// A node with more bad links of one state gets one line for all of them.
+const MAX_LINKS_OF_NODE = 2;
+const MAX_LINK_PROBLEMS = 100;
+
+const BROKEN_PATH = {
+  text: "both nodes run, but they cannot connect to each other",
+  cure: "run trunkline doctor with both names, and check the firewall between their hosts",
+};
+const LINK_CURES = {
+  stalled: "run trunkline doctor, and check the receiving node and the network between the hosts",
+  saturated: "run trunkline doctor, and look for the process that floods the link",
+  lossy: "run trunkline doctor, and check the network between the hosts",
+};
+const FIGURE_PROBLEMS = {
+  mailbox: (it) => `${count(it.mailbox, "message")} wait for ${it.mailbox_owner}`,
+  processes: (it) => `it has ${number(it.processes)} of at most ${number(it.process_limit)} processes`,
+};
+
+export function drawSummary(cluster, isLost) {
+  const [verdict, ...remarks] = isLost ? ["The agent does not answer", "what follows is out of date"] : headline(cluster);
+  document.title = `${verdict} · Trunkline`;
+  show("verdict", html("span", { class: isLost || cluster.isBlind ? "bad" : "" }, verdict), " ",
+    html("small", {}, remarks.filter(Boolean).join(" · ")));
+  show("own", cluster.own.name);
+  show("totals", terms(totals(cluster)));
+  drawProblems(cluster);
+  const sources = cluster.status.topologies.flatMap(sourceRows);
+  show("sources", sources.length ? sources : html("li", { class: "muted" }, "No topology is configured."));
+}
+
+function headline({ status, nodes, own, isBlind }) {
+  const silence = status.health?.silent_ms;
+  if (!status.node.attached) return ["The agent is not attached to its node"];
+  if (isBlind) return [`The node does not answer${silence ? ` (${duration(silence)})` : ""}`, "the state of the cluster is unknown"];
+  if (own.state === "left") return ["This node has left the cluster", "trunkline join brings it back"];
+  const among = (test) => nodes.filter(test).length;
+  const [silent, draining] = [among((it) => it.state === "no answer"), among((it) => it.isPlanned)];
+  return [
+    `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`,
+    silent && `no answer from ${silent}`,
+    draining && `${draining} draining`,
+  ];
+}
+
+// A sum that lacks some nodes is a lower bound.
+function totals({ nodes, links, broken, bad, isBlind }) {
+  const up = nodes.filter((node) => node.up);
+  const total = (value, isKnown, format, tone) => {
+    const isComplete = up.every(isKnown);
+    if (!up.some(isKnown) || (!isComplete && !value)) return figure(UNKNOWN);
+    return figure(`${isComplete ? "" : "≥ "}${format(value)}`, value && tone);
+  };
+  const sum = (key, format) =>
+    total(up.reduce((all, node) => all + (node.sample?.[key] ?? 0), 0), (node) => node.sample?.[key], format);
+  return [
+    ["Links", total(links.length, (node) => node.links, number)],
+    ["Bad links", total(bad.length, (node) => node.isHealthKnown, number, "bad")],
+    ["Broken", isBlind ? figure(UNKNOWN) : figure(number(broken.length), broken.length && "bad")],
+    ["Memory", sum("memory", bytes)],
+    ["Processes", sum("processes", number)],
+  ];
+}
+
+function drawProblems({ status, nodes, own, bad, brokenPaths }) {
+  const alarms = status.health?.alarms ?? [];
+  const hasAlarm = (code, node) => alarms.some((it) => it.code === code && (it.peer ?? own.name) === node.name);
+  const isNews = ({ from, to, state }) => from !== own || !hasAlarm(`link_${state}`, to);
+  const problems = [
+    ...alarms.map((it) => [it.peer ?? own.name, it, `alarm, for ${duration(it.lasted_ms)}`]),
+    ...status.topologies.map((it) => [it.name, { text: it.alarm, cure: it.cure }]),
+    ...status.topologies.flatMap((it) => it.sources).map((it) => [it.id, { text: it.error, cure: it.cure }]),
+    ...brokenPaths.filter((ends) => !hasCause(ends, nodes)).map((ends) => [ends.join(" ↔ "), BROKEN_PATH]),
+    ...BAD_STATES.flatMap((state) => linkProblems(state, bad.filter((it) => it.state === state && isNews(it)))),
+    ...nodes.filter((node) => !hasAlarm("node_silent", node)).map((node) => [node.name, node.reason]),
+    ...nodes.flatMap(figureProblems),
+  ].filter(([, reason]) => reason?.text);
+  byId("attention").hidden = !problems.length;
+  show("attention-title", `Needs attention (${problems.length})`);
+  show("problems", problems.map(([where, { text, cure }, note]) =>
+    html("li", {}, html("p", {}, html("b", {}, where), " ", note && html("small", {}, note)),
+      html("div", {}, html("p", {}, text), cure && html("p", { class: "muted" }, `What to do: ${cure}`)))));
+}
+
+function linkProblems(state, links) {
+  const reason = { text: `${state}: ${CELLS[state].health}`, cure: LINK_CURES[state] };
+  const [senders, receivers] = ["from", "to"].map((end) => Map.groupBy(links, (link) => link[end]));
+  const places = links.map(({ from, to }) => {
+    const [sent, received] = [senders.get(from).length, receivers.get(to).length];
+    if (Math.max(sent, received) <= MAX_LINKS_OF_NODE) return `${from.name} → ${to.name}`;
+    return sent > received ? `${from.name} → ${count(sent, "node")}` : `${count(received, "node")} → ${to.name}`;
+  });
+  return [...new Set(places)].slice(0, MAX_LINK_PROBLEMS).map((where) => [where, reason]);
+}
+
+function figureProblems({ name, sample }) {
+  const tooHigh = Object.entries(FIGURE_PROBLEMS).filter(([key]) => toneOf(sample, key) === "bad");
+  return tooHigh.map(([, text]) => [name, { text: text(sample), cure: "look at the node's processes with trunkline top" }]);
+}
+
+function sourceRows({ name, off, sources, strategy, listed }) {
+  const row = (id, text) => html("li", {}, html("b", {}, id), html("p", { class: "muted" }, `${strategy} · ${text}`));
+  if (off) return [row(name, `off: ${off}`)];
+  return sources.map(({ id, last_answer_ms: ms }) =>
+    row(id, ms === null ? "no answer yet" : `answered ${duration(ms)} ago · its topology lists ${count(listed, "node")}`));
+}
