@@ -23,6 +23,7 @@ use trunkline::ClusterEvent;
 use trunkline::attached::Sampler;
 
 use self::history::History;
+use crate::admin::View as _;
 use crate::live_status::LiveStatus;
 use crate::status::{FullStatus, millis};
 
@@ -78,13 +79,16 @@ impl Feed {
 
     /// Reads the cluster while at least one stream is open. Otherwise no timer runs.
     async fn sample(&self, sampler: &Sampler) {
+        let mut reader = mesh::Mesh::default();
         loop {
             self.opened.notified().await;
             while !self.mesh.is_closed() {
-                let mesh = mesh::read(sampler, &self.status.node).await;
+                let is_silent = (self.status.health()).is_some_and(|it| it.silent_ms.is_some());
+                let mesh = reader.read(sampler, &self.status.node, is_silent).await;
                 self.mesh.send_replace(json_event("mesh", &mesh));
                 sleep(INTERVAL.max(PAUSE_PER_NODE * mesh.len() as u32)).await;
             }
+            reader.rest();
             self.mesh.send_replace(Bytes::new());
         }
     }

@@ -26,6 +26,42 @@ pub struct Sample {
     pub run_queue: Option<u64>,
     /// The number of processes.
     pub processes: Option<u64>,
+    /// The most processes that it can have.
+    pub process_limit: Option<u64>,
+    /// The schedulers that are online.
+    pub schedulers: Option<u64>,
+    /// Time since it started.
+    pub uptime: Option<Duration>,
+    /// Its major release of OTP, such as `27`.
+    pub otp_release: Option<String>,
+}
+
+impl Sample {
+    fn parse(answer: &Term) -> Option<Self> {
+        let [
+            links,
+            memory,
+            run_queue,
+            schedulers,
+            processes,
+            limit,
+            uptime,
+            release,
+        ] = answer.as_tuple()?
+        else {
+            return None;
+        };
+        Some(Self {
+            links: node_names(links),
+            memory: memory.as_u64(),
+            run_queue: run_queue.as_u64(),
+            processes: processes.as_u64(),
+            process_limit: limit.as_u64(),
+            schedulers: schedulers.as_u64(),
+            uptime: uptime.as_u64().map(Duration::from_millis),
+            otp_release: (release.as_binary()).map(|it| String::from_utf8_lossy(it).into_owned()),
+        })
+    }
 }
 
 /// Reads members through the attached node.
@@ -97,19 +133,9 @@ impl Sampler {
 
     async fn read_via(&self, me: &Node, first: &NodeName, rest: &[NodeName]) -> Option<Sample> {
         let route = Route::new(me, first, CALL_LIMIT).over(rest);
-        match self
-            .figures
-            .run(route, &[])
-            .await
-            .as_ref()
-            .map(Term::as_tuple)
-        {
-            Ok(Some([links, memory, run_queue, processes])) => Some(Sample {
-                links: node_names(links),
-                memory: memory.as_u64(),
-                run_queue: run_queue.as_u64(),
-                processes: processes.as_u64(),
-            }),
+        let answer = self.figures.run_packed(route).await;
+        match answer.as_ref().map(Sample::parse) {
+            Ok(Some(sample)) => Some(sample),
             Err(RpcError::Timeout | RpcError::Disconnected) => None,
             _ => Some(Sample {
                 links: node_names(&route.call("erlang", "nodes", vec![]).await.ok()?),

@@ -6,7 +6,7 @@
 
 use std::sync::OnceLock;
 
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::{Atom, Term, term};
 use trunkline_node::RpcError;
 
 use super::{Route, ok_value, tree};
@@ -18,6 +18,8 @@ pub struct Program {
     source: &'static str,
     /// Set by the first node that parses it.
     tree: OnceLock<Term>,
+    /// The loaded program, compressed by the first node that could.
+    packed: OnceLock<Term>,
 }
 
 impl Program {
@@ -26,6 +28,7 @@ impl Program {
         Self {
             source,
             tree: OnceLock::new(),
+            packed: OnceLock::new(),
         }
     }
 
@@ -62,6 +65,33 @@ impl Program {
         variables: &[(&str, Term)],
     ) -> Result<Term, RpcError> {
         route.eval(self.load(route, variables).await?).await
+    }
+
+    /// As [`run`](Self::run), but sends the program compressed, so that a short one fits into one packet. A larger request would
+    /// stall a link with an MTU black hole.
+    pub async fn run_packed(&self, route: Route<'_>) -> Result<Term, RpcError> {
+        let packed = match self.pack(route.over(&[])).await {
+            Ok(packed) => packed,
+            Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => return Err(why),
+            Err(_) => return self.run(route, &[]).await,
+        };
+        let args = tree::call("erlang", "binary_to_term", [tree::variable("data")]);
+        let apply = [tree::atom("erl_eval"), tree::atom("expr"), args];
+        let unpack = tree::call("erlang", "apply", apply);
+        let bindings = Term::map([(Term::atom("data"), packed.clone())]);
+        route.eval(tree::expr_args(unpack, bindings)).await
+    }
+
+    async fn pack(&self, route: Route<'_>) -> Result<&Term, RpcError> {
+        if let Some(packed) = self.packed.get() {
+            return Ok(packed);
+        }
+        let args = vec![
+            Term::list(self.load(route, &[]).await?),
+            term!([compressed]),
+        ];
+        let packed = route.call("erlang", "term_to_binary", args).await?;
+        Ok(self.packed.get_or_init(|| packed))
     }
 }
 

@@ -1,23 +1,18 @@
 //! Reads the links of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
 
 use bytes::Bytes;
-use trunkline_etf::{Term, term};
+use trunkline_etf::Term;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
 use super::counters::{Counters, Earlier, Limits, PortCounters};
 use super::tcp_info::TcpInfo;
 use super::{LinkHealth, Links};
-use crate::eval::tree::{atom, call, expr_args, variable};
 use crate::eval::{Program, Route, node_names, ok_value};
 
 static LINKS: Program = Program::new(include_str!("links.erl"));
-
-/// The loaded program, compressed by the first node that could.
-static PACKED: OnceLock<Term> = OnceLock::new();
 
 /// The counters of one node's visible links at one time.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +38,7 @@ impl Reading {
     ///
     /// The node is silent, or a link on the route is missing.
     pub async fn read(route: Route<'_>) -> Result<Self, RpcError> {
-        match run(route).await.map(|answer| Self::parse(&answer)) {
+        match LINKS.run_packed(route).await.map(|it| Self::parse(&it)) {
             Ok(Some(reading)) => Ok(reading),
             Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => Err(why),
             _ => Ok(Self {
@@ -117,31 +112,6 @@ impl Reading {
             peers,
         })
     }
-}
-
-/// Sends the program compressed, so that it fits into one packet. A larger request would stall a link with an MTU black hole.
-async fn run(route: Route<'_>) -> Result<Term, RpcError> {
-    let packed = match pack(route.over(&[])).await {
-        Ok(packed) => packed,
-        Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => return Err(why),
-        Err(_) => return LINKS.run(route, &[]).await,
-    };
-    let args = call("erlang", "binary_to_term", [variable("data")]);
-    let unpack = call("erlang", "apply", [atom("erl_eval"), atom("expr"), args]);
-    let bindings = Term::map([(Term::atom("data"), packed.clone())]);
-    route.eval(expr_args(unpack, bindings)).await
-}
-
-async fn pack(route: Route<'_>) -> Result<&'static Term, RpcError> {
-    if let Some(packed) = PACKED.get() {
-        return Ok(packed);
-    }
-    let args = vec![
-        Term::list(LINKS.load(route, &[]).await?),
-        term!([compressed]),
-    ];
-    let packed = route.call("erlang", "term_to_binary", args).await?;
-    Ok(PACKED.get_or_init(|| packed))
 }
 
 fn row(row: &Term) -> Option<(NodeName, Row)> {

@@ -41,7 +41,7 @@ window.fetch = async () => {
 
   const stateOf = (from, to) => {
     if (!has("links")) return "good";
-    if (to === 150) return "stalled";
+    if (to === 160) return "stalled";
     return { "0 2": "saturated", "3 1": "lossy", "1 5": "stalled", "60 120": "saturated" }[`${from} ${to}`] ?? "good";
   };
   const link = (from, to, at) => ({
@@ -55,7 +55,7 @@ window.fetch = async () => {
     received_bytes_per_s: 4100,
     retransmissions: stateOf(from, to) === "lossy" ? 1840 : 0,
     last_input_ms: stateOf(from, to) === "stalled" ? 41000 : 200,
-    age_ms: null,
+    lost_percent: stateOf(from, to) === "lossy" ? 30 : 0,
   });
   const health = (n) => {
     const links = up.map((to, at) => link(n, to, at)).filter((it) => up[it.to] !== n);
@@ -78,7 +78,7 @@ window.fetch = async () => {
     health: has("links") && (n === 6 || n > 180) ? null : health(n),
   });
   const silent = (n) => ({ node: name(n), links: null });
-  const mesh = () => has("frozen") ? [silent(0)] : up.map((n, at) => (has("links") && [5, 150].includes(n) ? silent(n) : member(n, at)));
+  const mesh = () => has("frozen") ? [silent(0)] : up.map((n, at) => (has("links") && [5, 160].includes(n) ? silent(n) : member(n, at)));
 
   const timeline = Array.from({ length: size * 96 }, (_, i) => ({
     at_ms: Date.now() - Math.abs(Math.sin(i % 61)) * 86e6 - i,

@@ -117,12 +117,12 @@ function linkFigures(from, to) {
   return terms([
     ["Round trip", figure(roundTrip(link.rtt_us))],
     ["Queued", figure(bytes(link.queued_bytes) + limit, badIf("saturated"))],
-    ["In the kernel", figure(bytes(link.unsent_bytes))],
-    ["Sent again", figure(number(link.retransmissions), badIf("lossy"))],
+    ["In the socket", figure(bytes(link.unsent_bytes))],
+    ["Lost lately", figure(link.lost_percent === null ? UNKNOWN : `${link.lost_percent} %`, badIf("lossy"))],
     ["Sends", figure(rate(link.sent_bytes_per_s))],
     ["Receives", figure(rate(link.received_bytes_per_s))],
     ["Last input", figure(ago(link.last_input_ms), badIf("stalled"))],
-    ["Age", figure(duration(link.age_ms))],
+    ["Sent again", figure(number(link.retransmissions))],
   ]);
 }
 

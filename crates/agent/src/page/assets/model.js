@@ -51,7 +51,7 @@ export function combine(status, mesh) {
   const regions = new Map(nodes.filter(regionOf).map((node) => [node.host, regionOf(node)]));
   for (const node of nodes) {
     node.region = regions.get(node.host) ?? "";
-    Object.assign(node, node === own ? ownState(status.node, isBlind) : peerState(node, own, isBlind));
+    Object.assign(node, node === own ? ownState(status, isBlind) : peerState(node, own, isBlind));
   }
   nodes.sort((a, b) => compare(a.region, b.region) || compare(a.host, b.host) || compare(a.name, b.name));
   nodes.forEach((node, i) => (node.number = i + 1));
@@ -76,9 +76,10 @@ function badLinks(members) {
   return BAD_STATES.flatMap((state) => links.filter((it) => it.state === state && !it.from.isPlanned && !it.to.isPlanned));
 }
 
-function ownState({ attached, membership, reason }, isBlind) {
+function ownState({ node: { attached, membership, reason }, health }, isBlind) {
   if (!attached) return { state: "not attached", tone: "bad", reason };
-  if (isBlind) return { state: "no answer", tone: "bad", reason: OWN_SILENT };
+  if (health?.silent_ms) return { state: "no answer", tone: "bad", reason: OWN_SILENT };
+  if (isBlind) return { state: "unknown", tone: "muted" };
   if (membership) return { state: membership, tone: "planned", up: membership !== "left" };
   return { state: "this node", tone: "good", up: true };
 }

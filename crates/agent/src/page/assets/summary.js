@@ -38,13 +38,13 @@ export function drawSummary(cluster, isLost) {
 function headline({ status, nodes, own, isBlind }) {
   const silence = status.health?.silent_ms;
   if (!status.node.attached) return ["The agent is not attached to its node"];
-  if (isBlind) return [`The node does not answer${silence ? ` (${duration(silence)})` : ""}`, "the state of the cluster is unknown"];
+  if (isBlind) return [silence ? `The node does not answer (${duration(silence)})` : "Waiting for the node", "the state of the cluster is unknown"];
   if (own.state === "left") return ["This node has left the cluster", "trunkline join brings it back"];
   const among = (test) => nodes.filter(test).length;
   const [silent, draining] = [among((it) => it.state === "no answer"), among((it) => it.isPlanned)];
   return [
     `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`,
-    silent && `no answer from ${silent}`,
+    silent && `${silent} not answering`,
     draining && `${draining} draining`,
   ];
 }

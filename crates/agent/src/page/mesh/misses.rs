@@ -1,0 +1,72 @@
+//! The ways on which a member didn't answer. The next request takes another one.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use trunkline_proto::NodeName;
+
+/// How long a relay is avoided after the member didn't answer it.
+const DETOUR: Duration = Duration::from_secs(60);
+/// A member that didn't answer on two ways is asked only this often.
+const PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct Misses {
+    /// The last node before the member on each way, and when the request failed.
+    relays: Vec<(NodeName, Instant)>,
+    in_a_row: u32,
+    last: Option<Instant>,
+}
+
+impl Misses {
+    pub(super) fn missed(&mut self, relay: &NodeName, now: Instant) {
+        self.relays.retain(|(_, at)| now - *at < DETOUR);
+        self.relays.push((relay.clone(), now));
+        self.in_a_row = self.in_a_row.saturating_add(1);
+        self.last = Some(now);
+    }
+
+    pub(super) const fn answered(&mut self) {
+        self.in_a_row = 0;
+    }
+
+    /// No relay was allowed in this round. After the pause all of them are allowed again.
+    pub(super) fn found_no_way(&mut self, now: Instant) {
+        if !self.is_recent(now) {
+            self.relays.clear();
+        }
+    }
+
+    pub(super) fn allows(&self, relay: &NodeName, now: Instant) -> bool {
+        let failed = |(name, at): &(NodeName, Instant)| name == relay && now - *at < DETOUR;
+        let is_paused = self.in_a_row >= 2 && self.is_recent(now);
+        !is_paused && !self.relays.iter().any(failed)
+    }
+
+    fn is_recent(&self, now: Instant) -> bool {
+        self.last.is_some_and(|last| now - last < PAUSE)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_member_is_asked_on_another_way_and_then_rarely() {
+        let start = Instant::now();
+        let after = |seconds| start + Duration::from_secs(seconds);
+        let [a, b, c] = &["a@h", "b@h", "c@h"].map(|name| name.parse::<NodeName>().unwrap());
+        let mut misses = Misses::default();
+        misses.missed(a, start);
+        assert!(!misses.allows(a, after(59)) && misses.allows(a, after(60)));
+        assert!(misses.allows(b, start));
+
+        misses.missed(b, start);
+        assert!(!misses.allows(c, after(9)) && misses.allows(c, after(10)));
+        misses.found_no_way(after(9));
+        assert!(!misses.allows(a, after(10)));
+        misses.found_no_way(after(10));
+        assert!(misses.allows(a, after(10)));
+    }
+}

@@ -1,0 +1,343 @@
+//! Reads all members that this node reaches, breadth first, and around links that are full.
+
+mod mailbox;
+mod misses;
+mod row;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::Instant;
+use trunkline::attached::{Sample, Sampler};
+use trunkline::eval::{WalkLimits, walk};
+use trunkline::health::{LinkState, Reading};
+use trunkline_proto::NodeName;
+
+use self::mailbox::{Mailbox, Scans};
+use self::misses::Misses;
+use self::row::{LINKS_PER_ROUND, Row};
+use crate::status::millis;
+
+/// Further nodes are ignored. Members that are more links away are named, but not read.
+const LIMITS: WalkLimits = WalkLimits {
+    nodes: 1000,
+    hops: 4,
+    at_once: 32,
+};
+
+const CALL_LIMIT: Duration = Duration::from_secs(3);
+
+/// One item of the event `mesh`.
+#[derive(Default, Serialize)]
+pub(super) struct Member {
+    node: String,
+    /// Positions in the list of members. `None` if the member did not answer.
+    links: Option<Vec<usize>>,
+    memory: Option<u64>,
+    run_queue: Option<u64>,
+    schedulers: Option<u64>,
+    processes: Option<u64>,
+    process_limit: Option<u64>,
+    uptime_ms: Option<u64>,
+    otp_release: Option<String>,
+    mailbox: Option<u64>,
+    mailbox_owner: Option<String>,
+    health: Option<row::Shown>,
+}
+
+/// What one round leaves for the next.
+#[derive(Default)]
+pub(super) struct Mesh {
+    members: BTreeMap<NodeName, Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    row: Option<Row>,
+    /// Kept for one round, so their size is bounded by [`LINKS_PER_ROUND`].
+    reading: Option<Reading>,
+    /// The member answered, but its links weren't read yet.
+    waits_for_row: bool,
+    scans: Scans,
+    misses: Misses,
+}
+
+impl Mesh {
+    /// This node comes first, and the others follow by their distance from it. A node that is silent gets no request.
+    pub(super) async fn read(
+        &mut self,
+        sampler: &Sampler,
+        own: &str,
+        is_silent: bool,
+    ) -> Vec<Member> {
+        let Ok(own) = own.parse::<NodeName>() else {
+            return Vec::new();
+        };
+        let round = Round {
+            sampler,
+            own: &own,
+            state: Mutex::new(State::new(std::mem::take(&mut self.members), &own)),
+        };
+        if !is_silent {
+            walk(&own, LIMITS, |hops| round.read(hops), |next| Some(next)).await;
+        }
+        let state = round.state.into_inner();
+        let members;
+        (members, self.members) = state.unwrap_or_else(PoisonError::into_inner).finish();
+        members
+    }
+
+    /// Frees the figures of links while no page is open. The pauses between scans still hold for the next page.
+    pub(super) fn rest(&mut self) {
+        for known in self.members.values_mut() {
+            (known.row, known.reading) = (None, None);
+        }
+    }
+}
+
+struct Round<'a> {
+    sampler: &'a Sampler,
+    own: &'a NodeName,
+    state: Mutex<State>,
+}
+
+impl Round<'_> {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the last member of `hops`, and returns the peers that are read through it.
+    async fn read(&self, hops: Vec<NodeName>) -> BTreeSet<NodeName> {
+        let node = hops.last().unwrap_or(self.own);
+        let relay = hops.iter().nth_back(1).unwrap_or(self.own);
+        let Some(sample) = self.sampler.read(&hops).await else {
+            self.state()
+                .known(node)
+                .misses
+                .missed(relay, Instant::now());
+            return BTreeSet::new();
+        };
+        self.state().known(node).misses.answered();
+        let is_turn = hops.is_empty() || self.state().takes_turn(node, sample.links.len());
+        if is_turn && !self.read_row(&hops, node).await {
+            self.state()
+                .known(node)
+                .misses
+                .missed(relay, Instant::now());
+        } else if let Some(processes) = sample.processes {
+            self.scan(&hops, node, processes).await;
+        }
+        self.state().add(node, sample)
+    }
+
+    /// Returns whether the member answered.
+    async fn read_row(&self, hops: &[NodeName], node: &NodeName) -> bool {
+        let reading = (self.sampler).with_route(hops, CALL_LIMIT, async |route| {
+            Reading::read(route).await.ok()
+        });
+        let reading = reading.await.flatten();
+        let mut state = self.state();
+        let known = state.known(node);
+        let earlier = known.reading.take();
+        known.row = reading.as_ref().map(|reading| {
+            let links = reading.links(earlier.as_ref());
+            let is_doubtful = earlier.is_none() && reading.is_doubtful();
+            Row::new(links, hops.is_empty(), is_doubtful, Instant::now())
+        });
+        known.reading = reading.map(|reading| reading.after(earlier.as_ref()));
+        known.row.is_some()
+    }
+
+    async fn scan(&self, hops: &[NodeName], node: &NodeName, processes: u64) {
+        if (self.state().known(node).scans).is_due(processes, Instant::now()) {
+            let scan = (self.sampler)
+                .with_route(hops, CALL_LIMIT, async |route| Mailbox::scan(route).await);
+            let found = scan.await.flatten();
+            (self.state().known(node).scans).record(found, processes, Instant::now());
+        }
+    }
+}
+
+/// What a round has found so far.
+struct State {
+    known: BTreeMap<NodeName, Known>,
+    nodes: Vec<NodeName>,
+    positions: BTreeMap<NodeName, usize>,
+    answers: BTreeMap<NodeName, Member>,
+    /// The members for which a way was chosen.
+    reached: BTreeSet<NodeName>,
+    postponed: BTreeSet<NodeName>,
+    /// How many more links may be read on members without a row.
+    spare_links: usize,
+}
+
+impl State {
+    fn new(known: BTreeMap<NodeName, Known>, own: &NodeName) -> Self {
+        let others = known.iter().filter(|(node, _)| *node != own);
+        let rows = others.filter_map(|(node, known)| Some((node, known.row.as_ref()?)));
+        let reserved = match known.values().any(|known| known.waits_for_row) {
+            true => LINKS_PER_ROUND * 4 / 5,
+            false => 0,
+        };
+        let (postponed, spare_links) = row::postpone(rows, reserved);
+        Self {
+            known,
+            nodes: vec![own.clone()],
+            positions: BTreeMap::from([(own.clone(), 0)]),
+            answers: BTreeMap::new(),
+            reached: BTreeSet::from([own.clone()]),
+            postponed,
+            spare_links,
+        }
+    }
+
+    fn known(&mut self, node: &NodeName) -> &mut Known {
+        self.known.entry(node.clone()).or_default()
+    }
+
+    /// Whether the links of `node` are read in this round.
+    fn takes_turn(&mut self, node: &NodeName, links: usize) -> bool {
+        let known = self.known.entry(node.clone()).or_default();
+        let is_turn = match (&known.row, self.spare_links.checked_sub(links)) {
+            (Some(_), _) => !self.postponed.contains(node),
+            (None, Some(rest)) => {
+                self.spare_links = rest;
+                true
+            }
+            (None, None) => false,
+        };
+        known.waits_for_row = !is_turn && known.row.is_none();
+        known.reading.take_if(|_| !is_turn);
+        is_turn
+    }
+
+    /// Records an answer, and returns the peers that are read through `node`.
+    fn add(&mut self, node: &NodeName, sample: Sample) -> BTreeSet<NodeName> {
+        let now = Instant::now();
+        let links = sample.links.iter().filter_map(|peer| self.position(peer));
+        let links = links.collect();
+        // A peer without figures can't evaluate Erlang, so others relay better.
+        let relays = *node == self.nodes[0] || sample.processes.is_some();
+        let mut next = sample.links;
+        next.retain(|peer| relays && !self.reached.contains(peer) && self.is_open(node, peer, now));
+        next.retain(|peer| self.positions.contains_key(peer));
+        self.reached.extend(next.iter().cloned());
+
+        let mailbox = self.known(node).scans.latest(now);
+        let member = Member {
+            links: Some(links),
+            memory: sample.memory,
+            run_queue: sample.run_queue,
+            schedulers: sample.schedulers,
+            processes: sample.processes,
+            process_limit: sample.process_limit,
+            uptime_ms: sample.uptime.map(millis),
+            otp_release: sample.otp_release,
+            mailbox: mailbox.as_ref().map(|it| it.length),
+            mailbox_owner: mailbox.map(|it| it.owner),
+            ..Member::default()
+        };
+        self.answers.insert(node.clone(), member);
+        next
+    }
+
+    fn position(&mut self, node: &NodeName) -> Option<usize> {
+        if self.nodes.len() < LIMITS.nodes && !self.positions.contains_key(node) {
+            self.positions.insert(node.clone(), self.nodes.len());
+            self.nodes.push(node.clone());
+        }
+        self.positions.get(node).copied()
+    }
+
+    /// Whether `relay` may ask `peer`. A request or its answer would wait behind everything else on a full link.
+    fn is_open(&self, relay: &NodeName, peer: &NodeName, now: Instant) -> bool {
+        let is_full = |from, to| {
+            let row = self.known.get(from).and_then(|known| known.row.as_ref());
+            row.is_some_and(|row| row.state(to) >= LinkState::Saturated)
+        };
+        let is_allowed = (self.known.get(peer)).is_none_or(|it| it.misses.allows(relay, now));
+        is_allowed && !is_full(relay, peer) && !is_full(peer, relay)
+    }
+
+    fn finish(mut self) -> (Vec<Member>, BTreeMap<NodeName, Known>) {
+        let now = Instant::now();
+        let mut kept = BTreeMap::new();
+        let members = self.nodes.iter().map(|node| {
+            let mut member = self.answers.remove(node).unwrap_or_default();
+            let mut known = self.known.remove(node).unwrap_or_default();
+            if member.links.is_none() {
+                (known.row, known.reading, known.waits_for_row) = (None, None, false);
+            }
+            if !self.reached.contains(node) {
+                known.misses.found_no_way(now);
+            }
+            let row = known.row.as_ref().zip(member.links.as_ref());
+            member.health = row.map(|(row, links)| row.show(links, &self.nodes, now));
+            member.node = node.to_string();
+            kept.insert(node.clone(), known);
+            member
+        });
+        (members.collect(), kept)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline::health::LinkHealth;
+
+    use super::*;
+
+    fn name(alive: char) -> NodeName {
+        format!("{alive}@h").parse().unwrap()
+    }
+
+    /// The peers that are read through `node`, which is linked to `peers`.
+    fn answer(state: &mut State, node: char, peers: &str) -> String {
+        let mut sample = Sample::default();
+        sample.links = peers.chars().map(name).collect();
+        sample.processes = Some(100);
+        let next = state.add(&name(node), sample);
+        next.iter().map(NodeName::alive).collect()
+    }
+
+    #[test]
+    fn member_behind_a_link_that_is_full_in_either_direction_is_read_through_another() {
+        for (from, to) in [('a', 'b'), ('b', 'a')] {
+            let mut state = State::new(BTreeMap::new(), &name('a'));
+            let link = LinkHealth {
+                state: LinkState::Saturated,
+                ..LinkHealth::default()
+            };
+            let links = [(name(to).to_string(), link)].into();
+            state.known(&name(from)).row = Some(Row::new(links, false, false, Instant::now()));
+            assert_eq!(answer(&mut state, 'a', "bcd"), "cd");
+            assert_eq!(answer(&mut state, 'c', "abd"), "b");
+            assert_eq!(answer(&mut state, 'd', "abc"), "");
+        }
+    }
+
+    #[test]
+    fn first_round_reads_a_bounded_number_of_links_and_the_next_goes_on() {
+        let own = name('a');
+        let nodes = Vec::from_iter((0..200).map(|n| format!("n{n}@h").parse().unwrap()));
+        let links = || {
+            nodes
+                .iter()
+                .map(|it: &NodeName| (it.to_string(), LinkHealth::default()))
+        };
+        let mut known = BTreeMap::new();
+        for rows in [12, 22] {
+            let mut state = State::new(known, &own);
+            for node in &nodes {
+                if state.takes_turn(node, nodes.len()) {
+                    let row = Row::new(links().collect(), false, false, Instant::now());
+                    state.known(node).row = Some(row);
+                }
+            }
+            known = state.known;
+            assert_eq!(known.values().filter(|it| it.row.is_some()).count(), rows);
+        }
+    }
+}

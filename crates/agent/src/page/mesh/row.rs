@@ -1,0 +1,197 @@
+//! The health of one member's links: a row of the matrix. 200 members have 40,000 links, so a row keeps 8 bytes for each.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::Instant;
+use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_proto::NodeName;
+
+use crate::status::millis;
+
+/// The most links whose health is read in one round. That covers a full mesh of 50 members.
+pub(super) const LINKS_PER_ROUND: usize = 2500;
+/// A member with more links keeps the figures of only its worst ones.
+const MAX_LINKS_WITH_FIGURES: usize = 20;
+const WORST_LINKS: usize = 3;
+/// A row that needs a second look is read before the others, unless they are this much older.
+const HEAD_START: Duration = Duration::from_secs(120);
+
+#[derive(Debug)]
+pub(super) struct Row {
+    read_at: Instant,
+    /// Sorted by the [`digest`] of the peer's name.
+    states: Vec<(u32, LinkState)>,
+    figures: Vec<(String, LinkHealth)>,
+    needs_second_look: bool,
+}
+
+/// The key `health` of a member.
+#[derive(Serialize)]
+pub(super) struct Shown {
+    age_ms: u64,
+    /// The positions of the peers, for each state but `good`.
+    states: BTreeMap<LinkState, Vec<usize>>,
+    figures: Vec<Figures>,
+}
+
+#[derive(Serialize)]
+struct Figures {
+    to: usize,
+    #[serde(flatten)]
+    link: LinkHealth,
+}
+
+impl Row {
+    pub(super) fn new(links: Links, is_own: bool, is_doubtful: bool, now: Instant) -> Self {
+        let mut states = Vec::from_iter(links.iter().map(|(peer, it)| (digest(peer), it.state)));
+        states.sort_unstable();
+        let mut figures = Vec::from_iter(links);
+        if !is_own && figures.len() > MAX_LINKS_WITH_FIGURES {
+            figures.retain(|(_, link)| link.state.is_bad());
+            figures.sort_by_key(|(_, link)| Reverse(link.state));
+            figures.truncate(WORST_LINKS);
+        }
+        figures.retain(|(_, link)| *link != LinkHealth::default());
+        figures.shrink_to_fit();
+        Self {
+            read_at: now,
+            needs_second_look: is_doubtful || states.iter().any(|(_, state)| state.is_bad()),
+            states,
+            figures,
+        }
+    }
+
+    /// A link that is newer than the row is unknown.
+    pub(super) fn state(&self, peer: &NodeName) -> LinkState {
+        let key = digest(peer.as_str());
+        let found = self.states.binary_search_by_key(&key, |(key, _)| *key);
+        found.map_or(LinkState::Unknown, |at| self.states[at].1)
+    }
+
+    /// The row for a member whose `links` are these positions in `nodes`.
+    pub(super) fn show(&self, links: &[usize], nodes: &[NodeName], now: Instant) -> Shown {
+        let mut states = BTreeMap::<_, Vec<_>>::new();
+        for &to in links {
+            states.entry(self.state(&nodes[to])).or_default().push(to);
+        }
+        states.remove(&LinkState::Good);
+        let figures = self.figures.iter().filter_map(|(peer, link)| {
+            let to = *links.iter().find(|&&to| nodes[to].as_str() == peer)?;
+            let link = link.clone();
+            Some(Figures { to, link })
+        });
+        Shown {
+            age_ms: millis(now - self.read_at),
+            states,
+            figures: figures.collect(),
+        }
+    }
+
+    fn due(&self) -> Instant {
+        match self.needs_second_look {
+            true => self.read_at,
+            false => self.read_at + HEAD_START,
+        }
+    }
+}
+
+/// The rows that keep their last reading in this round, and how many links are left for members without a row.
+pub(super) fn postpone<'a>(
+    rows: impl Iterator<Item = (&'a NodeName, &'a Row)>,
+    reserved: usize,
+) -> (BTreeSet<NodeName>, usize) {
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|(_, row)| row.due());
+    let mut left = LINKS_PER_ROUND - reserved;
+    let mut postponed = BTreeSet::new();
+    for (member, row) in rows {
+        match left.checked_sub(row.states.len()) {
+            Some(rest) => left = rest,
+            None => drop(postponed.insert(member.clone())),
+        }
+    }
+    (postponed, left + reserved)
+}
+
+fn digest(name: &str) -> u32 {
+    let mut hasher = DefaultHasher::new();
+    name.hash(&mut hasher);
+    hasher.finish() as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn names(count: usize) -> Vec<NodeName> {
+        let name = |n| format!("storefront@10.20.100.{n}").parse().unwrap();
+        (0..count).map(name).collect()
+    }
+
+    fn row(peers: &[NodeName], state: impl Fn(usize) -> LinkState, now: Instant) -> Row {
+        let link = |n| LinkHealth {
+            state: state(n),
+            rtt_us: Some(300),
+            ..LinkHealth::default()
+        };
+        let links = peers.iter().enumerate();
+        let links = links.map(|(n, peer)| (peer.to_string(), link(n)));
+        Row::new(links.collect(), false, false, now)
+    }
+
+    #[test]
+    fn large_row_names_all_bad_and_new_links_and_has_figures_of_the_worst() {
+        let (nodes, now) = (names(200), Instant::now());
+        let state = |n| match n {
+            10..15 => LinkState::Lossy,
+            99 => LinkState::Stalled,
+            _ => LinkState::Good,
+        };
+        let shown = row(&nodes[..199], state, now).show(&Vec::from_iter(0..200), &nodes, now);
+        assert_eq!(
+            json!(shown.states),
+            json!({ "unknown": [199], "lossy": [10, 11, 12, 13, 14], "stalled": [99] })
+        );
+        assert_eq!(shown.figures.len(), WORST_LINKS);
+        assert_eq!(shown.figures[0].to, 99);
+    }
+
+    #[test]
+    fn healthy_row_has_all_figures_when_small_and_none_when_large() {
+        let (nodes, now) = (names(200), Instant::now());
+        let shown = |count| {
+            let row = row(&nodes[..count], |_| LinkState::Good, now);
+            json!(row.show(&Vec::from_iter(0..count), &nodes, now))
+        };
+        assert_eq!(shown(20)["figures"][19]["rtt_us"], 300);
+        assert_eq!(
+            shown(200),
+            json!({ "age_ms": 0, "states": {}, "figures": [] })
+        );
+    }
+
+    #[test]
+    fn rows_of_200_members_take_turns_and_a_bad_one_is_read_in_every_round() {
+        let (nodes, start) = (names(200), Instant::now());
+        let read = |member, now| match member {
+            150 => row(&nodes, |_| LinkState::Lossy, now),
+            _ => row(&nodes, |_| LinkState::Good, now),
+        };
+        let mut rows = Vec::from_iter((0..200).map(|member| read(member, start)));
+        for round in 1..=19 {
+            let (postponed, _) = postpone(nodes.iter().zip(&rows), 0);
+            assert_eq!(nodes.len() - postponed.len(), LINKS_PER_ROUND / 200);
+            assert!(!postponed.contains(&nodes[150]));
+            for member in (0..200).filter(|&member| !postponed.contains(&nodes[member])) {
+                rows[member] = read(member, start + Duration::from_secs(5 * round));
+            }
+        }
+        assert!(rows.iter().all(|row| row.read_at > start));
+    }
+}
