@@ -67,7 +67,7 @@ window.fetch = async () => {
     node: name(n),
     links: [...up.keys()].filter((other) => other !== at),
     memory: (150 + n) * 2 ** 20,
-    run_queue: has("mailbox") && n === 1 ? 11 : n % 3,
+    run_queue: has("mailbox") && n === 1 ? 31 : n % 3,
     schedulers: 4,
     processes: 900 + Math.floor(Math.random() * 900),
     process_limit: 262144,

@@ -1,6 +1,7 @@
 //! The agent's page, in a real browser and with real nodes.
 
 mod browser;
+mod incidents;
 
 use anyhow::{Context as _, Result};
 use rustix::process::Signal;
@@ -43,7 +44,13 @@ fn agent(host: &Host, settings: &str, listed: &[&Host]) -> Result<Agent> {
 }
 
 fn cell(from: &Host, verb: &str, to: &Host) -> String {
-    format!("#matrix [aria-label='{} {verb} {}']", name(from), name(to))
+    format!("#matrix [aria-label^='{} {verb} {}']", name(from), name(to))
+}
+
+fn show_own_events(browser: &Browser) -> Result<()> {
+    let script = "const view = document.querySelector('#view'); view.value = 'own';
+        view.dispatchEvent(new Event('input', { bubbles: true }))";
+    browser.run(script).map(drop)
 }
 
 #[test]
@@ -80,10 +87,12 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     browser.shows(&cell(e, "sees", b), "")?;
     browser.shows(&cell(a, "has no link to", d), "")?;
     browser.shows("#nodes tr:nth-child(4)", "MiB")?;
+    browser.shows(&cell(d, "sees", b), "✓")?;
+    browser.shows(&cell(e, "sees", b), "○")?;
     assert_ne!(reads()?, "0");
 
     victim.signal(Signal::KILL);
-    browser.shows("#events .loss + p", &name(c))?;
+    browser.shows("#events .loss + details summary", &name(c))?;
     browser.shows(&cell(a, "cannot reach", c), "")?;
     browser.shows("#graph .broken[d^=M]", "")?;
     browser.shows("#graph .bad", &name(c))?;
@@ -102,6 +111,7 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
 
     Place::new(a, &name(a), COOKIE).list(&[&name(a), &name(b), &name(c), "new@10.20.0.2"])?;
     first.process().signal(Signal::HUP);
+    show_own_events(&browser)?;
     browser.shows("#events .source + p", "new@10.20.0.2")?;
 
     first.kill();
@@ -189,6 +199,7 @@ fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
     let agent = agent(a, reversed, &[a, b, c])?;
     let browser = Browser::start(a)?;
     browser.open(PAGE)?;
+    show_own_events(&browser)?;
     browser.shows("#events", r"a\u{202e}b")?;
     let log = agent.output();
     assert!(log.contains("· a b") && !log.contains('\u{202e}'), "{log}");
@@ -232,7 +243,7 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     let browser = Browser::start(host)?;
     let script = json!({ "source": include_str!("generated.js") });
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", script)?;
-    browser.open(&format!("{PAGE}?200"))?;
+    browser.open(&format!("{PAGE}?nodes=200&cookies&links&mailbox"))?;
     browser.shows("#verdict", "197 of 200 nodes")?;
     for part in ["#nodes", "#graph", "#problems p"] {
         browser.shows(part, "<img src=x")?;
@@ -243,18 +254,41 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     );
     browser.audit()?;
 
-    browser.press(&format!("{TAB}{TAB}{DOWN}"))?;
-    browser.shows("#graph-note", "worker@10.20.0.1 sees 196")?;
-    browser.press(&format!("{TAB}{RIGHT}{RIGHT}{RIGHT}{RIGHT}"))?;
-    browser.shows("#cell", "shop@10.20.0.1 cannot reach shop@10.20.0.3")?;
-    browser.press(&format!("{TAB}img"))?;
-    browser.shows("#events li:first-child", "<img src=x")?;
-    browser.press(&format!("{TAB}{TAB}{TAB}{TAB}wait"))?;
+    browser.shows("#problems", "175 nodes → shop@10.20.0.81")?;
+    browser.press(&format!("{TAB}{TAB}wait"))?;
     browser.until(
         "return document.querySelectorAll('#nodes tr').length",
         &json!(3),
     )?;
+    // The cursor starts on the worst link.
+    browser.shows(
+        "#cell",
+        "shop@10.20.0.1 sees shop@10.20.0.81: the link carries nothing",
+    )?;
+    browser.shows("#link-figures .bad", "41 s ago")?;
+    browser.press(&format!("{TAB}{TAB}{TAB}{RIGHT}"))?;
+    browser.shows("#link-figures", "5.1 KiB/s")?;
+    browser.press(&format!("{DOWN}"))?;
+    browser.shows("#link-figures", "only this node's links")?;
+    browser.press(&format!("{TAB}{DOWN}"))?;
+    browser.shows("#graph-note", "worker@10.20.0.1 sees 196")?;
+
+    let rows = "return document.querySelectorAll('#events li').length";
+    browser.until(rows, &json!(2))?;
+    browser.press(&format!("{TAB}{TAB}{TAB}{TAB}{TAB}{TAB}{ENTER}"))?;
+    browser.shows("#events details p", "<img src=x")?;
+    browser.press(&format!("{TAB}{ENTER}"))?;
+    browser.until(rows, &json!(3))?;
     let refused = browser.run("document.body.innerHTML = '<b>'");
     assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
+
+    browser.open(&format!("{PAGE}?nodes=5&draining&membership=draining"))?;
+    browser.shows("#verdict", "4 of 4 nodes connected 2 draining")?;
+    browser.open(&format!("{PAGE}?nodes=5&draining"))?;
+    browser.shows("#nodes tr:last-child", "draining")?;
+    assert_eq!(
+        browser.run("return document.querySelector('#attention').hidden")?,
+        true
+    );
     Ok(())
 }

@@ -4,11 +4,11 @@ import { html } from "./dom.js";
 
 export const UNKNOWN = "?";
 
-// From these values on, a figure is high, and too high.
+// From these values on, a figure is high, and too high. `trunkline top` has the same limits.
 const LIMITS = {
-  mailbox: () => [1000, 10000],
-  run_queue: ({ schedulers }) => [2 * schedulers, 10 * schedulers],
-  processes: ({ process_limit }) => [0.8 * process_limit, 0.9 * process_limit],
+  mailbox: () => [1000, 100000],
+  run_queue: ({ schedulers }) => [4 * schedulers + 1, Infinity],
+  processes: ({ process_limit }) => [0.8 * process_limit, 0.95 * process_limit],
 };
 const MARKS = { warn: ["△", "high"], bad: ["▲", "too high"] };
 

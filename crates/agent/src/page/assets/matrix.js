@@ -65,7 +65,7 @@ function drawPixels(cluster) {
   drawMarks(cluster);
 }
 
-// Names the regions above their columns, and puts signs on bad cells, which are easy to miss as single pixels.
+// Names the regions above their columns, and draws signs: in all cells if there is room, otherwise above the bad ones.
 function drawMarks({ broken, bad }) {
   const percent = (cells) => `${(100 * cells) / nodes.length}%`;
   const regions = [...Map.groupBy(nodes, (node) => node.region)].filter(([name]) => name);
@@ -77,11 +77,13 @@ function drawMarks({ broken, bad }) {
     const covers = (it) => it.state === state && Math.abs(it.x - x) < reach && Math.abs(it.y - y) < reach;
     if (!marks.some(covers)) marks.push({ x, y, state });
   }
+  const sign = (from, to) => svg("text", { class: `cell ${cellState(from, to)}`, x: percent(to.number - 0.5), y: percent(from.number - 0.5) },
+    CELLS[cellState(from, to)]?.sign);
   show("marks",
     regions.map(([name, group]) =>
       svg("foreignObject", { x: percent(group[0].number - 1), y: -28, width: percent(group.length), height: 20 },
         html("small", { class: "clip" }, name))),
-    marks.map(({ x, y, state }) => svg("svg", { class: `cell ${state}`, x: percent(x), y: percent(y) },
+    reach <= 1 ? nodes.flatMap((from) => nodes.map((to) => sign(from, to))) : marks.map(({ x, y, state }) => svg("svg", { class: `cell ${state}`, x: percent(x), y: percent(y) },
       svg("circle", { r: MARK_PX / 2 }), svg("text", {}, CELLS[state].sign))));
 }
 

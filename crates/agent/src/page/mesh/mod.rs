@@ -27,6 +27,9 @@ const LIMITS: WalkLimits = WalkLimits {
     at_once: 32,
 };
 
+/// With more members, only this node sends the figures of its good links.
+const MAX_WITH_FIGURES: usize = 20;
+
 const CALL_LIMIT: Duration = Duration::from_secs(3);
 
 /// One item of the event `mesh`.
@@ -139,12 +142,18 @@ impl Round<'_> {
         });
         let reading = reading.await.flatten();
         let mut state = self.state();
+        let is_small = state.nodes.len().max(state.known.len()) <= MAX_WITH_FIGURES;
         let known = state.known(node);
         let earlier = known.reading.take();
         known.row = reading.as_ref().map(|reading| {
             let links = reading.links(earlier.as_ref());
             let is_doubtful = earlier.is_none() && reading.is_doubtful();
-            Row::new(links, hops.is_empty(), is_doubtful, Instant::now())
+            Row::new(
+                links,
+                is_small || hops.is_empty(),
+                is_doubtful,
+                Instant::now(),
+            )
         });
         known.reading = reading.map(|reading| reading.after(earlier.as_ref()));
         known.row.is_some()

@@ -14,8 +14,7 @@ use crate::status::millis;
 
 /// The most links whose health is read in one round. That covers a full mesh of 50 members.
 pub(super) const LINKS_PER_ROUND: usize = 2500;
-/// A member with more links keeps the figures of only its worst ones.
-const MAX_LINKS_WITH_FIGURES: usize = 20;
+/// A row without all figures has those of this many bad links.
 const WORST_LINKS: usize = 3;
 /// A row that needs a second look is read before the others, unless they are this much older.
 const HEAD_START: Duration = Duration::from_secs(120);
@@ -46,11 +45,16 @@ struct Figures {
 }
 
 impl Row {
-    pub(super) fn new(links: Links, is_own: bool, is_doubtful: bool, now: Instant) -> Self {
+    pub(super) fn new(
+        links: Links,
+        has_all_figures: bool,
+        is_doubtful: bool,
+        now: Instant,
+    ) -> Self {
         let mut states = Vec::from_iter(links.iter().map(|(peer, it)| (digest(peer), it.state)));
         states.sort_unstable();
         let mut figures = Vec::from_iter(links);
-        if !is_own && figures.len() > MAX_LINKS_WITH_FIGURES {
+        if !has_all_figures {
             figures.retain(|(_, link)| link.state.is_bad());
             figures.sort_by_key(|(_, link)| Reverse(link.state));
             figures.truncate(WORST_LINKS);
@@ -142,7 +146,7 @@ mod tests {
         };
         let links = peers.iter().enumerate();
         let links = links.map(|(n, peer)| (peer.to_string(), link(n)));
-        Row::new(links.collect(), false, false, now)
+        Row::new(links.collect(), peers.len() <= 20, false, now)
     }
 
     #[test]
