@@ -3,12 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
+use trunkline::health::{Links, Reading};
+
 use super::sample::Sample;
 
 const KEPT_CHANGES: usize = 200;
 
 /// How long a member that has left stays in the list. Each deploy may bring new names.
 const KEPT_AFTER_LEAVING: Duration = Duration::from_secs(600);
+
+/// Mailboxes that are read again and again don't get this old.
+const FRESH_MAILBOXES: Duration = Duration::from_secs(10);
 
 pub(crate) struct Cluster {
     /// The node through which all others are read.
@@ -23,8 +28,11 @@ pub(crate) struct Member {
     pub(crate) state: State,
     last: Option<Sample>,
     /// When its mailboxes were read, if that was before the last sample.
-    pub(crate) stale_mailboxes: Option<Instant>,
+    stale_mailboxes: Option<Instant>,
     read_at: Option<Instant>,
+    /// The last reading of its links, from which the next one gets its rates.
+    reading: Option<Reading>,
+    health: Option<Links>,
 }
 
 #[derive(Default, PartialEq)]
@@ -48,6 +56,16 @@ impl Member {
     /// Its figures, unless they are stale.
     pub(crate) fn sample(&self) -> Option<&Sample> {
         self.last.as_ref().filter(|_| self.state == State::Up)
+    }
+
+    /// Its links as it sees them, unless that is unknown or stale.
+    pub(crate) fn health(&self) -> Option<&Links> {
+        self.health.as_ref().filter(|_| self.state == State::Up)
+    }
+
+    /// The age of its mailboxes, if they are much older than its other figures.
+    pub(crate) fn age_of_mailboxes(&self) -> Option<Duration> {
+        Some(self.stale_mailboxes?.elapsed()).filter(|age| *age > FRESH_MAILBOXES)
     }
 
     pub(crate) fn error(&self) -> Option<&str> {
@@ -74,6 +92,10 @@ impl Cluster {
     /// The shortest route from the first node to each member, over links of members that answer.
     pub(crate) fn routes(&self) -> BTreeMap<String, Vec<String>> {
         trunkline::eval::routes(&self.first, self.members.len(), |node| self.links(node))
+    }
+
+    pub(crate) fn is_up(&self, node: &str) -> bool {
+        self.links(node).is_some()
     }
 
     /// The members that `node` says it is not connected to.
@@ -114,6 +136,9 @@ impl Cluster {
         }
         let links = sample.links.clone();
         member.last = Some(sample);
+        if was != State::Up || has_restarted {
+            (member.reading, member.health) = (None, None);
+        }
 
         if matches!(was, State::Silent(_)) {
             self.note(format!("{node} answers again"));
@@ -133,6 +158,19 @@ impl Cluster {
             self.note_links(node, &last.links, &links);
         }
         self.update_membership();
+    }
+
+    /// Takes a reading of the links of `node`, or `None` if it gave none.
+    pub(crate) fn read_links(&mut self, node: &str, reading: Option<Reading>) {
+        if let Some(member) = self.members.get_mut(node) {
+            let earlier = member.reading.take();
+            member.health = reading.as_ref().map(|it| it.links(earlier.as_ref()));
+            member.reading = reading.map(|it| it.after(earlier.as_ref()));
+            // Shells and other tools are no members.
+            if let (Some(health), Some(last)) = (&mut member.health, &member.last) {
+                health.retain(|peer, _| last.links.contains(peer));
+            }
+        }
     }
 
     pub(crate) fn failed(&mut self, node: &str, why: String) {

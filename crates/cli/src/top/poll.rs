@@ -1,32 +1,80 @@
 //! Reads all members again and again. Each is read on its own, so a silent one delays no other.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
+use trunkline::eval::Route;
+use trunkline::health::Reading;
+use trunkline_etf::Pid;
 use trunkline_node::{Node, RpcError};
+use trunkline_proto::NodeName;
 
 use super::cluster::Cluster;
+use super::focus::{Focus, Found};
 use super::sample::Sample;
 use crate::failure::Failure;
 use crate::peer::Peer;
 
+/// The least time between two passes over the processes of a member.
+pub(super) const SCAN_GAP: Duration = Duration::from_secs(5);
+
+/// Above this many processes mailboxes are read only with `--mailboxes` or `m`.
+pub(crate) const SCAN_LIMIT: u64 = 100_000;
+
+/// The least time between two readings of links that aren't shown one by one. Their number grows with the square of the members.
+const LINKS_GAP: Duration = Duration::from_secs(5);
+
 pub(crate) struct Poller<'a> {
-    pub(crate) peer: &'a Peer,
+    pub(super) peer: &'a Peer,
     pub(crate) cluster: watch::Sender<Cluster>,
     /// Whether mailboxes are read at any number of processes.
-    pub(crate) always_scan: bool,
+    has_no_limit: bool,
     /// Members whose mailboxes the user wants to be read once.
     pub(crate) scan_once: RefCell<BTreeSet<String>>,
+    /// The members that were scanned within [`SCAN_GAP`], and when.
+    scans: RefCell<BTreeMap<String, Instant>>,
+    pub(super) focus: watch::Sender<Focus>,
+    /// The process whose details are shown in place of the list.
+    pub(super) open_process: RefCell<Option<Pid>>,
+    pub(crate) found: RefCell<Found>,
 }
 
-impl Poller<'_> {
+enum Answer {
+    Sample(Result<Sample, RpcError>),
+    Links(Option<Reading>),
+}
+
+impl<'a> Poller<'a> {
+    pub(crate) fn new(peer: &'a Peer, has_no_limit: bool) -> Self {
+        Self {
+            peer,
+            cluster: watch::Sender::new(Cluster::new(peer.node.to_string())),
+            has_no_limit,
+            scan_once: RefCell::default(),
+            scans: RefCell::default(),
+            focus: watch::Sender::default(),
+            open_process: RefCell::default(),
+            found: RefCell::default(),
+        }
+    }
+
+    /// Says what the screen shows from now on, and which process is open.
+    pub(crate) fn look_at(&self, (focus, process): (Focus, Option<Pid>)) {
+        self.open_process.replace(process);
+        if *self.focus.borrow() != focus {
+            self.focus.send_replace(focus);
+            self.found.take();
+        }
+    }
+
     /// Reads each member once.
     pub(crate) async fn once(&self) -> Result<(), Failure> {
+        self.look_at((Focus::Mailboxes, None));
         let me = self.peer.open().await?;
         self.poll(&me.node, None)
             .await
@@ -40,7 +88,10 @@ impl Poller<'_> {
         loop {
             let polled = peer.under_free_name(async |name| {
                 let me = peer.connect(name, secret_cookie.clone()).await?;
-                Ok(self.poll(&me, Some(interval)).await)
+                tokio::select! {
+                    result = self.poll(&me, Some(interval)) => Ok(result),
+                    never = self.read_focus(&me) => match never {},
+                }
             });
             let (failure, why) = match polled.await {
                 Ok(Ok(())) => return Ok(()),
@@ -58,36 +109,102 @@ impl Poller<'_> {
 
     /// Fails when the first node does.
     async fn poll(&self, me: &Node, interval: Option<Duration>) -> Result<(), RpcError> {
+        let first = Route::new(me, &self.peer.node, self.peer.timeout);
         let mut reads = FuturesUnordered::new();
         let (mut running, mut asked) = (BTreeSet::new(), BTreeSet::new());
-        let mut round = Instant::now();
+        let (mut round, mut links_round) = (Instant::now(), Instant::now());
+        let mut has_links = BTreeSet::new();
         loop {
             let routes = self.cluster.borrow().routes();
-            for (node, route) in routes {
+            for (node, route) in &routes {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
-                    let scan = self.scan_once.borrow_mut().remove(&node) || self.always_scan;
-                    reads.push(
-                        async move { (node, Sample::read(me, self.peer, &route, scan).await) },
-                    );
+                    let (node, hops, limit) =
+                        (node.clone(), hop_names(route), self.scan_limit(node));
+                    let sample = async move { Sample::read(first.over(&hops?), limit).await };
+                    reads.push(sample.map(|it| (node, Answer::Sample(it))).boxed_local());
                 }
             }
-            tokio::select! {
-                Some((node, answer)) = reads.next() => {
-                    running.remove(&node);
-                    match answer {
-                        Ok(sample) => self.cluster.send_modify(|it| it.answered(&node, sample)),
-                        Err(why) if node == self.peer.node.as_str() => return Err(why),
-                        // The route is stale. The next samples show whether the member has left.
-                        Err(RpcError::Disconnected) if interval.is_some() => {}
-                        Err(why) => self.cluster.send_modify(|it| it.failed(&node, why.to_string())),
-                    }
-                }
+            let (node, answer) = tokio::select! {
+                Some(read) = reads.next() => read,
                 () = sleep_until(round + interval.unwrap_or_default()), if interval.is_some() => {
                     round = Instant::now();
                     asked.clear();
+                    if links_round.elapsed() >= LINKS_GAP {
+                        links_round = round;
+                        has_links.clear();
+                    }
+                    continue;
                 }
                 else => return Ok(()),
+            };
+            running.remove(&node);
+            match answer {
+                Answer::Sample(Ok(sample)) => {
+                    if sample.mailboxes.is_some() {
+                        self.note_scan(&node);
+                    }
+                    self.cluster.send_modify(|it| it.answered(&node, sample));
+                    let is_shown = matches!(&*self.focus.borrow(), Focus::Links(it) if *it == node);
+                    // Only a member that has just answered gets this second request.
+                    if let Some(Ok(hops)) = routes.get(&node).map(|route| hop_names(route))
+                        && (has_links.insert(node.clone()) || is_shown)
+                    {
+                        running.insert(node.clone());
+                        let links = async move { Reading::read(first.over(&hops)).await.ok() };
+                        reads.push(links.map(|it| (node, Answer::Links(it))).boxed_local());
+                    }
+                }
+                Answer::Links(links) => self.cluster.send_modify(|it| it.read_links(&node, links)),
+                Answer::Sample(Err(why)) if node == self.peer.node.as_str() => return Err(why),
+                // The route is stale. The next samples show whether the member has left.
+                Answer::Sample(Err(RpcError::Disconnected)) if interval.is_some() => {}
+                Answer::Sample(Err(why)) => {
+                    has_links.remove(&node);
+                    self.cluster
+                        .send_modify(|it| it.failed(&node, why.to_string()));
+                }
             }
         }
     }
+
+    /// The number of processes up to which the next sample of `node` reads mailboxes.
+    fn scan_limit(&self, node: &str) -> u64 {
+        // The scans of a frozen member would all run when it wakes up.
+        let cluster = self.cluster.borrow();
+        let is_silent = cluster
+            .members
+            .get(node)
+            .is_some_and(|it| it.error().is_some());
+        if is_silent || !self.may_scan(node) {
+            return 0;
+        }
+        let is_wanted = self.scan_once.borrow_mut().remove(node);
+        let limit = match *self.focus.borrow() {
+            _ if is_wanted => u64::MAX,
+            Focus::Mailboxes if self.has_no_limit => u64::MAX,
+            Focus::Mailboxes => SCAN_LIMIT,
+            _ => return 0,
+        };
+        self.note_scan(node);
+        limit
+    }
+
+    pub(super) fn may_scan(&self, node: &str) -> bool {
+        let mut scans = self.scans.borrow_mut();
+        scans.retain(|_, at| at.elapsed() < SCAN_GAP);
+        !scans.contains_key(node)
+    }
+
+    pub(super) fn note_scan(&self, node: &str) {
+        self.scans
+            .borrow_mut()
+            .insert(node.to_owned(), Instant::now());
+    }
+}
+
+pub(super) fn hop_names(route: &[String]) -> Result<Vec<NodeName>, RpcError> {
+    let names = route.iter().map(|hop| hop.parse());
+    names
+        .collect::<Result<_, _>>()
+        .map_err(|_| RpcError::Disconnected)
 }

@@ -20,6 +20,7 @@
         erlang:convert_time_unit(erlang:monotonic_time() - erlang:system_info(start_time), native, second),
         try erlang:memory([total, processes, binary, ets, code, atom]) catch error:notsup -> [] end,
         statistics(total_run_queue_lengths),
+        erlang:system_info(schedulers_online),
         {Count, erlang:system_info(process_limit)},
         {erlang:system_info(port_count), erlang:system_info(port_limit)},
         {erlang:system_info(atom_count), erlang:system_info(atom_limit)},

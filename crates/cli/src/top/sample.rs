@@ -5,14 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use trunkline::eval::{Program, Route, member_names};
 use trunkline_etf::Term;
-use trunkline_node::{Node, RpcError};
+use trunkline_node::RpcError;
 
-use crate::peer::Peer;
+use super::answer;
 
 static SAMPLE: Program = Program::new(include_str!("sample.erl"));
-
-/// Above this many processes mailboxes are read only on request, because that visits every process.
-const SCAN_LIMIT: u64 = 100_000;
 
 /// What a member says about itself.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -24,6 +21,8 @@ pub(crate) struct Sample {
     /// Bytes by the kinds of `erlang:memory/0`. Empty when the node's allocators are turned off.
     pub(crate) memory: BTreeMap<String, u64>,
     pub(crate) run_queue: u64,
+    #[serde(skip)]
+    pub(crate) schedulers: u64,
     pub(crate) processes: Usage,
     pub(crate) ports: Usage,
     pub(crate) atoms: Usage,
@@ -47,19 +46,10 @@ pub(crate) struct Mailbox {
 }
 
 impl Sample {
-    /// Reads the last member of `hops`, or the first node if there are none.
-    pub(super) async fn read(
-        me: &Node,
-        first: &Peer,
-        hops: &[String],
-        force_scan: bool,
-    ) -> Result<Self, RpcError> {
-        let hops: Result<Vec<_>, _> = hops.iter().map(|hop| hop.parse()).collect();
-        let hops = hops.map_err(|_| RpcError::Disconnected)?;
-        let route = Route::new(me, &first.node, first.timeout).over(&hops);
-        let limit = if force_scan { u64::MAX } else { SCAN_LIMIT };
-        let answer = SAMPLE.run(route, &[("Limit", limit.into())]).await?;
-        Self::from_term(&answer).ok_or_else(|| RpcError::Exit(Term::atom("bad_answer")))
+    /// Reads the member at the end of `route`, with its mailboxes if it has at most `scan_limit` processes.
+    pub(super) async fn read(route: Route<'_>, scan_limit: u64) -> Result<Self, RpcError> {
+        let answer = SAMPLE.run(route, &[("Limit", scan_limit.into())]).await?;
+        Self::from_term(&answer).ok_or_else(answer::malformed)
     }
 
     pub(crate) fn total_memory(&self) -> Option<u64> {
@@ -83,6 +73,7 @@ impl Sample {
             uptime,
             memory,
             run_queue,
+            schedulers,
             processes,
             ports,
             atoms,
@@ -111,6 +102,7 @@ impl Sample {
             uptime_s: uptime.as_u64()?,
             memory: memory.as_list()?.iter().filter_map(kind).collect(),
             run_queue: run_queue.as_u64()?,
+            schedulers: schedulers.as_u64()?,
             processes: usage(processes)?,
             ports: usage(ports)?,
             atoms: usage(atoms)?,

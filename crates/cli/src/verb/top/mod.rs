@@ -1,18 +1,25 @@
 //! `trunkline top`: the cluster live in the terminal, or one snapshot of it.
 
+mod cursor;
 mod draw;
+mod ets;
+mod grid;
+mod keys;
+mod links;
+mod members;
+mod processes;
 mod table;
 mod terminal;
+mod text;
 mod view;
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use serde::Serialize;
-use tokio::sync::watch;
+use trunkline::health::Links;
 
 use self::table::{Members, Selection};
 use self::view::View;
@@ -35,7 +42,7 @@ pub(crate) struct Args {
     interval: Duration,
     #[command(flatten)]
     selection: Selection,
-    /// Read the mailboxes of members with more than 100,000 processes, too
+    /// Read the mailboxes of all members, also of those with more than 100,000 processes
     #[arg(long)]
     mailboxes: bool,
     #[command(flatten)]
@@ -58,6 +65,7 @@ struct Entry<'a> {
     error: Option<&'a str>,
     #[serde(flatten)]
     sample: Option<&'a Sample>,
+    link_health: Option<&'a Links>,
 }
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
@@ -66,14 +74,10 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         && cx.env.get("TERM").is_none_or(|name| name != "dumb");
     block_on(async {
         let peer = Peer::find(&args.peer, cx).await?;
-        let poller = Poller {
-            peer: &peer,
-            cluster: watch::Sender::new(Cluster::new(peer.node.to_string())),
-            always_scan: args.mailboxes,
-            scan_once: RefCell::default(),
-        };
+        let poller = Poller::new(&peer, args.mailboxes);
         if is_terminal && !args.output.json {
-            live(&poller, args).await?;
+            let has_colours = cx.env.get("NO_COLOR").is_none_or(|value| value.is_empty());
+            live(&poller, args, has_colours).await?;
             return output::done();
         }
         poller.once().await?;
@@ -88,11 +92,13 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     })
 }
 
-async fn live(poller: &Poller<'_>, args: &Args) -> Result<(), Failure> {
+async fn live(poller: &Poller<'_>, args: &Args, has_colours: bool) -> Result<(), Failure> {
+    let view = View::new(args.selection.clone(), args.mailboxes);
+    poller.look_at(view.focus());
     let mut first_sample = poller.cluster.subscribe();
     let shown = async {
         first_sample.changed().await.ok();
-        let shown = terminal::show(poller, View::new(args.selection.clone())).await;
+        let shown = terminal::show(poller, view, has_colours).await;
         shown.map_err(|error| {
             let what = format!("cannot use the terminal: {error}");
             Failure::operation(what, "stdout", "give --json for one snapshot")
@@ -110,6 +116,7 @@ fn snapshot<'a>(cluster: &'a Cluster, members: &Members<'a>) -> Snapshot<'a> {
         state: table::state(member),
         error: member.error(),
         sample: member.sample(),
+        link_health: member.health(),
     });
     Snapshot {
         node: &cluster.first,
@@ -126,10 +133,15 @@ fn text(cluster: &Cluster, members: &Members<'_>) -> String {
     let errors = members
         .iter()
         .filter_map(|(node, member)| Some(format!("{node}: {}", member.error()?)));
+    let bad = table::bad_links(cluster);
+    let bad = bad.map(|(from, to, state)| format!("{}: {from} -> {to}", state.as_str()));
+    let notes = missing.chain(bad).chain(errors);
     let parts = [
-        table::members(cluster, members, usize::MAX),
-        missing.chain(errors).map(|line| visible(&line)).collect(),
-        table::mailboxes(members, usize::MAX),
+        table::members(cluster, members, false).plain(),
+        notes.map(|line| visible(&line)).collect(),
+        table::mailboxes(members)
+            .map(|grid| grid.plain())
+            .unwrap_or_default(),
     ];
     let parts = parts.iter().filter(|lines| !lines.is_empty());
     parts

@@ -2,9 +2,15 @@
 
 use std::cmp::Reverse;
 
-use crate::output::visible;
+use trunkline::health::{LinkState, Links};
+
+use super::grid::{Cell, Grid};
+use super::text::{Tone, bytes, span};
 use crate::top::cluster::{Cluster, Member, State};
-use crate::top::sample::Sample;
+use crate::top::sample::{Sample, Usage};
+
+/// The sign of the matrices for two nodes without a link.
+pub(super) const NOT_CONNECTED: char = '–';
 
 /// The members to show, with their names.
 pub(super) type Members<'a> = [(&'a String, &'a Member)];
@@ -82,39 +88,66 @@ impl Selection {
     }
 }
 
-/// The heading and a line for each member. Names are shortened so that the figures fit into `width`.
-pub(super) fn members(cluster: &Cluster, members: &Members<'_>, width: usize) -> Vec<String> {
-    let heading = [
-        "<NODE", "<STATE", ">LINKS", ">MEMORY", ">RUNQ", ">PROCS", ">MAILBOX", ">UPTIME", ">OTP",
+/// A row for each member. Scripts count the columns in a pipe, so only the screen has HEALTH.
+pub(super) fn members(cluster: &Cluster, members: &Members<'_>, has_health: bool) -> Grid {
+    let mut heading = vec![
+        "*NODE", "<STATE", ">LINKS", ">MEMORY", ">RUNQ", ">PROCS", ">MAILBOX", ">UPTIME", ">OTP",
     ];
+    if has_health {
+        heading.insert(3, "<HEALTH");
+    }
     let rows = members.iter().map(|(name, member)| {
-        let mut row = vec![(*name).clone(), state(member).to_owned()];
-        if let Some(sample) = member.sample() {
-            let links = sample.links.len();
-            let stale = if member.stale_mailboxes.is_some() {
-                "~"
-            } else {
-                ""
-            };
-            row.extend([
-                format!("{links}/{}", links + cluster.missing_links(name).len()),
-                sample.total_memory().map_or_else(|| "?".to_owned(), bytes),
-                sample.run_queue.to_string(),
-                sample.processes.count.to_string(),
-                sample
-                    .fullest_mailbox()
-                    .map_or_else(|| "?".to_owned(), |n| format!("{stale}{n}")),
-                span(sample.uptime_s),
-                sample.otp.clone(),
-            ]);
-        }
+        let tone = tone(member);
+        let mut row = vec![Cell::toned(name, tone), Cell::toned(state(member), tone)];
+        let Some(sample) = member.sample() else {
+            return row;
+        };
+        let (links, missing) = (sample.links.len(), cluster.missing_links(name).len());
+        let tone = Tone::warning_if(missing > 0);
+        row.push(Cell::toned(format!("{links}/{}", links + missing), tone));
+        row.extend(has_health.then(|| health(member.health())));
+        let stale = member.age_of_mailboxes().map_or("", |_| "~");
+        let mailbox = |count| Cell::figure(format!("{stale}{count}"), mailbox_tone(count));
+        row.extend([
+            Cell::known(sample.total_memory().map(bytes)),
+            Cell::figure(sample.run_queue, run_queue_tone(sample)),
+            Cell::figure(sample.processes.count, usage_tone(sample.processes)),
+            sample.fullest_mailbox().map_or_else(Cell::unknown, mailbox),
+            Cell::new(span(sample.uptime_s)),
+            Cell::new(&sample.otp),
+        ]);
         row
     });
-    align(&heading, rows, width)
+    Grid::new(&heading, rows)
 }
 
-/// The ten fullest mailboxes of these members, with a heading. Empty when no message waits.
-pub(super) fn mailboxes(members: &Members<'_>, width: usize) -> Vec<String> {
+/// The sign of a member's worst link, and how many links are in that state unless all are good.
+fn health(links: Option<&Links>) -> Cell {
+    let Some(links) = links else {
+        return Cell::unknown();
+    };
+    let states = || links.values().map(|link| link.state);
+    match states().max() {
+        None => Cell::toned(NOT_CONNECTED, Tone::Unknown),
+        Some(worst @ LinkState::Good) => Cell::toned(worst.sign(), worst.into()),
+        Some(worst) => {
+            let count = states().filter(|state| *state == worst).count();
+            Cell::toned(format!("{} {count}", worst.sign()), worst.into())
+        }
+    }
+}
+
+/// Each direction of a link that a person should look at: from, to and its state.
+pub(super) fn bad_links(cluster: &Cluster) -> impl Iterator<Item = (&str, &str, LinkState)> {
+    let all = cluster.members.iter().flat_map(|(from, member)| {
+        let links = member.health().into_iter().flatten();
+        links.map(move |(to, link)| (from.as_str(), to.as_str(), link.state))
+    });
+    all.filter(|(.., state)| state.is_bad())
+}
+
+/// The ten fullest mailboxes of these members. `None` when no message waits.
+pub(super) fn mailboxes(members: &Members<'_>) -> Option<Grid> {
     let mut all = Vec::new();
     for (node, member) in members {
         let mailboxes = member.sample().and_then(|sample| sample.mailboxes.as_ref());
@@ -126,23 +159,20 @@ pub(super) fn mailboxes(members: &Members<'_>, width: usize) -> Vec<String> {
         );
     }
     if all.is_empty() {
-        return Vec::new();
+        return None;
     }
     all.sort_by_key(|(_, mailbox)| Reverse(mailbox.messages));
     let rows = all.into_iter().take(10).map(|(node, mailbox)| {
         vec![
-            node.clone(),
-            mailbox.messages.to_string(),
-            bytes(mailbox.memory),
-            mailbox.name.as_ref().unwrap_or(&mailbox.pid).clone(),
-            mailbox.function.clone(),
+            Cell::new(node),
+            Cell::figure(mailbox.messages, mailbox_tone(mailbox.messages)),
+            Cell::new(bytes(mailbox.memory)),
+            Cell::new(mailbox.name.as_ref().unwrap_or(&mailbox.pid)),
+            Cell::new(&mailbox.function),
         ]
     });
-    align(
-        &["<NODE", ">MESSAGES", ">MEMORY", "<PROCESS", "<FUNCTION"],
-        rows,
-        width,
-    )
+    let heading = ["*NODE", ">MESSAGES", ">MEMORY", "*PROCESS", "*FUNCTION"];
+    Some(Grid::new(&heading, rows))
 }
 
 pub(super) const fn state(member: &Member) -> &'static str {
@@ -154,75 +184,60 @@ pub(super) const fn state(member: &Member) -> &'static str {
     }
 }
 
-/// Each title of `heading` begins with its alignment. The first column shrinks, down to 20 characters, to fit into `width`.
-fn align(heading: &[&str], rows: impl Iterator<Item = Vec<String>>, width: usize) -> Vec<String> {
-    let mut table: Vec<Vec<String>> =
-        vec![heading.iter().map(|title| title[1..].to_owned()).collect()];
-    table.extend(rows.map(|row| row.iter().map(|cell| visible(cell)).collect()));
-    let widest = |n: usize| {
-        table
-            .iter()
-            .filter_map(|row| Some(row.get(n)?.chars().count()))
-            .max()
-    };
-    let mut widths: Vec<_> = (0..heading.len()).filter_map(widest).collect();
-    let others: usize = widths[1..].iter().map(|width| width + 2).sum();
-    widths[0] = widths[0].min(width.saturating_sub(others).max(20));
-    let line = |row: &Vec<String>| {
-        let cells = row
-            .iter()
-            .zip(&widths)
-            .zip(heading)
-            .map(|((cell, &width), title)| {
-                if title.starts_with('>') {
-                    format!("{cell:>width$}")
-                } else {
-                    format!("{:width$}", shorten(cell, width))
-                }
-            });
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    };
-    table.iter().map(line).collect()
-}
-
-/// Cuts the middle out: node names differ at the start (pods) or at the end (addresses).
-fn shorten(text: &str, width: usize) -> String {
-    let mut chars: Vec<char> = text.chars().collect();
-    if let Some(excess @ 1..) = chars.len().checked_sub(width) {
-        chars.splice(width / 2..=width / 2 + excess, ['…']);
+pub(super) const fn tone(member: &Member) -> Tone {
+    match member.state {
+        State::Unknown => Tone::Unknown,
+        State::Up => Tone::Plain,
+        State::Silent(_) | State::Gone(_) => Tone::Bad,
     }
-    chars.into_iter().collect()
 }
 
-pub(super) fn bytes(count: u64) -> String {
-    let (shift, unit) = match count.checked_ilog2() {
-        Some(30..) => (30, "GiB"),
-        Some(20..) => (20, "MiB"),
-        _ => (10, "KiB"),
-    };
-    format!("{:.1} {unit}", count as f64 / f64::from(1 << shift))
+pub(super) const fn mailbox_tone(messages: u64) -> Tone {
+    match messages {
+        0..1000 => Tone::Plain,
+        1000..100_000 => Tone::Warning,
+        _ => Tone::Bad,
+    }
 }
 
-pub(super) fn span(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds}s"),
-        120..7200 => format!("{}m", seconds / 60),
-        7200..172_800 => format!("{}h", seconds / 3600),
-        _ => format!("{}d", seconds / 86_400),
+pub(super) const fn run_queue_tone(sample: &Sample) -> Tone {
+    Tone::warning_if(sample.run_queue > sample.schedulers.saturating_mul(4))
+}
+
+pub(super) fn usage_tone(usage: Usage) -> Tone {
+    match usage.count.saturating_mul(100).checked_div(usage.limit) {
+        Some(95..) => Tone::Bad,
+        Some(80..) => Tone::Warning,
+        _ => Tone::Plain,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use trunkline::health::LinkHealth;
+
     use super::*;
 
     #[test]
-    fn long_names_shrink_so_that_figures_fit() {
-        let row = vec!["app-01J5KX3W8Q@fdaa:0:1:a7b:1:2".to_owned(), "7".to_owned()];
-        let lines = align(&["<NODE", ">RUNQ"], [row].into_iter(), 26);
-        assert_eq!(
-            lines,
-            ["NODE                  RUNQ", "app-01J5KX…1:a7b:1:2     7"]
-        );
+    fn health_is_the_worst_link_and_never_good_when_unknown() {
+        use LinkState::{Good, Lossy, Stalled, Unknown};
+        let shown = |states: Option<&[LinkState]>| {
+            let link = |(n, &state): (usize, _)| {
+                let link = LinkHealth {
+                    state,
+                    ..LinkHealth::default()
+                };
+                (n.to_string(), link)
+            };
+            let links = states.map(|all| all.iter().enumerate().map(link).collect::<Links>());
+            Grid::new(&["<"], [vec![health(links.as_ref())]])
+                .plain()
+                .remove(1)
+        };
+        assert_eq!(shown(Some(&[Good, Good])), "✓");
+        assert_eq!(shown(Some(&[Good, Unknown])), "○ 1");
+        assert_eq!(shown(Some(&[Stalled, Lossy, Stalled])), "‖ 2");
+        assert_eq!(shown(Some(&[])), "–");
+        assert_eq!(shown(None), "?");
     }
 }

@@ -7,6 +7,7 @@ use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::event::{self, Event};
 use ratatui::crossterm::{execute, terminal};
+use ratatui::style::{Color, Style};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -17,7 +18,7 @@ use crate::top::poll::Poller;
 /// Samples arrive one by one. They are drawn together, this often.
 const FRAME: Duration = Duration::from_millis(250);
 
-pub(super) async fn show(poller: &Poller<'_>, mut view: View) -> io::Result<()> {
+pub(super) async fn show(poller: &Poller<'_>, mut view: View, has_colours: bool) -> io::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let _full_screen = FullScreen::enter()?;
@@ -26,7 +27,21 @@ pub(super) async fn show(poller: &Poller<'_>, mut view: View) -> io::Result<()> 
     std::thread::Builder::new()
         .spawn(move || while sender.blocking_send(event::read()).is_ok() {})?;
     loop {
-        terminal.draw(|frame| draw::screen(frame, &poller.cluster.borrow(), &mut view))?;
+        poller.look_at(view.focus());
+        terminal.draw(|frame| {
+            draw::screen(
+                frame,
+                &poller.cluster.borrow(),
+                &poller.found.borrow(),
+                &mut view,
+            );
+            if !has_colours {
+                let all = frame.area();
+                frame
+                    .buffer_mut()
+                    .set_style(all, Style::new().fg(Color::Reset));
+            }
+        })?;
         let event = tokio::select! {
             Some(event) = events.recv() => event?,
             () = tokio::time::sleep(FRAME) => continue,
@@ -34,7 +49,7 @@ pub(super) async fn show(poller: &Poller<'_>, mut view: View) -> io::Result<()> 
             _ = terminate.recv() => return Ok(()),
         };
         let Event::Key(key) = event else { continue };
-        match view.press(key, &poller.cluster.borrow()) {
+        match view.press(key, &poller.cluster.borrow(), &poller.found.borrow()) {
             Some(Action::Quit) => return Ok(()),
             Some(Action::Scan(node)) => poller.scan_once.borrow_mut().extend([node]),
             None => {}

@@ -1,29 +1,49 @@
 //! What the user has chosen to see, and the keys that change it.
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use ratatui::widgets::ListState;
+use trunkline_etf::Pid;
 
-use super::table::{Members, Selection};
+use super::cursor::Cursor;
+use super::processes::Order;
+use super::table::{Selection, Sort};
 use crate::top::cluster::Cluster;
+use crate::top::focus::{Focus, Found};
 
 const PAGE: i16 = 10;
 
 pub(super) struct View {
     pub(super) selection: Selection,
     pub(super) mode: Mode,
-    pub(super) list: ListState,
-    /// By name, so that the cursor follows its member when the order changes.
-    selected: Option<String>,
+    /// How far the list of keys is scrolled, while it covers the view.
+    pub(super) help: Option<u16>,
+    pub(super) members: Cursor<String>,
+    pub(super) processes: Cursor<Pid>,
+    pub(super) order: Order,
+    /// Whether ETS tables are sorted by size, and not by memory.
+    pub(super) is_by_size: bool,
+    /// `--mailboxes`.
+    wants_mailboxes: bool,
 }
 
 pub(super) enum Mode {
     Members,
     /// The user types the filter.
     Filter,
-    Detail {
+    Member {
         node: String,
+        page: Page,
         scroll: u16,
     },
+}
+
+/// What is shown of one member.
+#[derive(PartialEq)]
+pub(super) enum Page {
+    Detail,
+    Processes,
+    Process(Pid),
+    Tables,
+    Links,
 }
 
 pub(super) enum Action {
@@ -33,65 +53,126 @@ pub(super) enum Action {
 }
 
 impl View {
-    pub(super) fn new(selection: Selection) -> Self {
+    pub(super) fn new(selection: Selection, wants_mailboxes: bool) -> Self {
         Self {
             selection,
             mode: Mode::Members,
-            list: ListState::default(),
-            selected: None,
+            help: None,
+            members: Cursor::new(),
+            processes: Cursor::new(),
+            order: Order::Reductions,
+            is_by_size: false,
+            wants_mailboxes,
         }
     }
 
-    /// The row of the cursor.
-    pub(super) fn cursor(&self, members: &Members<'_>) -> usize {
-        members
-            .iter()
-            .position(|(name, _)| Some(*name) == self.selected.as_ref())
-            .unwrap_or(0)
+    /// What must be read for this view, and the process that is open.
+    pub(super) fn focus(&self) -> (Focus, Option<Pid>) {
+        if let Mode::Member { node, page, .. } = &self.mode {
+            match page {
+                Page::Processes => return (Focus::Processes(node.clone()), None),
+                Page::Process(pid) => return (Focus::Processes(node.clone()), Some(pid.clone())),
+                Page::Tables => return (Focus::Tables(node.clone()), None),
+                Page::Links => return (Focus::Links(node.clone()), None),
+                Page::Detail => {}
+            }
+        }
+        match self.wants_mailboxes || self.selection.sort == Sort::Mailbox {
+            true => (Focus::Mailboxes, None),
+            false => (Focus::Nothing, None),
+        }
     }
 
-    pub(super) fn press(&mut self, key: KeyEvent, cluster: &Cluster) -> Option<Action> {
+    pub(super) fn press(
+        &mut self,
+        key: KeyEvent,
+        cluster: &Cluster,
+        found: &Found,
+    ) -> Option<Action> {
         if key.modifiers.contains(KeyModifiers::CONTROL) {
             return matches!(key.code, KeyCode::Char('c' | 'd')).then_some(Action::Quit);
         }
-        let members = self.selection.of(cluster);
-        let cursor = self.cursor(&members);
-        let name = |row: usize| {
-            members
-                .get(row)
-                .or_else(|| members.last())
-                .map(|(name, _)| (*name).clone())
-        };
-        match (&mut self.mode, key.code) {
-            (Mode::Filter, KeyCode::Char(c)) => self.selection.filter.push(c),
+        match (&mut self.help, &self.mode, key.code) {
+            (_, Mode::Filter, KeyCode::Char(c)) => self.selection.filter.push(c),
+            (.., KeyCode::Char('q')) => return Some(Action::Quit),
+            (Some(_), _, KeyCode::Char('?') | KeyCode::Esc | KeyCode::Enter) => self.help = None,
+            (Some(scroll), _, code) => *scroll = scroll.saturating_add_signed(step(code)?),
+            (.., KeyCode::Char('?')) => self.help = Some(0),
+            (_, Mode::Member { .. }, code) => return self.press_on_member(code, found),
+            (.., code) => return self.press_on_list(code, cluster),
+        }
+        None
+    }
+
+    fn press_on_list(&mut self, code: KeyCode, cluster: &Cluster) -> Option<Action> {
+        let members = self.selection.of(cluster).into_iter();
+        let names: Vec<_> = members.map(|(name, _)| name.clone()).collect();
+        let selected = self.members.item(&names);
+        match (&self.mode, code) {
             (Mode::Filter, KeyCode::Backspace) => drop(self.selection.filter.pop()),
-            (Mode::Filter | Mode::Members, KeyCode::Esc) => {
+            (Mode::Filter, KeyCode::Enter) => self.mode = Mode::Members,
+            (_, KeyCode::Esc) => {
                 self.selection.filter.clear();
                 self.mode = Mode::Members;
             }
-            (Mode::Filter | Mode::Detail { .. }, KeyCode::Enter | KeyCode::Esc) => {
-                self.mode = Mode::Members
-            }
-            (_, KeyCode::Char('q')) => return Some(Action::Quit),
-            (Mode::Detail { node, .. }, KeyCode::Char('m')) => {
-                return Some(Action::Scan(node.clone()));
-            }
-            (Mode::Detail { scroll, .. }, code) => {
-                *scroll = scroll.saturating_add_signed(step(code)?)
-            }
-            (_, KeyCode::Char('m')) => return name(cursor).map(Action::Scan),
+            (_, KeyCode::Char('m')) => return selected.map(Action::Scan),
             (_, KeyCode::Char('/')) => self.mode = Mode::Filter,
             (_, KeyCode::Char('s')) => self.selection.sort = self.selection.sort.next(),
             (_, KeyCode::Char('r')) => self.selection.is_reversed ^= true,
-            (_, KeyCode::Enter) => {
-                self.mode = Mode::Detail {
-                    node: name(cursor)?,
-                    scroll: 0,
+            _ => match step(code) {
+                Some(rows) => self.members.step(&names, rows),
+                None => {
+                    let (node, page) = (selected?, Page::of(code)?);
+                    self.mode = Mode::Member {
+                        node,
+                        page,
+                        scroll: 0,
+                    };
+                    self.processes = Cursor::new();
                 }
-            }
-            (_, code) => self.selected = name(cursor.saturating_add_signed(step(code)?.into())),
+            },
         }
         None
+    }
+
+    fn press_on_member(&mut self, code: KeyCode, found: &Found) -> Option<Action> {
+        let Mode::Member { node, page, scroll } = &mut self.mode else {
+            return None;
+        };
+        let pids = found
+            .scan
+            .as_ref()
+            .map(|scan| self.order.pids(scan))
+            .unwrap_or_default();
+        match (&*page, code, step(code)) {
+            (Page::Processes, _, Some(rows)) => self.processes.step(&pids, rows),
+            (.., Some(rows)) => *scroll = scroll.saturating_add_signed(rows),
+            (Page::Processes, KeyCode::Enter, _) => {
+                (*page, *scroll) = (Page::Process(self.processes.item(&pids)?), 0);
+            }
+            (Page::Processes, KeyCode::Char('s'), _) => {
+                (self.order, self.processes) = (self.order.next(), Cursor::new());
+            }
+            (Page::Process(_), KeyCode::Enter | KeyCode::Esc, _) => *page = Page::Processes,
+            (Page::Tables, KeyCode::Char('s'), _) => self.is_by_size ^= true,
+            (Page::Detail, KeyCode::Char('m'), _) => return Some(Action::Scan(node.clone())),
+            (Page::Detail, KeyCode::Enter, _) | (_, KeyCode::Esc, _) => self.mode = Mode::Members,
+            _ => (*page, *scroll) = (Page::of(code)?, 0),
+        }
+        None
+    }
+}
+
+impl Page {
+    /// The page that a key opens.
+    const fn of(code: KeyCode) -> Option<Self> {
+        match code {
+            KeyCode::Enter => Some(Self::Detail),
+            KeyCode::Char('p') => Some(Self::Processes),
+            KeyCode::Char('e') => Some(Self::Tables),
+            KeyCode::Char('l') => Some(Self::Links),
+            _ => None,
+        }
     }
 }
 

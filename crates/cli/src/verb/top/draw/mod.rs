@@ -1,0 +1,176 @@
+//! Draws the screen: the summary, the view that is open, and its keys.
+
+use ratatui::Frame;
+use ratatui::layout::Constraint::{Fill, Length};
+use ratatui::layout::{Layout, Rect};
+use ratatui::style::Stylize as _;
+use ratatui::text::Line;
+use ratatui::widgets::Paragraph;
+use trunkline::health::LinkState;
+
+use super::text::{Lines, Tone, height, line, rule, span};
+use super::view::{Mode, Page, View};
+use super::{ets, keys, links, members, processes, table};
+use crate::top::cluster::{Cluster, Member};
+use crate::top::focus::Found;
+
+pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, view: &mut View) {
+    let [top, body, bottom] = Layout::vertical([Length(2), Fill(1), Length(1)]).areas(frame.area());
+    frame.render_widget(Paragraph::new(summary(cluster)), top);
+    frame.render_widget(line(&keys::hints(view)).reversed(), bottom);
+    if let Some(scroll) = &mut view.help {
+        return scrolled(frame, body, keys::help(body.width), scroll);
+    }
+    let Mode::Member { node, page, scroll } = &mut view.mode else {
+        return members::overview(frame, body, cluster, view);
+    };
+    let width = body.width;
+    // The title, and what is wrong with the figures below it.
+    let head = |title: String| {
+        [rule(&title, width)]
+            .into_iter()
+            .chain(trouble(cluster, node, found))
+            .collect::<Lines>()
+    };
+    let waiting = || Tone::Unknown.line("not read yet");
+    let age = found
+        .at
+        .map(|at| span(at.elapsed().as_secs()))
+        .unwrap_or_default();
+    let (mut head, rows) = match page {
+        Page::Detail => (Vec::new(), members::detail(cluster, node, width)),
+        Page::Links => {
+            let mut head = head(format!("Links of {node}"));
+            let mut rows = links::lines(cluster, node, width).into_iter();
+            head.extend(rows.next());
+            (
+                head,
+                rows.chain([Line::default(), links::legend()]).collect(),
+            )
+        }
+        Page::Tables => {
+            let order = if view.is_by_size { "size" } else { "memory" };
+            let mut head = head(format!("ETS tables of {node} by {order}"));
+            let Some(tables) = &found.tables else {
+                return scrolled(frame, body, [head, vec![waiting()]].concat(), scroll);
+            };
+            let mut rows = ets::lines(tables, view.is_by_size, width);
+            head.extend([
+                line(&format!("{} tables · read {age} ago", tables.count)),
+                rows.remove(0),
+            ]);
+            (head, rows)
+        }
+        Page::Process(pid) => {
+            let mut head = head(format!("A process of {node}"));
+            let detail = found.detail.as_ref().filter(|it| it.name.pid == *pid);
+            let mut rows = detail
+                .map(|it| processes::detail(it, width))
+                .unwrap_or_default();
+            if found.ended.as_ref() == Some(pid) {
+                head.push(Tone::Bad.line("the process has ended"));
+                rows = dimmed(rows);
+            } else if detail.is_none() {
+                head.push(waiting());
+            }
+            (head, rows)
+        }
+        Page::Processes => {
+            let mut head = head(format!("Processes of {node} by {}", view.order.label()));
+            let Some(scan) = &found.scan else {
+                return scrolled(frame, body, [head, vec![waiting()]].concat(), scroll);
+            };
+            let rates = match scan.span_ms {
+                Some(millis) => format!("rates over {}", span(millis / 1000)),
+                None => "rates come with the next scan".to_owned(),
+            };
+            let mut rows = processes::lines(scan, view.order, width);
+            head.extend([
+                line(&format!(
+                    "{} processes · scanned {age} ago · {rates}",
+                    scan.count
+                )),
+                processes::schedulers(scan),
+                rows.remove(0),
+            ]);
+            (head, rows)
+        }
+    };
+    // A low window keeps half of its height for the rows, and the heading of their columns above them.
+    let room = usize::from(body.height.div_ceil(2)).max(2);
+    if head.len() > room {
+        head.drain(room - 1..head.len() - 1);
+    }
+    let [above, below] = Layout::vertical([Length(height(head.len())), Fill(1)]).areas(body);
+    frame.render_widget(Paragraph::new(head), above);
+    let is_stale = *page != Page::Detail && trouble(cluster, node, found).is_some();
+    let rows = if is_stale { dimmed(rows) } else { rows };
+    match (page, &found.scan) {
+        (Page::Processes, Some(scan)) => {
+            view.processes
+                .draw(frame, below, &view.order.pids(scan), rows)
+        }
+        _ => scrolled(frame, below, rows, scroll),
+    }
+}
+
+fn summary(cluster: &Cluster) -> Lines {
+    let first = &cluster.first;
+    if let Some(why) = cluster.members.get(first).and_then(Member::error) {
+        return vec![
+            Tone::Bad.line(&format!("reconnecting to {first}")),
+            line(why).red(),
+        ];
+    }
+    let up = cluster.members.values().filter_map(Member::sample).count();
+    let all = cluster.members.len();
+    let links = match cluster.missing_pairs().len() {
+        0 => Tone::Plain.span("no link missing"),
+        1 => Tone::Warning.span("1 link missing"),
+        count => Tone::Warning.span(&format!("{count} links missing")),
+    };
+    let up = Tone::warning_if(up < all).span(&format!("{up} of {all} members up"));
+    let through = Tone::Plain.span(&format!(" · through {first}"));
+    let mut lines = vec![Line::from(vec![up, " · ".into(), links, through]).bold()];
+    lines.extend(worst_link(table::bad_links(cluster).collect()));
+    lines
+}
+
+fn worst_link(bad: Vec<(&str, &str, LinkState)>) -> Option<Line<'static>> {
+    let (from, to, state) = bad.iter().max_by_key(|(.., state)| *state)?;
+    let mut text = format!("{} {}: {from} -> {to}", state.sign(), state.as_str());
+    if bad.len() > 1 {
+        text.push_str(&format!(", and {} more", bad.len() - 1));
+    }
+    Some(Tone::from(*state).line(&text))
+}
+
+/// Why what is shown about `node` is old or absent.
+fn trouble(cluster: &Cluster, node: &str, found: &Found) -> Option<Line<'static>> {
+    let text = match cluster.members.get(node) {
+        None => "the member is gone".to_owned(),
+        Some(member) if member.sample().is_some() => {
+            format!("the last reading failed: {}", found.error.as_ref()?)
+        }
+        Some(member) => {
+            let why = member
+                .error()
+                .map(|why| format!(": {why}"))
+                .unwrap_or_default();
+            format!("the member is {}{why}", table::state(member))
+        }
+    };
+    Some(Tone::Bad.line(&text))
+}
+
+fn dimmed(lines: Lines) -> Lines {
+    lines.into_iter().map(|line| line.dim()).collect()
+}
+
+fn scrolled(frame: &mut Frame<'_>, area: Rect, lines: Lines, scroll: &mut u16) {
+    *scroll = (*scroll).min(height(lines.len()).saturating_sub(area.height));
+    frame.render_widget(Paragraph::new(lines).scroll((*scroll, 0)), area);
+}
+
+#[cfg(test)]
+mod tests;
