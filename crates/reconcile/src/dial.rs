@@ -86,20 +86,29 @@ impl Engine {
         let (named, reason) = self
             .published(name)
             .unwrap_or_else(|| (name.clone(), reason));
-        // A configuration with short waits gets its report sooner.
-        let eight_waits = self.config.backoff_max.saturating_mul(8);
-        let report_at = self.after(REPORTED_AFTER.min(eight_waits));
+        let is_replaced = |peer: &Peer| peer.ever || peer.late;
+        let replaced = self.peers.get(name).is_some_and(is_replaced);
+        let passes = !reason.is_lasting() && reason != Reason::Left;
+        let early = replaced && passes && self.deployment_has_time(name);
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
-        let replaced = (peer.ever || peer.late) && !reason.is_lasting() && reason != Reason::Left;
-        let early = replaced && self.now < *peer.report_at.get_or_insert(report_at);
         if early || unlisted || peer.said == Some(reason.code()) {
             return;
         }
         peer.said = Some(reason.code());
         let peer = named;
         self.say(Event::CannotConnect { peer, reason });
+    }
+
+    /// Whether it is too early to report a failure that a deployment can cause. The time begins at
+    /// the first call.
+    pub(crate) fn deployment_has_time(&mut self, name: &NodeName) -> bool {
+        // A configuration with short waits gets its report sooner.
+        let eight_waits = self.config.backoff_max.saturating_mul(8);
+        let report_at = self.after(REPORTED_AFTER.min(eight_waits));
+        let peer = self.peers.get_mut(name);
+        peer.is_some_and(|peer| self.now < *peer.report_at.get_or_insert(report_at))
     }
 
     /// Queues a peer if it is wanted and no attempt runs or is planned. Takes it out of the queue

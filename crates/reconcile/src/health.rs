@@ -53,7 +53,7 @@ impl Engine {
 
     /// Reports once that the peer fails, and once that it passes again. A peer that is away or
     /// unlisted causes no report: failed attempts to connect say more about the first, and the
-    /// second is about to stop.
+    /// second is about to stop. A peer that a deployment has just added gets time to start.
     fn say_health(
         &mut self,
         topology: &TopologyId,
@@ -63,7 +63,9 @@ impl Engine {
     ) {
         let known = self.health_of(topology, peer);
         let stays = self.links.contains_key(name) && !self.is_unlisted(name);
-        let matters = stays || !self.is_beyond_gate(name);
+        let is_new = self.peers.get(name).is_some_and(|it| it.late && !it.ever);
+        let starts = is_new && verdict.is_err() && self.deployment_has_time(name);
+        let matters = stays || !self.is_beyond_gate(name) && !starts;
         let (id, listed) = (topology.clone(), peer.clone());
         let event = match (known.verdict, verdict) {
             (Verdict::Failing, Err(why)) if matters && !known.said => Event::Unhealthy {

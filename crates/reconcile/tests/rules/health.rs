@@ -90,3 +90,17 @@ fn peer_that_dies_fails_no_health_check_in_the_log() {
     assert_eq!(world.count(|e| matches!(e, Event::Lost { .. })), 1);
     assert_eq!(world.count(|e| matches!(e, Event::Unhealthy { .. })), 0);
 }
+
+#[test]
+fn peer_that_is_added_later_has_40_seconds_to_pass_its_check() {
+    let mut world = checked(1, 1);
+    world.healthy.extend([node(2), node(3)]);
+    world.run(60);
+    world.list("api", 1..=4);
+    let reports = |world: &World| world.count(|e| matches!(e, Event::Unhealthy { .. }));
+    world.run(35);
+    assert_eq!(world.state(4), Some(PeerState::Checking));
+    assert_eq!(reports(&world), 0);
+    world.run(20);
+    assert_eq!(reports(&world), 1);
+}
