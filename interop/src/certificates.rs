@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 
 use anyhow::Result;
 use rcgen::{
@@ -43,22 +44,22 @@ impl Certificates {
 
     /// A certificate for the host.
     pub fn issue(&self, name: &str, host: &str) -> Result<()> {
-        self.sign(name, names(host)?, NEVER)
+        self.issue_until(name, host, date_time_ymd(NEVER, 1, 1).into())
     }
 
     /// A certificate that expired long ago.
     pub fn issue_expired(&self, name: &str, host: &str) -> Result<()> {
-        self.sign(name, names(host)?, 2020)
+        self.issue_until(name, host, date_time_ymd(2020, 1, 1).into())
     }
 
-    /// A certificate with these alternative names that expires at the start of the year `until`.
-    fn sign(&self, name: &str, names: Vec<SanType>, until: i32) -> Result<()> {
+    /// A certificate for the host that expires at `until`. It replaces an earlier one of that name.
+    pub fn issue_until(&self, name: &str, host: &str, until: SystemTime) -> Result<()> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "a node");
-        params.subject_alt_names = names;
+        params.subject_alt_names = names(host)?;
         params.not_before = date_time_ymd(2000, 1, 1);
-        params.not_after = date_time_ymd(until, 1, 1);
+        params.not_after = until.into();
         let leaf = params.signed_by(&key, &self.issuer)?;
         std::fs::write(self.path(&format!("{name}.pem")), leaf.pem())?;
         std::fs::write(self.path(&format!("{name}.key")), key.serialize_pem())?;

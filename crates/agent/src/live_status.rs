@@ -12,7 +12,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
-use crate::health::{Alarms, Health, LatestLinks, Silence};
+use crate::health::{Alarms, CertificateEnds, Health, LatestLinks, Silence};
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -36,6 +36,7 @@ pub(crate) struct LiveStatus {
     pub(crate) alarms: Alarms,
     pub(crate) silence: Silence,
     pub(crate) latest_links: LatestLinks,
+    pub(crate) certificates: watch::Sender<Option<CertificateEnds>>,
     pub(crate) started: Instant,
     /// Whether the first round of connects has ended.
     pub(crate) first_round: watch::Sender<bool>,
@@ -164,6 +165,7 @@ impl View for LiveStatus {
         Some(Health {
             alarms: self.alarms.active(),
             silent_ms,
+            certificates: self.certificates.borrow().clone(),
             links: links.unwrap_or_default(),
             draining: (self.cluster.draining().iter().map(ToString::to_string)).collect(),
             ..Health::default()

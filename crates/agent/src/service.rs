@@ -113,7 +113,7 @@ impl Agent {
             connect_timeout: config.engine.connect_timeout,
             max_connects: config.engine.max_connects,
             resolver: Arc::new(HostResolver::default().here(identity.node.host())),
-            tls,
+            tls: tls.clone(),
             ..AttachConfig::new(identity.node.clone(), cookie.current())
         };
         let strategies = strategies(&topologies);
@@ -140,6 +140,7 @@ impl Agent {
             alarms: Alarms::new(identity.node.to_string(), cluster.clone()),
             silence: Silence::default(),
             latest_links: LatestLinks::default(),
+            certificates: watch::Sender::new(None),
             started: Instant::now(),
             first_round: watch::Sender::new(false),
         });
@@ -166,7 +167,7 @@ impl Agent {
         );
         let reloader = Arc::new(reloader);
         crate::hooks::start(&status, &reloader.hooks(), &mut servers, &stop);
-        health::start(&status, &node, &mut servers, &stop);
+        health::start(&status, &node, &identity.node, tls, &mut servers, &stop);
         // The page and the hooks have subscribed.
         drop(paused);
         let orders = reload::route(Arc::clone(&reloader));

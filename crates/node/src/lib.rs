@@ -117,4 +117,6 @@ pub use signals::AliasMode;
 pub use start::StartError;
 pub use system::Exception;
 pub use target::Target;
+#[doc(hidden)]
+pub use trunkline_tls::chain;
 pub use trunkline_tls::{Tls, TlsBuilder, TlsError};

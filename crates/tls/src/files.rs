@@ -18,7 +18,7 @@ use crate::names::issuer_and_subject;
 const MAX_FILE: u64 = 4 << 20;
 
 /// Certificates in the chain that this node shows.
-const MAX_CHAIN: usize = 10;
+pub(crate) const MAX_CHAIN: usize = 10;
 
 /// The whole file, of at most `max` bytes.
 pub(crate) fn read(path: &Path, max: u64) -> Result<Zeroizing<Vec<u8>>, TlsError> {
@@ -33,7 +33,7 @@ pub(crate) fn read(path: &Path, max: u64) -> Result<Zeroizing<Vec<u8>>, TlsError
 }
 
 /// Every certificate in a file, at least one.
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let pem = read(path, MAX_FILE)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
     let found = found.map_err(|why| TlsError::new(path, why.to_string()))?;

@@ -4,6 +4,8 @@
 //! with it, which the caller carries out over a socket; [`explain`] names the reason when that fails. Ciphers, versions and
 //! the check of host names are OTP's: see `docs/guides/tls.md`.
 
+#[doc(hidden)]
+pub mod chain;
 mod config;
 mod fault;
 mod files;

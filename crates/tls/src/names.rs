@@ -32,12 +32,8 @@ impl Names {
             self_issued: issuer == subject,
             ..Self::default()
         };
-        let extensions = rest.find(|(tag, _)| *tag == EXTENSIONS);
-        for (_, extension) in extensions.into_iter().flat_map(|(_, all)| Der(all).parts()) {
-            let fields: Vec<_> = Der(extension).collect();
-            if let [(_, ALTERNATIVE_NAMES), .., (_, value)] = fields.as_slice() {
-                Der(value).parts().for_each(|name| names.add(name));
-            }
+        for value in extensions(rest, ALTERNATIVE_NAMES) {
+            value.parts().for_each(|name| names.add(name));
         }
         Some(names)
     }
@@ -79,6 +75,11 @@ impl Names {
         self.not_after.as_deref()
     }
 
+    /// Empty when there is none.
+    pub(crate) fn common_name(&self) -> &str {
+        self.common.first().map_or("", String::as_str)
+    }
+
     /// All names, for people.
     #[must_use]
     pub fn shown(&self) -> String {
@@ -99,6 +100,25 @@ impl Names {
 pub(crate) fn issuer_and_subject(certificate: &[u8]) -> Option<(&[u8], &[u8])> {
     let ([issuer, _, subject], _) = parts(certificate)?;
     Some((issuer, subject))
+}
+
+/// The identifiers of the issuer's key and of the subject's, see RFC 5280 section 4.2.1.
+pub(crate) fn key_ids(certificate: &[u8]) -> (Option<&[u8]>, Option<&[u8]>) {
+    let value = |id| extensions(parts(certificate)?.1, id).next();
+    let issuer = value(AUTHORITY_KEY).and_then(|it| it.parts().find(|(tag, _)| *tag == KEY_ID));
+    let subject = value(SUBJECT_KEY).and_then(|mut it| it.next());
+    (issuer.map(|(_, id)| id), subject.map(|(_, id)| id))
+}
+
+/// The values of the extensions with this identifier, in the fields after the subject.
+fn extensions<'a>(mut fields: Der<'a>, id: &'static [u8]) -> impl Iterator<Item = Der<'a>> {
+    let all = fields.find(|(tag, _)| *tag == EXTENSIONS);
+    let all = all.into_iter().flat_map(|(_, all)| Der(all).parts());
+    all.filter_map(move |(_, extension)| {
+        let mut fields = Der(extension);
+        let is_wanted = fields.next()?.1 == id;
+        is_wanted.then_some(Der(fields.last()?.1))
+    })
 }
 
 /// The encoded issuer, validity and subject, and the fields after the subject.
@@ -172,10 +192,15 @@ fn common_name_is(name: &str, host: &str) -> bool {
 /// Tags of DER, see RFC 5280.
 const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
+const KEY_ID: u8 = 0x80;
 const DNS_NAME: u8 = 0x82;
 const ADDRESS: u8 = 0x87;
 /// 2.5.4.3
 const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
+/// 2.5.29.14
+const SUBJECT_KEY: &[u8] = &[0x55, 0x1d, 0x0e];
+/// 2.5.29.35
+const AUTHORITY_KEY: &[u8] = &[0x55, 0x1d, 0x23];
 /// 2.5.29.17
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod attached;
+mod certificates_and_mnesia;
 mod crowd_of_dead;
 mod dead_hosts;
 mod exec_names;

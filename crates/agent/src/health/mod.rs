@@ -2,7 +2,10 @@
 
 mod alarms;
 mod bad_links;
+pub mod certificates;
 pub mod figures;
+pub mod mnesia;
+mod questions;
 mod readings;
 mod silence;
 mod status;
@@ -14,11 +17,13 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use trunkline_node::Tls;
+use trunkline_proto::NodeName;
 
 pub(crate) use self::alarms::{Alarms, CODES, NODE_SILENT};
 pub(crate) use self::readings::LatestLinks;
 pub(crate) use self::silence::Silence;
-pub use self::status::{ActiveAlarm, Health, Loss};
+pub use self::status::{ActiveAlarm, CertificateEnds, Health, Loss};
 use crate::live_status::LiveStatus;
 use crate::own_node::OwnNode;
 
@@ -30,6 +35,8 @@ const UNTIL_ANSWERED: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) fn start(
     status: &Arc<LiveStatus>,
     node: &OwnNode,
+    name: &NodeName,
+    tls: Option<Tls>,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) {
@@ -40,5 +47,9 @@ pub(crate) fn start(
     // A member runs in this process, so it can't be silent while the agent runs.
     if let OwnNode::Attached(_) = node {
         spawn(silence::watch(Arc::clone(status), node.sampler()).boxed());
+        spawn(mnesia::watch(Arc::clone(status), node.sampler(), name.clone()).boxed());
+    }
+    if let Some(tls) = tls {
+        spawn(certificates::watch(Arc::clone(status), node.sampler(), name.clone(), tls).boxed());
     }
 }

@@ -20,6 +20,20 @@ pub struct Health {
     pub draining: BTreeSet<String>,
     /// The last loss of the link to each peer.
     pub last_losses: BTreeMap<String, Loss>,
+    /// When the certificates end. Null without TLS.
+    pub certificates: Option<CertificateEnds>,
+}
+
+/// The earliest ends in the chains of certificates, in seconds since 1970. Null is unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CertificateEnds {
+    /// Of the node and of the agent's files.
+    pub own_end_s: Option<u64>,
+    /// Of all peers.
+    pub peers_end_s: Option<u64>,
+    /// The nodes that have not told.
+    pub unknown: BTreeSet<String>,
 }
 
 /// Something that needs a person.

@@ -3,6 +3,7 @@
 //! Labels hold names from the configuration and no names of peers, so that the number of series is bounded.
 
 mod alarms;
+mod certificates;
 mod links;
 mod planned;
 mod process;
@@ -58,6 +59,7 @@ impl Collector for Page {
         let mut lines = Lines(encoder);
         self.agent(&mut lines)?;
         alarms::encode(&self.health, &mut lines)?;
+        certificates::encode(&self.health, &mut lines)?;
         self.peers(&mut lines)?;
         self.sources(&mut lines)?;
         match &self.process {

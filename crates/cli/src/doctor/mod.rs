@@ -2,6 +2,7 @@
 
 pub(crate) mod checks;
 mod cluster;
+mod each_member;
 mod facts;
 pub(crate) mod finding;
 mod local_nodes;
@@ -54,6 +55,10 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
         Subject::Cluster,
         checks::of_cluster(&cluster, targets.is_one_cluster),
     );
+    let mnesia = checks::mnesia::check(&cluster, &routes.sessions);
+    let certificates = checks::certificates::check(&cluster, &routes.sessions);
+    let (mnesia, certificates) = tokio::join!(mnesia, certificates);
+    report.add(Subject::Cluster, mnesia.into_iter().chain(certificates));
     report.add(Subject::Host, targets.findings);
     report.add(Subject::Host, [platform::check(&cx.env, &agents)]);
     report.add(Subject::Sources, sources.findings);

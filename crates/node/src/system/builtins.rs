@@ -1,9 +1,11 @@
-//! The built-in functions. They only read the node's state.
+//! The built-in functions. They only read the node's state and its certificates.
 
 use std::collections::BTreeSet;
 use std::slice;
 
 use trunkline_etf::{Term, term};
+use trunkline_tls::Tls;
+use trunkline_tls::chain::Held;
 
 use super::apply::Call;
 use super::exports::{Exception, Outcome};
@@ -36,6 +38,10 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
             _ => Term::float(settings.tick_time.as_secs_f64()),
         },
         (["trunkline", "follows_tick_time"], []) => Some(settings.follow_tick_time.into()),
+        (["trunkline", "certificates"], []) => {
+            let held = settings.route.tls.as_ref().and_then(Tls::held);
+            held.map(|held| Held::to_term(&held))
+        }
         (["init", function], args) => return init::answer(function, args).ok_or(undef),
         _ => return Err(undef),
     };

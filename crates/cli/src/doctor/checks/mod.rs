@@ -1,5 +1,6 @@
 //! The checks, one in each file.
 
+pub(super) mod certificates;
 mod clock;
 pub(super) mod cookie;
 pub(super) mod epmd;
@@ -8,6 +9,7 @@ pub(super) mod family;
 mod global;
 pub(super) mod handshake;
 mod members;
+pub(super) mod mnesia;
 pub(super) mod name;
 mod paths;
 pub(super) mod platform;

@@ -1,7 +1,8 @@
 //! The names and the expiry of the certificates on both ends.
 
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
+use trunkline_agent::health::certificates::SOON;
 use trunkline_node::Target;
 use trunkline_node::probe::{Names, ProbeConfig, certificate};
 use trunkline_proto::Reason;
@@ -9,9 +10,6 @@ use trunkline_proto::Reason;
 use crate::doctor::finding::{Check, Finding};
 
 pub(crate) const TLS: Check = Check("tls");
-
-/// A certificate that expires within 14 days gets a warning.
-const SOON: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
 pub(crate) async fn check(config: &ProbeConfig, target: &Target) -> Result<Vec<Finding>, Reason> {
     let Some(tls) = &config.tls else {

@@ -1,0 +1,260 @@
+//! Keeps the ends of the own and the peers' certificates known, and raises the alarm.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use trunkline::attached::Sampler;
+use trunkline_node::Tls;
+use trunkline_node::chain::Held;
+use trunkline_proto::NodeName;
+
+use super::{Earliest, expiring, is_soon, read, time};
+use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
+use crate::health::{ActiveAlarm, CertificateEnds};
+use crate::live_status::LiveStatus;
+
+const ROUND: Duration = Duration::from_secs(5);
+
+/// How often the own node is asked while nothing is wrong, and how often a peer.
+const OWN_EVERY: Duration = Duration::from_secs(60);
+const PEER_EVERY: Duration = Duration::from_secs(60 * 60);
+
+/// A node whose certificate ends soon is asked again after this time for each member. So it gets one question in this
+/// time from all agents together, however large the cluster is.
+const FOR_EACH_MEMBER: Duration = Duration::from_secs(3);
+
+/// The alarm of a node outlasts its restart.
+const KEPT: Duration = Duration::from_secs(10 * 60);
+
+/// Runs until it is dropped.
+pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeName, tls: Tls) {
+    let mut known = Known::new(own);
+    loop {
+        // While a file is being replaced, the previous answer stays.
+        if let Some(held) = tls.held() {
+            known.files = Held::earliest(&held);
+        }
+        let questions = Questions::new(&status, &sampler);
+        let ages = questions.links().map(|(peer, link)| {
+            let age = link.age_ms.map(Duration::from_millis);
+            (peer, age)
+        });
+        known.update(ages.collect());
+        let mut due = known.due(SystemTime::now());
+        due.retain(|node| questions.may_ask(node));
+        let asked = due.iter().take(AT_ONCE);
+        let answers = asked.map(|node| questions.ask(node, |route| read(route).boxed()));
+        for (node, answer) in due.iter().zip(join_all(answers).await) {
+            known.learn(node, answer);
+        }
+        let alarms = known.alarms(SystemTime::now());
+        status.certificates.send_replace(Some(known.summary()));
+        status.alarms.set("certificate_expires", alarms);
+        sleep(ROUND).await;
+    }
+}
+
+struct Known {
+    own: NodeName,
+    /// Of the agent's files, which may differ from those of its node.
+    files: Option<Earliest>,
+    /// The own node and its peers.
+    nodes: BTreeMap<NodeName, Entry>,
+}
+
+struct Entry {
+    end: Option<Earliest>,
+    /// When it was last asked, and whether it answered.
+    asked: Option<(Instant, bool)>,
+    /// Since when it can't be reached.
+    gone: Option<Instant>,
+}
+
+impl Known {
+    const fn new(own: NodeName) -> Self {
+        Self {
+            own,
+            files: None,
+            nodes: BTreeMap::new(),
+        }
+    }
+
+    /// Takes the connected peers, each with the age of its link.
+    fn update(&mut self, mut links: BTreeMap<NodeName, Option<Duration>>) {
+        links.insert(self.own.clone(), None);
+        self.nodes.retain(|node, entry| {
+            links.contains_key(node) || entry.gone.get_or_insert_with(Instant::now).elapsed() < KEPT
+        });
+        for (node, age) in links {
+            let entry = self.nodes.entry(node).or_insert(Entry {
+                end: None,
+                asked: None,
+                gone: None,
+            });
+            // A new link may lead to a new run of the node, with other files.
+            let was_gone = entry.gone.take().is_some();
+            (entry.asked).take_if(|(asked, _)| age.map_or(was_gone, |age| age < asked.elapsed()));
+        }
+    }
+
+    /// The nodes to ask now, those that have waited longest first.
+    fn due(&self, now: SystemTime) -> Vec<NodeName> {
+        let members = u32::try_from(self.nodes.len()).unwrap_or(u32::MAX);
+        let is_due = |(node, entry): &(&NodeName, &Entry)| {
+            let Some((asked, answered)) = entry.asked else {
+                return entry.gone.is_none();
+            };
+            let ends_soon = entry.end.as_ref().is_some_and(|end| is_soon(end, now));
+            let pause = match (**node == self.own, ends_soon) {
+                _ if !answered => AFTER_SILENCE.max(FOR_EACH_MEMBER * members),
+                (true, true) => ROUND,
+                (true, false) => OWN_EVERY,
+                (false, true) => FOR_EACH_MEMBER * members,
+                (false, false) => PEER_EVERY,
+            };
+            entry.gone.is_none() && asked.elapsed() >= pause
+        };
+        let mut due: Vec<_> = self.nodes.iter().filter(is_due).collect();
+        due.sort_by_key(|(_, entry)| entry.asked);
+        due.into_iter().map(|(node, _)| node.clone()).collect()
+    }
+
+    fn learn(&mut self, node: &NodeName, answer: Answer<Earliest>) {
+        let Some(entry) = self.nodes.get_mut(node) else {
+            return;
+        };
+        match answer {
+            Answer::Given(end) => {
+                entry.asked = Some((Instant::now(), true));
+                entry.end = Some(end);
+            }
+            // A node that never told is of an older version. One that did may be replacing its files.
+            Answer::Unable => entry.asked = Some((Instant::now(), entry.end.is_none())),
+            Answer::Silence => entry.asked = Some((Instant::now(), false)),
+            // Once the node has been away as long as a peer may, only the files count.
+            Answer::NotConnected => {
+                if entry.asked.is_some_and(|(at, _)| at.elapsed() > KEPT) {
+                    entry.end = None;
+                }
+            }
+        }
+    }
+
+    fn own_end(&self) -> Option<&Earliest> {
+        let of_node = self.nodes.get(&self.own).and_then(|own| own.end.as_ref());
+        let both = of_node.into_iter().chain(&self.files);
+        both.min_by_key(|end| &end.not_after)
+    }
+
+    fn peer_ends(&self) -> impl Iterator<Item = (&NodeName, &Earliest)> {
+        let peers = self.nodes.iter().filter(|(node, _)| **node != self.own);
+        peers.filter_map(|(node, entry)| Some((node, entry.end.as_ref()?)))
+    }
+
+    fn alarms(&self, now: SystemTime) -> Vec<ActiveAlarm> {
+        let own = self.own_end().map(|end| (&self.own, end));
+        let found = expiring(own.into_iter().chain(self.peer_ends()), now);
+        let alarms = found.into_iter().map(|one| ActiveAlarm {
+            peer: (one.nodes.first())
+                .filter(|first| ***first != self.own)
+                .map(ToString::to_string),
+            text: one.text,
+            cure: one.cure.to_owned(),
+            ..ActiveAlarm::default()
+        });
+        alarms.collect()
+    }
+
+    fn summary(&self) -> CertificateEnds {
+        let seconds = |end| Some(time(end).duration_since(UNIX_EPOCH).ok()?.as_secs());
+        let unknown = self.nodes.iter();
+        let unknown = unknown.filter(|(_, entry)| entry.end.is_none() && entry.gone.is_none());
+        CertificateEnds {
+            own_end_s: self.own_end().and_then(seconds),
+            peers_end_s: self.peer_ends().filter_map(|(_, end)| seconds(end)).min(),
+            unknown: unknown.map(|(node, _)| node.to_string()).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::super::tests::end;
+    use super::*;
+
+    fn name(n: usize) -> NodeName {
+        format!("n{n}@h").parse().unwrap()
+    }
+
+    fn now() -> SystemTime {
+        humantime::parse_rfc3339("2030-01-01T00:00:00Z").unwrap()
+    }
+
+    fn links(peers: usize) -> BTreeMap<NodeName, Option<Duration>> {
+        (1..=peers).map(|n| (name(n), None)).collect()
+    }
+
+    fn alarms(known: &Known) -> Vec<Option<String>> {
+        let alarms = known.alarms(now()).into_iter();
+        alarms.map(|alarm| alarm.peer).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn alarm_of_a_peer_outlasts_silence_and_a_restart_and_ends_with_the_renewal() {
+        let (mut known, peer) = (Known::new(name(0)), name(1));
+        let raised = [Some(peer.to_string())];
+        known.update(links(1));
+        assert_eq!(known.summary().unknown.len(), 2);
+        known.learn(&name(0), Answer::Given(end("2031-01-01", None, 0)));
+        known.learn(&peer, Answer::Given(end("2030-01-02", None, 1)));
+        assert_eq!(alarms(&known), raised);
+        assert_eq!(known.summary().peers_end_s, Some(1_893_542_400));
+        for answer in [Answer::Unable, Answer::NotConnected, Answer::Silence] {
+            known.learn(&peer, answer);
+            assert_eq!(alarms(&known), raised);
+        }
+        advance(AFTER_SILENCE / 2).await;
+        assert_eq!(known.due(now()), []);
+        known.update(links(0));
+        assert_eq!(alarms(&known), raised);
+        known.update(links(1));
+        assert_eq!(known.due(now()), [name(1)]);
+        known.learn(&peer, Answer::Given(end("2031-01-01", None, 2)));
+        assert_eq!(alarms(&known), []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn peer_that_stays_away_is_forgotten_and_the_own_files_need_no_node() {
+        let mut known = Known::new(name(0));
+        known.files = Some(end("2029-01-01", None, 0));
+        known.update(links(1));
+        known.learn(&name(1), Answer::Given(end("2030-01-02", None, 1)));
+        known.update(links(0));
+        assert_eq!(alarms(&known).len(), 2);
+        advance(KEPT).await;
+        known.update(links(0));
+        assert_eq!(alarms(&known), [None]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn hundred_peers_are_asked_hourly_and_every_five_minutes_before_their_end() {
+        for (date, expected, raised) in [("2031-01-01", 100, 0), ("2030-01-02", 1200, 1)] {
+            let (mut known, mut asked) = (Known::new(name(0)), 0);
+            for _ in 0..PEER_EVERY.as_secs() / ROUND.as_secs() {
+                known.update(links(100));
+                for node in known.due(now()).iter().take(AT_ONCE) {
+                    known.learn(node, Answer::Given(end(date, Some("ours"), 1)));
+                    asked += usize::from(*node != known.own);
+                }
+                advance(ROUND).await;
+            }
+            assert_eq!((asked, alarms(&known).len()), (expected, raised));
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Raises the alarm while the own node's Mnesia is apart from that of a connected member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use trunkline::Term;
+use trunkline::attached::Sampler;
+use trunkline::eval::node_names;
+use trunkline_proto::NodeName;
+
+use super::{Apart, Database, apart, describe, read};
+use crate::health::ActiveAlarm;
+use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
+use crate::live_status::LiveStatus;
+
+const ROUND: Duration = Duration::from_secs(5);
+
+/// How long two nodes are apart before the alarm. An application may join long after Mnesia has started.
+const fn patience(why: Apart) -> Duration {
+    match why {
+        Apart::Split => Duration::from_secs(10),
+        Apart::NotJoined => Duration::from_secs(120),
+    }
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeName) {
+    let mut known = Known::new(own);
+    loop {
+        let answered = look(&mut known, &Questions::new(&status, &sampler)).await;
+        let alarms = Vec::from_iter(known.alarm());
+        status.alarms.set("mnesia_partitioned", alarms);
+        sleep(match answered {
+            Answer::Silence => AFTER_SILENCE,
+            _ => ROUND,
+        })
+        .await;
+    }
+}
+
+/// Returns how the own node answered.
+async fn look(known: &mut Known, questions: &Questions<'_>) -> Answer<()> {
+    let own = known.own.clone();
+    if !questions.may_ask(&own) {
+        return Answer::NotConnected;
+    }
+    let database = match questions.ask(&own, |route| read(route).boxed()).await {
+        Answer::Given(database) => database,
+        Answer::Silence => return Answer::Silence,
+        _ => return Answer::NotConnected,
+    };
+    let mut connected = BTreeSet::new();
+    if database.iter().flat_map(Database::missing).next().is_some() {
+        let links = questions.ask(&own, |route| {
+            route.call("erlang", "nodes", vec![Term::atom("connected")])
+        });
+        match links.await {
+            Answer::Given(links) => connected = node_names(&links),
+            Answer::Silence => return Answer::Silence,
+            _ => return Answer::NotConnected,
+        }
+    }
+    let mut due = known.update(database, &connected);
+    due.retain(|node| questions.may_ask(node));
+    let asked = due.iter().take(AT_ONCE);
+    let answers = asked.map(|node| questions.ask(node, |route| read(route).boxed()));
+    for (node, answer) in due.iter().zip(join_all(answers).await) {
+        known.learn(node, answer);
+    }
+    Answer::Given(())
+}
+
+struct Known {
+    own: NodeName,
+    database: Option<Database>,
+    /// The members that are connected and not running with the own node.
+    missing: BTreeMap<NodeName, Missing>,
+}
+
+struct Missing {
+    next_question: Instant,
+    apart: Option<Seen>,
+}
+
+/// Consecutive answers that showed the same fault.
+struct Seen {
+    why: Apart,
+    first: Instant,
+    last: Instant,
+    database: Database,
+}
+
+impl Known {
+    const fn new(own: NodeName) -> Self {
+        Self {
+            own,
+            database: None,
+            missing: BTreeMap::new(),
+        }
+    }
+
+    /// Takes the own node's answers. Returns the members to ask now, those that have waited longest first.
+    fn update(&mut self, own: Option<Database>, connected: &BTreeSet<NodeName>) -> Vec<NodeName> {
+        let now = Instant::now();
+        let mut before = std::mem::take(&mut self.missing);
+        let missing = own.iter().flat_map(Database::missing);
+        for node in missing.filter(|node| connected.contains(*node)) {
+            let entry = before.remove(node).unwrap_or(Missing {
+                next_question: now,
+                apart: None,
+            });
+            self.missing.insert(node.clone(), entry);
+        }
+        self.database = own;
+        let mut due = Vec::from_iter(&self.missing);
+        due.retain(|(_, entry)| entry.next_question <= now);
+        due.sort_by_key(|(_, entry)| entry.next_question);
+        due.into_iter().map(|(node, _)| node.clone()).collect()
+    }
+
+    fn learn(&mut self, node: &NodeName, answer: Answer<Option<Database>>) {
+        let (Some(own), Some(entry)) = (&self.database, self.missing.get_mut(node)) else {
+            return;
+        };
+        let now = Instant::now();
+        entry.next_question = now;
+        match answer {
+            Answer::Given(database) => {
+                let before = entry.apart.take();
+                entry.apart = database.and_then(|database| {
+                    let why = apart((&self.own, own), (node, &database))?;
+                    let same = before.filter(|seen| seen.why == why);
+                    Some(Seen {
+                        why,
+                        first: same.map_or(now, |seen| seen.first),
+                        last: now,
+                        database,
+                    })
+                });
+            }
+            Answer::Silence => entry.next_question += AFTER_SILENCE,
+            Answer::Unable | Answer::NotConnected => {}
+        }
+    }
+
+    fn alarm(&self) -> Option<ActiveAlarm> {
+        let own = (&self.own, self.database.as_ref()?);
+        let pairs = self.missing.iter().filter_map(|(node, entry)| {
+            let seen = entry.apart.as_ref()?;
+            let lasts = seen.last - seen.first >= patience(seen.why);
+            lasts.then_some((seen.why, [own, (node, &seen.database)]))
+        });
+        let (text, cure) = describe(&Vec::from_iter(pairs))?;
+        Some(ActiveAlarm {
+            text,
+            cure,
+            ..ActiveAlarm::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{database, name};
+    use super::*;
+
+    /// Rounds in which `a` runs alone and `b` gives this answer. Returns whether the alarm is raised afterwards.
+    async fn rounds(known: &mut Known, count: u32, of_b: Answer<Option<Database>>) -> bool {
+        for _ in 0..count {
+            for node in known.update(Some(database("abc", "a")), &[name('b')].into()) {
+                assert_eq!(node, name('b'), "c isn't connected");
+                known.learn(&node, of_b.clone());
+            }
+            tokio::time::advance(ROUND).await;
+        }
+        known.alarm().is_some()
+    }
+
+    fn split() -> Answer<Option<Database>> {
+        Answer::Given(Some(database("abc", "b")))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn split_that_lasts_raises_the_alarm_and_silence_changes_nothing() {
+        let known = &mut Known::new(name('a'));
+        assert!(!rounds(known, 1, split()).await);
+        assert!(!rounds(known, 12, Answer::Silence).await);
+        assert!(rounds(known, 1, split()).await);
+        assert!(rounds(known, 1, Answer::Silence).await);
+        let alone = Some(database("abc", "a"));
+        assert_eq!(known.update(alone, &[name('b')].into()), []);
+        assert!(rounds(known, 100, Answer::Silence).await);
+        known.update(Some(database("abc", "ab")), &[name('b')].into());
+        assert_eq!(known.alarm(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn member_that_starts_or_joins_late_raises_no_alarm() {
+        let known = &mut Known::new(name('a'));
+        for _ in 0..3 {
+            assert!(!rounds(known, 100, Answer::Given(None)).await);
+            assert!(!rounds(known, 2, split()).await);
+        }
+        let fresh = Answer::Given(Some(database("b", "b")));
+        assert!(!rounds(known, 24, fresh.clone()).await);
+        assert!(rounds(known, 1, fresh).await);
+        assert!(!rounds(known, 1, Answer::Given(None)).await);
+    }
+}

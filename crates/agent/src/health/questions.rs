@@ -1,0 +1,103 @@
+//! Asks the own node and its peers for the alarms that are no part of a sample. Requests never pile up on a frozen node or
+//! a full link.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use trunkline::attached::Sampler;
+use trunkline::eval::Route;
+use trunkline::health::{LinkHealth, LinkState};
+use trunkline_node::RpcError;
+use trunkline_proto::NodeName;
+
+use super::Health;
+use crate::admin::View as _;
+use crate::live_status::LiveStatus;
+
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// A node that gave no answer isn't asked again for this long. OTP ends the link to a frozen node in about this time.
+pub(super) const AFTER_SILENCE: Duration = Duration::from_secs(60);
+
+/// A round asks at most this many nodes.
+pub(super) const AT_ONCE: usize = 8;
+
+/// A text names at most this many nodes in a row.
+const NAMED: usize = 5;
+
+#[derive(Clone, Debug)]
+pub(super) enum Answer<T> {
+    Given(T),
+    /// The node can't tell.
+    Unable,
+    /// Nothing was sent, or the link has ended.
+    NotConnected,
+    /// The request may still wait somewhere.
+    Silence,
+}
+
+/// One round of questions.
+pub(super) struct Questions<'a> {
+    status: &'a LiveStatus,
+    sampler: &'a Sampler,
+    health: Health,
+}
+
+impl<'a> Questions<'a> {
+    pub(super) fn new(status: &'a LiveStatus, sampler: &'a Sampler) -> Self {
+        Self {
+            status,
+            sampler,
+            health: status.health().unwrap_or_default(),
+        }
+    }
+
+    /// The visible links, without those to shells and other tools.
+    pub(super) fn links(&self) -> impl Iterator<Item = (NodeName, &LinkHealth)> {
+        let links = self.health.links.iter();
+        let links = links.filter_map(|(peer, link)| Some((peer.parse().ok()?, link)));
+        links.filter(|(peer, _)| !trunkline_reconcile::is_helper(peer))
+    }
+
+    /// False when a request would get stuck, and for a node that leaves or stops as planned.
+    pub(super) fn may_ask(&self, node: &NodeName) -> bool {
+        let link = self.health.links.get(node.as_str());
+        self.health.silent_ms.is_none()
+            && link.is_none_or(|link| link.state < LinkState::Saturated)
+            && !self.status.cluster.is_planned(node)
+    }
+
+    /// `node` is the own one or a peer.
+    pub(super) async fn ask<T>(
+        &self,
+        node: &NodeName,
+        question: impl for<'r> FnOnce(Route<'r>) -> BoxFuture<'r, Result<T, RpcError>> + Send,
+    ) -> Answer<T> {
+        let hops = match node.as_str() == self.status.node {
+            true => &[],
+            false => std::slice::from_ref(node),
+        };
+        match self
+            .sampler
+            .with_route(hops, LIMIT, async |route| question(route).await)
+            .await
+        {
+            Some(Ok(value)) => Answer::Given(value),
+            Some(Err(RpcError::NotSupported)) => Answer::Unable,
+            None | Some(Err(RpcError::Disconnected)) => Answer::NotConnected,
+            Some(Err(_)) => Answer::Silence,
+        }
+    }
+}
+
+/// `a, b`, or `a, b, c, d, e and 3 more`.
+pub(super) fn some_of(nodes: impl IntoIterator<Item = impl Display>) -> String {
+    let mut nodes = nodes.into_iter().fuse();
+    let named = nodes.by_ref().take(NAMED).map(|node| node.to_string());
+    let named = Vec::from_iter(named).join(", ");
+    match nodes.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}

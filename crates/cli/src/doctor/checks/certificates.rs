@@ -1,0 +1,50 @@
+//! When the certificates of all members end, and those of their authorities.
+
+use std::time::SystemTime;
+
+use futures_util::FutureExt as _;
+use trunkline_agent::health::certificates::{expiring, read};
+use trunkline_node::Tls;
+
+use super::tls::TLS;
+use crate::doctor::cluster::{Cluster, Session};
+use crate::doctor::each_member::ask_each;
+use crate::doctor::finding::{Finding, counted, list};
+
+/// At most this many certificates get a line of their own.
+const LINES: usize = 10;
+
+pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+    let tls = |session: &Session| session.peer.tls.as_ref().map(Tls::is_mutual);
+    let uses_tls = |session: &Session| tls(session).is_some();
+    let answers = ask_each(cluster, sessions, uses_tls, |route| read(route).boxed()).await;
+    let ends = answers.iter();
+    let ends = ends.filter_map(|(node, answer)| Some((node, answer.as_ref().ok()?)));
+    let is_verified = sessions.iter().any(|session| tls(session) == Some(true));
+
+    let found = expiring(ends.clone(), SystemTime::now());
+    let mut findings = Vec::new();
+    for one in found.iter().take(LINES) {
+        let finding = TLS.fail("certificate_expires", &one.text, one.cure);
+        findings.push(finding.warning_if(!(one.has_ended && is_verified)));
+    }
+    if let Some(more @ [next, ..]) = found.get(LINES..) {
+        let nodes = list(more.iter().flat_map(|one| &one.nodes));
+        let text = format!("certificates of {nodes} end within 14 days, too");
+        findings.push(TLS.warn("certificate_expires", text, next.cure));
+    }
+    if let (true, Some(first)) = (
+        found.is_empty(),
+        ends.clone().map(|(_, end)| &end.not_after).min(),
+    ) {
+        let members = counted(ends.count(), "member");
+        findings.push(TLS.ok(format!("the chains of {members} are valid until {first}")));
+    }
+    let unknown = answers.iter().filter(|(_, answer)| answer.is_err());
+    let unknown: Vec<_> = unknown.map(|(node, _)| node).collect();
+    if !unknown.is_empty() {
+        let text = format!("cannot read the certificates of {}", list(unknown));
+        findings.push(TLS.warn("not_checked", text, "run trunkline tls check there"));
+    }
+    findings
+}

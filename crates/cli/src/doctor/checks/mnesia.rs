@@ -1,0 +1,96 @@
+//! Whether connected members that run Mnesia share their tables. There is no finding where none runs it.
+
+use std::collections::BTreeMap;
+
+use futures_util::FutureExt as _;
+use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, read};
+use trunkline_node::RpcError;
+use trunkline_proto::NodeName;
+
+use crate::doctor::cluster::{Cluster, SECOND_LOOK, Session};
+use crate::doctor::each_member::ask_each;
+use crate::doctor::finding::{Check, Finding, list};
+
+const MNESIA: Check = Check("mnesia");
+
+type Databases = BTreeMap<NodeName, Result<Option<Database>, RpcError>>;
+
+pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+    let look = || ask_each(cluster, sessions, |_| true, |route| read(route).boxed());
+    let first = look().await;
+    let before = pairs(cluster, &first);
+    if before.is_empty() {
+        return without_partition(cluster, &first);
+    }
+    tokio::time::sleep(SECOND_LOOK).await;
+    let mut second = look().await;
+    // Silence doesn't end a partition.
+    for (node, answer) in &mut second {
+        if let (Err(_), Some(earlier)) = (&*answer, first.get(node)) {
+            answer.clone_from(earlier);
+        }
+    }
+    let names = |&(why, [(a, _), (b, _)]): &(Apart, [Side<'_>; 2])| (why, a.clone(), b.clone());
+    let before: Vec<_> = before.iter().map(names).collect();
+    let mut lasting = pairs(cluster, &second);
+    lasting.retain(|pair| before.contains(&names(pair)));
+    let Some((text, cure)) = describe(&lasting) else {
+        return without_partition(cluster, &second);
+    };
+    let may_be_starting = lasting.iter().all(|(why, _)| *why == Apart::NotJoined);
+    let finding = MNESIA.fail("mnesia_partitioned", text, cure);
+    vec![finding.warning_if(may_be_starting)]
+}
+
+fn running(databases: &Databases) -> impl Iterator<Item = Side<'_>> {
+    let each = databases.iter();
+    each.filter_map(|(node, answer)| Some((node, answer.as_ref().ok()?.as_ref()?)))
+}
+
+/// The connected pairs that are apart.
+fn pairs<'a>(cluster: &Cluster, databases: &'a Databases) -> Vec<(Apart, [Side<'a>; 2])> {
+    let mut pairs = Vec::new();
+    for a in running(databases) {
+        for b in running(databases).filter(|b| is_connected(cluster, a.0, b.0)) {
+            pairs.extend(apart(a, b).map(|why| (why, [a, b])));
+        }
+    }
+    pairs
+}
+
+fn is_connected(cluster: &Cluster, a: &NodeName, b: &NodeName) -> bool {
+    let facts = cluster.members.get(a).map(|member| &member.facts);
+    matches!(facts, Some(Ok(facts)) if facts.nodes.contains(b))
+}
+
+/// Names the members that don't run with the others: they may be stopped, silent or cut off.
+fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
+    let nodes: Vec<_> = running(databases).map(|(node, _)| node).collect();
+    if nodes.is_empty() {
+        return Vec::new();
+    }
+    let mut missing = BTreeMap::new();
+    for (node, database) in running(databases) {
+        for other in database.missing() {
+            let has_answered = databases.get(other).is_some_and(Result::is_ok);
+            *missing.entry(other).or_default() |=
+                is_connected(cluster, node, other) && !has_answered;
+        }
+    }
+    let text = match missing.is_empty() {
+        true => format!("runs on {}, with all of its db_nodes", list(nodes)),
+        false => format!(
+            "runs on {}; not in every running_db_nodes: {}",
+            list(nodes),
+            list(missing.keys())
+        ),
+    };
+    vec![match missing.values().any(|is_silent: &bool| *is_silent) {
+        true => MNESIA.warn(
+            "not_checked",
+            text,
+            "run doctor again when all members answer",
+        ),
+        false => MNESIA.ok(text),
+    }]
+}
