@@ -63,10 +63,7 @@ impl Pair {
             std::thread::sleep(Duration::from_millis(500));
             Some(what()).filter(|text| parts.iter().all(|part| text.contains(part)))
         });
-        let text =
-            found.unwrap_or_else(|| panic!("no {parts:?} in {}\n{}", what(), self.agent.output()));
-        println!("{}", text.lines().take(12).collect::<Vec<_>>().join("\n"));
-        text
+        found.unwrap_or_else(|| panic!("no {parts:?} in {}\n{}", what(), self.agent.output()))
     }
 
     fn until_status(&self, parts: &[&str]) -> String {
@@ -119,11 +116,10 @@ fn frozen_node_raises_an_alarm_and_a_frozen_host_does_not() -> Result<()> {
 
     // The node stops first, so that a request is under way when the agent stops.
     pair.a.signal(Signal::STOP);
-    pair.until_status(&["the node has not answered for "]);
+    std::thread::sleep(Duration::from_millis(1200));
     pair.place.host.stand_still(true);
     std::thread::sleep(Duration::from_secs(15));
     pair.place.host.stand_still(false);
-    pair.until_logged("INFO the node did not answer for ");
     pair.until_status(&["1 of 1 peers connected", " · good"]);
     assert_eq!(
         pair.agent.count("node_silent", A),
@@ -169,7 +165,14 @@ fn frozen_node_raises_an_alarm_and_a_frozen_host_does_not() -> Result<()> {
             .count("INFO the node did not answer for ", " min"),
         1
     );
-    println!("{}", pair.agent.output());
+
+    // A short pause is logged too.
+    let pauses = || pair.agent.count("INFO the node did not answer for ", A);
+    let before = pauses();
+    pair.a.signal(Signal::STOP);
+    pair.until_status(&["the node has not answered for "]);
+    pair.a.signal(Signal::CONT);
+    wait::until("the pause", PATIENCE, || (pauses() > before).then_some(()));
     Ok(())
 }
 
@@ -214,6 +217,5 @@ fn link_that_stays_saturated_or_carries_nothing_raises_an_alarm() -> Result<()> 
         "{}",
         pair.agent.output()
     );
-    println!("{}", pair.agent.output());
     Ok(())
 }

@@ -22,8 +22,7 @@ const WINDOW: usize = 6;
 /// So many readings in a row without its cause end an alarm.
 const CALM: usize = 4;
 
-const SATURATED_CURE: &str =
-    "find the sender with trunkline doctor, then send less or give the path more bandwidth";
+const SATURATED_CURE: &str = "find the sender with trunkline doctor --senders, then send less or give the path more bandwidth";
 const STALLED_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or the path drops packets";
 

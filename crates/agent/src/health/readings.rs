@@ -94,7 +94,9 @@ async fn read(status: &LiveStatus, sampler: &Sampler) {
                 continue;
             }
         };
-        bad.observe(&links, |_| false);
+        bad.observe(&links, |peer| {
+            (peer.parse()).is_ok_and(|peer| status.cluster.is_planned(&peer))
+        });
         for (code, causes) in bad.alarms() {
             status.alarms.set(code, causes);
         }

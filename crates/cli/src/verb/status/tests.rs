@@ -251,11 +251,11 @@ fn draining_peers_are_no_problem_unless_a_person_is_needed() {
         peer("d@h", "waiting", reason("cookie_mismatch", true)),
     ];
     let health = json!({
-        "draining": ["b@h", "c@h", "d@h", "forgotten@h"],
+        "draining": ["b@h", "c@h", "d@h", "forgotten@h", "app@10.0.0.5"],
         "last_losses": {"c@h": {"ago_ms": 9000, "planned": true}},
     });
     assert_snapshot!(with_health(&peers, health), @r"
-    app@10.0.0.5: 1 of 3 peers connected
+    app@10.0.0.5: 1 of 3 peers connected · a planned stop
     not connected:
       d@h  cookie_mismatch: why
     draining:

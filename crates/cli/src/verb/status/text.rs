@@ -107,6 +107,7 @@ fn head(
     });
     let says = match &node.membership {
         Some(membership) => format!("{says} · {membership}, until trunkline join"),
+        None if health.draining.contains(&node.name) => format!("{says} · a planned stop"),
         None => says,
     };
     format!(
