@@ -28,6 +28,8 @@ pub mod config;
 #[doc(hidden)]
 pub mod dropped_lines;
 mod error;
+#[doc(hidden)]
+pub mod events;
 mod first_round;
 #[doc(hidden)]
 pub mod health;

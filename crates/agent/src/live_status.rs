@@ -12,6 +12,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
+use crate::events::{Store, now_ms};
 use crate::health::{Alarms, CertificateEnds, Health, LatestLinks, Silence};
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
@@ -37,6 +38,7 @@ pub(crate) struct LiveStatus {
     pub(crate) silence: Silence,
     pub(crate) latest_links: LatestLinks,
     pub(crate) certificates: watch::Sender<Option<CertificateEnds>>,
+    pub(crate) events: watch::Sender<Store>,
     pub(crate) started: Instant,
     /// Whether the first round of connects has ended.
     pub(crate) first_round: watch::Sender<bool>,
@@ -162,13 +164,16 @@ impl View for LiveStatus {
     fn health(&self) -> Option<Health> {
         let silent_ms = self.silence.ms();
         let links = silent_ms.is_none().then(|| self.latest_links.current());
+        let mut links = links.unwrap_or_default();
+        self.events.borrow().add_ages(&mut links, now_ms());
+        let last_losses = self.events.borrow().last_losses(now_ms());
         Some(Health {
             alarms: self.alarms.active(),
             silent_ms,
             certificates: self.certificates.borrow().clone(),
-            links: links.unwrap_or_default(),
+            links,
             draining: (self.cluster.draining().iter().map(ToString::to_string)).collect(),
-            ..Health::default()
+            last_losses,
         })
     }
 

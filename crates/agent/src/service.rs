@@ -141,6 +141,7 @@ impl Agent {
             silence: Silence::default(),
             latest_links: LatestLinks::default(),
             certificates: watch::Sender::new(None),
+            events: watch::Sender::default(),
             started: Instant::now(),
             first_round: watch::Sender::new(false),
         });
@@ -153,6 +154,7 @@ impl Agent {
         if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
             servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }
+        let records = crate::events::start(&status, &node, env, &mut servers, &stop);
         let page = crate::page::start(&status, node.sampler(), &mut servers, &stop);
         let view = Arc::clone(&status) as Arc<dyn View>;
         let guard = guard(&config.admin);
@@ -168,7 +170,7 @@ impl Agent {
         let reloader = Arc::new(reloader);
         crate::hooks::start(&status, &reloader.hooks(), &mut servers, &stop);
         health::start(&status, &node, &identity.node, tls, &mut servers, &stop);
-        // The page and the hooks have subscribed.
+        // The recorder and the hooks have subscribed.
         drop(paused);
         let orders = reload::route(Arc::clone(&reloader));
         // Over TCP only the holder of a token may change something.
@@ -191,7 +193,7 @@ impl Agent {
         if let Ok(unix) = unix {
             let cookie = move || cookie.current();
             let secrets = Secrets { cookie, tls_files };
-            let unix = socket::serve_with(unix, view, secrets, orders, stop.clone());
+            let unix = socket::serve_with(unix, view, secrets, orders.merge(records), stop.clone());
             servers.spawn(log_failure("the unix socket", unix));
         }
         Ok(Self {

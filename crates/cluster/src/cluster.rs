@@ -178,6 +178,25 @@ impl Cluster {
         receiver
     }
 
+    /// Each visible link that comes up or ends from now on, listed or not, before the engine learns
+    /// of it. Only the latest caller gets them.
+    #[doc(hidden)]
+    pub fn visible_links(&self) -> MemberEvents {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let member = self.member.upgrade();
+        if let Some(board) = member.as_deref().and_then(Member::board) {
+            board.subscribe_visible(sender);
+        }
+        receiver
+    }
+
+    /// The peers that are listed now. `None` until every source has answered.
+    #[doc(hidden)]
+    pub fn listed(&self) -> Option<BTreeSet<NodeName>> {
+        let listing = self.shared.engine().listing(self.shared.now());
+        listing.age.map(|_| listing.listed)
+    }
+
     /// Sends a [`ClusterEvent::Alert`] of the caller to all subscribers. It is not logged.
     pub fn alert(&self, text: String) {
         self.shared.publish(&ClusterEvent::Alert(text));

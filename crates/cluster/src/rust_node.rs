@@ -57,7 +57,13 @@ impl RustNode {
             // The name tells other agents that this node has one.
             agent.register(&atom!("trunkline_agent"));
         }
-        let forward = forward(agent, links, member.joining.clone(), events);
+        let forward = forward(
+            agent,
+            links,
+            member.joining.clone(),
+            Arc::clone(&member.board),
+            events,
+        );
         tokio::spawn(stop.run_until_cancelled_owned(forward));
         (member, received)
     }
@@ -154,6 +160,7 @@ async fn forward(
     mut agent: Process,
     mut links: NodeEvents,
     joining: Option<Joining>,
+    board: Arc<Board>,
     events: mpsc::UnboundedSender<MemberEvent>,
 ) {
     let pass_on = |message| {
@@ -189,8 +196,9 @@ async fn forward(
             } => (MemberEvent::LinkDown(peer, reason.to_string()), hidden),
             _ => continue,
         };
-        if let Some(joining) = joining.as_ref().filter(|_| !hidden) {
-            joining.event(&event);
+        if !hidden {
+            board.tell_visible(&event);
+            joining.as_ref().inspect(|joining| joining.event(&event));
         }
         if events.send(event).is_err() {
             return;

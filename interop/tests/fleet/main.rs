@@ -6,6 +6,7 @@ mod alarms;
 mod api_troubles;
 mod digitalocean_stand_in;
 mod droplet_names;
+mod events;
 mod fly_beside_dns_cluster;
 mod fly_dns_troubles;
 mod fly_guide;

@@ -1,12 +1,12 @@
 //! The page at `/`, and `/api/v1/events`, the stream that feeds it.
 
 pub(crate) mod files;
-mod history;
+mod incidents;
 mod mesh;
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -15,17 +15,16 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use futures_util::stream;
 use serde::Serialize;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
-use trunkline::ClusterEvent;
 use trunkline::attached::Sampler;
 
-use self::history::History;
 use crate::admin::View as _;
+use crate::events::{Store, now_ms};
 use crate::live_status::LiveStatus;
-use crate::status::{FullStatus, millis};
+use crate::status::FullStatus;
 
 /// The pause between two events `status`, and the shortest one between two events `mesh`.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -36,32 +35,31 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(25);
 /// What all open streams share.
 struct Feed {
     status: Arc<LiveStatus>,
-    history: watch::Sender<History>,
     /// The latest event `mesh`. Empty while no stream is open.
     mesh: watch::Sender<Bytes>,
+    /// The same for the event `incidents`.
+    incidents: watch::Sender<Bytes>,
     opened: Notify,
     stop: CancellationToken,
 }
 
-/// Starts to record events, and returns the routes of the page.
+/// Returns the routes of the page.
 pub(crate) fn start(
     status: &Arc<LiveStatus>,
     sampler: Sampler,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
-    let events = status.cluster.events();
     let feed = Arc::new(Feed {
         status: Arc::clone(status),
-        history: watch::Sender::default(),
         mesh: watch::Sender::default(),
+        incidents: watch::Sender::default(),
         opened: Notify::new(),
         stop: stop.clone(),
     });
     let routes = files::routes().route("/api/v1/events", get(open).with_state(Arc::clone(&feed)));
     tasks.spawn(async move {
         tokio::select! {
-            () = feed.record(events) => {}
             () = feed.sample(&sampler) => {}
             () = feed.stop.cancelled() => {}
         }
@@ -70,26 +68,27 @@ pub(crate) fn start(
 }
 
 impl Feed {
-    async fn record(&self, mut events: mpsc::UnboundedReceiver<ClusterEvent>) {
-        while let Some(event) = events.recv().await {
-            self.history
-                .send_modify(|history| history.push(now_ms(), &event));
-        }
-    }
-
     /// Reads the cluster while at least one stream is open. Otherwise no timer runs.
     async fn sample(&self, sampler: &Sampler) {
         let mut reader = mesh::Mesh::default();
         loop {
             self.opened.notified().await;
-            while !self.mesh.is_closed() {
-                let is_silent = (self.status.health()).is_some_and(|it| it.silent_ms.is_some());
-                let mesh = reader.read(sampler, &self.status.node, is_silent).await;
-                self.mesh.send_replace(json_event("mesh", &mesh));
-                sleep(INTERVAL.max(PAUSE_PER_NODE * mesh.len() as u32)).await;
+            tokio::select! {
+                () = self.read_mesh(&mut reader, sampler) => {}
+                () = incidents::follow(&self.status, sampler, &self.incidents) => {}
             }
             reader.rest();
             self.mesh.send_replace(Bytes::new());
+            self.incidents.send_replace(Bytes::new());
+        }
+    }
+
+    async fn read_mesh(&self, reader: &mut mesh::Mesh, sampler: &Sampler) {
+        while !self.mesh.is_closed() {
+            let is_silent = (self.status.health()).is_some_and(|it| it.silent_ms.is_some());
+            let mesh = reader.read(sampler, &self.status.node, is_silent).await;
+            self.mesh.send_replace(json_event("mesh", &mesh));
+            sleep(INTERVAL.max(PAUSE_PER_NODE * mesh.len() as u32)).await;
         }
     }
 }
@@ -97,8 +96,9 @@ impl Feed {
 /// One open stream. It has no queue: a slow client gets the latest state when it reads again.
 struct Subscriber {
     feed: Arc<Feed>,
-    history: watch::Receiver<History>,
+    store: watch::Receiver<Store>,
     mesh: watch::Receiver<Bytes>,
+    incidents: watch::Receiver<Bytes>,
     next_entry: u64,
     next_status: Instant,
 }
@@ -107,9 +107,9 @@ impl Subscriber {
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             let batch = self
-                .history
+                .store
                 .borrow_and_update()
-                .batch(&mut self.next_entry, now_ms());
+                .timeline(&mut self.next_entry, now_ms());
             if let Some(batch) = batch {
                 return Some(event("timeline", &batch));
             }
@@ -120,21 +120,26 @@ impl Subscriber {
                     return Some(json_event("status", &FullStatus::of(&*self.feed.status)));
                 }
                 _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
-                _ = self.history.changed() => {}
+                _ = self.incidents.changed() => return Some(self.incidents.borrow_and_update().clone()),
+                _ = self.store.changed() => {}
             }
         }
     }
 }
 
 async fn open(State(feed): State<Arc<Feed>>) -> impl IntoResponse {
-    let mut mesh = feed.mesh.subscribe();
-    if !mesh.borrow().is_empty() {
-        mesh.mark_changed();
-    }
+    let [mesh, incidents] = [&feed.mesh, &feed.incidents].map(|event| {
+        let mut latest = event.subscribe();
+        if !latest.borrow().is_empty() {
+            latest.mark_changed();
+        }
+        latest
+    });
     feed.opened.notify_one();
     let subscriber = Subscriber {
-        history: feed.history.subscribe(),
+        store: feed.status.events.subscribe(),
         mesh,
+        incidents,
         feed,
         next_entry: 0,
         next_status: Instant::now(),
@@ -158,8 +163,4 @@ fn json_event(name: &str, data: &impl Serialize) -> Bytes {
 
 fn event(name: &str, json: &str) -> Bytes {
     format!("event: {name}\ndata: {json}\n\n").into()
-}
-
-fn now_ms() -> u64 {
-    millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
 }

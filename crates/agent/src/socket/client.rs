@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::folders::path_in;
 use super::{Folders, claim};
+use crate::events::{Reply, Unasked, now_ms};
 use crate::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 use crate::tls::TlsFiles;
@@ -224,6 +225,16 @@ impl LocalAgent {
     pub fn health(&self) -> Health {
         let status = serde_json::from_str::<FullStatus>(&self.json);
         status.ok().and_then(|it| it.health).unwrap_or_default()
+    }
+
+    /// Its records for this query of [`Merged`](crate::events::Merged).
+    #[doc(hidden)]
+    pub async fn records(&self, query: &str) -> Reply {
+        let (path, sent_ms) = (format!("/api/v1/records?{query}"), now_ms());
+        match ask(&self.socket, "GET", &path, TIMEOUT).await {
+            Ok((_, json)) => Reply::of_json(&json, sent_ms),
+            Err(_) => Unasked::Silent.into(),
+        }
     }
 
     /// The cookie with which the agent reaches its node.

@@ -6,7 +6,8 @@
 //! - `/run/trunkline` (systemd: `RuntimeDirectory=trunkline`)
 //! - `/tmp/trunkline-<uid>`, mode 0700
 //!
-//! Further routes are `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie` and
+//! Further routes are `GET /api/v1/records` for `events`,
+//! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie` and
 //! `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie nor TLS options in their environment. Only the socket's
 //! owner and root can open it. These users could also read the agent's environment in `/proc`.
 

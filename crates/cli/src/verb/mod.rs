@@ -9,6 +9,7 @@ mod doctor;
 mod elixir_port;
 pub(crate) mod env;
 mod epmd;
+mod events;
 mod exec;
 mod firewall;
 mod help;
@@ -52,6 +53,8 @@ pub(crate) enum Verb {
     Ping(ping::Args),
     /// Show who is connected to a node, or with --matrix who sees whom
     Nodes(nodes::Args),
+    /// Show what happened in the cluster, with each cascade folded into its cause
+    Events(events::Args),
     /// Evaluate an expression on a node, on several, or on all
     Rpc(rpc::Args),
     /// Check everything between here and the nodes, and say how to fix what is wrong
@@ -120,6 +123,7 @@ impl Verb {
         match self {
             Self::Cookie(_)
             | Self::Env(_)
+            | Self::Events(_)
             | Self::Nodes(_)
             | Self::Ping(_)
             | Self::Rpc(_)
@@ -150,6 +154,7 @@ impl Verb {
             Self::Discover(args) => discover::run(args, cx),
             Self::Ping(args) => ping::run(args, cx),
             Self::Nodes(args) => nodes::run(args, cx),
+            Self::Events(args) => events::run(&args, cx),
             Self::Rpc(args) => rpc::run(&args, cx),
             Self::Doctor(args) => doctor::run(&args, cx),
             Self::Remote(args) => remote::run(&args, cx),

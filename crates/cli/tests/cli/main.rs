@@ -13,6 +13,7 @@ mod discover_fly;
 mod env;
 mod env_fly;
 mod env_release;
+mod events;
 mod exec;
 mod exec_cookie;
 mod exec_follow;

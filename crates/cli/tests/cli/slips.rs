@@ -80,6 +80,7 @@ fn timeout_without_a_unit_is_explained_by_every_verb() {
         "ping NODE",
         "ping a",
         "nodes NODE",
+        "events NODE",
         "rpc NODE node()",
         "remote NODE",
         "top NODE",

@@ -25,6 +25,12 @@ impl NodeEnvironment {
         }
     }
 
+    /// A new process on the hidden node with which the agent is attached. `None` while it isn't.
+    #[doc(hidden)]
+    pub fn agent_process(&self) -> Option<trunkline_node::Process> {
+        Some(self.beam()?.node.process())
+    }
+
     pub(super) fn beam(&self) -> Option<Beam> {
         Some(self.session()?.beam)
     }

@@ -16,7 +16,7 @@ use trunkline_proto::NodeName;
 use super::watcher::{self, Seen};
 use super::{membership, say};
 use crate::MemberEvent;
-use crate::joining::Joining;
+use crate::joining::{Board, Joining};
 
 /// Watches the links of the attached node.
 pub(super) struct LinkChanges<'a> {
@@ -24,6 +24,7 @@ pub(super) struct LinkChanges<'a> {
     pub(super) target: &'a NodeName,
     pub(super) events: &'a mpsc::UnboundedSender<MemberEvent>,
     pub(super) joining: Option<&'a Joining>,
+    pub(super) board: &'a Board,
     /// Whether it was reported that the list is being read. It outlives the connection, so that a
     /// restarted node causes no second report.
     pub(super) reading: &'a AtomicBool,
@@ -167,8 +168,9 @@ impl LinkChanges<'_> {
             Some(Seen::Notice(notice)) => return say(self.events, MemberEvent::Notice(notice)),
             Some(Seen::Watching) | None => return,
         };
-        if let Some(joining) = self.joining.filter(|_| !watcher::is_of_hidden_node(term)) {
-            joining.event(&event);
+        if !watcher::is_of_hidden_node(term) {
+            self.board.tell_visible(&event);
+            self.joining.inspect(|joining| joining.event(&event));
         }
         say(self.events, event);
     }

@@ -247,6 +247,7 @@ impl Keeper {
             target: &beam.name,
             events: &self.events,
             joining: joining.as_ref(),
+            board: &self.board,
             reading: &self.reading,
         };
         let watcher = changes.start().await;

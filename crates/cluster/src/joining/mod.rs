@@ -22,7 +22,7 @@ mod terms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{Hold, Listing, Path};
@@ -33,6 +33,7 @@ pub(crate) use programs::Programs;
 pub(crate) use request::Joining;
 pub(crate) use steps::{Own, Steps};
 
+use crate::MemberEvent;
 use crate::cluster::lock;
 
 /// How a member is connected to the peers that it lacks.
@@ -54,9 +55,24 @@ pub struct Board {
     listing: watch::Sender<Option<(Listing, Instant)>>,
     broken: Mutex<BTreeSet<Path>>,
     held_back: Mutex<BTreeMap<NodeName, Hold>>,
+    /// Gets the changes of the member's visible links.
+    visible: Mutex<Option<mpsc::UnboundedSender<MemberEvent>>>,
 }
 
 impl Board {
+    /// Replaces the earlier subscriber.
+    pub(crate) fn subscribe_visible(&self, subscriber: mpsc::UnboundedSender<MemberEvent>) {
+        *lock(&self.visible) = Some(subscriber);
+    }
+
+    pub(crate) fn tell_visible(&self, event: &MemberEvent) {
+        if let (Some(subscriber), MemberEvent::LinkUp(_) | MemberEvent::LinkDown(..)) =
+            (&*lock(&self.visible), event)
+        {
+            subscriber.send(event.clone()).ok();
+        }
+    }
+
     pub(crate) fn is_tested(&self) -> bool {
         *self.joins.borrow() == Joins::Tested
     }

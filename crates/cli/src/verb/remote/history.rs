@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rustyline::Config;
 use rustyline::history::{FileHistory, History as _};
+use trunkline_agent::events::xdg_state_folder;
 use trunkline_discovery::Env;
 
 use crate::failure::Failure;
@@ -66,13 +67,9 @@ impl Drop for History {
 
 /// In the XDG folder for state. There is none without a home.
 pub(super) fn path(env: &Env, language: Language) -> Option<PathBuf> {
-    let state = match env.path("XDG_STATE_HOME") {
-        Some(state) if state.is_absolute() => state.to_owned(),
-        _ => env.path("HOME")?.join(".local/state"),
-    };
-    Some(state.join(match language {
-        Language::Erlang => "trunkline/erlang_history",
-        Language::Elixir => "trunkline/elixir_history",
+    Some(xdg_state_folder(env)?.join(match language {
+        Language::Erlang => "erlang_history",
+        Language::Elixir => "elixir_history",
     }))
 }
 

@@ -1,0 +1,275 @@
+//! The request for an agent's records, and its answer.
+//!
+//! Both are binaries, which cost a node no atoms: a query string and JSON. Either side ignores keys that it doesn't know.
+//!
+//! | the agent | takes requests |
+//! |---|---|
+//! | beside a BEAM node | as messages `{Pid, Request}` to `trunkline_events` on its hidden node, which `ask.erl` sends |
+//! | with `mode = "member"` | as calls of `trunkline:events/1` |
+//! | on this host | also at `/api/v1/records` of its unix socket |
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::Uri;
+use axum::routing::get;
+use futures_util::FutureExt as _;
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use trunkline::eval::{Program, Route, millis, node_names};
+use trunkline::{ClusterEvent, NodeEnvironment, Term, atom};
+use trunkline_node::{Exception, Message, Process, RpcError};
+use trunkline_proto::NodeName;
+
+use super::record::{Record, newest};
+use super::{Store, now_ms};
+use crate::live_status::LiveStatus;
+use crate::own_node::OwnNode;
+
+/// No answer has more bytes of records.
+pub(super) const MAX_BYTES: usize = 512 << 10;
+/// No answer names more listed nodes.
+const MAX_LISTED: usize = 200;
+
+static ASK: Program = Program::new(include_str!("ask.erl"));
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Request {
+    /// Only records that are at most this old. It is an age, because clocks differ.
+    pub(super) age_ms: u64,
+    /// `run` and `next` of the last answer.
+    pub(super) run: u64,
+    pub(super) next: u64,
+    pub(super) bytes: usize,
+    /// Whether to name the listed nodes.
+    pub(super) listed: bool,
+}
+
+impl Request {
+    pub(super) fn query(self) -> String {
+        let (age, run, next, bytes) = (self.age_ms, self.run, self.next, self.bytes);
+        let listed = u8::from(self.listed);
+        format!("age_ms={age}&run={run}&next={next}&bytes={bytes}&listed={listed}")
+    }
+
+    pub(super) fn parse(query: &str) -> Self {
+        let number = |key| {
+            let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+            let value = pairs.find(|(name, _)| *name == key);
+            value.and_then(|(_, it)| it.parse().ok()).unwrap_or(0_u64)
+        };
+        Self {
+            age_ms: number("age_ms"),
+            run: number("run"),
+            next: number("next"),
+            bytes: number("bytes").min(MAX_BYTES as u64) as usize,
+            listed: number("listed") == 1,
+        }
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Answer {
+    /// 1. An answer of another version is not used.
+    pub(super) version: u32,
+    /// The agent's clock.
+    pub(super) now_ms: u64,
+    /// If it is not that of the request, the records begin anew.
+    pub(super) run: u64,
+    pub(super) next: u64,
+    /// Whether older records are left out.
+    pub(super) cut: bool,
+    pub(super) listed: Vec<String>,
+    pub(super) records: Vec<Record>,
+}
+
+impl Answer {
+    pub(super) fn of(store: &Store, request: Request, now_ms: u64) -> Self {
+        let is_same_run = request.run == store.run;
+        let wanted = store.shared(if is_same_run { request.next } else { 0 });
+        let wanted = wanted.filter(|it| now_ms.saturating_sub(it.at_ms) <= request.age_ms);
+        let wanted: Vec<_> = wanted.collect();
+        let count = wanted.len();
+        let records = newest(wanted, request.bytes);
+        Self {
+            version: 1,
+            now_ms,
+            run: store.run,
+            next: store.next,
+            cut: records.len() < count,
+            listed: Vec::new(),
+            records: records.into_iter().cloned().collect(),
+        }
+    }
+}
+
+/// The JSON for this query.
+pub(crate) fn answer(status: &LiveStatus, query: &[u8]) -> Vec<u8> {
+    let request = Request::parse(&String::from_utf8_lossy(query));
+    let listed = request.listed.then(|| status.cluster.listed()).flatten();
+    let listed = listed.iter().flatten().take(MAX_LISTED);
+    let answer = Answer {
+        listed: listed.map(ToString::to_string).collect(),
+        ..Answer::of(&status.events.borrow(), request, now_ms())
+    };
+    serde_json::to_vec(&answer).expect("all keys are strings")
+}
+
+/// Answers nodes until `stop`, and returns the route for the unix socket.
+pub(super) fn serve(
+    status: &Arc<LiveStatus>,
+    node: &OwnNode,
+    tasks: &mut JoinSet<()>,
+    stop: &CancellationToken,
+) -> Router {
+    match node {
+        OwnNode::Attached(node) => {
+            let serving = serve_attached(Arc::clone(status), node.clone());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(serving).map(drop));
+        }
+        OwnNode::Member(node) => {
+            let status = Arc::downgrade(status);
+            node.core().export("trunkline", "events", move |args, _| {
+                let query = args.first().and_then(Term::as_binary);
+                let both = status.upgrade().zip(query);
+                let json = both.map(|(status, query)| Term::binary(answer(&status, query)));
+                std::future::ready(json.ok_or_else(|| Exception::Error(Term::atom("badarg"))))
+            });
+        }
+    }
+    let status = Arc::clone(status);
+    let records = move |uri: Uri| {
+        std::future::ready(answer(&status, uri.query().unwrap_or_default().as_bytes()))
+    };
+    Router::new().route("/api/v1/records", get(records))
+}
+
+/// The hidden node serves no calls, so a process answers. The agent may attach with another hidden node each time.
+async fn serve_attached(status: Arc<LiveStatus>, node: NodeEnvironment) {
+    let mut events = status.cluster.events();
+    loop {
+        let mut process = node.agent_process();
+        if let Some(process) = &process {
+            process.register(&atom!("trunkline_events"));
+        }
+        loop {
+            tokio::select! {
+                event = events.recv() => match event {
+                    Some(ClusterEvent::Attached { .. }) => break,
+                    Some(_) => {}
+                    None => return,
+                },
+                Some((process, message)) = receive(process.as_mut()) => {
+                    if let Message::Term(message) = message
+                        && let Some([from, query]) = message.as_tuple()
+                        && let (Some(from), Some(query)) = (from.as_pid(), query.as_binary())
+                    {
+                        let json = Term::binary(answer(&status, query));
+                        let reply = Term::tuple([Term::atom("trunkline_events"), json]);
+                        process.send(from, reply).await.ok();
+                    }
+                }
+            }
+        }
+    }
+}
+
+async fn receive(process: Option<&mut Process>) -> Option<(&mut Process, Message)> {
+    let process = process?;
+    let message = process.recv().await?;
+    Some((process, message))
+}
+
+/// Why a node's events are missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unasked {
+    /// No link leads to it.
+    Apart,
+    /// The node or its agent gave no answer in time.
+    Silent,
+    /// It has no agent, or can't pass the request on.
+    NoAgent,
+    /// Its agent records no events, or answers in another format.
+    OtherVersion,
+}
+
+impl Unasked {
+    /// In words.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Apart => "not connected",
+            Self::Silent => "no answer",
+            Self::NoAgent => "no agent",
+            Self::OtherVersion => "an agent of another version",
+        }
+    }
+}
+
+/// What came back from one node.
+#[derive(Debug)]
+pub struct Reply {
+    /// Its visible links, if the node answered.
+    pub(super) links: Option<BTreeSet<NodeName>>,
+    pub(super) answer: Result<Answer, Unasked>,
+    /// Our clock before and after the request.
+    pub(super) between: [u64; 2],
+}
+
+impl Reply {
+    /// An agent's JSON that has just arrived, for a request of `sent_ms`.
+    pub fn of_json(json: &[u8], sent_ms: u64) -> Self {
+        let between = [sent_ms, now_ms()];
+        // Escapes make a text at most six times as long.
+        let json = Some(json).filter(|json| json.len() <= 7 * MAX_BYTES);
+        let answer = json.and_then(|json| serde_json::from_slice::<Answer>(json).ok());
+        let answer = answer.filter(|it| it.version == 1);
+        Self {
+            links: None,
+            answer: answer.ok_or(Unasked::OtherVersion),
+            between,
+        }
+    }
+}
+
+impl From<Unasked> for Reply {
+    fn from(why: Unasked) -> Self {
+        Self {
+            links: None,
+            answer: Err(why),
+            between: [0; 2],
+        }
+    }
+}
+
+/// Asks the agent of the node at the end of `route`, whose calls may take `limit`.
+pub async fn ask(route: Route<'_>, query: String, limit: Duration) -> Reply {
+    let query = Term::binary(query.into_bytes());
+    let variables = [("Request", query.clone()), ("Timeout", millis(limit / 2))];
+    let program = ASK.load(route, &variables).await;
+    let sent_ms = now_ms();
+    let found = match program {
+        Ok(program) => route.eval(program).await,
+        Err(why) => Err(why),
+    };
+    let reply = |answer: &Term| match answer.as_binary() {
+        Some(json) => Reply::of_json(json, sent_ms),
+        None if answer.is_atom("noproc") => Unasked::OtherVersion.into(),
+        None if answer.is_atom("timeout") => Unasked::Silent.into(),
+        None => Unasked::NoAgent.into(),
+    };
+    let (links, reply) = match found.as_ref().map(Term::as_tuple) {
+        Ok(Some([links, answer])) => (Some(node_names(links)), reply(answer)),
+        Err(RpcError::Timeout) => (None, Unasked::Silent.into()),
+        Err(RpcError::Disconnected) => (None, Unasked::Apart.into()),
+        _ => {
+            let answer = route.call("trunkline", "events", vec![query]).await;
+            let reply = reply(&answer.unwrap_or_default());
+            let links = route.call("erlang", "nodes", vec![]).await;
+            (links.ok().as_ref().map(node_names), reply)
+        }
+    };
+    Reply { links, ..reply }
+}

@@ -1,0 +1,282 @@
+//! Keeps the records in a file. Only a thread of its own touches the disk.
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
+
+use rustix::fs::{FlockOperation, flock};
+use serde::Deserialize;
+use tokio::sync::{oneshot, watch};
+use trunkline_discovery::Env;
+use trunkline_proto::epmd::DEFAULT_PORT;
+
+use super::Store;
+use super::record::{Kind, Record, newest};
+
+/// The first line. Every later version keeps these two keys.
+const HEADER: &str = "{\"format\":\"trunkline-events\",\"version\":1}\n";
+const PREFIX: &str = "events-";
+
+/// A file that would grow above this is written anew, with the newest records that take half of it.
+const MAX_BYTES: u64 = 1 << 20;
+
+/// The files of other names are removed when they are this old, or more than [`MAX_OTHERS`].
+const MAX_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const MAX_OTHERS: usize = 16;
+
+/// An agent that is ending may still hold the lock.
+const LOCK_TRIES: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long the agent's stop waits for the disk.
+const FINISH_LIMIT: Duration = Duration::from_millis(300);
+
+/// Trunkline's folder in the XDG folder for state. There is none without a home.
+pub fn xdg_state_folder(env: &Env) -> Option<PathBuf> {
+    let state = match env.path("XDG_STATE_HOME") {
+        Some(state) if state.is_absolute() => state.to_owned(),
+        _ => env.path("HOME")?.join(".local/state"),
+    };
+    Some(state.join("trunkline"))
+}
+
+/// The file for this node. Nodes of different port mappers can have the same name.
+pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
+    let given = env.get("STATE_DIRECTORY").unwrap_or_default();
+    let mut given: Vec<_> = std::env::split_paths(given).collect();
+    given.retain(|folder| folder.is_absolute());
+    let is_ours = |folder: &&PathBuf| {
+        let name = folder.file_name().unwrap_or_default();
+        name.to_string_lossy().starts_with("trunkline")
+    };
+    let folder = given.iter().find(is_ours).or_else(|| given.first());
+    let folder = folder.cloned().or_else(|| xdg_state_folder(env))?;
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-".contains(c);
+    let name = node.chars().map(|c| if is_plain(c) { c } else { '_' });
+    let name: String = name.take(220).collect();
+    Some(folder.join(match epmd_port {
+        DEFAULT_PORT => format!("{PREFIX}{name}.jsonl"),
+        port => format!("{PREFIX}{name}+{port}.jsonl"),
+    }))
+}
+
+/// The thread that loads the file into the store, and then appends what is new there.
+pub(super) struct Writer {
+    wake: SyncSender<()>,
+    ended: oneshot::Receiver<()>,
+}
+
+impl Writer {
+    pub(super) fn start(path: Option<PathBuf>, store: watch::Sender<Store>) -> Self {
+        let (wake, woken) = sync_channel(1);
+        let (running, ended) = oneshot::channel();
+        let thread = std::thread::Builder::new().name("events".to_owned());
+        let spawned = thread.spawn(move || {
+            keep(path.as_deref(), &store, &woken);
+            drop(running);
+        });
+        if let Err(error) = spawned {
+            note(&error, None);
+        }
+        Self { wake, ended }
+    }
+
+    /// Never waits.
+    pub(super) fn wake(&self) {
+        self.wake.try_send(()).ok();
+    }
+
+    pub(super) async fn finish(self) {
+        drop(self.wake);
+        tokio::time::timeout(FINISH_LIMIT, self.ended).await.ok();
+    }
+}
+
+fn keep(path: Option<&Path>, store: &watch::Sender<Store>, woken: &Receiver<()>) {
+    let no_folder = || io::Error::other("STATE_DIRECTORY, XDG_STATE_HOME and HOME are not set");
+    let file = path.ok_or_else(no_folder);
+    let mut file = file.and_then(|path| EventFile::open(path, store));
+    let mut is_noted = false;
+    for () in woken {
+        let saved = file.as_mut().map(|file| file.save(store));
+        let error = match &saved {
+            Ok(saved) => saved.as_ref().err(),
+            Err(error) => Some(&**error),
+        };
+        // An agent that never reaches its node has nothing to lose.
+        if let Some(error) = error.filter(|_| !is_noted && store.borrow().was_attached) {
+            note(error, path);
+            is_noted = true;
+        }
+    }
+}
+
+fn note(error: &io::Error, path: Option<&Path>) {
+    let place = path.map_or_else(|| "this agent".to_owned(), |it| it.display().to_string());
+    tracing::info!(
+        "events are kept in memory only: {error} · {place} · to keep them across restarts, set STATE_DIRECTORY \
+         to a folder that this user can write (systemd: StateDirectory=trunkline)"
+    );
+}
+
+struct EventFile {
+    path: PathBuf,
+    /// Locked, so that no other agent writes or removes it.
+    file: File,
+    /// Whether the file lacks the header, and must be written anew.
+    is_headless: bool,
+    /// The number of the first record that the file lacks.
+    next: u64,
+}
+
+impl EventFile {
+    fn open(path: &Path, store: &watch::Sender<Store>) -> io::Result<Self> {
+        let folder = path.parent().unwrap_or(path);
+        let mut builder = DirBuilder::new();
+        builder.recursive(true).mode(0o700).create(folder)?;
+        let file = open_locked(path)?;
+        let version = version(&file);
+        if let Some(later @ 2..) = version {
+            let why =
+                format!("the file has version {later} of a later Trunkline, and stays as it is");
+            return Err(io::Error::other(why));
+        }
+        file.set_permissions(Permissions::from_mode(0o600))?;
+        let records = read(&file)?;
+        store.send_modify(|store| store.prepend(records));
+        remove_others(folder);
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            is_headless: version.is_none(),
+            next: 1,
+        })
+    }
+
+    /// After a failure the next call writes the same records again.
+    fn save(&mut self, store: &watch::Sender<Store>) -> io::Result<()> {
+        let length = self.file.metadata()?.len();
+        let (lines, next) = lines(&store.borrow(), self.next);
+        if self.is_headless || length + lines.len() as u64 > MAX_BYTES {
+            return self.rewrite(store);
+        }
+        let mut last = [b'\n'];
+        self.file.read_at(&mut last, length.saturating_sub(1))?;
+        // A torn line must not take the next one with it.
+        let start: &[u8] = if last == [b'\n'] { b"" } else { b"\n" };
+        if let Err(error) = self.file.write_all(&[start, &lines].concat()) {
+            self.file.set_len(length)?;
+            return Err(error);
+        }
+        self.next = next;
+        Ok(())
+    }
+
+    fn rewrite(&mut self, store: &watch::Sender<Store>) -> io::Result<()> {
+        let (lines, next) = lines(&store.borrow(), 0);
+        let new = self.path.with_extension("new");
+        let mut file = open_locked(&new)?;
+        let mut replace = || {
+            file.set_len(0)?;
+            file.write_all(HEADER.as_bytes())?;
+            file.write_all(&lines)?;
+            file.sync_data()?;
+            fs::rename(&new, &self.path)
+        };
+        replace().inspect_err(|_| drop(fs::remove_file(&new)))?;
+        (self.file, self.is_headless, self.next) = (file, false, next);
+        Ok(())
+    }
+}
+
+/// The newest shared records from this number on, and the next number.
+fn lines(store: &Store, from: u64) -> (Vec<u8>, u64) {
+    let mut lines = Vec::new();
+    for record in newest(store.shared(from).collect(), MAX_BYTES as usize / 2) {
+        if serde_json::to_writer(&mut lines, record).is_ok() {
+            lines.push(b'\n');
+        }
+    }
+    (lines, store.next)
+}
+
+fn open_locked(path: &Path) -> io::Result<File> {
+    for _ in 0..LOCK_TRIES {
+        if fs::symlink_metadata(path).is_ok_and(|it| !it.is_file()) {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        let mut options = File::options();
+        options.read(true).append(true).create(true).mode(0o600);
+        let file = options.open(path)?;
+        // The last holder of the lock may have replaced or removed the file.
+        if lock(&file) && file.metadata()?.nlink() > 0 {
+            return Ok(file);
+        }
+        std::thread::sleep(LOCK_PAUSE);
+    }
+    Err(io::Error::other("another agent writes this file"))
+}
+
+/// False if another agent has the lock. A file system without locks is used all the same.
+fn lock(file: &File) -> bool {
+    flock(file, FlockOperation::NonBlockingLockExclusive) != Err(rustix::io::Errno::WOULDBLOCK)
+}
+
+/// `None` without our header.
+fn version(file: &File) -> Option<u64> {
+    #[derive(Deserialize)]
+    struct Header {
+        format: String,
+        version: u64,
+    }
+    let mut line = Vec::new();
+    let mut start = BufReader::new(file.take(64 << 10));
+    start.read_until(b'\n', &mut line).ok()?;
+    let header: Header = serde_json::from_slice(&line).ok()?;
+    (header.format == "trunkline-events").then_some(header.version)
+}
+
+/// Skips the lines that are no record.
+fn read(mut file: &File) -> io::Result<Vec<Record>> {
+    let length = file.metadata()?.len();
+    file.seek(SeekFrom::Start(length.saturating_sub(MAX_BYTES)))?;
+    let mut records = Vec::new();
+    for line in BufReader::new(file.take(MAX_BYTES)).split(b'\n') {
+        let record = serde_json::from_slice::<Record>(&line?).ok();
+        records.extend(record.filter(|it| it.event != Kind::Unknown));
+    }
+    Ok(records)
+}
+
+/// Removes old files of this version that no agent has open. On some platforms each deploy brings new names.
+fn remove_others(folder: &Path) {
+    let unused = |path: &Path| {
+        let file = File::open(path).ok()?;
+        let is_empty = file.metadata().ok()?.len() == 0;
+        (lock(&file) && (is_empty || version(&file) == Some(1))).then_some(file)
+    };
+    let candidate = |entry: fs::DirEntry| {
+        let (name, about) = (entry.file_name(), entry.metadata().ok()?);
+        let name = name.to_str()?;
+        (name.starts_with(PREFIX) && name.contains('@') && about.is_file()).then_some(())?;
+        unused(&entry.path())?;
+        let age = about.modified().ok()?.elapsed().unwrap_or_default();
+        Some((age, entry.path()))
+    };
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let others = std::collections::BTreeSet::from_iter(entries.filter_map(candidate));
+    for (rank, (age, path)) in others.into_iter().enumerate() {
+        if (rank >= MAX_OTHERS || age > MAX_AGE)
+            && let Some(_locked) = unused(&path)
+        {
+            fs::remove_file(&path).ok();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,341 @@
+//! Names the causes of links that fell together.
+//!
+//! OTP gives three reasons that matter. A silent peer is `net_tick_timeout`. A cut, which is what `global` does after a loss, is
+//! `disconnect` at one end and `connection_closed` at the other. A node that ends is `connection_closed` at its peers.
+
+use std::collections::BTreeSet;
+
+use super::losses::{CASCADE, Loss};
+use super::{All, Draft, SKEW, Seen, silence, words};
+use crate::events::record::{CLOSED, DISCONNECT, Kind};
+
+/// An agent records the end of its node within this time of the peers' `nodedown`.
+const SAME_END: u64 = 5000;
+/// `global` gives up on a node after OTP's `net_setuptime` of 7 s for each of two steps.
+const GUEST: u64 = 15_000;
+/// What a return causes is recorded within this time.
+const RETURN: u64 = 10_000;
+/// A loss explains failed dials for at most this time.
+const AFTERMATH: u64 = 600_000;
+/// How long an incident waits for its links to come back, before it counts as settled.
+const PATIENCE: u64 = 6000;
+
+/// The incidents in one burst. Nodes that went by themselves are taken out first, each as an incident of its own.
+pub(super) fn explain<'a>(mut losses: Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
+    let mut drafts = Vec::new();
+    while let Some((node, own)) = take_gone(&mut losses, all) {
+        drafts.push(gone(node, &own, all));
+    }
+    let Some(first) = losses.first() else {
+        return drafts;
+    };
+    if losses.iter().any(|it| it.tick().is_some()) {
+        drafts.push(silence::explain(&losses, all));
+    } else if let Some(came) = guest(&losses, all) {
+        drafts.push(torn_by_guest(came, &losses, all));
+    } else if let Some(cause) = drafts.iter_mut().min_by_key(|it| it.at)
+        && cause.at <= first.at() + SKEW
+        && are_cuts(&Vec::from_iter(&losses))
+    {
+        let cuts = draft("", consequence(&Vec::from_iter(&losses)), &losses, all);
+        cause.text += &cuts.text;
+        (cause.warning, cause.whole_at) = (true, cuts.whole_at);
+        cause.settled = cause.settled.max(cuts.settled);
+        cause.core.extend(cuts.core);
+        cause.explained.extend(cuts.explained);
+    } else {
+        drafts.push(broken(&losses, all));
+    }
+    drafts
+}
+
+/// A warning about `losses`, which are not empty. Its text is `text` and how they ended.
+pub(super) fn draft<'a>(
+    cause: &'static str,
+    text: String,
+    losses: &[Loss<'a>],
+    all: All<'a>,
+) -> Draft<'a> {
+    let mut draft = bare_draft(cause, text, losses, all);
+    draft.text += &outcome(&mut draft.whole_at, draft.at, losses.iter());
+    if let Some(at) = draft.whole_at {
+        draft.settled = draft.settled.min(at + CASCADE);
+    }
+    draft
+}
+
+fn bare_draft<'a>(
+    cause: &'static str,
+    text: String,
+    losses: &[Loss<'a>],
+    all: All<'a>,
+) -> Draft<'a> {
+    let at = losses.first().map_or(0, Loss::at);
+    let ups = losses.iter().flat_map(|it| it.ups.iter().copied());
+    let dials = all.around(SKEW, at, AFTERMATH).filter(|seen| {
+        let is_about = |it: &Loss<'_>| {
+            it.has(seen.node) && it.has(seen.peer()) && it.back().is_none_or(|up| seen.at <= up)
+        };
+        seen.is(Kind::Log) && !seen.peer().is_empty() && losses.iter().any(is_about)
+    });
+    // Further time-outs of the same fault come within a quarter of the tick time.
+    let settled = |it: &Loss<'_>| it.at() + it.tick().map_or(0, |tick| tick / 4) + PATIENCE;
+    Draft {
+        at,
+        kind: "loss",
+        cause,
+        warning: true,
+        text,
+        settled: losses.iter().map(settled).max().unwrap_or(at),
+        core: losses.iter().flat_map(Loss::ends).collect(),
+        explained: ups.chain(dials).collect(),
+        ..Draft::default()
+    }
+}
+
+/// Says whether the links came back, and sets when.
+fn outcome<'a: 'b, 'b>(
+    whole_at: &mut Option<u64>,
+    at: u64,
+    losses: impl Iterator<Item = &'b Loss<'a>>,
+) -> String {
+    let backs: Vec<_> = losses.map(Loss::back).collect();
+    match backs.iter().filter(|it| it.is_none()).count() {
+        0 => {
+            let back = backs.into_iter().flatten().fold(at, u64::max);
+            *whole_at = Some(back);
+            format!("; whole again after {}", words::time(back - at))
+        }
+        1 => "; 1 link is not back".to_owned(),
+        missing => format!("; {missing} links are not back"),
+    }
+}
+
+/// Whether all of them look like the work of `global`.
+fn are_cuts(losses: &[&Loss<'_>]) -> bool {
+    let is_cut = |it: &&Loss<'_>| it.is_disconnect() || it.is_closed_by_peer();
+    losses.iter().all(is_cut) && losses.iter().any(|it| it.is_disconnect())
+}
+
+/// The clause about the losses that followed a cause.
+pub(super) fn consequence(losses: &[&Loss<'_>]) -> String {
+    let links = words::links(losses.len(), "more ");
+    match losses {
+        [] => String::new(),
+        _ if are_cuts(losses) => format!("; `global` then cut {links}"),
+        _ => format!("; {links} fell with it"),
+    }
+}
+
+/// Whether `node` recorded that its peer closed the link.
+fn saw_it_close(node: &str, loss: &Loss<'_>) -> bool {
+    let is_closed = |it: Seen<'_>| *it.record.text == *CLOSED && !it.record.leaving;
+    loss.ends().any(|it| it.node == node && is_closed(it))
+}
+
+/// Whether `end` is the record in which an agent saw its node end, and that ended this link.
+fn is_ended_by(end: Seen<'_>, loss: &Loss<'_>, all: All<'_>) -> bool {
+    let is_closed = end.is(Kind::Detached) && *end.record.code == *"closed";
+    let is_alive =
+        |it: Seen<'_>| it.node == end.node && (it.is(Kind::Attached) || it.is(Kind::LinkUp));
+    let (from, to) = (end.at.min(loss.at()), end.at.max(loss.at()));
+    (is_closed || end.is(Kind::Crashed))
+        && loss.has(end.node)
+        && to - from <= SAME_END
+        && !saw_it_close(end.node, loss)
+        && !all.during(from + 1..=to).any(is_alive)
+}
+
+/// The node that a record of a planned loss is about.
+fn leaver<'a>(end: Seen<'a>) -> Option<&'a str> {
+    let node = if end.record.leaving {
+        end.node
+    } else {
+        end.peer()
+    };
+    end.record.planned.then_some(node)
+}
+
+/// Takes out the losses of one node that ended, left as planned, or seems to have gone.
+fn take_gone<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<(&'a str, Vec<Loss<'a>>)> {
+    let (first, last) = (losses.first()?.at(), losses.last()?.at());
+    let is_cause = |end: &Seen<'_>| {
+        let is_closed = |it: &Loss<'_>| it.end_with(CLOSED).is_some() && is_ended_by(*end, it, all);
+        // The agent of a node that wakes up finds its connection closed, too.
+        (end.is(Kind::Detached) || end.is(Kind::Crashed))
+            && losses.iter().any(is_closed)
+            && !losses
+                .iter()
+                .any(|it| it.has(end.node) && it.tick().is_some())
+    };
+    let end = all
+        .around(SAME_END, first, last - first + SAME_END)
+        .find(is_cause);
+    if let Some(end) = end {
+        let own = losses.extract_if(.., |it| is_ended_by(end, it, all));
+        return Some((end.node, own.collect()));
+    }
+    let closed = losses.iter().filter(|it| it.tick().is_none());
+    let planned = closed.flat_map(Loss::ends).find_map(leaver);
+    let node = planned.or_else(|| seems_to_go(losses, all))?;
+    let own = losses.extract_if(.., |it| {
+        let is_named = it.ends().any(|end| leaver(end) == Some(node));
+        it.has(node) && it.tick().is_none() && (is_named || !saw_it_close(node, it))
+    });
+    Some((node, own.collect()))
+}
+
+/// A node that closed its links and left no record, where nothing else explains that.
+fn seems_to_go<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<&'a str> {
+    if losses.iter().any(|it| it.tick().is_some()) || guest(losses, all).is_some() {
+        return None;
+    }
+    let are_all_closed = losses.iter().all(Loss::is_closed_by_peer);
+    let peers = losses.iter().map(|it| it.first.peer());
+    BTreeSet::from_iter(peers).into_iter().find(|node| {
+        let own: Vec<_> = losses.iter().filter(|it| it.has(node)).collect();
+        let closed = own.iter().filter(|it| it.is_closed_by_peer()).count();
+        // `global` may cut a dead node's link before that link's end is noticed.
+        let is_enough = match own.len() == losses.len() {
+            true => 2 * closed >= own.len(),
+            false => closed == own.len() && (closed > 1 || are_all_closed),
+        };
+        let has_no_record = |it: &&Loss<'_>| it.second.is_none() && it.first.node != *node;
+        is_enough && own.iter().all(has_no_record)
+    })
+}
+
+/// The incident of a node that ended or left. `losses` are its own.
+fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
+    let mut draft = bare_draft("", String::new(), losses, all);
+    let back = losses.iter().filter_map(Loss::back).min();
+    let until = back.unwrap_or(u64::MAX).min(draft.at + AFTERMATH);
+    let own = all.during(draft.at.saturating_sub(SAME_END)..=until + RETURN);
+    let own: Vec<_> = own.filter(|it| it.node == node).collect();
+    let ended = |end: &&Seen<'_>| losses.iter().any(|it| is_ended_by(**end, it, all));
+    let ends: Vec<_> = own.iter().filter(ended).collect();
+    let crash = ends.iter().find(|it| it.is(Kind::Crashed));
+    let is_restarted = own
+        .iter()
+        .any(|it| it.is(Kind::Restarted) && (draft.at..=until + SAME_END).contains(&it.at));
+    let is_planned = ends.iter().any(|it| it.record.planned)
+        || draft.core.iter().any(|it| leaver(*it) == Some(node));
+    let listings = || draft.core.iter().filter_map(|it| it.record.listed);
+    let is_unlisted = listings().next().is_some() && !listings().any(|listed| listed);
+
+    let peers = words::nodes(losses.iter().map(|it| it.other(node)));
+    (draft.cause, draft.text) = if let Some(crash) = crash {
+        let what = crash.record.text.split(" · ").next().unwrap_or_default();
+        let how = what.strip_prefix("the node ").unwrap_or(what);
+        ("crash", format!("{node} crashed: it {how}"))
+    } else if is_planned {
+        ("planned", format!("{node} left as planned"))
+    } else if is_restarted || !ends.is_empty() {
+        ("ended", format!("{node} crashed or was stopped"))
+    } else if is_unlisted {
+        let text = format!("{node}, which no source lists, disconnected from {peers}");
+        ("guest_left", text)
+    } else {
+        let why = "it crashed, was stopped or disconnected";
+        let text = format!("{node} closed its connections to {peers}: {why}");
+        ("closed", text)
+    };
+    draft.warning = !matches!(draft.cause, "planned" | "guest_left");
+    match back.map(|back| words::time(back.saturating_sub(draft.at))) {
+        Some(time) if is_restarted => draft.text += &format!("; restarted, and back after {time}"),
+        Some(time) => draft.text += &format!("; back after {time}"),
+        None if is_restarted => draft.text += "; restarted, and not back",
+        None if draft.warning => draft.text += "; not back",
+        None => {}
+    }
+    (draft.subject, draft.whole_at) = (Some(node), back);
+    draft
+        .explained
+        .extend(own.iter().filter(|it| match it.record.event {
+            Kind::Detached | Kind::Crashed | Kind::AgentStopped => it.at <= until,
+            Kind::Log => !it.record.warning && it.at > draft.at,
+            Kind::AgentStarted | Kind::Attached | Kind::Restarted => it.at > draft.at,
+            _ => false,
+        }));
+    draft
+}
+
+/// The `nodeup` of a visible node that no source lists, if links between other nodes fell just after it.
+fn guest<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
+    let at = losses.first()?.at();
+    let near = || all.around(GUEST, at, CASCADE);
+    let is_listed =
+        |node: &str| near().any(|it| it.peer() == node && it.record.listed == Some(true));
+    // `global` cuts the guest too. A new member that the sources don't list yet keeps its links.
+    let is_cause = |came: &Seen<'a>| {
+        came.at <= at + SKEW
+            && losses.iter().any(|it| it.has(came.peer()))
+            && losses.iter().any(|it| !it.has(came.peer()))
+            && !is_listed(came.peer())
+    };
+    let mut ups = near().filter(|it| it.is(Kind::LinkUp) && it.record.listed == Some(false));
+    ups.find(is_cause)
+}
+
+fn torn_by_guest<'a>(came: Seen<'a>, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
+    let guest = came.peer();
+    let mut draft = bare_draft("guest", String::new(), losses, all);
+    let ups = all.during(came.at..=draft.at + SKEW);
+    let ups: Vec<_> = ups
+        .filter(|it| it.is(Kind::LinkUp) && it.peer() == guest)
+        .collect();
+    let others: Vec<_> = losses.iter().filter(|it| !it.has(guest)).collect();
+    let links = words::links(others.len(), "");
+    let fell = match are_cuts(&others) {
+        true => format!("`global` cut {links} between other nodes"),
+        false => format!("{links} between other nodes fell"),
+    };
+    draft.text = format!(
+        "the visible node {guest}, which no source lists, connected to {}; {} later {fell}",
+        words::nodes(ups.iter().map(|it| it.node)),
+        words::time(draft.at.saturating_sub(came.at)),
+    );
+    draft.text += &outcome(&mut draft.whole_at, draft.at, others.into_iter());
+    draft.explained.extend(ups);
+    draft
+}
+
+/// A link that broke or was disconnected, and the links that fell with it.
+fn broken<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
+    let broke = losses
+        .iter()
+        .position(|it| !it.is_disconnect() && !it.is_closed_by_peer());
+    let cuts: Vec<_> = losses
+        .iter()
+        .filter_map(|it| it.end_with(DISCONNECT))
+        .collect();
+    let (cause, text) = match cuts.first().filter(|_| broke.is_none()) {
+        Some(cut) if cuts.len() == losses.len() && cuts.iter().all(|it| it.node == cut.node) => {
+            let peers = words::nodes(cuts.iter().map(Seen::peer));
+            (
+                "disconnect",
+                format!("{} disconnected from {peers}", cut.node),
+            )
+        }
+        // The order of two hosts' records within milliseconds is not sure.
+        Some(cut) => {
+            let (node, peer, links) = (cut.node, cut.peer(), words::links(losses.len(), ""));
+            let text = format!(
+                "{links} were cut at once; the first record is that {node} disconnected from {peer}"
+            );
+            ("disconnect", text)
+        }
+        None => {
+            let mut others = Vec::from_iter(losses);
+            let root = others.remove(broke.unwrap_or(0));
+            let reasons = BTreeSet::from_iter(root.ends().map(|it| &*it.record.text));
+            let (ends, reasons) = (
+                words::nodes(root.nodes()),
+                Vec::from_iter(reasons).join(", "),
+            );
+            let text = format!("the link between {ends} broke ({reasons})");
+            ("broken", text + &consequence(&others))
+        }
+    };
+    draft(cause, text, losses, all)
+}

@@ -1,0 +1,176 @@
+//! Pairs the two ends of each lost link, and groups the losses that fell together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{SKEW, Seen};
+use crate::events::record::{CLOSED, DISCONNECT, Kind, TIMEOUT};
+
+/// `global` cuts links within milliseconds of a loss. This leaves room for a busy node and for [`SKEW`].
+pub(super) const CASCADE: u64 = 2000;
+/// A cluster that keeps losing links gets a new incident after this time.
+const MAX_BURST: u64 = 120_000;
+/// Both ends of a new link record it within this time.
+const BOTH_UP: u64 = 5000;
+/// OTP's default, for a record that has no tick time.
+const DEFAULT_TICK: u64 = 60_000;
+/// No tick time is longer.
+const MAX_TICK: u64 = 24 * 3_600_000;
+
+/// The end of one link.
+pub(super) struct Loss<'a> {
+    /// The record of the end that noticed it first.
+    pub(super) first: Seen<'a>,
+    /// That of the other end. A frozen node writes it when it wakes up.
+    pub(super) second: Option<Seen<'a>>,
+    /// The records of the link's return.
+    pub(super) ups: Vec<Seen<'a>>,
+}
+
+impl<'a> Loss<'a> {
+    pub(super) const fn at(&self) -> u64 {
+        self.first.at
+    }
+
+    pub(super) fn back(&self) -> Option<u64> {
+        self.ups.first().map(|it| it.at)
+    }
+
+    pub(super) fn nodes(&self) -> [&'a str; 2] {
+        [self.first.node, self.first.peer()]
+    }
+
+    pub(super) fn has(&self, node: &str) -> bool {
+        self.nodes().contains(&node)
+    }
+
+    /// The end that is not `node`.
+    pub(super) fn other(&self, node: &str) -> &'a str {
+        let [one, other] = self.nodes();
+        if one == node { other } else { one }
+    }
+
+    pub(super) fn ends(&self) -> impl Iterator<Item = Seen<'a>> + use<'a> {
+        [self.first].into_iter().chain(self.second)
+    }
+
+    /// The first end that gives this reason.
+    pub(super) fn end_with(&self, reason: &str) -> Option<Seen<'a>> {
+        self.ends().find(|it| *it.record.text == *reason)
+    }
+
+    /// The tick time, if the link timed out.
+    pub(super) fn tick(&self) -> Option<u64> {
+        self.end_with(TIMEOUT).map(|end| match end.record.ms {
+            0 => DEFAULT_TICK,
+            ms => ms.min(MAX_TICK),
+        })
+    }
+
+    /// Whether the peer closed it and left no record.
+    pub(super) fn is_closed_by_peer(&self) -> bool {
+        self.second.is_none() && self.end_with(CLOSED).is_some()
+    }
+
+    pub(super) fn is_disconnect(&self) -> bool {
+        self.end_with(DISCONNECT).is_some()
+    }
+
+    fn is_recorded_by(&self, node: &str) -> bool {
+        self.ends().any(|it| it.node == node)
+    }
+
+    fn is_back_at(&self, node: &str) -> bool {
+        self.ups.iter().any(|it| it.node == node)
+    }
+}
+
+/// All losses, oldest first.
+pub(super) fn losses<'a>(all: &[Seen<'a>]) -> Vec<Loss<'a>> {
+    let mut losses: Vec<Loss<'a>> = Vec::new();
+    let mut latest = BTreeMap::new();
+    for &seen in all {
+        let node = seen.node;
+        let pair = (node.min(seen.peer()), node.max(seen.peer()));
+        let last = latest
+            .get(&pair)
+            .and_then(|it| losses.get_mut::<usize>(*it));
+        let last = last.filter(|last| !last.is_back_at(node));
+        match (seen.record.event, last) {
+            (Kind::LinkDown, Some(last))
+                if !last.is_recorded_by(node)
+                    && last.back().is_none_or(|back| seen.at <= back + SKEW) =>
+            {
+                last.second = Some(seen);
+            }
+            (Kind::LinkDown, _) => {
+                latest.insert(pair, losses.len());
+                losses.push(Loss {
+                    first: seen,
+                    second: None,
+                    ups: Vec::new(),
+                });
+            }
+            // By a skewed clock, the start of a short link can seem to follow its end.
+            (Kind::LinkUp | Kind::LinkFound, Some(last))
+                if (last.is_recorded_by(node) || seen.at > last.at() + SKEW)
+                    && last.back().is_none_or(|back| seen.at <= back + BOTH_UP) =>
+            {
+                last.ups.push(seen);
+            }
+            _ => {}
+        }
+    }
+    losses
+}
+
+#[derive(Default)]
+struct Burst<'a> {
+    losses: Vec<Loss<'a>>,
+    nodes: BTreeSet<&'a str>,
+    /// The time of its last loss.
+    last: u64,
+    /// No later loss belongs to it.
+    reach: u64,
+}
+
+impl<'a> Burst<'a> {
+    /// Each node checks its links every quarter of the tick time, so the time-outs of one fault are that far apart.
+    fn takes(&self, loss: &Loss<'a>) -> bool {
+        let is_same_fault = |earlier: &Loss<'_>| {
+            let is_near = |tick: u64| loss.at() <= earlier.at() + tick / 2;
+            earlier.tick().is_some_and(is_near)
+                && earlier.back().is_none_or(|back| back > loss.at())
+                && loss.nodes().iter().any(|node| earlier.has(node))
+        };
+        let began = self.losses.first().map_or(0, Loss::at);
+        let is_back = |it: &Loss<'_>| it.back().is_some_and(|back| back + SKEW / 2 < loss.at());
+        let follows = loss.at() <= (self.last + CASCADE).min(began + MAX_BURST)
+            && !self.losses.iter().all(is_back);
+        loss.nodes().iter().any(|node| self.nodes.contains(node))
+            && (follows || loss.tick().is_some() && self.losses.iter().any(is_same_fault))
+    }
+
+    fn add(&mut self, loss: Loss<'a>) {
+        let reach = loss.tick().map_or(0, |tick| tick / 2).max(CASCADE);
+        self.last = self.last.max(loss.at());
+        self.reach = self.reach.max(loss.at() + reach);
+        self.nodes.extend(loss.nodes());
+        let position = self.losses.partition_point(|it| it.at() <= loss.at());
+        self.losses.insert(position, loss);
+    }
+}
+
+/// Groups the losses that share nodes and are close in time. Each group is in order.
+pub(super) fn bursts(losses: Vec<Loss<'_>>) -> Vec<Vec<Loss<'_>>> {
+    let (mut ended, mut open) = (Vec::new(), Vec::<Burst<'_>>::new());
+    for loss in losses {
+        ended.extend(open.extract_if(.., |it| it.reach < loss.at()));
+        let mut related = Vec::from_iter(open.extract_if(.., |it| it.takes(&loss))).into_iter();
+        let mut burst = related.next().unwrap_or_default();
+        for loss in related.flat_map(|it| it.losses).chain([loss]) {
+            burst.add(loss);
+        }
+        open.push(burst);
+    }
+    ended.into_iter().chain(open).map(|it| it.losses).collect()
+}

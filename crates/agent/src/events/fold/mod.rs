@@ -1,0 +1,217 @@
+//! Folds the records of all agents into incidents. It reads no clock and does no I/O.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
+//! | `causes` | names the cause of such a group |
+//! | `silence` | the same, where links timed out |
+//! | `rest` | pauses, joins, deploys and lines of the log |
+//! | `words` | lists, counts and times in sentences |
+
+mod causes;
+mod losses;
+mod rest;
+mod silence;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::RangeInclusive;
+
+use serde::Serialize;
+use trunkline_proto::control_chars::escape;
+
+use super::record::{Kind, Record};
+
+/// After their correction, the clocks of two hosts differ by less than this many milliseconds.
+const SKEW: u64 = 1000;
+
+/// Whether planned stops that follow each other are one incident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deploys {
+    /// They are.
+    Folded,
+    /// Each is an incident, for a reader that can't wait for the last one.
+    Apart,
+}
+
+/// A record in words.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Event {
+    /// Unix time by the reader's clock.
+    pub at_ms: u64,
+    /// The node whose agent recorded it.
+    pub node: String,
+    /// One line.
+    pub text: String,
+    /// Identifies it in later rounds.
+    #[serde(skip)]
+    pub key: u64,
+}
+
+/// A cause with all that followed from it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Incident {
+    /// When it began, by the reader's clock.
+    pub at_ms: u64,
+    /// `join`, `loss`, `source` or `other`.
+    pub kind: &'static str,
+    /// One of the words in `docs/commands/events.md`.
+    pub cause: &'static str,
+    /// Whether a person should look at it.
+    pub warning: bool,
+    /// One line.
+    pub text: String,
+    /// How long it took until the lost links were back.
+    pub whole_after_ms: Option<u64>,
+    /// The first of its records.
+    pub events: Vec<Event>,
+    /// How many more it has.
+    pub omitted: usize,
+    /// The time of its last record.
+    #[serde(skip)]
+    pub last_ms: u64,
+    /// From this time on no more of its cause is expected.
+    #[serde(skip)]
+    pub settled_ms: u64,
+    /// The keys of the events that make it this incident.
+    #[serde(skip)]
+    pub keys: Vec<u64>,
+}
+
+/// A record with its node, and its time by the reader's clock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seen<'a> {
+    node: &'a str,
+    at: u64,
+    record: &'a Record,
+    /// Its position among all.
+    index: usize,
+}
+
+impl<'a> Seen<'a> {
+    pub(super) fn new(node: &'a str, at: u64, record: &'a Record) -> Self {
+        Self {
+            node,
+            // Leaves room for the sums of the rules.
+            at: at.min(u64::MAX / 4),
+            record,
+            index: 0,
+        }
+    }
+
+    pub(super) fn event(&self) -> Event {
+        Event {
+            at_ms: self.at,
+            node: escape(self.node),
+            text: escape(&words::of_record(self.record)),
+            key: self.key(),
+        }
+    }
+
+    fn key(&self) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((self.node, self.record))
+    }
+
+    fn peer(&self) -> &'a str {
+        &self.record.peer
+    }
+
+    fn is(&self, event: Kind) -> bool {
+        self.record.event == event
+    }
+
+    fn is_alarm(&self, code: &str) -> bool {
+        (self.is(Kind::Alarm) || self.is(Kind::AlarmOver)) && *self.record.code == *code
+    }
+}
+
+/// Sorts by time. Records of the same millisecond keep their order.
+pub(super) fn in_order(all: Vec<Seen<'_>>) -> Vec<Seen<'_>> {
+    let mut sorted = BTreeMap::new();
+    for (position, seen) in all.into_iter().enumerate() {
+        sorted.insert((seen.at, position), seen);
+    }
+    let numbered = sorted.into_values().enumerate();
+    numbered.map(|(index, it)| Seen { index, ..it }).collect()
+}
+
+/// All records, in order.
+#[derive(Clone, Copy)]
+struct All<'a>(&'a [Seen<'a>]);
+
+impl<'a> All<'a> {
+    fn during(self, times: RangeInclusive<u64>) -> impl Iterator<Item = Seen<'a>> {
+        let first = self.0.partition_point(|it| it.at < *times.start());
+        let later = self.0[first..].iter().copied();
+        later.take_while(move |it| it.at <= *times.end())
+    }
+
+    /// The records from `before` ms before `at` to `after` ms after it.
+    fn around(self, before: u64, at: u64, after: u64) -> impl Iterator<Item = Seen<'a>> {
+        self.during(at.saturating_sub(before)..=at.saturating_add(after))
+    }
+}
+
+/// An incident in the making.
+#[derive(Default)]
+struct Draft<'a> {
+    at: u64,
+    kind: &'static str,
+    cause: &'static str,
+    warning: bool,
+    text: String,
+    /// The node that left or joined.
+    subject: Option<&'a str>,
+    whole_at: Option<u64>,
+    settled: u64,
+    /// The records that make it this incident.
+    core: Vec<Seen<'a>>,
+    /// The records that it explains. They are no incidents of their own.
+    explained: Vec<Seen<'a>>,
+}
+
+impl Draft<'_> {
+    fn finish(self, events: usize) -> Incident {
+        let all = self.core.iter().chain(&self.explained);
+        let all: BTreeMap<_, _> = all.map(|it| (it.index, it)).collect();
+        Incident {
+            at_ms: self.at,
+            kind: self.kind,
+            cause: self.cause,
+            warning: self.warning,
+            text: escape(&self.text),
+            whole_after_ms: self.whole_at.map(|at| at.saturating_sub(self.at)),
+            events: all.values().take(events).map(|it| it.event()).collect(),
+            omitted: all.len().saturating_sub(events),
+            last_ms: self.core.iter().map(|it| it.at).fold(self.at, u64::max),
+            settled_ms: self.settled,
+            keys: self.core.iter().map(Seen::key).collect(),
+        }
+    }
+}
+
+/// The incidents in `seen`, which is [in order](in_order), oldest first. Each lists at most `events` records.
+pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) -> Vec<Incident> {
+    let all = All(seen);
+    let bursts = losses::bursts(losses::losses(seen)).into_iter();
+    let mut drafts: Vec<_> = bursts.flat_map(|it| causes::explain(it, all)).collect();
+    for rule in [rest::pauses, rest::joins, rest::lines] {
+        let mut is_used = vec![false; seen.len()];
+        for used in drafts
+            .iter()
+            .flat_map(|it| it.core.iter().chain(&it.explained))
+        {
+            is_used[used.index] = true;
+        }
+        let unused = seen.iter().filter(|it| !is_used[it.index]);
+        drafts.extend(rule(All(seen), &Vec::from_iter(unused.copied())));
+    }
+    drafts.sort_by_key(|it| it.at);
+    if deploys == Deploys::Folded {
+        drafts = rest::deploys(drafts);
+    }
+    drafts.into_iter().map(|it| it.finish(events)).collect()
+}

@@ -1,0 +1,157 @@
+//! One event of one agent. `docs/commands/events.md` describes its JSON.
+
+use serde::{Deserialize, Serialize};
+
+/// OTP's reason when the peer was silent for the tick time.
+pub(super) const TIMEOUT: &str = "net_tick_timeout";
+/// OTP's reason when the other end closed the connection.
+pub(super) const CLOSED: &str = "connection_closed";
+/// OTP's reason when a process of this node called `disconnect_node/1`, as `global` does.
+pub(super) const DISCONNECT: &str = "disconnect";
+
+/// What a record is about.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    LinkUp,
+    /// A link exists, and the agent did not see it come up.
+    LinkFound,
+    LinkDown,
+    Attached,
+    Detached,
+    /// The node's incarnation or tick time was read for the first time, or its tick time has changed.
+    Node,
+    /// The node has another incarnation.
+    Restarted,
+    /// The child of `exec` failed.
+    Crashed,
+    /// The node answers again.
+    Paused,
+    /// The agent runs again.
+    Suspended,
+    Alarm,
+    AlarmOver,
+    AgentStarted,
+    AgentStopped,
+    /// Any other line of the log.
+    Log,
+    /// A line of the log that is no incident.
+    Note,
+    /// An event of a later version.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// A field that doesn't apply is empty, and is left out of the JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// Unix time on the agent's host.
+    pub(super) at_ms: u64,
+    pub(super) event: Kind,
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) peer: Box<str>,
+    /// The line in the log, or OTP's reason for the end of a link.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) text: Box<str>,
+    /// The code of an alarm or of the reason for `Detached`, the incarnation of the node, or the identity of a connection.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) code: Box<str>,
+    /// The length of a pause. In other records the node's tick time.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) ms: u64,
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) warning: bool,
+    /// Whether the peer or this node left or stopped on purpose.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) planned: bool,
+    /// Whether it was this node.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) leaving: bool,
+    /// Whether a source lists the peer. Unknown until every source has answered.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) listed: Option<bool>,
+}
+
+fn is_unset<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl Record {
+    pub(super) fn new(at_ms: u64, event: Kind) -> Self {
+        Self {
+            at_ms,
+            event,
+            ..Self::default()
+        }
+    }
+
+    /// About its bytes in memory. Its JSON is shorter.
+    pub(super) fn size(&self) -> usize {
+        160 + self.peer.len() + self.text.len() + self.code.len()
+    }
+
+    const fn is_log(&self) -> bool {
+        matches!(self.event, Kind::Log | Kind::Note)
+    }
+}
+
+/// For each of `records`, whether it is among the newest ones that fit into `bytes`. Lines of the log are sure of only
+/// a quarter, so that thousands of dead peers don't displace the history of the links.
+pub(super) fn fitting(records: &[&Record], bytes: usize) -> Vec<bool> {
+    let total = |is_log| -> usize {
+        let same = records.iter().filter(|it| it.is_log() == is_log);
+        same.map(|it| it.size()).sum()
+    };
+    let for_log = total(true).min(bytes.saturating_sub(total(false)).max(bytes / 4));
+    let mut left = [Some(bytes - for_log), Some(for_log)];
+    let fits = |record: &&Record| {
+        let left = &mut left[usize::from(record.is_log())];
+        *left = left.and_then(|left| left.checked_sub(record.size()));
+        left.is_some()
+    };
+    let mut fit: Vec<_> = records.iter().rev().map(fits).collect();
+    fit.reverse();
+    fit
+}
+
+/// The newest `records` that are [`fitting`].
+pub(super) fn newest(mut records: Vec<&Record>, bytes: usize) -> Vec<&Record> {
+    let mut fit = fitting(&records, bytes).into_iter();
+    records.retain(|_| fit.next() == Some(true));
+    records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_has_only_the_fields_that_apply_and_later_ones_are_ignored() {
+        let record = Record {
+            peer: "b@h".into(),
+            text: TIMEOUT.into(),
+            ms: 60_000,
+            listed: Some(false),
+            ..Record::new(7, Kind::LinkDown)
+        };
+        let json = r#"{"at_ms":7,"event":"link_down","peer":"b@h","text":"net_tick_timeout","ms":60000,"listed":false}"#;
+        assert_eq!(serde_json::to_string(&record).unwrap(), json);
+        assert_eq!(serde_json::from_str::<Record>(json).unwrap(), record);
+        let later = serde_json::from_str::<Record>(r#"{"at_ms":7,"event":"eclipse","of":[1]}"#);
+        assert_eq!(later.unwrap(), Record::new(7, Kind::Unknown));
+    }
+
+    #[test]
+    fn flood_of_log_lines_does_not_displace_links() {
+        let links = (0..10).map(|at| Record::new(at, Kind::LinkDown));
+        let all: Vec<_> = links
+            .chain((10..1000).map(|at| Record::new(at, Kind::Log)))
+            .collect();
+        let kept = newest(all.iter().collect(), 100 * all[0].size());
+        let kept: Vec<_> = kept.iter().map(|it| it.at_ms).collect();
+        assert_eq!(kept, Vec::from_iter((0..10).chain(910..1000)));
+    }
+}

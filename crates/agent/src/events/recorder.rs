@@ -1,0 +1,390 @@
+//! Makes records of what the node and the agent report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use trunkline::attached::Sampler;
+use trunkline::eval::Route;
+use trunkline::{Cluster, ClusterEvent, MemberEvent, Term};
+use trunkline_node::DownReason;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::Event;
+
+use super::file::Writer;
+use super::now_ms;
+use super::record::{CLOSED, DISCONNECT, Kind, Record, TIMEOUT};
+use super::store::Readers;
+use crate::live_status::LiveStatus;
+use crate::status::millis;
+
+/// Events wait this long, because the notice of a planned stop may come just after the end of its link.
+const DELAY: Duration = Duration::from_millis(200);
+/// How long they then wait for the node's facts.
+const FACTS_LIMIT: Duration = Duration::from_secs(2);
+/// The engine reports a change of a link within this time after the watcher.
+const ECHO_MS: u64 = 15_000;
+/// Longer texts are cut.
+const MAX_CHARS: usize = 1000;
+/// How `exec` begins its alert about a crash.
+const CRASH: &str = "the node ended with ";
+
+enum Input {
+    /// A change of a visible link, listed or not.
+    Link(MemberEvent),
+    Cluster(ClusterEvent),
+}
+
+struct Inbox {
+    links: UnboundedReceiver<MemberEvent>,
+    events: UnboundedReceiver<ClusterEvent>,
+    /// Each input with its time.
+    waiting: Vec<(u64, Input)>,
+}
+
+impl Inbox {
+    async fn receive(&mut self) {
+        let input = tokio::select! {
+            biased;
+            Some(link) = self.links.recv() => Input::Link(link),
+            Some(event) = self.events.recv() => Input::Cluster(event),
+            else => std::future::pending().await,
+        };
+        self.waiting.push((now_ms(), input));
+    }
+
+    fn receive_all(&mut self) {
+        let links = std::iter::from_fn(|| self.links.try_recv().ok().map(Input::Link));
+        let events = std::iter::from_fn(|| self.events.try_recv().ok().map(Input::Cluster));
+        let all = links.chain(events).map(|input| (now_ms(), input));
+        self.waiting.extend(all);
+    }
+}
+
+/// What the node says about itself.
+struct Facts {
+    creation: Option<u64>,
+    tick_ms: u64,
+    connections: BTreeMap<Box<str>, Box<str>>,
+}
+
+impl Facts {
+    async fn read(route: Route<'_>) -> Self {
+        let info = |key| route.call("erlang", "system_info", vec![Term::atom(key)]);
+        let tick = route.call("net_kernel", "get_net_ticktime", vec![]);
+        let (creation, ports, tick) = tokio::join!(info("creation"), info("dist_ctrl"), tick);
+        // Before OTP 23 a node has only three incarnations, so they identify nothing.
+        let creation = creation.ok().and_then(|it| it.as_u64());
+        let connection = |pair: &Term| {
+            let creation = creation.filter(|it| *it > 3)?;
+            let [peer, port] = pair.as_tuple()? else {
+                return None;
+            };
+            let id = format!("{creation}/{port}");
+            Some((peer.as_atom()?.as_str().into(), id.into()))
+        };
+        let ports = ports.unwrap_or_default();
+        let ports = ports.as_list().unwrap_or_default();
+        let seconds = tick.ok().and_then(|it| it.as_u64());
+        Self {
+            creation,
+            tick_ms: seconds.unwrap_or(0).saturating_mul(1000),
+            connections: ports.iter().filter_map(connection).collect(),
+        }
+    }
+}
+
+pub(super) struct Recorder {
+    inbox: Inbox,
+    sampler: Sampler,
+    records: Records,
+}
+
+struct Records {
+    status: Arc<LiveStatus>,
+    writer: Writer,
+    linked: BTreeSet<NodeName>,
+    /// When the watcher last reported on each peer, for [`ECHO_MS`].
+    watched: BTreeMap<NodeName, u64>,
+    /// 0 while it is unknown.
+    tick_ms: u64,
+}
+
+impl Recorder {
+    pub(super) fn new(status: Arc<LiveStatus>, sampler: Sampler, writer: Writer) -> Self {
+        let inbox = Inbox {
+            links: status.cluster.visible_links(),
+            events: status.cluster.events(),
+            waiting: Vec::new(),
+        };
+        let records = Records {
+            status,
+            writer,
+            linked: BTreeSet::new(),
+            watched: BTreeMap::new(),
+            tick_ms: 0,
+        };
+        let started = Record::new(now_ms(), Kind::AgentStarted);
+        records.push(started, Readers::SHARED);
+        Self {
+            inbox,
+            sampler,
+            records,
+        }
+    }
+
+    pub(super) async fn run(mut self, stop: CancellationToken) {
+        while stop.run_until_cancelled(self.batch()).await.is_some() {}
+        self.inbox.receive_all();
+        self.records.add(self.inbox.waiting);
+        let stopped = Record::new(now_ms(), Kind::AgentStopped);
+        self.records.push(stopped, Readers::SHARED);
+        self.records.writer.finish().await;
+    }
+
+    /// Records what has come so far. What comes meanwhile gets its time, and waits for the next batch.
+    async fn batch(&mut self) {
+        if self.inbox.waiting.is_empty() {
+            self.inbox.receive().await;
+        }
+        self.inbox.receive_all();
+        let due = self.inbox.waiting.len();
+        let reads = self.inbox.waiting.iter().any(|(_, it)| needs_facts(it));
+        let sampler = &self.sampler;
+        let mut facts = pin!(async move {
+            sleep(DELAY).await;
+            reads.then_some(())?;
+            let read = async |route: Route<'_>| Facts::read(route).await;
+            sampler.with_route(&[], FACTS_LIMIT, read).await
+        });
+        let facts = loop {
+            tokio::select! {
+                facts = &mut facts => break facts,
+                () = self.inbox.receive() => {}
+            }
+        };
+        let later = self.inbox.waiting.split_off(due);
+        let batch = std::mem::replace(&mut self.inbox.waiting, later);
+        let news = facts.and_then(|facts| self.records.learn(facts));
+        self.records.add(batch);
+        if let Some(news) = news {
+            self.records.push(news, Readers::SHARED);
+        }
+    }
+}
+
+/// Only a node that has just reported something is asked.
+fn needs_facts(input: &Input) -> bool {
+    match input {
+        Input::Link(MemberEvent::LinkDown(_, why)) => why == TIMEOUT,
+        Input::Link(_) | Input::Cluster(ClusterEvent::Attached { .. }) => true,
+        Input::Cluster(_) => false,
+    }
+}
+
+impl Records {
+    fn push(&self, record: Record, readers: Readers) {
+        let store = &self.status.events;
+        store.send_modify(|store| store.push(record, readers));
+        self.writer.wake();
+    }
+
+    /// Returns a record if the incarnation or the tick time is new.
+    fn learn(&mut self, facts: Facts) -> Option<Record> {
+        if facts.tick_ms > 0 {
+            self.tick_ms = facts.tick_ms;
+        }
+        let code: Box<str> = facts.creation?.to_string().into();
+        let store = &self.status.events;
+        store.send_modify(|store| store.connections = facts.connections);
+        let store = store.borrow();
+        let is_about_node = |it: &&Record| matches!(it.event, Kind::Node | Kind::Restarted);
+        let event = match store.shared(0).rfind(is_about_node) {
+            Some(last) if last.code != code => Kind::Restarted,
+            Some(last) if last.ms == self.tick_ms => return None,
+            _ => Kind::Node,
+        };
+        Some(Record {
+            code,
+            ms: self.tick_ms,
+            ..Record::new(now_ms(), event)
+        })
+    }
+
+    fn add(&mut self, batch: Vec<(u64, Input)>) {
+        let mut listed = None;
+        for (at_ms, input) in batch {
+            self.watched.retain(|_, at| at_ms < *at + ECHO_MS);
+            let change = match input {
+                Input::Link(MemberEvent::LinkUp(peer)) => {
+                    self.watched.insert(peer.clone(), at_ms);
+                    Some((peer, Kind::LinkUp, String::new()))
+                }
+                Input::Link(MemberEvent::LinkDown(peer, why)) => {
+                    self.watched.insert(peer.clone(), at_ms);
+                    Some((peer, Kind::LinkDown, why))
+                }
+                Input::Link(_) => None,
+                Input::Cluster(event) => {
+                    let (record, readers) = line(at_ms, &event, &self.status.cluster);
+                    self.push(record, readers);
+                    self.unwatched_change(event)
+                }
+            };
+            if let Some((peer, event, why)) = change {
+                let listed = listed.get_or_insert_with(|| self.status.cluster.listed());
+                let has =
+                    |all: &BTreeSet<_>| all.contains(&peer) || all.contains(&peer.canonical());
+                let record = Record {
+                    listed: listed.as_ref().map(has),
+                    ..Record::new(at_ms, event)
+                };
+                self.link(record, peer, &why);
+            }
+        }
+    }
+
+    /// The engine also knows of links that are older than the attachment, hidden, or of a node without a watcher.
+    fn unwatched_change(&mut self, event: ClusterEvent) -> Option<(NodeName, Kind, String)> {
+        let change = match event {
+            ClusterEvent::Engine(Event::Connected { peer }) if !self.linked.contains(&peer) => {
+                (peer, Kind::LinkFound, String::new())
+            }
+            ClusterEvent::Engine(Event::Lost { peer, why }) if self.linked.contains(&peer) => {
+                (peer, Kind::LinkDown, why)
+            }
+            ClusterEvent::Detached { .. } | ClusterEvent::CookieRefused { .. } => {
+                self.linked.clear();
+                self.watched.clear();
+                return None;
+            }
+            _ => return None,
+        };
+        Some(change).filter(|(peer, ..)| !self.watched.contains_key(peer))
+    }
+
+    fn link(&mut self, mut record: Record, peer: NodeName, why: &str) {
+        record.peer = peer.as_str().into();
+        if record.event != Kind::LinkDown {
+            let connections = &self.status.events.borrow().connections;
+            record.code = connections.get(&record.peer).cloned().unwrap_or_default();
+            self.linked.insert(peer);
+        } else {
+            self.linked.remove(&peer);
+            let is_planned = |peer| {
+                let why = why.to_owned();
+                let lost = ClusterEvent::Engine(Event::Lost { peer, why });
+                self.status.cluster.is_planned_end(&lost)
+            };
+            record.text = cut(otp_reason(why));
+            if *record.text == *TIMEOUT {
+                record.ms = self.tick_ms;
+            } else {
+                record.planned = is_planned(peer);
+                record.leaving = self.status.node.parse().is_ok_and(is_planned);
+            }
+        }
+        self.push(record, Readers::SHARED);
+    }
+}
+
+/// The record of a line of the log.
+fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers) {
+    let planned = cluster.is_planned_end(event);
+    let mut record = Record {
+        text: cut(&event.to_string()),
+        warning: event.is_warning() && !planned,
+        planned,
+        ..Record::new(at_ms, Kind::Log)
+    };
+    let mut shared = true;
+    match event {
+        // The link has a record of its own.
+        ClusterEvent::Engine(Event::Connected { .. } | Event::Lost { .. }) => shared = false,
+        // A reason that passes follows from the loss of the peer.
+        ClusterEvent::Engine(Event::CannotConnect { peer, reason })
+            if !reason.is_lasting() || *reason == Reason::Left =>
+        {
+            record.peer = peer.as_str().into();
+        }
+        ClusterEvent::Engine(Event::Frozen { gap }) => {
+            (record.event, record.ms) = (Kind::Suspended, millis(*gap));
+        }
+        ClusterEvent::NodePaused { lasted, .. } => {
+            (record.event, record.ms) = (Kind::Paused, millis(*lasted));
+        }
+        ClusterEvent::AlarmRaised { code, peer, .. }
+        | ClusterEvent::AlarmEnded { code, peer, .. } => {
+            record.event = match event.is_warning() {
+                true => Kind::Alarm,
+                false => Kind::AlarmOver,
+            };
+            record.code = (*code).into();
+            record.peer = peer.as_deref().unwrap_or_default().into();
+        }
+        ClusterEvent::Attached { .. } => record.event = Kind::Attached,
+        ClusterEvent::Detached { reason, .. } => {
+            (record.event, record.code) = (Kind::Detached, reason.code().into());
+        }
+        ClusterEvent::Alert(text) if text.starts_with(CRASH) => record.event = Kind::Crashed,
+        ClusterEvent::Note(_) => record.event = Kind::Note,
+        _ if timeline_kind(event) == "source" => record.code = "source".into(),
+        _ => {}
+    }
+    let timeline = Some(timeline_kind(event));
+    (record, Readers { timeline, shared })
+}
+
+const fn timeline_kind(event: &ClusterEvent) -> &'static str {
+    match event {
+        ClusterEvent::Attached { .. } | ClusterEvent::Engine(Event::Connected { .. }) => "join",
+        ClusterEvent::Detached { .. } | ClusterEvent::Engine(Event::Lost { .. }) => "loss",
+        ClusterEvent::Engine(
+            Event::Listed { .. }
+            | Event::SourceFailed { .. }
+            | Event::SourceRecovered { .. }
+            | Event::Note { .. }
+            | Event::Alarm { .. }
+            | Event::AlarmOver { .. },
+        ) => "source",
+        _ => "other",
+    }
+}
+
+/// With `mode = "member"` the reasons are in the words of our own node.
+fn otp_reason(why: &str) -> &str {
+    let ours = [
+        (DownReason::TickTimeout, TIMEOUT),
+        (DownReason::Closed, CLOSED),
+        (DownReason::Disconnected, DISCONNECT),
+    ];
+    let same = ours.iter().find(|(ours, _)| ours.to_string() == why);
+    same.map_or(why, |(_, otp)| otp)
+}
+
+fn cut(text: &str) -> Box<str> {
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]).into(),
+        None => text.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_texts_are_cut() {
+        assert_eq!(cut(&"é".repeat(5000)).chars().count(), MAX_CHARS + 1);
+    }
+
+    #[test]
+    fn reasons_of_a_member_are_recorded_in_the_words_of_otp() {
+        assert_eq!(otp_reason(&DownReason::TickTimeout.to_string()), TIMEOUT);
+        assert_eq!(otp_reason("shutdown"), "shutdown");
+    }
+}

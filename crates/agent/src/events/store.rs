@@ -1,0 +1,269 @@
+//! The records of this agent, in bounded memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use trunkline::health::Links;
+
+use super::now_ms;
+use super::record::{Kind, Record, fitting};
+use crate::health::Loss;
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+/// Above this size the oldest records are dropped.
+const MAX_BYTES: usize = 4 << 20;
+/// The most entries in one event `timeline`.
+const BATCH: usize = 256;
+/// The status has the last loss of at most this many peers.
+const MAX_LOSSES: usize = 256;
+
+/// Who gets a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Readers {
+    /// Its `kind` in the event `timeline`, if it is a line of the log.
+    pub(super) timeline: Option<&'static str>,
+    /// Whether it goes into the file and to other agents.
+    pub(super) shared: bool,
+}
+
+impl Readers {
+    pub(super) const SHARED: Self = Self {
+        timeline: None,
+        shared: true,
+    };
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// Counts from 1. It is 0 for a record of an earlier run.
+    number: u64,
+    readers: Readers,
+    record: Record,
+}
+
+/// One item of the event `timeline`.
+#[derive(Serialize)]
+struct Line<'a> {
+    at_ms: u64,
+    kind: &'static str,
+    warning: bool,
+    text: &'a str,
+}
+
+#[derive(Debug)]
+pub(crate) struct Store {
+    entries: Vec<Entry>,
+    bytes: usize,
+    /// The number of the next record.
+    pub(super) next: u64,
+    /// Changes when a reader's numbers no longer hold.
+    pub(super) run: u64,
+    /// Whether the agent has reached its node.
+    pub(super) was_attached: bool,
+    /// The identity of the node's present connection to each peer.
+    pub(super) connections: BTreeMap<Box<str>, Box<str>>,
+}
+
+impl Default for Store {
+    fn default() -> Self {
+        Self {
+            entries: Vec::new(),
+            bytes: 0,
+            next: 1,
+            run: now_ms(),
+            was_attached: false,
+            connections: BTreeMap::new(),
+        }
+    }
+}
+
+impl Store {
+    pub(super) fn push(&mut self, record: Record, readers: Readers) {
+        self.was_attached |= record.event == Kind::Attached;
+        self.bytes += record.size();
+        self.entries.push(Entry {
+            number: self.next,
+            readers,
+            record,
+        });
+        self.next += 1;
+        if self.bytes > MAX_BYTES {
+            let records: Vec<_> = self.entries.iter().map(|it| &it.record).collect();
+            let mut fit = fitting(&records, MAX_BYTES / 8 * 7).into_iter();
+            self.entries.retain(|_| fit.next() == Some(true));
+            self.bytes = self.entries.iter().map(|it| it.record.size()).sum();
+        }
+    }
+
+    /// Puts the records of earlier runs before those of this one.
+    pub(super) fn prepend(&mut self, records: Vec<Record>) {
+        self.run += 1;
+        self.bytes += records.iter().map(Record::size).sum::<usize>();
+        let entries = records.into_iter().map(|record| Entry {
+            number: 0,
+            readers: Readers::SHARED,
+            record,
+        });
+        self.entries.splice(..0, entries);
+    }
+
+    fn entries_from(&self, number: u64) -> &[Entry] {
+        &self.entries[self.entries.partition_point(|it| it.number < number)..]
+    }
+
+    /// The shared records from this number on, oldest first.
+    pub(super) fn shared(&self, from: u64) -> impl DoubleEndedIterator<Item = &Record> {
+        let entries = self.entries_from(from).iter();
+        entries.filter(|it| it.readers.shared).map(|it| &it.record)
+    }
+
+    /// The last day's lines of the log from number `next` on, as a JSON array. Advances `next`.
+    pub(crate) fn timeline(&self, next: &mut u64, now_ms: u64) -> Option<String> {
+        let unsent = self.entries_from(*next).iter();
+        let lines = unsent.filter_map(|entry| {
+            *next = entry.number + 1;
+            let line = Line {
+                at_ms: entry.record.at_ms,
+                kind: entry.readers.timeline?,
+                warning: entry.record.warning,
+                text: &entry.record.text,
+            };
+            (now_ms.saturating_sub(line.at_ms) <= DAY_MS).then_some(line)
+        });
+        let batch: Vec<_> = lines.take(BATCH).collect();
+        batch.first()?;
+        serde_json::to_string(&batch).ok()
+    }
+
+    /// The last loss of the link to each peer.
+    pub(crate) fn last_losses(&self, now_ms: u64) -> BTreeMap<String, Loss> {
+        let mut losses = BTreeMap::new();
+        for record in self.shared(0).rev() {
+            if record.event == Kind::LinkDown && !losses.contains_key(&*record.peer) {
+                let loss = Loss {
+                    ago_ms: now_ms.saturating_sub(record.at_ms),
+                    reason: record.text.to_string(),
+                    planned: record.planned,
+                };
+                losses.insert(record.peer.to_string(), loss);
+            }
+            if losses.len() == MAX_LOSSES {
+                break;
+            }
+        }
+        losses
+    }
+
+    /// Gives each link its age where that is sure: an agent saw it come up, and has watched it since or finds the same connection.
+    pub(crate) fn add_ages(&self, links: &mut Links, now_ms: u64) {
+        let (mut is_watched, mut done) = (true, BTreeSet::new());
+        for record in self.shared(0).rev() {
+            match record.event {
+                Kind::Attached | Kind::Detached | Kind::AgentStarted => is_watched = false,
+                Kind::LinkDown => drop(done.insert(&record.peer)),
+                Kind::LinkUp if done.insert(&record.peer) => {
+                    let is_same = self.connections.get(&record.peer) == Some(&record.code);
+                    let link = links.get_mut(&*record.peer);
+                    if let Some(link) = link.filter(|_| is_watched || is_same) {
+                        link.age_ms = now_ms.checked_sub(record.at_ms);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline::health::LinkHealth;
+
+    use super::*;
+
+    const LINE: Readers = Readers {
+        timeline: Some("loss"),
+        shared: false,
+    };
+
+    fn link(at_ms: u64, event: Kind, peer: &str, code: &str) -> Record {
+        Record {
+            peer: peer.into(),
+            code: code.into(),
+            ..Record::new(at_ms, event)
+        }
+    }
+
+    /// A day in which each of 200 nodes causes two lines at this interval.
+    fn day(minutes: usize) -> Store {
+        let mut store = Store::default();
+        for at in (0..DAY_MS).step_by(minutes * 60_000) {
+            for n in 0..400 {
+                let text = format!("connection lost: connection_closed · storefront@10.20.100.{n}");
+                let mut record = Record::new(at, Kind::Note);
+                record.text = text.into();
+                store.push(record, LINE);
+            }
+        }
+        store
+    }
+
+    fn sent(store: &Store, now_ms: u64) -> usize {
+        let mut next = 0;
+        let batches = std::iter::from_fn(|| store.timeline(&mut next, now_ms));
+        batches.map(|batch| batch.matches("at_ms").count()).sum()
+    }
+
+    #[test]
+    fn day_of_200_nodes_takes_less_than_8_mib() {
+        let store = day(5);
+        let texts = store.entries.iter().map(|it| it.record.text.len() + 32);
+        let bytes = texts.sum::<usize>() + store.entries.capacity() * size_of::<Entry>();
+        assert!(bytes < 8 << 20, "{bytes}");
+        assert!(sent(&store, DAY_MS) >= 15_000);
+    }
+
+    #[test]
+    fn timeline_has_the_log_lines_of_this_run_for_a_day() {
+        let mut store = day(60);
+        store.push(Record::new(DAY_MS, Kind::LinkUp), Readers::SHARED);
+        store.prepend(vec![Record::new(DAY_MS, Kind::Log)]);
+        assert_eq!(sent(&store, DAY_MS + 1), 23 * 400);
+        assert_eq!(store.shared(0).count(), 2);
+        assert_eq!(store.shared(1).count(), 1);
+    }
+
+    #[test]
+    fn last_loss_of_each_peer_may_be_from_an_earlier_run() {
+        let mut store = Store::default();
+        store.push(link(70, Kind::LinkDown, "b@h", ""), Readers::SHARED);
+        let earlier = ["b@h", "c@h"].map(|peer| link(10, Kind::LinkDown, peer, ""));
+        store.prepend(earlier.to_vec());
+        let losses = store.last_losses(100);
+        assert_eq!((losses["b@h"].ago_ms, losses["c@h"].ago_ms), (30, 90));
+    }
+
+    #[test]
+    fn link_has_an_age_only_when_it_is_sure() {
+        let mut store = Store::default();
+        store.prepend(vec![
+            link(10, Kind::LinkUp, "same@h", "1"),
+            link(10, Kind::LinkUp, "replaced@h", "2"),
+            link(10, Kind::LinkUp, "unnamed@h", ""),
+            link(10, Kind::LinkUp, "lost@h", "4"),
+            link(20, Kind::LinkDown, "lost@h", ""),
+            Record::new(30, Kind::Attached),
+            link(30, Kind::LinkFound, "same@h", "1"),
+            link(30, Kind::LinkFound, "found@h", "5"),
+            link(60, Kind::LinkUp, "watched@h", ""),
+        ]);
+        let now = [("same@h", "1"), ("replaced@h", "3"), ("lost@h", "4")];
+        store.connections = now.map(|(peer, id)| (peer.into(), id.into())).into();
+        let peers = ["same", "replaced", "unnamed", "lost", "found", "watched"];
+        let mut links = Links::from(peers.map(|it| (format!("{it}@h"), LinkHealth::default())));
+        store.add_ages(&mut links, 100);
+        let ages = links
+            .iter()
+            .filter_map(|(peer, it)| Some((peer.as_str(), it.age_ms?)));
+        assert_eq!(Vec::from_iter(ages), [("same@h", 90), ("watched@h", 40)]);
+    }
+}

@@ -1,0 +1,70 @@
+//! The event `incidents`: the last day from all agents, folded.
+
+use std::time::Duration;
+
+use axum::body::Bytes;
+use serde::Serialize;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use trunkline::attached::Sampler;
+use trunkline::eval::Route;
+use trunkline_proto::NodeName;
+
+use super::json_event;
+use crate::events::{self, Deploys, Incident, Merged, Reply, Unasked, now_ms};
+use crate::live_status::LiveStatus;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// The memory for the records of all nodes.
+const MAX_BYTES: usize = 2 << 20;
+const MAX_INCIDENTS: usize = 300;
+/// The most records that an incident lists.
+const MAX_EVENTS: usize = 12;
+
+const CALL_LIMIT: Duration = Duration::from_secs(3);
+const INTERVAL: Duration = Duration::from_secs(3);
+/// Large clusters are asked less often: 200 nodes every 10 s.
+const PAUSE_PER_NODE: Duration = Duration::from_millis(50);
+
+#[derive(Serialize)]
+struct Data<'a> {
+    incidents: &'a [Incident],
+    unasked: Vec<&'a str>,
+}
+
+/// Asks the agents until it is dropped, and puts each change into `event`.
+pub(super) async fn follow(status: &LiveStatus, sampler: &Sampler, event: &watch::Sender<Bytes>) {
+    let Ok(own) = status.node.parse::<NodeName>() else {
+        return std::future::pending().await;
+    };
+    let mut merged = Merged::new(DAY, MAX_BYTES);
+    loop {
+        merged.begin_round();
+        // Our own records need no node.
+        let (query, sent_ms) = (merged.query(&own), now_ms());
+        let json = events::answer(status, query.as_bytes());
+        merged.take(&own, Reply::of_json(&json, sent_ms));
+        drop(json);
+        merged
+            .gather(&own, |hops, query| ask(sampler, hops, query))
+            .await;
+        let new = data(&merged);
+        event.send_if_modified(|old| std::mem::replace(old, new.clone()) != new);
+        sleep(INTERVAL.max(PAUSE_PER_NODE * merged.members().len().min(1000) as u32)).await;
+    }
+}
+
+async fn ask(sampler: &Sampler, hops: Vec<NodeName>, query: String) -> Reply {
+    let ask = async move |route: Route<'_>| events::ask(route, query, CALL_LIMIT).await;
+    let reply = sampler.with_route(&hops, CALL_LIMIT, ask).await;
+    reply.unwrap_or_else(|| Unasked::Apart.into())
+}
+
+fn data(merged: &Merged) -> Bytes {
+    let incidents = merged.incidents(Deploys::Folded, MAX_EVENTS);
+    let data = Data {
+        incidents: &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..],
+        unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
+    };
+    json_event("incidents", &data)
+}

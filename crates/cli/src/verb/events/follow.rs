@@ -1,0 +1,159 @@
+//! `--follow`: prints each incident once, when it has settled.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use trunkline_agent::events::{Deploys, Incident, now_ms};
+use trunkline_agent::status::duration;
+
+use super::reader::Reader;
+use super::{Args, Clock, MAX_EVENTS, date_and_time, unasked};
+use crate::failure::Failure;
+use crate::output;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Large clusters are asked less often: 200 nodes every 5 s.
+const PAUSE_PER_NODE: Duration = Duration::from_millis(25);
+
+pub(super) async fn run(
+    mut reader: Reader,
+    args: &Args,
+    from_ms: u64,
+) -> Result<ExitCode, Failure> {
+    output::end_with_reader();
+    let (mut clock, mut printed) = (Clock::default(), Printed::default());
+    let (mut raw, mut missing, mut is_cut_off) = (BTreeSet::new(), Vec::new(), false);
+    let mut asked_ms = now_ms();
+    loop {
+        if args.raw {
+            let events = reader.merged.events();
+            let before = std::mem::replace(&mut raw, events.iter().map(|it| it.key).collect());
+            for event in events
+                .iter()
+                .filter(|it| it.at_ms >= from_ms && !before.contains(&it.key))
+            {
+                match args.output.json {
+                    true => output::json(event)?,
+                    false => output::text(&clock.event(event))?,
+                }
+            }
+        } else {
+            let mut incidents = reader.merged.incidents(Deploys::Apart, MAX_EVENTS);
+            incidents.retain(|it| it.last_ms >= from_ms);
+            for incident in printed.news(incidents, asked_ms) {
+                match args.output.json {
+                    true => output::json(&incident)?,
+                    false => output::text(&clock.line(incident.at_ms, &incident.text))?,
+                }
+            }
+        }
+        let before = std::mem::replace(&mut missing, unasked(&reader.merged));
+        for line in missing.iter().filter(|line| !before.contains(line)) {
+            Failure::operation(line, "", "").warn();
+        }
+        let nodes = reader.merged.members().len().min(1000) as u32;
+        sleep(INTERVAL.max(PAUSE_PER_NODE * nodes)).await;
+        asked_ms = now_ms();
+        let obstacle = reader.round().await.err();
+        if !std::mem::replace(&mut is_cut_off, obstacle.is_some()) {
+            obstacle.inspect(Failure::warn);
+        }
+    }
+}
+
+/// For each record of a printed incident, the cause that was printed and whether its links were back.
+#[derive(Default)]
+struct Printed(BTreeMap<u64, (&'static str, bool)>);
+
+impl Printed {
+    /// The incidents that have settled and are new, and a line for each printed one whose links have come back since.
+    fn news(&mut self, incidents: Vec<Incident>, now_ms: u64) -> Vec<Incident> {
+        let before = std::mem::take(&mut self.0);
+        let mut news = Vec::new();
+        for incident in incidents {
+            let printed = incident.keys.iter().find_map(|key| before.get(key));
+            if printed.is_none() && incident.settled_ms > now_ms {
+                continue;
+            }
+            let state = match printed {
+                Some(&(cause, is_whole)) if is_whole || incident.whole_after_ms.is_none() => {
+                    (cause, is_whole)
+                }
+                _ => (incident.cause, incident.whole_after_ms.is_some()),
+            };
+            self.0.extend(incident.keys.iter().map(|key| (*key, state)));
+            match (printed, incident.whole_after_ms) {
+                (None, _) => news.push(incident),
+                (Some(&(cause, false)), Some(after_ms)) => {
+                    news.push(end(incident, cause, after_ms))
+                }
+                _ => {}
+            }
+        }
+        news
+    }
+}
+
+/// The records of a node that is back may show another cause than the printed one.
+fn end(incident: Incident, printed_cause: &str, after_ms: u64) -> Incident {
+    let (_, began) = date_and_time(incident.at_ms);
+    let what = match incident.cause == printed_cause {
+        true => format!("connected again after {}", duration(after_ms)),
+        false => incident.text.clone(),
+    };
+    Incident {
+        at_ms: incident.at_ms.saturating_add(after_ms),
+        kind: "join",
+        cause: "over",
+        warning: false,
+        text: format!("the incident of {began:.8} is over: {what}"),
+        ..incident
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn incident(cause: &'static str, keys: &[u64], whole_after_ms: Option<u64>) -> Incident {
+        Incident {
+            at_ms: 1000,
+            kind: "loss",
+            cause,
+            warning: true,
+            text: cause.to_owned(),
+            whole_after_ms,
+            events: Vec::new(),
+            omitted: 0,
+            last_ms: 1000,
+            settled_ms: 7000,
+            keys: keys.to_vec(),
+        }
+    }
+
+    #[test]
+    fn incident_is_printed_once_when_it_has_settled_and_its_end_once() {
+        for (cause, end) in [
+            ("silence", "connected again after 30 s"),
+            ("frozen", "frozen"),
+        ] {
+            let mut printed = Printed::default();
+            let mut news = |incident, now_ms| {
+                let news = printed.news(vec![incident], now_ms);
+                Vec::from_iter(news.into_iter().map(|it| it.text))
+            };
+            assert!(news(incident("silence", &[1], None), 6999).is_empty());
+            assert_eq!(news(incident("silence", &[1, 2], None), 7000), ["silence"]);
+            assert!(news(incident(cause, &[3, 2], None), 8000).is_empty());
+            let whole = || incident(cause, &[3, 4], Some(30_000));
+            assert_eq!(
+                news(whole(), 32_000),
+                [format!("the incident of 00:00:01 is over: {end}")]
+            );
+            assert!(news(whole(), 33_000).is_empty());
+            assert_eq!(news(incident("crash", &[5], Some(1)), 40_000), ["crash"]);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Reads the agents' records: from the agent on this host directly, and from all others through one node.
+
+use std::time::Duration;
+
+use trunkline::eval::Route;
+use trunkline_agent::events::{self, Merged, Unasked};
+use trunkline_node::RpcError;
+use trunkline_proto::NodeName;
+
+use crate::failure::Failure;
+use crate::peer::{Caller, Peer};
+
+/// The memory for the records of all nodes.
+const MAX_BYTES: usize = 32 << 20;
+
+pub(super) struct Reader {
+    pub(super) merged: Merged,
+    /// The node that the user named, or that the agent on this host serves.
+    named: NodeName,
+    /// The node through which the others are asked. It is another member while the named node doesn't answer.
+    entry: Peer,
+    caller: Option<Caller>,
+    /// How many other members were tried.
+    tried: usize,
+}
+
+impl Reader {
+    pub(super) fn new(peer: Peer, span: Duration) -> Self {
+        Self {
+            merged: Merged::new(span, MAX_BYTES),
+            named: peer.node.clone(),
+            entry: peer,
+            caller: None,
+            tried: 0,
+        }
+    }
+
+    /// Asks all agents for what is new. Fails if the named node doesn't answer; other agents may have answered all the same.
+    pub(super) async fn round(&mut self) -> Result<(), Failure> {
+        self.merged.begin_round();
+        if let Some(agent) = self.entry.agent.as_ref().filter(|it| it.node == self.named) {
+            let reply = agent.records(&self.merged.query(&self.named)).await;
+            self.merged.take(&self.named, reply);
+        }
+        if self.caller.is_some() && self.gather().await.is_ok() {
+            return Ok(());
+        }
+        self.entry.node = self.named.clone();
+        let Err(obstacle) = self.gather().await else {
+            return Ok(());
+        };
+        self.merged.take(&self.named, Unasked::Silent.into());
+        let mut others = self.merged.members();
+        others.remove(&self.named);
+        // A tunnel leads to one node.
+        if !others.is_empty() && self.entry.via.is_none() {
+            let other = others.iter().nth(self.tried % others.len());
+            self.entry.node = other.map_or(&self.named, |it| it).clone();
+            self.tried += 1;
+            self.gather().await.ok();
+        }
+        Err(obstacle)
+    }
+
+    /// Keeps the connection only if the node answers.
+    async fn gather(&mut self) -> Result<(), Failure> {
+        let caller = match self.caller.take() {
+            Some(caller) => caller,
+            None => self.entry.open().await?,
+        };
+        let (entry, limit) = (&self.entry.node, self.entry.timeout);
+        let route = Route::new(&caller.node, entry, limit);
+        let ask = |hops: Vec<NodeName>, query| async move {
+            events::ask(route.over(&hops), query, limit).await
+        };
+        if !self.merged.gather(entry, ask).await {
+            return Err(self.entry.unanswered(&match caller.node.connection(entry) {
+                Some(_) => RpcError::Timeout,
+                None => RpcError::Disconnected,
+            }));
+        }
+        self.caller = Some(caller);
+        Ok(())
+    }
+}

@@ -1,0 +1,224 @@
+//! `trunkline events` names the causes of real incidents, at OTP's default settings.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use rustix::process::Signal;
+use serde_json::Value;
+use trunkline_interop::agent::{Agent, Place};
+use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::wait;
+
+const COOKIE: &str = "events-0123456789-abcdefghij";
+const PATIENCE: Duration = Duration::from_secs(240);
+
+struct Member {
+    place: Place,
+    node: Otp,
+    agent: Agent,
+}
+
+fn name(n: u8) -> String {
+    format!("app@10.20.0.{n}")
+}
+
+fn node(host: &Host, release: Release, name: &str) -> Result<Otp> {
+    let flags = "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none".split(' ');
+    Otp::on(host, release, name, COOKIE, &Vec::from_iter(flags))
+}
+
+/// A whole mesh with one member for each release.
+fn cluster(lab: &Lab, releases: &[Release]) -> Result<Vec<Member>> {
+    let names = Vec::from_iter((1..=releases.len() as u8).map(name));
+    let mut members = Vec::new();
+    for (n, release) in (1..).zip(releases) {
+        let place = Place::new(&lab.host(n)?, &name(n), COOKIE);
+        place.list(&Vec::from_iter(names.iter().map(String::as_str)))?;
+        let node = node(&place.host, *release, &place.node)?;
+        let agent = place.run("agent.log")?;
+        until_logged(&agent, "attached");
+        members.push(Member { place, node, agent });
+    }
+    until_whole(&members);
+    Ok(members)
+}
+
+fn until_logged(agent: &Agent, text: &str) {
+    wait::until(text, PATIENCE, || {
+        agent.output().contains(text).then_some(())
+    });
+}
+
+fn until_whole(members: &[Member]) {
+    let others = (members.len() - 1).to_string();
+    let sees_all = |it: &Member| it.node.eval("length(nodes())").is_ok_and(|n| n == others);
+    wait::until("a whole mesh", PATIENCE, || {
+        members.iter().all(sees_all).then_some(())
+    });
+}
+
+/// Waits until one line of `events` has all these parts. Returns the output.
+#[track_caller]
+fn until_told(place: &Place, parts: &[&str]) -> String {
+    let told = || {
+        std::thread::sleep(Duration::from_secs(1));
+        let out = place.say(&["events"]).ok()?.out;
+        let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+        out.lines().any(has_all).then_some(out)
+    };
+    let Some(out) = wait::within(PATIENCE, told) else {
+        let [folded, raw] =
+            [&["events"][..], &["events", "--raw"]].map(|it| place.say(it).unwrap());
+        panic!("no {parts:?} in\n{}{}{}", folded.out, folded.err, raw.out);
+    };
+    println!("{out}");
+    out
+}
+
+fn health(place: &Place) -> Option<Value> {
+    let status: Value = serde_json::from_str(&place.say(&["status", "--json"]).ok()?.out).ok()?;
+    Some(status["health"].clone())
+}
+
+#[test]
+fn events_name_a_frozen_node_during_and_after_and_survive_the_agent() -> Result<()> {
+    let lab = Lab::new()?;
+    let mut members = cluster(&lab, &[Release::Otp25; 3])?;
+    let (here, frozen) = (members[0].place.clone(), &members[1]);
+    let command = frozen.place.command(&["events", "--follow"]);
+    let follow = frozen.place.host.start(command, "follow.log")?;
+    let followed = |text: &str| follow.output().matches(text).count();
+    wait::until("the join", PATIENCE, || {
+        (followed("connected") > 0).then_some(())
+    });
+
+    frozen.node.signal(Signal::STOP);
+    let hearers = "app@10.20.0.1 and app@10.20.0.3 heard nothing from";
+    let out = until_told(
+        &here,
+        &[
+            "heard nothing from app@10.20.0.2 for 60 s",
+            "2 links are not back",
+        ],
+    );
+    assert!(
+        out.contains("not asked (not connected): app@10.20.0.2"),
+        "{out}"
+    );
+    let cause = "app@10.20.0.2 stopped answering its own agent";
+    until_told(&frozen.place, &[cause]);
+    wait::until(cause, PATIENCE, || (followed(cause) > 0).then_some(()));
+    frozen.node.signal(Signal::CONT);
+    let parts = ["app@10.20.0.2 was frozen for", "whole again after"];
+    let out = until_told(&here, &parts);
+    assert_eq!(out.matches("heard nothing").count(), 1, "{out}");
+    assert!(out.contains(hearers) || out.contains("then cut"), "{out}");
+    wait::until("the end", PATIENCE, || {
+        (followed("is over") > 0).then_some(())
+    });
+    assert_eq!(followed(cause), 1, "{}", follow.output());
+    println!("{}", follow.output());
+
+    // Only the file of the first agent still knows of it.
+    for member in &mut members {
+        member.agent.kill();
+        member.agent.process().wait(PATIENCE);
+    }
+    let _again = here.run("again.log")?;
+    let out = until_told(
+        &here,
+        &["app@10.20.0.1", "app@10.20.0.2", "whole again after"],
+    );
+    assert!(
+        out.contains("not asked (no agent): app@10.20.0.2, app@10.20.0.3"),
+        "{out}"
+    );
+    let with_age = || health(&here).filter(|it| it["links"][name(3)]["age_ms"].is_u64());
+    let health = wait::until("the age of a link", PATIENCE, with_age);
+    assert_eq!(health["last_losses"][name(2)]["planned"], false, "{health}");
+    assert!(
+        health["links"][name(3)]["age_ms"].as_u64() > Some(45_000),
+        "{health}"
+    );
+    Ok(())
+}
+
+#[test]
+fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
+    let lab = Lab::new()?;
+    let releases = [
+        Release::Otp25,
+        Release::Otp25,
+        Release::Otp27,
+        Release::Otp29,
+    ];
+    let mut members = cluster(&lab, &releases)?;
+    let here = members[0].place.clone();
+
+    // Whether `global` tears the mesh is a race between its processes.
+    let laptop = lab.host(9)?;
+    laptop.firewall(&["tcp flags & (syn | ack) == syn ip saddr != 127.0.0.1 ip saddr != 10.20.0.9 reject with tcp reset"])?;
+    for member in &members[1..] {
+        member.place.host.firewall(&[
+            "ip saddr 10.20.0.9 tcp flags & (syn | ack) == syn reject with tcp reset",
+        ])?;
+    }
+    let guest = node(&laptop, Release::Otp25, "me@10.20.0.9")?;
+    let is_torn = || {
+        members
+            .iter()
+            .any(|it| it.agent.count("connection lost", "app@") > 0)
+    };
+    wait::until("a torn mesh", PATIENCE, || {
+        guest.eval("net_kernel:connect_node('app@10.20.0.1')").ok();
+        wait::within(Duration::from_secs(20), || is_torn().then_some(()))
+    });
+    drop(guest);
+    let came = "the visible node me@10.20.0.9, which no source lists, connected to app@10.20.0.1";
+    until_told(&here, &[came, "between other nodes", "whole again after"]);
+    until_whole(&members);
+
+    let cut = &members[1];
+    cut.place.host.firewall(&["ip saddr 10.20.0.3 drop"])?;
+    members[2]
+        .place
+        .host
+        .firewall(&["ip saddr 10.20.0.2 drop"])?;
+    let is_silent = || {
+        members
+            .iter()
+            .any(|it| it.agent.output().contains("net_tick_timeout"))
+    };
+    wait::until("a time-out", PATIENCE, || is_silent().then_some(()));
+    cut.place.host.open_firewall()?;
+    members[2].place.host.open_firewall()?;
+    let parts = [
+        "app@10.20.0.2",
+        "app@10.20.0.3",
+        "heard nothing",
+        "`global` then cut",
+        "whole again after",
+    ];
+    let out = until_told(&here, &parts);
+    assert_eq!(out.matches("heard nothing").count(), 1, "{out}");
+    until_whole(&members);
+
+    let last = &mut members[1];
+    last.node.signal(Signal::KILL);
+    until_told(&here, &["app@10.20.0.2 closed its connections", "not back"]);
+    last.node = node(&last.place.host, Release::Otp25, &name(2))?;
+    until_told(
+        &here,
+        &["app@10.20.0.2 crashed or was stopped; restarted, and back after"],
+    );
+
+    let stream = ["-sN", "--max-time", "10", "localhost:4370/api/v1/events"];
+    wait::until("the page's incidents", PATIENCE, || {
+        let out = here.host.command("curl").args(stream).output().ok()?.stdout;
+        let out = String::from_utf8_lossy(&out);
+        let data = out.split_once("event: incidents\n")?.1.lines().next()?;
+        (data.contains(came) && data.ends_with(r#""unasked":[]}"#)).then_some(())
+    });
+    Ok(())
+}
