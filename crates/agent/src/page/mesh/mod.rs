@@ -59,12 +59,18 @@ pub(super) struct Mesh {
 #[derive(Default)]
 struct Known {
     row: Option<Row>,
-    /// Kept for one round, so their size is bounded by [`LINKS_PER_ROUND`].
+    /// Takes about 1 KiB for each link, so it is kept for one round, and only for rates that are shown or to settle a doubt.
     reading: Option<Reading>,
     /// The member answered, but its links weren't read yet.
     waits_for_row: bool,
     scans: Scans,
     misses: Misses,
+}
+
+impl Known {
+    fn forget_links(&mut self) {
+        (self.row, self.reading, self.waits_for_row) = (None, None, false);
+    }
 }
 
 impl Mesh {
@@ -94,9 +100,7 @@ impl Mesh {
 
     /// Frees the figures of links while no page is open. The pauses between scans still hold for the next page.
     pub(super) fn rest(&mut self) {
-        for known in self.members.values_mut() {
-            (known.row, known.reading) = (None, None);
-        }
+        self.members.values_mut().for_each(Known::forget_links);
     }
 }
 
@@ -140,23 +144,22 @@ impl Round<'_> {
         let reading = (self.sampler).with_route(hops, CALL_LIMIT, async |route| {
             Reading::read(route).await.ok()
         });
-        let reading = reading.await.flatten();
+        let Some(reading) = reading.await.flatten() else {
+            self.state().known(node).forget_links();
+            return false;
+        };
         let mut state = self.state();
         let is_small = state.nodes.len().max(state.known.len()) <= MAX_WITH_FIGURES;
+        let has_all_figures = is_small || hops.is_empty();
         let known = state.known(node);
         let earlier = known.reading.take();
-        known.row = reading.as_ref().map(|reading| {
-            let links = reading.links(earlier.as_ref());
-            let is_doubtful = earlier.is_none() && reading.is_doubtful();
-            Row::new(
-                links,
-                is_small || hops.is_empty(),
-                is_doubtful,
-                Instant::now(),
-            )
-        });
-        known.reading = reading.map(|reading| reading.after(earlier.as_ref()));
-        known.row.is_some()
+        let links = reading.links(earlier.as_ref());
+        let is_doubtful = reading.is_doubtful();
+        let is_kept = has_all_figures || is_doubtful || links.values().any(|it| it.state.is_bad());
+        let is_unsure = is_doubtful && earlier.is_none();
+        known.row = Some(Row::new(links, has_all_figures, is_unsure, Instant::now()));
+        known.reading = is_kept.then(|| reading.after(earlier.as_ref()));
+        true
     }
 
     async fn scan(&self, hops: &[NodeName], node: &NodeName, processes: u64) {
@@ -277,7 +280,7 @@ impl State {
             let mut member = self.answers.remove(node).unwrap_or_default();
             let mut known = self.known.remove(node).unwrap_or_default();
             if member.links.is_none() {
-                (known.row, known.reading, known.waits_for_row) = (None, None, false);
+                known.forget_links();
             }
             if !self.reached.contains(node) {
                 known.misses.found_no_way(now);
