@@ -15,7 +15,7 @@ const BROKEN_PATH = {
 };
 const LINK_CURES = {
   stalled: "run trunkline doctor, and check the receiving node and the network between the hosts",
-  saturated: "run trunkline doctor, and look for the process that floods the link",
+  saturated: "run trunkline doctor --senders to find the process that floods the link",
   lossy: "run trunkline doctor, and check the network between the hosts",
 };
 const FIGURE_PROBLEMS = {
