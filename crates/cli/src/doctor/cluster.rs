@@ -1,36 +1,41 @@
-//! Collects the facts of all members. Requests travel only over connections that exist.
+//! Collects the facts of all members. No member is made to dial another.
+//!
+//! A hidden connection of this command is the first choice for each member. A request that a member relays would wait on a full link,
+//! and would stall a link that drops large packets.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
-use trunkline::eval::{Program, Route, WalkLimits, millis, walk};
-use trunkline_node::{Node, RpcError};
+use futures_util::{StreamExt as _, stream};
+use trunkline::eval::{Program, Route, millis};
+use trunkline::health::{LinkHealth, LinkState, Links, Reading};
+use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use super::facts::Facts;
-use crate::peer::Peer;
+use super::facts::{Facts, HUGE_MAILBOX, MAX_SCANNED};
+use super::way::{Session, Way, first_answer};
 
 /// Locks, syncs and missing connections are normal while nodes join. They are reported when they last this long.
 pub(super) const SECOND_LOOK: Duration = Duration::from_secs(5);
 
-const LIMITS: WalkLimits = WalkLimits {
-    at_once: 32,
-    ..WalkLimits::NONE
-};
+/// At most this many members are read at once.
+pub(super) const AT_ONCE: usize = 32;
+
+/// At most this many members relay the same request. More would pile up on a frozen node.
+const MAX_RELAYS: usize = 3;
 
 static FACTS: Program = Program::new(include_str!("facts.erl"));
-
-/// A hidden node of this command, connected to `peer`.
-pub(super) struct Session {
-    pub(super) me: Node,
-    pub(super) peer: Peer,
-}
 
 /// All nodes that the dialled ones are connected to, directly or not.
 pub(super) struct Cluster {
     pub(super) members: BTreeMap<NodeName, Member>,
     /// Pairs in one partition that are not connected with each other.
     pub(super) missing: BTreeSet<[NodeName; 2]>,
+    /// The peers that an agent on this host knows to be on their way out as planned.
+    pub(super) draining: BTreeSet<String>,
+    /// The way over which each member has answered last.
+    ways: RefCell<BTreeMap<NodeName, Way>>,
     /// Each member hashes its cookie with this number.
     challenge: u32,
 }
@@ -39,22 +44,30 @@ pub(super) struct Member {
     /// The index of the first session that reaches it.
     pub(super) partition: usize,
     pub(super) facts: Result<Facts, RpcError>,
+    links: Links,
 }
 
 /// The members that have answered.
 pub(super) type Answers<'a> = [(&'a NodeName, &'a Facts)];
 
 impl Cluster {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(draining: BTreeSet<String>) -> Self {
         Self {
             members: BTreeMap::new(),
             missing: BTreeSet::new(),
+            draining,
+            ways: RefCell::default(),
             challenge: rand::random(),
         }
     }
 
     /// Adds the partition of each session whose node is no member yet.
     pub(super) async fn extend(&mut self, sessions: &[Session]) {
+        for session in sessions {
+            let node = session.peer.node.clone();
+            let ways = self.ways.get_mut();
+            ways.entry(node).or_insert_with(|| session.way());
+        }
         for (partition, session) in sessions.iter().enumerate() {
             if !self.members.contains_key(&session.peer.node) {
                 self.add_partition(session, partition).await;
@@ -64,36 +77,36 @@ impl Cluster {
             .partitions()
             .iter()
             .flat_map(|answers| missing(answers))
+            .filter(|pair| !pair.iter().any(|node| self.is_draining(node)))
             .collect();
     }
 
     /// Looks a second time if something may be temporary, and keeps only the problems that both looks show.
     pub(super) async fn confirm(&mut self, sessions: &[Session]) {
-        let is_idle = |facts: &Facts| {
-            facts.global_answers && facts.locks.is_empty() && facts.syncing.is_empty()
-        };
-        let mut members = self.members.values();
-        if self.missing.is_empty()
-            && members.all(|member| member.facts.as_ref().map_or(true, is_idle))
-        {
+        if self.missing.is_empty() && self.answers().all(|(_, facts)| facts.is_idle()) {
             return;
         }
         tokio::time::sleep(SECOND_LOOK).await;
-        let first = std::mem::replace(self, Self::new());
+        let first = std::mem::take(&mut self.members);
+        let missing = std::mem::take(&mut self.missing);
         self.extend(sessions).await;
-        self.missing.retain(|pair| first.missing.contains(pair));
+        self.missing.retain(|pair| missing.contains(pair));
         for (node, member) in &mut self.members {
-            let Ok(now) = &mut member.facts else { continue };
-            let before = first
-                .members
-                .get(node)
-                .and_then(|member| member.facts.as_ref().ok());
-            now.locks
-                .retain(|lock| before.is_some_and(|facts| facts.locks.contains(lock)));
-            now.syncing
-                .retain(|peer| before.is_some_and(|facts| facts.syncing.contains(peer)));
-            now.global_answers |= before.is_some_and(|facts| facts.global_answers);
+            let before = first.get(node).and_then(|it| it.facts.as_ref().ok());
+            if let Ok(now) = &mut member.facts {
+                now.keep_lasting(before);
+            }
         }
+    }
+
+    pub(super) fn is_draining(&self, node: &NodeName) -> bool {
+        self.draining.contains(node.as_str())
+    }
+
+    /// The members that have answered.
+    pub(super) fn answers(&self) -> impl Iterator<Item = (&NodeName, &Facts)> {
+        let members = self.members.iter();
+        members.filter_map(|(node, member)| Some((node, member.facts.as_ref().ok()?)))
     }
 
     /// The members that have answered, in groups without a connection between them.
@@ -110,20 +123,147 @@ impl Cluster {
         partitions.into_values().collect()
     }
 
+    /// The way over which `node` has answered last.
+    pub(super) fn way(&self, node: &NodeName) -> Option<Way> {
+        self.ways.borrow().get(node).cloned()
+    }
+
+    /// Runs `work`, which takes `lasts`, on a member. If its way is slow, `work` also runs over other members.
+    pub(super) async fn ask<T>(
+        &self,
+        node: &NodeName,
+        lasts: Duration,
+        work: impl AsyncFn(Route<'_>) -> Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
+        let known = self.way(node).ok_or(RpcError::Disconnected)?;
+        let pause = known.head_start().saturating_add(lasts);
+        let mut ways = self.relayed(node);
+        ways.retain(|way| way.relay() != known.relay());
+        ways.insert(0, known);
+        ways.truncate(MAX_RELAYS);
+        let ask = async |way: &Way| work(way.route(lasts)).await;
+        let (way, answer) = first_answer(&ways, pause, ask).await?;
+        self.ways.borrow_mut().insert(node.clone(), way.clone());
+        Ok(answer)
+    }
+
     /// Adds the nodes that `session` reaches and that are no members yet.
     async fn add_partition(&mut self, session: &Session, partition: usize) {
-        let read_new = async |hops: Vec<NodeName>| match hops.last() {
-            Some(node) if self.members.contains_key(node) => None,
-            _ => Some(read(session, &hops, self.challenge).await),
-        };
-        let answers = walk(&session.peer.node, LIMITS, read_new, |facts| {
-            Some(&facts.as_ref()?.as_ref().ok()?.nodes)
-        });
-        for (node, facts) in answers.await {
-            self.members
-                .extend(facts.map(|facts| (node, Member { partition, facts })));
+        let mut tried = BTreeMap::<NodeName, Tried>::new();
+        loop {
+            let listed = self.answers().flat_map(|(_, facts)| &facts.nodes);
+            let mut nodes: BTreeSet<_> = listed.chain([&session.peer.node]).collect();
+            nodes.retain(|node| match self.members.get(*node) {
+                Some(member) => member.partition == partition && member.is_silent(),
+                None => true,
+            });
+            let plans = nodes.into_iter().filter_map(|node| {
+                let plan = self.plan(session, node, tried.entry(node.clone()).or_default())?;
+                Some((node.clone(), plan))
+            });
+            let plans: Vec<_> = plans.collect();
+            if plans.is_empty() {
+                return;
+            }
+            let (pause, challenge) = (session.way().head_start(), self.challenge);
+            let reads = stream::iter(plans).map(|(node, (ways, dial))| async move {
+                let read = async |way: &Way| read(way, dial, challenge).await;
+                let answer = first_answer(&ways, pause, read).await;
+                (node, answer.map(|(way, answer)| (way.clone(), answer)))
+            });
+            for (node, answer) in reads.buffer_unordered(AT_ONCE).collect::<Vec<_>>().await {
+                self.add(node, partition, answer);
+            }
         }
     }
+
+    /// The ways to `node` that are tried next, and how long to wait for a connection. `None` if all have been tried.
+    fn plan(
+        &self,
+        session: &Session,
+        node: &NodeName,
+        tried: &mut Tried,
+    ) -> Option<(Vec<Way>, Duration)> {
+        let own = self.way(node).or_else(|| session.way_to(node));
+        tried.rounds += 1;
+        if tried.rounds == 1 {
+            return Some((Vec::from_iter(own), session.way().head_start()));
+        }
+        let mut ways = self.relayed(node);
+        ways.retain(|way| {
+            let relay = way.relay().cloned();
+            tried.relays.len() < MAX_RELAYS && relay.is_some_and(|it| tried.relays.insert(it))
+        });
+        // The dial may only have been slow.
+        let facts = self.members.get(node).map(|member| &member.facts);
+        if tried.rounds == 2
+            && matches!(facts, Some(Err(RpcError::Timeout)))
+            && self.way(node).is_none()
+        {
+            ways.extend(own);
+        }
+        (!ways.is_empty()).then_some((ways, session.peer.timeout))
+    }
+
+    fn add(
+        &mut self,
+        node: NodeName,
+        partition: usize,
+        answer: Result<(Way, (Option<Facts>, Links)), RpcError>,
+    ) {
+        let (facts, links) = match answer {
+            Ok((way, (facts, links))) => {
+                self.ways.get_mut().insert(node.clone(), way);
+                (facts.ok_or(RpcError::NotSupported), links)
+            }
+            Err(why) => (Err(why), Links::new()),
+        };
+        let member = Member {
+            partition,
+            facts,
+            links,
+        };
+        self.members.insert(node, member);
+    }
+
+    /// The ways to `node` over the link of another member, the best first. A full link would suspend the relaying process.
+    fn relayed(&self, node: &NodeName) -> Vec<Way> {
+        let link = |from: &NodeName, to: &NodeName| self.members.get(from)?.links.get(to.as_str());
+        let mut ways = Vec::new();
+        for (relay, _) in self.answers().filter(|(_, it)| it.nodes.contains(node)) {
+            let ends = [link(relay, node), link(node, relay)].into_iter().flatten();
+            if let Some(way) = self.way(relay)
+                && way.nodes().all(|on_it| on_it != node)
+                && !ends.clone().any(is_full)
+            {
+                let is_bad = ends.clone().any(|end| end.state.is_bad());
+                // A session's node is often on this host, and then shares its path to `node` with our own connection.
+                let rank = (is_bad, way.nodes().count(), way.is_from_session);
+                ways.push((rank, way.then(node)));
+            }
+        }
+        ways.sort_by_key(|(rank, _)| *rank);
+        ways.into_iter().map(|(_, way)| way).collect()
+    }
+}
+
+impl Member {
+    /// Whether it gave no answer, not even that it can't evaluate Erlang.
+    pub(super) const fn is_silent(&self) -> bool {
+        !matches!(self.facts, Ok(_) | Err(RpcError::NotSupported))
+    }
+}
+
+/// What has been tried to reach one node.
+#[derive(Default)]
+struct Tried {
+    rounds: usize,
+    relays: BTreeSet<NodeName>,
+}
+
+fn is_full(link: &LinkHealth) -> bool {
+    let queue = link.queued_bytes.zip(link.queue_limit_bytes);
+    link.state >= LinkState::Saturated || queue.is_some_and(|(queued, limit)| queued >= limit / 2)
 }
 
 fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
@@ -138,13 +278,28 @@ fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
     pairs
 }
 
-/// The facts of the last node in `hops`, or of the session's node when there is none.
-async fn read(session: &Session, hops: &[NodeName], challenge: u32) -> Result<Facts, RpcError> {
-    let Session { me, peer } = session;
-    let route = Route::new(me, &peer.node, peer.timeout).over(hops);
+/// The facts and the links of the last node on `way`. A node that can't evaluate Erlang has neither.
+async fn read(
+    way: &Way,
+    dial: Duration,
+    challenge: u32,
+) -> Result<(Option<Facts>, Links), RpcError> {
+    way.open(dial).await?;
+    let route = way.route(Duration::ZERO);
+    let facts = match read_facts(route, way.limit / 2, challenge).await {
+        Err(RpcError::NotSupported) => return Ok((None, Links::new())),
+        facts => facts?,
+    };
+    let reading = Reading::read(route).await.unwrap_or_default();
+    Ok((Some(facts), reading.links(None)))
+}
+
+async fn read_facts(route: Route<'_>, limit: Duration, challenge: u32) -> Result<Facts, RpcError> {
     let variables = [
         ("Challenge", challenge.into()),
-        ("Limit", millis(peer.timeout / 2)),
+        ("Limit", millis(limit)),
+        ("Size", HUGE_MAILBOX.into()),
+        ("Most", MAX_SCANNED.into()),
     ];
     // The time for parsing would blur the comparison of the clocks.
     FACTS.load(route, &[]).await?;

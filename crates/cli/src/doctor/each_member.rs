@@ -1,41 +1,31 @@
 //! Puts a further question to the members that have answered.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
-use trunkline::eval::{Route, routes};
+use trunkline::eval::Route;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use super::cluster::{Cluster, Session};
-
-const AT_ONCE: usize = 32;
+use super::cluster::{AT_ONCE, Cluster};
+use super::way::Session;
 
 /// Asks the members behind the sessions that are `wanted`, also those that can't evaluate Erlang.
 pub(super) async fn ask_each<T>(
     cluster: &Cluster,
     sessions: &[Session],
     wanted: impl Fn(&Session) -> bool,
-    question: impl for<'r> Fn(Route<'r>) -> BoxFuture<'r, T>,
-) -> BTreeMap<NodeName, T> {
-    let links = |node: &NodeName| Some(&cluster.members.get(node)?.facts.as_ref().ok()?.nodes);
-    let mut asked = Vec::new();
-    for (partition, session) in sessions.iter().enumerate() {
-        let mut found = routes(&session.peer.node, usize::MAX, links);
-        found.retain(|node, _| {
-            cluster.members.get(node).is_some_and(|member| {
-                let answers = matches!(member.facts, Ok(_) | Err(RpcError::NotSupported));
-                answers && member.partition == partition && wanted(session)
-            })
-        });
-        asked.extend(found.into_iter().map(|(node, hops)| (session, node, hops)));
-    }
+    question: impl for<'r> Fn(Route<'r>) -> BoxFuture<'r, Result<T, RpcError>>,
+) -> BTreeMap<NodeName, Result<T, RpcError>> {
+    let asked = cluster.members.iter().filter(|(_, member)| {
+        !member.is_silent() && sessions.get(member.partition).is_some_and(&wanted)
+    });
     let question = &question;
-    let answers = stream::iter(asked).map(|(session, node, hops)| async move {
-        let Session { me, peer } = session;
-        let route = Route::new(me, &peer.node, peer.timeout).over(&hops);
-        (node, question(route).await)
+    let answers = stream::iter(asked).map(|(node, _)| async move {
+        let ask = async |route: Route<'_>| question(route).await;
+        (node.clone(), cluster.ask(node, Duration::ZERO, ask).await)
     });
     answers.buffer_unordered(AT_ONCE).collect().await
 }

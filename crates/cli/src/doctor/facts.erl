@@ -50,8 +50,20 @@
         %% The id of a resource may hold data of the application, so only atoms leave the node.
         {locks, fun() ->
             {Some, _} = ets:match_object(global_locks, '_', 100),
-            [{if is_atom(Id) -> Id; true -> [] end, node(Pid), Monitor}
+            [{if is_atom(Id) -> Id; true -> [] end, node(Pid), Pid, Monitor}
              || {Id, _, Holders} <- ets:lookup(global_locks, global) ++ Some, {Pid, Monitor} <- Holders]
+        end},
+        %% The five longest mailboxes of at least Size messages. Above Most processes only those with a name are read.
+        %% Only compiled code runs for each process.
+        {mailboxes, fun() ->
+            Whole = erlang:system_info(process_count) =< Most,
+            All = case Whole of
+                true -> processes();
+                false -> lists:filter(fun erlang:is_pid/1, lists:map(fun erlang:whereis/1, lists:sublist(registered(), Most)))
+            end,
+            Lengths = lists:zipwith(fun erlang:process_info/2, All, lists:duplicate(length(All), message_queue_len)),
+            Longest = lists:sublist(lists:reverse(lists:keysort(1, lists:zip(Lengths, All))), 5),
+            {Whole, [{Pid, Length} || {{_, Length}, Pid} <- Longest, Length >= Size]}
         end},
         %% net_kernel owns the listening sockets.
         {public_ports, fun() ->

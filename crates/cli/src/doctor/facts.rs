@@ -8,6 +8,12 @@ use trunkline::eval::{member_names, node_names};
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 
+/// A mailbox with this many messages is huge. A selective receive in it takes milliseconds.
+pub(super) const HUGE_MAILBOX: u32 = 10_000;
+
+/// All processes of a node are scanned only up to this number. That takes one scheduler about 0.2 s.
+pub(super) const MAX_SCANNED: u32 = 200_000;
+
 /// `None` is a fact that the member could not read in time.
 pub(super) struct Facts {
     /// Its visible connections.
@@ -28,6 +34,7 @@ pub(super) struct Facts {
     /// The nodes with which `global` has not finished exchanging names.
     pub(super) syncing: BTreeSet<NodeName>,
     pub(super) locks: Vec<Lock>,
+    pub(super) mailboxes: Option<Mailboxes>,
     pub(super) public_ports: Option<Vec<SocketAddr>>,
     pub(super) public_epmd: Option<Vec<SocketAddr>>,
 }
@@ -38,9 +45,23 @@ pub(super) struct Lock {
     /// Empty unless the id is an atom.
     pub(super) resource: String,
     /// The node of the process that holds it.
-    pub(super) holder: String,
+    pub(super) holder: NodeName,
+    pub(super) pid: Term,
     /// Differs each time that the lock is taken.
     monitor: Term,
+}
+
+pub(super) struct Mailboxes {
+    /// False if only those of the processes with a name were read.
+    pub(super) is_complete: bool,
+    pub(super) huge: Vec<Mailbox>,
+}
+
+pub(super) struct Mailbox {
+    pub(super) pid: Term,
+    pub(super) length: u64,
+    /// How many messages more it has than at the first look.
+    pub(super) growth: u64,
 }
 
 impl Facts {
@@ -73,10 +94,63 @@ impl Facts {
                 .and_then(Term::as_bool),
             syncing: global("syncing").map(node_names).unwrap_or_default(),
             locks: locks.iter().filter_map(lock).collect(),
+            mailboxes: get("mailboxes").and_then(mailboxes),
             public_ports: addresses("public_ports"),
             public_epmd: addresses("public_epmd"),
         })
     }
+
+    pub(super) fn huge_mailboxes(&self) -> &[Mailbox] {
+        self.mailboxes.as_ref().map_or(&[], |it| &it.huge)
+    }
+
+    /// Whether nothing needs a second look.
+    pub(super) fn is_idle(&self) -> bool {
+        self.global_answers
+            && self.locks.is_empty()
+            && self.syncing.is_empty()
+            && self.huge_mailboxes().is_empty()
+    }
+
+    /// Keeps only the problems that the first look shows too, and the mailboxes that have grown since.
+    pub(super) fn keep_lasting(&mut self, first: Option<&Self>) {
+        self.locks
+            .retain(|lock| first.is_some_and(|facts| facts.locks.contains(lock)));
+        self.syncing
+            .retain(|peer| first.is_some_and(|facts| facts.syncing.contains(peer)));
+        self.global_answers |= first.is_some_and(|facts| facts.global_answers);
+        if let Some(mailboxes) = &mut self.mailboxes {
+            mailboxes.keep_growing(first.map_or(&[], Self::huge_mailboxes));
+        }
+    }
+}
+
+impl Mailboxes {
+    fn keep_growing(&mut self, first: &[Mailbox]) {
+        self.huge.retain_mut(|now| {
+            let then = first.iter().find(|then| then.pid == now.pid);
+            now.growth = then.map_or(0, |then| now.length.saturating_sub(then.length));
+            now.growth > 0
+        });
+    }
+}
+
+fn mailboxes(term: &Term) -> Option<Mailboxes> {
+    let [is_complete, huge] = term.as_tuple()? else {
+        return None;
+    };
+    let mailbox = |term: &Term| match term.as_tuple()? {
+        [pid, length] => Some(Mailbox {
+            pid: pid.clone(),
+            length: length.as_u64()?,
+            growth: 0,
+        }),
+        _ => None,
+    };
+    Some(Mailboxes {
+        is_complete: is_complete.as_bool()?,
+        huge: huge.as_list()?.iter().filter_map(mailbox).collect(),
+    })
 }
 
 fn address(term: &Term) -> Option<SocketAddr> {
@@ -90,12 +164,29 @@ fn address(term: &Term) -> Option<SocketAddr> {
 }
 
 fn lock(term: &Term) -> Option<Lock> {
-    let [resource, holder, monitor] = term.as_tuple()? else {
+    let [resource, holder, pid, monitor] = term.as_tuple()? else {
         return None;
     };
     Some(Lock {
         resource: resource.to_text()?,
-        holder: holder.to_text()?,
+        holder: holder.to_text()?.parse().ok()?,
+        pid: pid.clone(),
         monitor: monitor.clone(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_huge_mailbox_that_grows_is_kept() {
+        let read = |text: &str| mailboxes(&text.parse().unwrap()).unwrap();
+        let first = read("{true, [{grows, 500000}, {stands, 20000}, {drains, 90000}]}");
+        let mut second =
+            read("{true, [{grows, 500700}, {stands, 20000}, {drains, 80000}, {burst, 30000}]}");
+        second.keep_growing(&first.huge);
+        let kept = second.huge.iter().map(|it| (it.pid.to_string(), it.growth));
+        assert_eq!(Vec::from_iter(kept), [("grows".to_owned(), 700)]);
+    }
 }

@@ -14,7 +14,7 @@ pub(crate) struct Finding {
     pub(crate) check: Check,
     pub(crate) status: Status,
     /// The stable name of the problem.
-    code: Option<&'static str>,
+    pub(super) code: Option<&'static str>,
     pub(crate) text: String,
     pub(crate) cure: Option<String>,
 }

@@ -5,10 +5,13 @@ mod cluster;
 mod each_member;
 mod facts;
 pub(crate) mod finding;
+mod links;
 mod local_nodes;
+mod process;
 pub(crate) mod report;
 mod route;
 mod targets;
+mod way;
 
 use std::collections::BTreeSet;
 
@@ -17,10 +20,13 @@ use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_reconcile::other_image;
 
 use self::checks::cookie::Fingerprints;
-use self::checks::{platform, sources};
-use self::cluster::{Cluster, Session};
+use self::checks::{alarms, platform, sources};
+use self::cluster::Cluster;
+use self::links::Survey;
+use self::process::Processes;
 use self::report::{Report, Subject};
 use self::targets::Targets;
+use self::way::Session;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::peer::{ConnectionArgs, Peer};
@@ -30,6 +36,10 @@ pub(crate) struct Request<'a> {
     /// Nodes that should be one cluster. Without any, those of this host are examined.
     pub(crate) nodes: &'a [String],
     pub(crate) connection: &'a ConnectionArgs,
+    /// Whether to send a large message over each link.
+    pub(crate) large: bool,
+    /// Whether to look for the processes that fill a saturated link.
+    pub(crate) senders: bool,
 }
 
 pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Report, Failure> {
@@ -41,7 +51,8 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     let mut routes = Routes::default();
     let peers = targets.peers(request, &agents, cx).await?;
     routes.check(peers, None).await;
-    let mut cluster = Cluster::new();
+    let draining = agents.iter().flat_map(|agent| agent.health().draining);
+    let mut cluster = Cluster::new(draining.collect());
     cluster.extend(&routes.sessions).await;
     if request.nodes.is_empty() {
         let absent = targets.add_absent(sources.listed, &cluster, request, cx);
@@ -49,20 +60,29 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
         cluster.extend(&routes.sessions).await;
     }
     cluster.confirm(&routes.sessions).await;
+    let mut survey = Survey::take(&cluster, request.senders).await;
+    let (processes, mnesia, certificates) = tokio::join!(
+        Processes::describe(&cluster, &survey),
+        checks::mnesia::check(&cluster, &routes.sessions),
+        checks::certificates::check(&cluster, &routes.sessions),
+    );
+    if request.large {
+        let limit = request.connection.timeout;
+        survey.send_large(&cluster, limit).await;
+    }
 
     let mut report = routes.report;
-    report.add(
-        Subject::Cluster,
-        checks::of_cluster(&cluster, targets.is_one_cluster),
-    );
-    let mnesia = checks::mnesia::check(&cluster, &routes.sessions);
-    let certificates = checks::certificates::check(&cluster, &routes.sessions);
-    let (mnesia, certificates) = tokio::join!(mnesia, certificates);
+    let of_cluster = checks::of_cluster(&cluster, &survey, &processes, targets.is_one_cluster);
+    report.add(Subject::Cluster, of_cluster);
     report.add(Subject::Cluster, mnesia.into_iter().chain(certificates));
     report.add(Subject::Host, targets.findings);
     report.add(Subject::Host, [platform::check(&cx.env, &agents)]);
     report.add(Subject::Sources, sources.findings);
     report.add(Subject::Sources, sources::of_other_images(&sources.apart));
+    for agent in &agents {
+        let findings = alarms::check(&agent.node, &agent.health(), &report);
+        report.add(Subject::Host, findings);
+    }
     Ok(report)
 }
 

@@ -18,7 +18,7 @@ pub(super) fn malformed() -> RpcError {
 }
 
 /// `{Module, Name, Arity}` as `module:name/arity`. Anything else is empty.
-pub(super) fn function(term: &Term) -> String {
+pub(crate) fn function(term: &Term) -> String {
     match term.as_tuple() {
         Some([module, name, arity, ..]) => match module.as_atom().map(|it| it.as_str()) {
             Some(module) if module.starts_with("Elixir.") => {
@@ -32,7 +32,7 @@ pub(super) fn function(term: &Term) -> String {
 }
 
 /// The text of an atom. A process without a registered name has `[]` in its place.
-pub(super) fn name(term: &Term) -> Option<String> {
+pub(crate) fn name(term: &Term) -> Option<String> {
     Some(without_prefix(term.as_atom()?.as_str()).to_owned())
 }
 

@@ -24,6 +24,14 @@ pub(crate) struct Args {
     nodes: Vec<String>,
     #[command(flatten)]
     connection: ConnectionArgs,
+    /// Also send 64 KiB over each link, to find an MTU black hole. This can cost the link: one that
+    /// drops large packets carries nothing afterwards, and the nodes close it after net_ticktime
+    #[arg(long)]
+    large: bool,
+    /// Name the processes that fill a saturated link. This traces the sending node for at most 10 s
+    /// (OTP 27 or newer)
+    #[arg(long)]
+    senders: bool,
     /// Also write the result to FILE, as text without secrets for a ticket
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
@@ -57,6 +65,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let request = Request {
         nodes: &args.nodes,
         connection: &args.connection,
+        large: args.large,
+        senders: args.senders,
     };
     let report = block_on(examine(&request, cx))?;
     // The file comes first, because a closed stdout ends the process.

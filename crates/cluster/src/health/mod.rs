@@ -4,6 +4,8 @@ mod counters;
 mod link;
 mod reading;
 mod tcp_info;
+mod traffic;
 
 pub use self::link::{LinkHealth, LinkState, Links};
 pub use self::reading::Reading;
+pub use self::traffic::{Packets, Traffic};

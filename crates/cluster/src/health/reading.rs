@@ -9,7 +9,7 @@ use trunkline_proto::NodeName;
 
 use super::counters::{Counters, Earlier, Limits, PortCounters};
 use super::tcp_info::TcpInfo;
-use super::{LinkHealth, Links};
+use super::{LinkHealth, Links, Traffic};
 use crate::eval::{Program, Route, node_names, ok_value};
 
 static LINKS: Program = Program::new(include_str!("links.erl"));
@@ -64,6 +64,13 @@ impl Reading {
         peers
             .map(|peer| (peer.to_string(), health(peer).unwrap_or_default()))
             .collect()
+    }
+
+    /// What the link to `peer` has carried since `earlier`. `None` without the kernel's figures, or if it is another link now.
+    pub fn traffic(&self, earlier: &Self, peer: &NodeName) -> Option<Traffic> {
+        let row = self.rows.get(peer)?;
+        let earlier = earlier.before(self.at_ms, peer, row)?;
+        Traffic::between(earlier.counters.tcp?, row.counters.tcp?, earlier.ago_ms)
     }
 
     /// Takes over the recent losses from the previous reading. A caller that reads again and again does this before it keeps a

@@ -1,5 +1,7 @@
 //! Linux's `struct tcp_info`, from `include/uapi/linux/tcp.h`.
 
+use super::Packets;
+
 /// The fields that we use. The struct grows with the kernel, so later fields are options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct TcpInfo {
@@ -7,6 +9,8 @@ pub(super) struct TcpInfo {
     pub(super) timeouts: u8,
     /// Attempts in a row to send into a closed window, or past a local firewall.
     pub(super) probes: u8,
+    /// Those of them that the peer has not answered.
+    pub(super) unanswered: u8,
     /// Segments in flight.
     pub(super) unacked: u32,
     /// The congestion window, in segments.
@@ -21,6 +25,8 @@ pub(super) struct TcpInfo {
     pub(super) acked_bytes: Option<u64>,
     /// Linux 4.1.
     pub(super) received_bytes: Option<u64>,
+    /// Linux 4.2.
+    pub(super) packets: Option<Packets>,
     /// Linux 4.6.
     pub(super) unsent_bytes: Option<u32>,
     /// Segments with data, including retransmissions. Linux 4.6.
@@ -56,6 +62,7 @@ impl TcpInfo {
             timeouts,
             // An answer to a probe resets `probes`, but not `backoff`.
             probes: probes.max(backoff),
+            unanswered: probes,
             unacked: word(24)?,
             last_data_ms: word(52)?,
             last_ack_ms: word(56)?,
@@ -64,6 +71,7 @@ impl TcpInfo {
             retransmissions: word(100)?,
             acked_bytes: long(120),
             received_bytes: long(128),
+            packets: (word(136).zip(word(140))).map(|(sent, received)| Packets { sent, received }),
             unsent_bytes: word(144),
             segments: word(156),
             delivery_rate: long(160),

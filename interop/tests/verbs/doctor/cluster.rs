@@ -100,7 +100,7 @@ fn partition_changed_cookie_held_lock_and_stopped_member_fail() -> Result<()> {
              (fun Again() -> global:trans({busy, self()}, fun() -> timer:sleep(100) end), Again() end)() end)",
     )?;
     let checks = site.fails(&[a.name()], &["global/lock_held"])?;
-    checks.says("global", "by b@10.20.0.1");
+    checks.says("global", " on b@10.20.0.1");
     assert!(
         !checks
             .with_status("warning")

@@ -35,7 +35,7 @@ fn cluster_of_three_releases_passes_and_stays_unchanged() -> Result<()> {
             let said = site.doctor(&[node.name(), "--timeout", "60s", "--report", "report.txt"])?;
             // The warning is about the distance from OTP 25 to 29.
             assert!(
-                said.out.ends_with("\n0 failed, 1 warning, 16 passed\n"),
+                said.out.ends_with("\n0 failed, 1 warning, 18 passed\n"),
                 "{said:?}"
             );
             assert!(

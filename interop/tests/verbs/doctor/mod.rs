@@ -3,6 +3,7 @@
 mod agent;
 mod cluster;
 mod healthy;
+mod incidents;
 mod route;
 mod site;
 mod sources;

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::doctor::cluster::{Answers, SECOND_LOOK};
 use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::process::Processes;
 
 const GLOBAL: Check = Check("global");
 
-pub(super) fn check(answers: &Answers<'_>) -> Vec<Finding> {
+pub(super) fn check(answers: &Answers<'_>, processes: &Processes) -> Vec<Finding> {
     let [mut silent, mut unknown, mut syncs, mut own_lock, mut locks] =
         [const { BTreeSet::new() }; 5];
     for (node, facts) in answers {
@@ -23,10 +24,11 @@ pub(super) fn check(answers: &Answers<'_>) -> Vec<Finding> {
                 .map(|peer| format!("{node} waits for {peer}")),
         );
         for lock in &facts.locks {
+            let holder = processes.on_node(&lock.holder, &lock.pid);
             match lock.resource.as_str() {
-                "global" => own_lock.insert(lock.holder.clone()),
-                "" => locks.insert(format!("a lock by {}", lock.holder)),
-                name => locks.insert(format!("{name} by {}", lock.holder)),
+                "global" => own_lock.insert(holder),
+                "" => locks.insert(format!("a lock by {holder}")),
+                name => locks.insert(format!("{name} by {holder}")),
             };
         }
     }
@@ -48,12 +50,12 @@ pub(super) fn check(answers: &Answers<'_>) -> Vec<Finding> {
         findings.push(GLOBAL.fail(
             "lock_held",
             text,
-            "restart that node: no name can be registered until then",
+            "restart that node, or end the process if it is the application's: no name can be registered until then",
         ));
     }
     if !locks.is_empty() {
         let text = format!("still held after {SECOND_LOOK:?}: {}", list(locks));
-        let cure = "unless the application means to keep it, find the process with ets:tab2list(global_locks)";
+        let cure = "unless the application means to keep it, see what the process waits for: the lock is released when it ends";
         findings.push(GLOBAL.warn("lock_held", text, cure));
     }
     if !unknown.is_empty() {

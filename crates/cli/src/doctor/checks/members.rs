@@ -1,36 +1,39 @@
 //! Whether each member answers.
 
-use trunkline_node::RpcError;
+use std::collections::BTreeMap;
 
 use crate::doctor::cluster::Cluster;
 use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::links::Survey;
+use crate::doctor::links::verdict::Silence;
 
 const MEMBERS: Check = Check("members");
 
-pub(super) fn check(cluster: &Cluster) -> Vec<Finding> {
-    let (mut answered, mut silent, mut unable) = (Vec::new(), Vec::new(), Vec::new());
+pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
+    let (mut answered, mut draining, mut unable) = (Vec::new(), Vec::new(), Vec::new());
+    let mut silent = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
-        match &member.facts {
-            Ok(_) => answered.push(node),
-            Err(why) => {
-                tracing::debug!("{node} did not report its state: {why}");
-                if matches!(why, RpcError::NotSupported) {
-                    unable.push(node)
-                } else {
-                    silent.push(node)
-                }
-            }
+        let Err(why) = &member.facts else {
+            answered.push(node);
+            continue;
+        };
+        tracing::debug!("{node} did not report its state: {why}");
+        match survey.silences.get(node) {
+            None => unable.push(node),
+            Some(_) if cluster.is_draining(node) => draining.push(node),
+            Some(silence) => silent.entry(*silence).or_default().push(node),
         }
     }
     let mut findings = Vec::new();
     if !answered.is_empty() {
         findings.push(MEMBERS.ok(list(answered)));
     }
-    if !silent.is_empty() {
-        let text = format!("connected, but no answer from {}", list(silent));
-        let cure =
-            "check whether that node hangs, is overloaded or cut off, or give a longer --timeout";
-        findings.push(MEMBERS.fail("no_answer", text, cure));
+    for (silence, nodes) in silent {
+        findings.push(of_silence(silence, &list(nodes)));
+    }
+    if !draining.is_empty() {
+        let text = format!("stopping as planned, and not asked: {}", list(draining));
+        findings.push(MEMBERS.warn("draining", text, "no action needed during a deploy"));
     }
     if !unable.is_empty() {
         let text = format!("cannot evaluate Erlang: {}", list(unable));
@@ -41,4 +44,31 @@ pub(super) fn check(cluster: &Cluster) -> Vec<Finding> {
         ));
     }
     findings
+}
+
+fn of_silence(silence: Silence, nodes: &str) -> Finding {
+    let (evidence, cure) = match silence {
+        Silence::Frozen => (
+            ": its host acknowledges packets, so the node is frozen",
+            "look on its host for a stopped process, swapping or a CPU limit, or give a longer --timeout",
+        ),
+        Silence::Busy => (
+            ": it still sends, so it is overloaded or its own links are full",
+            "run trunkline doctor on its host, or give a longer --timeout",
+        ),
+        Silence::Gone => (
+            ": no packet from its host reaches any member",
+            "check whether that host is down or cut off",
+        ),
+        Silence::Unknown => (
+            "",
+            "check whether that node hangs, is overloaded or cut off, or give a longer --timeout",
+        ),
+        Silence::BadLinks => {
+            let text = format!("cannot ask {nodes}: only bad links lead there");
+            return MEMBERS.warn("not_checked", text, "see the check links");
+        }
+    };
+    let text = format!("connected, but no answer from {nodes}{evidence}");
+    MEMBERS.fail("no_answer", text, cure)
 }

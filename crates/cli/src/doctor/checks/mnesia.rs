@@ -7,9 +7,10 @@ use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, re
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use crate::doctor::cluster::{Cluster, SECOND_LOOK, Session};
+use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::each_member::ask_each;
 use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::way::Session;
 
 const MNESIA: Check = Check("mnesia");
 

@@ -1,5 +1,6 @@
 //! The checks, one in each file.
 
+pub(super) mod alarms;
 pub(super) mod certificates;
 mod clock;
 pub(super) mod cookie;
@@ -8,6 +9,8 @@ mod exposure;
 pub(super) mod family;
 mod global;
 pub(super) mod handshake;
+mod links;
+mod mailboxes;
 mod members;
 pub(super) mod mnesia;
 pub(super) mod name;
@@ -28,10 +31,17 @@ use trunkline_proto::NodeName;
 use super::cluster::{Answers, Cluster};
 use super::facts::Facts;
 use super::finding::{Finding, list};
+use super::links::Survey;
+use super::process::Processes;
 
 /// The checks over all members. Partitions are compared with each other only if they should be one cluster.
-pub(super) fn of_cluster(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
-    let mut findings = members::check(cluster);
+pub(super) fn of_cluster(
+    cluster: &Cluster,
+    survey: &Survey,
+    processes: &Processes,
+    is_one_cluster: bool,
+) -> Vec<Finding> {
+    let mut findings = members::check(cluster, survey);
     let partitions = cluster.partitions();
     let all = partitions.concat();
     if all.is_empty() {
@@ -47,9 +57,11 @@ pub(super) fn of_cluster(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding
         findings.push(release::check(answers));
         findings.extend(settings::check(answers));
     }
-    findings.extend(global::check(&all));
+    findings.extend(global::check(&all, processes));
+    findings.extend(mailboxes::check(&all, processes));
     findings.extend(clock::check(&all));
     findings.extend(paths::check(cluster, is_one_cluster));
+    findings.extend(links::check(survey, processes));
     findings.extend(exposure::check(&all));
     findings
 }

@@ -1,6 +1,6 @@
 //! Whether each member is connected to each other one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
@@ -74,10 +74,11 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     )
 }
 
-/// The broken paths that an agent knows, and the joins that it holds back.
-pub(super) fn of_agent(status: &AgentStatus) -> Vec<Finding> {
+/// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is no failure.
+pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let pairs = status.broken_paths.iter();
+    let pairs = pairs.filter(|pair| !pair.iter().any(|node| draining.contains(node)));
     let broken = pairs.filter(|pair| status.cause_of(pair).is_none());
     let broken: Vec<_> = broken.map(|pair| pair.join(" - ")).collect();
     if !broken.is_empty() {
@@ -86,7 +87,8 @@ pub(super) fn of_agent(status: &AgentStatus) -> Vec<Finding> {
         findings.push(PATHS.fail("path_missing", text, cure));
     }
     let mut held = BTreeMap::new();
-    for peer in status.absent() {
+    let absent = status.absent().into_iter();
+    for peer in absent.filter(|peer| !draining.contains(&peer.node)) {
         if let Some(why) = peer.reason.as_ref().filter(|why| why.is_hold()) {
             let (_, peers) = held.entry(&why.text).or_insert((why, Vec::new()));
             peers.push(&peer.node);

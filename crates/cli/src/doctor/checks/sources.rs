@@ -193,7 +193,7 @@ impl Sources {
                 }
             }
         }
-        self.findings.extend(paths::of_agent(status));
+        self.findings.extend(paths::of_agent(status, draining));
     }
 
     fn read_topology(&mut self, topology: &TopologyStatus) {

@@ -1,0 +1,113 @@
+//! The alarms of an agent on this host that no other check has found.
+
+use trunkline_agent::health::{ActiveAlarm, Health};
+use trunkline_proto::NodeName;
+
+use crate::doctor::finding::{Check, Finding, Status};
+use crate::doctor::report::Report;
+
+const ALARM: Check = Check("alarm");
+
+/// An alarm's code, and the checks and codes that say the same.
+const KNOWN: [(&str, &[(&str, &str)]); 5] = [
+    ("node_silent", &[("members", "no_answer")]),
+    ("link_saturated", LINK),
+    ("link_stalled", LINK),
+    ("mnesia_partitioned", &[("mnesia", "")]),
+    ("certificate_expires", &[("tls", "certificate_expire")]),
+];
+
+/// The links to a frozen node stall, too.
+const LINK: &[(&str, &str)] = &[
+    ("links", "link_s"),
+    ("links", "mtu"),
+    ("members", "no_answer"),
+];
+
+pub(crate) fn check(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for alarm in &health.alarms {
+        let known = KNOWN.into_iter().find(|(code, _)| *code == alarm.code);
+        let (code, same) = known.unwrap_or(("alarm", &[]));
+        if !is_reported(alarm, node, same, report) {
+            let finding = ALARM.fail(
+                code,
+                format!("the agent of {node}: {}", alarm.text),
+                &alarm.cure,
+            );
+            findings.push(finding.warning_if(code == "certificate_expires"));
+        }
+    }
+    findings
+}
+
+/// Whether a finding of one of the kinds in `same` is about the alarm's node. Check and code match by their beginning.
+fn is_reported(
+    alarm: &ActiveAlarm,
+    own: &NodeName,
+    same: &[(&str, &str)],
+    report: &Report,
+) -> bool {
+    let about = alarm.peer.as_deref().unwrap_or(own.as_str());
+    report.0.iter().any(|(subject, findings)| {
+        findings.iter().any(|finding| {
+            let words = finding.text.split([' ', ',', ';', '[', ']']);
+            let names = |node: &str| {
+                subject.as_str() == node || words.clone().any(|it| it.trim_end_matches(':') == node)
+            };
+            let is_same = |(check, code): &(&str, &str)| {
+                finding.check.0.starts_with(check)
+                    && finding.code.is_some_and(|it| it.starts_with(code))
+            };
+            finding.status != Status::Ok
+                && finding.code != Some("not_checked")
+                && same.iter().any(is_same)
+                && names(about)
+                && (finding.check.0 != "links" || names(own.as_str()))
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::doctor::report::Subject;
+
+    /// The status of the alarm of `a@h` beside this finding, if it is reported.
+    fn beside(found: (&'static str, &'static str, &str), code: &str, peer: &str) -> Option<Status> {
+        let mut report = Report::default();
+        report.add(
+            Subject::Cluster,
+            [Check(found.0).fail(found.1, found.2, "")],
+        );
+        let alarm = ActiveAlarm {
+            code: code.to_owned(),
+            peer: (!peer.is_empty()).then(|| peer.to_owned()),
+            ..ActiveAlarm::default()
+        };
+        let health = Health {
+            alarms: vec![alarm],
+            ..Health::default()
+        };
+        let findings = check(&"a@h".parse().unwrap(), &health, &report);
+        Some(findings.first()?.status)
+    }
+
+    #[test]
+    fn alarm_is_left_out_only_if_a_check_has_found_the_same_fault() {
+        let full = |text| ("links", "link_saturated", text);
+        let saturated = |found| beside(found, "link_saturated", "b@h1");
+        assert_eq!(saturated(full("a@h → b@h1 is saturated")), None);
+        for other in ["a@h → b@h10 is saturated", "c@h → b@h1 is saturated"] {
+            assert_eq!(saturated(full(other)), Some(Status::Failed));
+        }
+        let frozen = ("members", "no_answer", "no answer from b@h1: frozen");
+        assert_eq!(beside(frozen, "link_stalled", "b@h1"), None);
+        assert_eq!(beside(frozen, "node_silent", ""), Some(Status::Failed));
+        assert_eq!(beside(frozen, "of_a_later_agent", ""), Some(Status::Failed));
+        assert_eq!(
+            beside(frozen, "certificate_expires", "b@h1"),
+            Some(Status::Warning)
+        );
+    }
+}

@@ -1,0 +1,243 @@
+//! Sends messages over each link in both directions, and reads what the kernels at its ends have counted.
+
+pub(super) mod senders;
+pub(super) mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use trunkline::eval::{Program, Route, millis};
+use trunkline::health::{LinkState, Reading};
+use trunkline_etf::{Atom, Term};
+use trunkline_proto::NodeName;
+
+use self::senders::Senders;
+use self::verdict::{End, Ends, Fault, Kind, Silence};
+use super::cluster::Cluster;
+
+static PROBE: Program = Program::new(include_str!("probe.erl"));
+
+/// Every link gets this. With 30 % loss all 24 messages arrive in one of 5,000 runs.
+const SHORT: Burst = Burst {
+    count: 24,
+    size: 1,
+    pause: Duration::from_millis(10),
+};
+
+/// A link that looks bad gets this, up to [`LONG_BURSTS`] times.
+const LONG: Burst = Burst {
+    count: 60,
+    size: 1,
+    pause: Duration::from_millis(30),
+};
+
+/// Together they outlast four retransmissions in a row.
+const LONG_BURSTS: usize = 3;
+
+const LARGE: Burst = Burst {
+    count: 1,
+    size: 64 << 10,
+    pause: Duration::ZERO,
+};
+
+/// A link that has carried this many bytes of the large message has passed large packets, also where they have 9,000 bytes.
+const LARGE_PASSED: u64 = 16 << 10;
+
+/// The kernel sends a lost segment again after 200 ms and a round trip.
+const RETRANSMISSION: Duration = Duration::from_millis(300);
+
+/// The messages for one link.
+#[derive(Clone, Copy)]
+struct Burst {
+    count: u32,
+    /// Bytes in each.
+    size: u32,
+    pause: Duration,
+}
+
+/// Directions of links: the sending node, and the receiving ones.
+type Directions = BTreeMap<NodeName, BTreeSet<NodeName>>;
+
+type Readings = BTreeMap<NodeName, Reading>;
+
+/// The state of all links between the members.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The directions that have passed the small messages.
+    pub(super) sound: BTreeSet<[NodeName; 2]>,
+    /// The members that did not give the kernel's figures for a link.
+    pub(super) unmeasured: BTreeSet<NodeName>,
+    pub(super) faults: Vec<Fault>,
+    /// What the links show about each member that doesn't answer.
+    pub(super) silences: BTreeMap<NodeName, Silence>,
+    pub(super) has_sent_large: bool,
+    /// Empty unless the user has asked for them.
+    pub(super) senders: Vec<Senders>,
+}
+
+impl Survey {
+    pub(super) async fn take(cluster: &Cluster, names_senders: bool) -> Self {
+        let ends = measure(cluster).await;
+        let mut survey = Self {
+            faults: verdict::faults(&ends),
+            ..Self::default()
+        };
+        for (node, _) in cluster.members.iter().filter(|(_, it)| it.is_silent()) {
+            let silence = verdict::silence(node, &ends, &mut survey.faults);
+            survey.silences.insert(node.clone(), silence);
+        }
+        for ([from, to], end) in &ends {
+            if end.traffic.is_none() {
+                survey.unmeasured.insert(from.clone());
+            } else if !survey.silences.contains_key(to)
+                && !survey.faults.iter().any(|it| it.joins(from, to))
+            {
+                survey.sound.insert([from.clone(), to.clone()]);
+            }
+        }
+        if names_senders {
+            survey.senders = senders::find(cluster, &survey.faults).await;
+        }
+        survey
+    }
+
+    /// How many links have passed the small messages.
+    pub(super) fn passed(&self) -> usize {
+        let links = self.sound.iter().map(|[a, b]| [a.min(b), a.max(b)]);
+        BTreeSet::from_iter(links).len()
+    }
+
+    /// Finds the links that carry small packets and no large ones. Such a link relays no question afterwards.
+    pub(super) async fn send_large(&mut self, cluster: &Cluster, limit: Duration) {
+        self.has_sent_large = true;
+        let mut waiting = directions(self.sound.iter().cloned());
+        let before = read(cluster, &waiting).await;
+        let sent = send(cluster, &waiting, LARGE).await;
+        let deadline = Instant::now() + limit.clamp(4 * RETRANSMISSION, 20 * RETRANSMISSION);
+        while !waiting.is_empty() {
+            sleep(RETRANSMISSION).await;
+            let is_last = Instant::now() >= deadline;
+            let after = read(cluster, &waiting).await;
+            let mut still = Vec::new();
+            for [from, to] in pairs(&waiting) {
+                let was_taken = sent.get(&[from.clone(), to.clone()]);
+                let traffic = (after.get(&from).zip(before.get(&from)))
+                    .and_then(|(after, before)| after.traffic(before, &to))
+                    .filter(|_| was_taken.is_some_and(|(taken, _)| *taken > 0));
+                match traffic {
+                    Some(traffic) if traffic.acked_bytes >= LARGE_PASSED => {}
+                    Some(_) if !is_last => still.push([from, to]),
+                    Some(traffic) if traffic.lost_segments > 0 => {
+                        let kind = Kind::BlackHole;
+                        self.faults.push(Fault { from, to, kind });
+                    }
+                    _ => self.unmeasured.extend([from]),
+                }
+            }
+            waiting = directions(still);
+        }
+    }
+}
+
+/// Probes all links briefly, and those that look bad until the verdict is clear.
+async fn measure(cluster: &Cluster) -> Ends {
+    let all = cluster.answers().flat_map(|(node, facts)| {
+        let peers = facts.nodes.iter();
+        peers.map(|peer| [node.clone(), peer.clone()])
+    });
+    let all = all.filter(|pair| !pair.iter().any(|node| cluster.is_draining(node)));
+    let mut ends: Ends = all.map(|pair| (pair, End::default())).collect();
+    let mut open = directions(ends.keys().cloned());
+    let first = read(cluster, &open).await;
+    for burst in [SHORT].into_iter().chain([LONG; LONG_BURSTS]) {
+        if open.is_empty() {
+            break;
+        }
+        let sent = send(cluster, &open, burst).await;
+        sleep(RETRANSMISSION).await;
+        let mut readings = read(cluster, &open).await;
+        for (from, peers) in &open {
+            let reading = readings.remove(from);
+            let both = reading.as_ref().zip(first.get(from));
+            let links = both.map(|(now, first)| now.links(Some(first)));
+            for to in peers {
+                let pair = [from.clone(), to.clone()];
+                if reading.as_ref().is_some_and(|it| !it.peers().contains(to)) {
+                    // The link has ended meanwhile.
+                    ends.remove(&pair);
+                } else if let Some(end) = ends.get_mut(&pair) {
+                    let (taken, refused) = sent.get(&pair).copied().unwrap_or_default();
+                    let link = links.as_ref().and_then(|links| links.get(to.as_str()));
+                    *end = End {
+                        bursts: end.bursts + 1,
+                        taken: end.taken + taken,
+                        refused: end.refused + refused,
+                        is_saturated: link.is_some_and(|it| it.state == LinkState::Saturated),
+                        traffic: both.and_then(|(now, first)| now.traffic(first, to)),
+                    };
+                }
+            }
+        }
+        let unclear = pairs(&open).filter(|pair| {
+            ends.contains_key(pair) && verdict::is_unclear(&ends, &pair[0], &pair[1])
+        });
+        open = directions(unclear);
+    }
+    ends
+}
+
+/// The links of each sending node that answers.
+async fn read(cluster: &Cluster, directions: &Directions) -> Readings {
+    let reads = directions.keys().map(|node| async move {
+        let read = async |route: Route<'_>| Reading::read(route).await;
+        let reading = cluster.ask(node, Duration::ZERO, read).await;
+        Some((node.clone(), reading.ok()?))
+    });
+    join_all(reads).await.into_iter().flatten().collect()
+}
+
+/// How many messages each direction has taken, and how many it has refused.
+async fn send(
+    cluster: &Cluster,
+    directions: &Directions,
+    burst: Burst,
+) -> BTreeMap<[NodeName; 2], (u64, u64)> {
+    let lasts = burst.pause * burst.count;
+    let sends = directions.iter().map(|(node, peers)| async move {
+        let peers = peers.iter().filter_map(|it| Atom::new(it.as_str()).ok());
+        let variables = [
+            ("Peers", Term::list(peers)),
+            ("Count", burst.count.into()),
+            ("Size", burst.size.into()),
+            ("Pause", millis(burst.pause)),
+            ("Limit", millis(lasts + Duration::from_secs(1))),
+        ];
+        let run = async |route: Route<'_>| PROBE.run(route, &variables).await;
+        let rows = cluster.ask(node, lasts, run).await.unwrap_or_default();
+        let row = |row: &Term| match row.as_tuple()? {
+            [peer, taken, refused] => {
+                let count = |term: &Term| Some(term.as_u64()?.min(burst.count.into()));
+                let pair = [node.clone(), peer.to_text()?.parse().ok()?];
+                Some((pair, (count(taken)?, count(refused)?)))
+            }
+            _ => None,
+        };
+        Vec::from_iter(rows.as_list().unwrap_or_default().iter().filter_map(row))
+    });
+    join_all(sends).await.into_iter().flatten().collect()
+}
+
+fn directions(pairs: impl IntoIterator<Item = [NodeName; 2]>) -> Directions {
+    let mut directions = Directions::new();
+    for [from, to] in pairs {
+        directions.entry(from).or_default().insert(to);
+    }
+    directions
+}
+
+fn pairs(directions: &Directions) -> impl Iterator<Item = [NodeName; 2]> {
+    let nodes = directions.iter();
+    nodes.flat_map(|(from, peers)| peers.iter().map(|to| [from.clone(), to.clone()]))
+}

@@ -1,0 +1,142 @@
+//! Finds the processes that fill a saturated link: the value of `senders.erl`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline::eval::{Program, millis};
+use trunkline_etf::{Atom, Term};
+use trunkline_proto::NodeName;
+
+use super::verdict::{Fault, Kind};
+use crate::doctor::cluster::Cluster;
+use crate::doctor::facts::MAX_SCANNED;
+
+static SENDERS: Program = Program::new(include_str!("senders.erl"));
+
+/// A sender is suspended until the queue has room, so a trace of 2 s is often empty.
+pub(crate) const TRACE: Duration = Duration::from_secs(10);
+
+/// At most this many nodes are traced.
+const MAX_TRACED: usize = 10;
+
+/// The processes of `from` that send to `to`.
+pub(crate) struct Senders {
+    pub(crate) from: NodeName,
+    pub(crate) to: NodeName,
+    pub(crate) trace: Trace,
+    /// Processes that wait for a full link. They include the cause and its victims.
+    pub(crate) suspended: Vec<Term>,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum Trace {
+    /// The node did not answer.
+    Failed,
+    /// The node has no trace sessions.
+    TooOld,
+    Seen {
+        /// How many processes have sent.
+        count: u64,
+        /// Those that cause at least a tenth of the link's traffic, with their bytes a second.
+        largest: Vec<(Term, u64)>,
+    },
+}
+
+impl Senders {
+    /// The processes that a finding names, with their node.
+    pub(crate) fn pids(&self) -> impl Iterator<Item = (&NodeName, &Term)> {
+        let largest = match &self.trace {
+            Trace::Seen { largest, .. } => largest.as_slice(),
+            _ => &[],
+        };
+        let pids = largest.iter().map(|(pid, _)| pid).chain(&self.suspended);
+        pids.map(|pid| (&self.from, pid))
+    }
+}
+
+/// Traces one saturated link of each node that has any, so that no node has two traces.
+pub(super) async fn find(cluster: &Cluster, faults: &[Fault]) -> Vec<Senders> {
+    let mut links = BTreeMap::new();
+    for Fault { from, to, kind } in faults {
+        if let Kind::Saturated { bytes_per_s } = *kind {
+            links.entry(from).or_insert((to, bytes_per_s));
+        }
+    }
+    let links = links.into_iter().take(MAX_TRACED);
+    let traces = links.map(|(from, (to, link_rate))| async move {
+        let answer = run(cluster, from, to).await.unwrap_or_default();
+        let (trace, suspended) = parse(&answer, link_rate).unwrap_or((Trace::Failed, Vec::new()));
+        Senders {
+            from: from.clone(),
+            to: to.clone(),
+            trace,
+            suspended,
+        }
+    });
+    join_all(traces).await
+}
+
+async fn run(cluster: &Cluster, from: &NodeName, to: &NodeName) -> Option<Term> {
+    let variables = [
+        ("Node", Atom::new(to.as_str()).ok()?.into()),
+        ("Time", millis(TRACE)),
+        ("Limit", MAX_SCANNED.into()),
+    ];
+    let way = cluster.way(from)?;
+    let answer = SENDERS.run(way.route(TRACE), &variables).await;
+    let answer = answer.inspect_err(|why| tracing::debug!("the trace on {from} failed: {why}"));
+    answer.ok()
+}
+
+fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
+    let [traced, suspended] = answer.as_tuple()? else {
+        return None;
+    };
+    let suspended = suspended.as_list()?.to_vec();
+    let Some([ms, total, count, largest]) = traced.as_tuple() else {
+        return Some((Trace::TooOld, suspended));
+    };
+    let (ms, total) = (ms.as_u64()?.max(1), total.as_u64()?.max(1));
+    let traced_rate = total.saturating_mul(1000) / ms;
+    // A short trace sees a burst into the queue. In the long run the senders are as fast as the link.
+    let link_rate = link_rate.unwrap_or(traced_rate);
+    let rate = traced_rate.min(link_rate);
+    let sender = |row: &Term| match row.as_tuple()? {
+        [bytes, pid] => Some((pid.clone(), rate.saturating_mul(bytes.as_u64()?) / total)),
+        _ => None,
+    };
+    let largest = largest.as_list()?.iter().filter_map(sender);
+    let trace = Trace::Seen {
+        count: count.as_u64()?,
+        largest: (largest.filter(|(_, rate)| *rate >= link_rate / 10)).collect(),
+    };
+    Some((trace, suspended))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn largest(traced: &str) -> Vec<(Term, u64)> {
+        let answer = format!("{{{traced}, []}}").parse().unwrap();
+        match parse(&answer, Some(1_000_000)).unwrap().0 {
+            Trace::Seen { largest, .. } => largest,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn sender_in_a_short_burst_is_not_faster_than_its_link() {
+        assert_eq!(
+            largest("{20, 500000, 2, [{490000, flood}, {10000, small}]}"),
+            [(Term::atom("flood"), 980_000)]
+        );
+    }
+
+    #[test]
+    fn small_sender_is_not_blamed_for_traffic_that_the_trace_misses() {
+        assert_eq!(largest("{10000, 9000, 1, [{9000, small}]}"), []);
+        assert_eq!(largest("{10000, 0, 0, []}"), []);
+    }
+}

@@ -1,0 +1,155 @@
+//! The ways to a member: a hidden connection of this command, or links of other members.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::timeout;
+use trunkline::eval::Route;
+use trunkline_node::{Node, RpcError, Target};
+use trunkline_proto::NodeName;
+
+use crate::peer::Peer;
+
+/// A hidden node of this command, connected to `peer`.
+pub(super) struct Session {
+    pub(super) me: Node,
+    pub(super) peer: Peer,
+}
+
+/// A [`Route`] that owns its parts.
+#[derive(Clone)]
+pub(super) struct Way {
+    me: Node,
+    first: Target,
+    hops: Vec<NodeName>,
+    /// How long a call may take.
+    pub(super) limit: Duration,
+    /// Whether it begins at the node of a session.
+    pub(super) is_from_session: bool,
+}
+
+impl Session {
+    /// The connection to the session's own node.
+    pub(super) fn way(&self) -> Way {
+        Way {
+            me: self.me.clone(),
+            first: self.peer.target(),
+            hops: Vec::new(),
+            limit: self.peer.timeout,
+            is_from_session: true,
+        }
+    }
+
+    /// A connection to another node. A tunnel reaches no other one.
+    pub(super) fn way_to(&self, node: &NodeName) -> Option<Way> {
+        let first = Target {
+            name: node.clone(),
+            address: None,
+            // On the same host the port belongs to the session's node.
+            port: (self.peer.port).filter(|_| node.host() != self.peer.node.host()),
+        };
+        let way = Way {
+            first,
+            is_from_session: false,
+            ..self.way()
+        };
+        self.peer.via.is_none().then_some(way)
+    }
+}
+
+impl Way {
+    /// Continues from the last node over its link to `node`.
+    pub(super) fn then(&self, node: &NodeName) -> Self {
+        let mut way = self.clone();
+        way.hops.push(node.clone());
+        way
+    }
+
+    /// The nodes on it, from the first to the last.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &NodeName> {
+        [&self.first.name].into_iter().chain(&self.hops)
+    }
+
+    /// The node before the last one.
+    pub(super) fn relay(&self) -> Option<&NodeName> {
+        self.nodes().take(self.hops.len()).last()
+    }
+
+    /// How long this way is tried alone, before the next one joins it.
+    pub(super) fn head_start(&self) -> Duration {
+        self.limit / 4
+    }
+
+    /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.
+    pub(super) async fn open(&self, limit: Duration) -> Result<(), RpcError> {
+        match timeout(limit, self.me.connect(&self.first)).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(why)) => {
+                tracing::debug!("no connection of our own to {}: {why}", self.first.name);
+                Err(RpcError::Disconnected)
+            }
+            Err(_) => Err(RpcError::Timeout),
+        }
+    }
+
+    /// The route for a call whose work takes `lasts`.
+    pub(super) fn route(&self, lasts: Duration) -> Route<'_> {
+        let limit = self.limit.saturating_add(lasts);
+        Route::new(&self.me, &self.first.name, limit).over(&self.hops)
+    }
+}
+
+/// The first answer over any of `ways`, and its way. The next way starts when one fails, or after `pause`.
+pub(super) async fn first_answer<W, T>(
+    ways: &[W],
+    pause: Duration,
+    ask: impl AsyncFn(&W) -> Result<T, RpcError>,
+) -> Result<(&W, T), RpcError> {
+    let ask = &ask;
+    let mut waiting = ways.iter().map(|way| async move { (way, ask(way).await) });
+    let mut running = FuturesUnordered::new();
+    let mut failure = RpcError::Disconnected;
+    loop {
+        running.extend(waiting.next());
+        match timeout(pause, running.next()).await {
+            Ok(Some((way, Ok(answer)))) => return Ok((way, answer)),
+            Ok(Some((_, Err(RpcError::NotSupported)))) => return Err(RpcError::NotSupported),
+            Ok(Some((_, Err(why)))) => failure = why,
+            Ok(None) => return Err(failure),
+            Err(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use super::*;
+
+    /// The way that answered, and all that were tried.
+    async fn tried(ways: &[&'static str]) -> (Result<&'static str, RpcError>, String) {
+        let asked = RefCell::new(Vec::new());
+        let ask = async |way: &&'static str| {
+            asked.borrow_mut().push(*way);
+            match *way {
+                "silent" => std::future::pending().await,
+                "closed" => Err(RpcError::Timeout),
+                "rust" => Err(RpcError::NotSupported),
+                _ => Ok(()),
+            }
+        };
+        let answer = first_answer(ways, Duration::from_millis(1), ask).await;
+        (answer.map(|(way, ())| *way), asked.take().join(" "))
+    }
+
+    #[tokio::test]
+    async fn next_way_starts_only_when_one_fails_or_is_slow() {
+        assert_eq!(tried(&["a", "b"]).await, (Ok("a"), "a".into()));
+        let all = "silent closed a".to_owned();
+        assert_eq!(tried(&["silent", "closed", "a", "b"]).await, (Ok("a"), all));
+        assert_eq!(tried(&["closed"]).await.0, Err(RpcError::Timeout));
+        assert_eq!(tried(&["rust", "a"]).await.0, Err(RpcError::NotSupported));
+    }
+}
