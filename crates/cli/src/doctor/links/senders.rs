@@ -99,9 +99,12 @@ fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
     };
     let (ms, total) = (ms.as_u64()?.max(1), total.as_u64()?.max(1));
     let traced_rate = total.saturating_mul(1000) / ms;
-    // A short trace sees a burst into the queue. In the long run the senders are as fast as the link.
     let link_rate = link_rate.unwrap_or(traced_rate);
-    let rate = traced_rate.min(link_rate);
+    // A trace that has ended early has seen a pause and part of a burst. In the long run the senders are as fast as the link.
+    let rate = match Duration::from_millis(ms) < TRACE {
+        true => link_rate,
+        false => traced_rate.min(link_rate),
+    };
     let sender = |row: &Term| match row.as_tuple()? {
         [bytes, pid] => Some((pid.clone(), rate.saturating_mul(bytes.as_u64()?) / total)),
         _ => None,
@@ -127,11 +130,11 @@ mod tests {
     }
 
     #[test]
-    fn sender_in_a_short_burst_is_not_faster_than_its_link() {
-        assert_eq!(
-            largest("{20, 500000, 2, [{490000, flood}, {10000, small}]}"),
-            [(Term::atom("flood"), 980_000)]
-        );
+    fn sender_in_a_trace_that_ends_early_gets_its_share_of_the_link() {
+        for ms in [20, 9000] {
+            let traced = format!("{{{ms}, 500000, 2, [{{490000, flood}}, {{10000, small}}]}}");
+            assert_eq!(largest(&traced), [(Term::atom("flood"), 980_000)]);
+        }
     }
 
     #[test]
