@@ -41,9 +41,10 @@ fn shows(site: &Site, flags: &[&str], failures: usize, texts: &[&str]) -> String
     out
 }
 
-fn flood(from: &Otp, to: &str) -> Result<String> {
+fn flood(from: &Otp, to: &str, bytes: u32) -> Result<String> {
     from.eval(&format!(
-        "register(flooder, spawn(fun Flood() -> {{sink, '{to}'}} ! <<0:80000>>, Flood() end))"
+        "undefined = whereis(flooder),
+         register(flooder, spawn(fun Flood() -> {{sink, '{to}'}} ! <<0:{bytes}/unit:8>>, Flood() end))"
     ))
 }
 
@@ -55,8 +56,8 @@ fn flooded_link_and_its_sender_are_named() -> Result<()> {
     for host in &hosts[..2] {
         host.run("tc", &Vec::from_iter(shape.split(' ')))?;
     }
-    flood(&nodes[0], B)?;
-    flood(&nodes[1], C)?;
+    flood(&nodes[0], B, 10_000)?;
+    flood(&nodes[1], C, 10_000)?;
     let members = format!("✓ members   {A}, {B}, {C}\n");
     let saturated = format!("{A} → {B} is saturated at ");
     let out = shows(&site, &[], 1, &[&members, &saturated, "--senders"]);
@@ -70,6 +71,17 @@ fn flooded_link_and_its_sender_are_named() -> Result<()> {
     let too_old = format!("cannot trace {B} → {C}: that needs OTP 27 or newer; waiting for a full");
     let out = shows(&site, &["--senders"], 1, &[&filled, &too_old]);
     assert_eq!(out.matches("> (flooder) in ").count(), 2, "{out}");
+
+    nodes[0].eval("exit(whereis(flooder), kill)")?;
+    wait::until("the name is free", PATIENCE, || {
+        flood(&nodes[0], B, 2_000_000).ok()
+    });
+    shows(
+        &site,
+        &["--senders"],
+        1,
+        &[&filled, " with large messages at "],
+    );
 
     let mut command = site.desk.command(workspace::trunkline());
     command.args(["doctor", A, "--senders", "--timeout", "60s"]);

@@ -13,6 +13,8 @@ use crate::doctor::process::Processes;
 
 const LINKS: Check = Check("links");
 
+const SEND_LESS: &str = "make that process send less, or end it";
+
 pub(super) fn check(survey: &Survey, processes: &Processes) -> Vec<Finding> {
     let mut by_cause = BTreeMap::<_, Vec<_>>::new();
     for fault in &survey.faults {
@@ -119,11 +121,20 @@ fn of_senders(senders: &Senders, processes: &Processes) -> Finding {
             let each = largest.iter();
             let each = each.map(|(pid, rate)| format!("{} with {}/s", process(pid), bytes(*rate)));
             let text = format!("{from} → {to} is filled by {}", list(each));
-            return LINKS.warn("sender", text, "make that process send less, or end it");
+            return LINKS.warn("sender", text, SEND_LESS);
+        }
+        Trace::Large { pids, rate } => {
+            let pids = list(pids.iter().map(process));
+            let rate = Some(format!(" at {}/s", bytes(*rate))).filter(|_| *rate > 0);
+            let text = format!(
+                "{from} → {to} is filled by {pids} with large messages{}",
+                rate.unwrap_or_default()
+            );
+            return LINKS.warn("sender", text, SEND_LESS);
         }
         Trace::Seen { count: 0, .. } => (
             format!("no process began a message on {from} → {to} in {TRACE:?}"),
-            "one huge message or replies to erpc may fill the link: run this again",
+            "replies to erpc may fill the link, or it is too slow for the trace: run this again",
         ),
         Trace::Seen { count, .. } => (
             format!(

@@ -1,7 +1,8 @@
-%% Watches for at most Time milliseconds which processes send to Node. Returns `{Traced, Suspended}`.
+%% Watches for at most Time milliseconds which processes send to Node. Returns `{Traced, Suspended, Large}`.
 %%
 %% Traced is `{Milliseconds, Bytes, Senders, [{Bytes, Pid}]}` with the largest senders, or `undefined` without trace sessions (OTP 27).
 %% Suspended has processes that wait for a full link. They are read only on a node with at most Limit processes.
+%% Large has those of them that are in the middle of a message. A trace misses a message that is sent in several steps.
 %%
 %% A trace copies each message to this process. So it ends after 10,000 messages or 16 MiB, and this process runs before the senders.
 %% The session belongs to this process and ends with it.
@@ -52,8 +53,11 @@
         Status = lists:zipwith(fun erlang:process_info/2, All, lists:duplicate(length(All), status)),
         case proplists:get_all_values({status, suspended}, lists:zip(Status, All)) of
             [] when Tries > 1 -> receive after 200 -> Suspended(Tries - 1) end;
-            Found -> lists:sublist(Found, 5)
+            Found -> Found
         end
     end,
-    {Traced, case erlang:system_info(process_count) =< Limit of true -> Suspended(3); false -> [] end}
+    Blocked = case erlang:system_info(process_count) =< Limit of true -> Suspended(3); false -> [] end,
+    Functions = lists:zipwith(fun erlang:process_info/2, Blocked, lists:duplicate(length(Blocked), current_function)),
+    Large = lists:sublist(proplists:get_all_values({current_function, {erts_internal, dsend_continue_trap, 1}}, lists:zip(Functions, Blocked)), 3),
+    {Traced, lists:sublist(Large ++ (Blocked -- Large), 5), Large}
 end)().

@@ -35,6 +35,12 @@ pub(crate) enum Trace {
     Failed,
     /// The node has no trace sessions.
     TooOld,
+    /// The trace shows no large sender, and these processes are in the middle of a message that it misses.
+    Large {
+        pids: Vec<Term>,
+        /// The link's bytes a second that the trace doesn't explain.
+        rate: u64,
+    },
     Seen {
         /// How many processes have sent.
         count: u64,
@@ -90,7 +96,7 @@ async fn run(cluster: &Cluster, from: &NodeName, to: &NodeName) -> Option<Term> 
 }
 
 fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
-    let [traced, suspended] = answer.as_tuple()? else {
+    let [traced, suspended, large] = answer.as_tuple()? else {
         return None;
     };
     let suspended = suspended.as_list()?.to_vec();
@@ -110,9 +116,16 @@ fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
         _ => None,
     };
     let largest = largest.as_list()?.iter().filter_map(sender);
-    let trace = Trace::Seen {
-        count: count.as_u64()?,
-        largest: (largest.filter(|(_, rate)| *rate >= link_rate / 10)).collect(),
+    let largest: Vec<_> = largest.filter(|(_, it)| *it >= link_rate / 10).collect();
+    let trace = match large.as_list()? {
+        pids @ [_, ..] if largest.is_empty() => Trace::Large {
+            pids: pids.to_vec(),
+            rate: link_rate - rate,
+        },
+        _ => Trace::Seen {
+            count: count.as_u64()?,
+            largest,
+        },
     };
     Some((trace, suspended))
 }
@@ -122,7 +135,7 @@ mod tests {
     use super::*;
 
     fn largest(traced: &str) -> Vec<(Term, u64)> {
-        let answer = format!("{{{traced}, []}}").parse().unwrap();
+        let answer = format!("{{{traced}, [], []}}").parse().unwrap();
         match parse(&answer, Some(1_000_000)).unwrap().0 {
             Trace::Seen { largest, .. } => largest,
             other => panic!("{other:?}"),
@@ -141,5 +154,13 @@ mod tests {
     fn small_sender_is_not_blamed_for_traffic_that_the_trace_misses() {
         assert_eq!(largest("{10000, 9000, 1, [{9000, small}]}"), []);
         assert_eq!(largest("{10000, 0, 0, []}"), []);
+    }
+
+    #[test]
+    fn sender_of_large_messages_gets_the_traffic_that_the_trace_misses() {
+        let answer = "{{10000, 9000, 1, [{9000, small}]}, [bulk, small], [bulk]}";
+        let (trace, _) = parse(&answer.parse().unwrap(), Some(1_000_000)).unwrap();
+        let (pids, rate) = (vec![Term::atom("bulk")], 999_100);
+        assert_eq!(trace, Trace::Large { pids, rate });
     }
 }
