@@ -253,6 +253,8 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         .explained
         .extend(own.iter().filter(|it| match it.record.event {
             Kind::Detached | Kind::Crashed | Kind::AgentStopped => it.at <= until,
+            // After a restart within `SKEW`, the node's own records of its links are not paired with the losses.
+            Kind::LinkUp => back.is_some_and(|back| (draft.at..=back + SKEW).contains(&it.at)),
             Kind::Log => !it.record.warning && it.at > draft.at,
             Kind::AgentStarted | Kind::Attached | Kind::Restarted => it.at > draft.at,
             _ => false,

@@ -269,7 +269,7 @@ fn recorded_kill_is_told_as_far_as_the_records_go() {
 
 #[test]
 fn crash_explains_no_loss_from_before_it_or_after_the_restart() {
-    let records = "0 a closed c planned; 0 b closed c planned; 700 a link_up c; 700 b link_up c
+    let records = "0 a closed c planned; 0 b closed c planned; 699 c link_up a; 700 a link_up c; 700 b link_up c
         2000 b crashed; 2000 a closed b; 2000 c closed b; 3500 b attached; 4000 b link_up a; 4000 a link_up b
         6000 a crashed; 6000 b closed a; 6000 c closed a";
     check(
