@@ -9,7 +9,16 @@ pub(crate) struct Report {
     cost: Cost,
     formation: Formation,
     rpc: Rpc,
+    sampler: Sampler,
     epmd: Vec<Epmd>,
+}
+
+/// What one reading of its links costs a node, in each round.
+#[derive(Debug, Deserialize)]
+struct Sampler {
+    links: u32,
+    reductions: Vec<f64>,
+    cpu_ms: Vec<f64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -68,10 +77,13 @@ pub(crate) fn tables(report: &Report) -> String {
     let titles =
         "The command (and the other tool) | better | Trunkline | other | Trunkline ÷ other";
     let commands = markdown(titles, rows);
-    format!("{}\n{commands}", agent_table(cost, &report.formation))
+    format!(
+        "{}\n{commands}",
+        agent_table(cost, &report.formation, &report.sampler)
+    )
 }
 
-fn agent_table(cost: &Cost, formation: &Formation) -> String {
+fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String {
     let resident: Vec<_> = cost.resident_kib.iter().map(|kib| kib / 1024.0).collect();
     let (hosts, nodes) = (cost.hosts, formation.hosts);
     let rows = [
@@ -94,6 +106,17 @@ fn agent_table(cost: &Cost, formation: &Formation) -> String {
         vec![
             "the same, polling every 500 ms, s".to_owned(),
             median_and_spread(&formation.fast),
+        ],
+        vec![
+            format!(
+                "one reading of {} links, the node's processor time, ms",
+                sampler.links
+            ),
+            median_and_spread(&sampler.cpu_ms),
+        ],
+        vec![
+            "the same, reductions".to_owned(),
+            median_and_spread(&sampler.reductions),
         ],
     ];
     markdown("The agent | lower is better", rows)
@@ -145,10 +168,12 @@ mod tests {
             "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": [900.0], "resident_kib": 5120},
                 {"program": "otp", "names": 500, "lookups_per_second": [400.0], "resident_kib": 2048},
                 {"program": "trunkline", "names": 10000, "lookups_per_second": [800.0], "resident_kib": 7168}],
+            "sampler": {"links": 100, "reductions": [50000.0], "cpu_ms": [2.5]},
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.4]}}"#;
         let tables = tables(&serde_json::from_str(report).unwrap());
         for line in [
             "| resident memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
+            "| one reading of 100 links, the node's processor time, ms | 2.50 |",
             "| size of the stripped binary, MiB | 1.0 |",
             "| 5 nodes form a cluster, polling every 5 s (default), s | 0.30 (0.20–0.40) |",
             "| `--version` (`erl -version`), ms | lower | 1.10 | 11.0 | 0.10 |",

@@ -1,13 +1,14 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
-//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `epmd` or `rpc` it runs only
-//! that part. `TRUNKLINE_BINARY` names the binary.
+//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `epmd`, `rpc` or `sampler` it
+//! runs only that part. `TRUNKLINE_BINARY` names the binary.
 
 mod cost;
 mod epmd;
 mod formation;
 mod process;
 mod rpc;
+mod sampler;
 
 use anyhow::Result;
 use serde::Serialize;
@@ -17,6 +18,7 @@ struct Agent {
     cost: cost::Cost,
     formation: formation::Formation,
     rpc: rpc::Rpc,
+    sampler: sampler::Sampler,
     epmd: Vec<epmd::Case>,
 }
 
@@ -26,11 +28,15 @@ fn main() -> Result<()> {
             cost: cost::measure()?,
             formation: formation::measure()?,
             rpc: rpc::measure()?,
+            sampler: sampler::measure()?,
             epmd: epmd::measure()?,
         }),
         Some("epmd") => print(&epmd::measure()?),
         Some("rpc") => print(&rpc::measure()?),
-        Some(other) => anyhow::bail!("unknown part {other:?}: give epmd, rpc, or nothing for all"),
+        Some("sampler") => print(&sampler::measure()?),
+        Some(other) => {
+            anyhow::bail!("unknown part {other:?}: give epmd, rpc, sampler, or nothing for all")
+        }
     }
 }
 

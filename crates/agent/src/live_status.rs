@@ -33,6 +33,7 @@ pub(crate) struct LiveStatus {
     pub(crate) strategies: RwLock<Strategies>,
     pub(crate) min_nodes: AtomicUsize,
     pub(crate) unready_when_silent: AtomicBool,
+    pub(crate) peer_metrics: AtomicBool,
     pub(crate) links: LinkCounters,
     pub(crate) alarms: Alarms,
     pub(crate) silence: Silence,
@@ -192,6 +193,7 @@ impl View for LiveStatus {
         let counted = |peer: &PeerStatus| peer.state == PeerState::Connected || peer.missing;
         status.engine.peers.retain(counted);
         let health = self.health().unwrap_or_default();
-        planned.page() + &metrics::page(self.complete(status), self.links.read(), health)
+        let per_peer = self.peer_metrics.load(Ordering::Relaxed);
+        planned.page() + &metrics::page(self.complete(status), self.links.read(), health, per_peer)
     }
 }

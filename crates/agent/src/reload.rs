@@ -5,6 +5,7 @@ use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -178,6 +179,8 @@ impl Reloader {
         reloaded.settings |= new.unready_when_silent != old.unready_when_silent;
         self.status
             .set_readiness(new.admin.min_nodes, new.unready_when_silent);
+        reloaded.settings |= new.peer_metrics != old.peer_metrics;
+        (self.status.peer_metrics).store(new.peer_metrics, Ordering::Relaxed);
         if new.joins != old.joins {
             self.cluster.set_joins(new.joins);
         }
@@ -196,6 +199,7 @@ impl Reloader {
         running.config.joins = new.joins;
         running.config.admin.min_nodes = new.admin.min_nodes;
         running.config.unready_when_silent = new.unready_when_silent;
+        running.config.peer_metrics = new.peer_metrics;
         running.config.topologies = new.topologies;
         Ok(reloaded)
     }

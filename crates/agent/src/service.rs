@@ -136,6 +136,7 @@ impl Agent {
             strategies: RwLock::new(strategies),
             min_nodes: AtomicUsize::new(config.admin.min_nodes),
             unready_when_silent: config.unready_when_silent.into(),
+            peer_metrics: config.peer_metrics.into(),
             links: LinkCounters::default(),
             alarms: Alarms::new(identity.node.to_string(), cluster.clone()),
             silence: Silence::default(),

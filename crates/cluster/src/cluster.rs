@@ -150,6 +150,15 @@ impl Cluster {
         }
     }
 
+    /// The age of each link that came up while the member was attached. No part of the stable API.
+    #[doc(hidden)]
+    pub fn link_ages(&self) -> BTreeMap<NodeName, Duration> {
+        let now = self.shared.now();
+        let engine = self.shared.engine();
+        let ages = engine.link_ages(now);
+        ages.map(|(peer, age)| (peer.clone(), age)).collect()
+    }
+
     /// For each peer that answers and is not joined yet, the pair or node that holds it back.
     pub fn held_back(&self) -> BTreeMap<NodeName, Hold> {
         let member = self.member.upgrade();

@@ -29,6 +29,8 @@ pub struct Engine {
     pub(crate) own_names: BTreeSet<NodeName>,
     /// Our node is up, so links can be made.
     pub(crate) up: bool,
+    /// When our node was last found up. The links that it had then may be older.
+    pub(crate) up_since: Instant,
     pub(crate) dialling: bool,
     /// See [`Engine::allow_guest`].
     pub(crate) guest_allowed: bool,
@@ -78,6 +80,7 @@ impl Engine {
             me,
             own_names: BTreeSet::new(),
             up: false,
+            up_since: Instant::ZERO,
             dialling: true,
             guest_allowed: false,
             membership: Membership::Joined,

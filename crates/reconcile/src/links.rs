@@ -34,6 +34,7 @@ impl Engine {
     pub fn me_up(&mut self, now: Instant, live: &Links) {
         self.advance(now);
         self.up = true;
+        self.up_since = self.now;
         self.peers.values_mut().for_each(|peer| {
             peer.fresh_start();
             peer.reason = None;
@@ -42,6 +43,13 @@ impl Engine {
         let at = self.after(self.config.audit_interval);
         self.timers.set(Timer::Audit, at);
         self.audit(now, live);
+    }
+
+    /// The age of each link that came up while our node was watched. No part of the stable API.
+    #[doc(hidden)]
+    pub fn link_ages(&self, now: Instant) -> impl Iterator<Item = (&NodeName, Duration)> {
+        let seen = self.links.iter().filter(|(_, at)| **at > self.up_since);
+        seen.map(move |(peer, at)| (peer, now.saturating_since(*at)))
     }
 
     /// Our node is down, and its links are gone.

@@ -7,6 +7,7 @@ mod epmd;
 mod firewall;
 mod import;
 mod laptop;
+mod link_health;
 mod nodes;
 mod on_call;
 mod ping;

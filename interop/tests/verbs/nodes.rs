@@ -85,10 +85,10 @@ fn matrix_shows_a_chain_without_new_links() -> Result<()> {
         "unasked": [],
         "absent": null,
     });
-    assert_eq!(
-        desk.json(&["nodes", a, "--matrix", "--json"])?,
-        (0, expected)
-    );
+    let (code, mut matrix) = desk.json(&["nodes", a, "--matrix", "--json"])?;
+    assert_eq!(matrix["health"][d][c]["state"], "good", "{matrix}");
+    matrix.as_object_mut().unwrap().remove("health");
+    assert_eq!((code, matrix), (0, expected));
     assert_eq!(
         nodes[0].eval("nodes()")?,
         "['b@127.0.0.1']",

@@ -35,6 +35,12 @@ pub const FIELDS: &[Field] = &[
         "whether /readyz fails when the node has not answered for 10 s",
     )
     .default("false"),
+    Field::new(
+        "peer_metrics",
+        "true or false",
+        "whether /metrics has series for the link to each peer",
+    )
+    .default("false"),
 ];
 
 /// `[admin]`.
@@ -92,6 +98,11 @@ pub(super) fn unready_when_silent(table: &Table) -> Result<bool, ConfigError> {
     read("admin", table, FIELDS).map(|raw: Raw| raw.unready_when_silent)
 }
 
+/// The key `peer_metrics`, likewise.
+pub(super) fn peer_metrics(table: &Table) -> Result<bool, ConfigError> {
+    read("admin", table, FIELDS).map(|raw: Raw| raw.peer_metrics)
+}
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Raw {
@@ -99,4 +110,5 @@ struct Raw {
     token: Option<Secret>,
     min_nodes: Option<NonZeroU32>,
     unready_when_silent: bool,
+    peer_metrics: bool,
 }

@@ -83,6 +83,7 @@ pub struct AgentConfig {
     /// The node's flags, as far as the environment or its command shows them.
     pub flags: ErlFlags,
     pub(crate) unready_when_silent: bool,
+    pub(crate) peer_metrics: bool,
     pub(crate) hooks: HookOptions,
     document: Option<Document>,
 }
@@ -189,6 +190,7 @@ impl AgentConfig {
             topologies,
             admin: written.admin,
             unready_when_silent: written.unready_when_silent,
+            peer_metrics: written.peer_metrics,
             hooks: written.hooks,
             chosen,
             file: file.map(Path::to_owned),
@@ -276,6 +278,7 @@ struct FileConfig {
     topologies: Vec<TopologyOptions>,
     admin: AdminOptions,
     unready_when_silent: bool,
+    peer_metrics: bool,
     hooks: HookOptions,
 }
 
@@ -299,6 +302,7 @@ impl FileConfig {
                 env,
                 admin::unready_when_silent,
             )?,
+            peer_metrics: references::read("admin", &sections.admin, env, admin::peer_metrics)?,
             hooks: references::read("hooks", &sections.hooks, env, hooks)?,
             topologies: topologies(sections.topologies)?,
         })

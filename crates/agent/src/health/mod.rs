@@ -6,6 +6,7 @@ pub mod certificates;
 pub mod figures;
 pub mod mnesia;
 mod questions;
+mod link_ages;
 mod readings;
 mod silence;
 mod status;
@@ -46,6 +47,7 @@ pub(crate) fn start(
     spawn(readings::watch(Arc::clone(status), node.sampler()).boxed());
     // A member runs in this process, so it can't be silent while the agent runs.
     if let OwnNode::Attached(_) = node {
+        spawn(link_ages::watch(status.cluster.clone(), node.sampler()).boxed());
         spawn(silence::watch(Arc::clone(status), node.sampler()).boxed());
         spawn(mnesia::watch(Arc::clone(status), node.sampler(), name.clone()).boxed());
     }

@@ -79,7 +79,13 @@ async fn read(status: &LiveStatus, sampler: &Sampler) {
         });
         let (links, pause) = match reading.await {
             Some(Ok(reading)) => {
-                let links = reading.links(earlier.as_ref());
+                let mut links = reading.links(earlier.as_ref());
+                // The node has no note of a link that is new, and a Rust node has none at all.
+                for (peer, age) in status.cluster.link_ages() {
+                    if let Some(link) = links.get_mut(peer.as_str()) {
+                        link.age_ms = Some(millis(age));
+                    }
+                }
                 earlier = Some(reading.after(earlier.as_ref()));
                 (links, INTERVAL)
             }

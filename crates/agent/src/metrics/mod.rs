@@ -1,9 +1,11 @@
 //! `GET /metrics`: the status in Prometheus' text format. `docs/metrics.md` has the same list.
 //!
-//! Labels hold names from the configuration and no names of peers, so that the number of series is bounded.
+//! Labels hold names from the configuration and no names of peers, so that the number of series is bounded. Only
+//! `[admin] peer_metrics` adds series for each peer.
 
 mod alarms;
 mod certificates;
+mod link_health;
 mod links;
 mod planned;
 mod process;
@@ -19,6 +21,7 @@ use prometheus_client::encoding::{
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
+use self::link_health::LinkSeries;
 use self::process::Process;
 use crate::health::Health;
 use crate::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus};
@@ -30,7 +33,16 @@ pub(crate) use planned::PlannedAway;
 pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
 /// Renders the page.
-pub(crate) fn page(status: AgentStatus, links: LinkCounts, health: Health) -> String {
+pub(crate) fn page(
+    status: AgentStatus,
+    links: LinkCounts,
+    mut health: Health,
+    per_peer: bool,
+) -> String {
+    let series = LinkSeries {
+        links: std::mem::take(&mut health.links),
+        per_peer,
+    };
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Page {
         status,
@@ -39,6 +51,7 @@ pub(crate) fn page(status: AgentStatus, links: LinkCounts, health: Health) -> St
         process: Process::read(),
         now: SystemTime::now(),
     }));
+    registry.register_collector(Box::new(series));
     let mut text = String::new();
     prometheus_text::encode(&mut text, &registry).expect("a string takes every line");
     text

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use trunkline::eval::{Route, WalkLimits, node_names, walk};
+use trunkline::eval::{Route, node_names};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::{Cookie, NodeName, Reason};
 
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::matrix::Matrix;
+use crate::matrix::{Matrix, survey};
 use crate::output::{self, JsonFlag, SyntaxFlag};
 use crate::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
@@ -20,7 +20,7 @@ use crate::runtime::block_on;
 pub(crate) struct Args {
     #[command(flatten)]
     peer: PeerArgs,
-    /// Show who sees whom, and the missing edges
+    /// Show who sees whom, the health of each link, and the missing ones
     #[arg(long)]
     matrix: bool,
     #[command(flatten)]
@@ -98,7 +98,7 @@ impl<'a> Connection<'a> {
     }
 
     async fn visible_and_hidden(&self) -> Result<Out, RpcError> {
-        let (visible, hidden) = tokio::join!(self.nodes(&[], "visible"), self.nodes(&[], "hidden"));
+        let (visible, hidden) = tokio::join!(self.nodes("visible"), self.nodes("hidden"));
         let names = |nodes: BTreeSet<NodeName>| nodes.iter().map(ToString::to_string).collect();
         let mut hidden = hidden?;
         // The node of this command ends before the user reads the list.
@@ -112,16 +112,8 @@ impl<'a> Connection<'a> {
 
     /// The connections of all nodes in the cluster.
     async fn matrix(&self) -> Result<Matrix, RpcError> {
-        let read = async |hops: Vec<NodeName>| self.nodes(&hops, "visible").await;
-        let views = walk(&self.peer.node, WalkLimits::NONE, read, |seen| {
-            seen.as_ref().ok()
-        })
-        .await;
-        if let Some(Err(why)) = views.get(&self.peer.node) {
-            return Err(why.clone());
-        }
-        let views = views.into_iter().map(|(node, seen)| (node, seen.ok()));
-        let matrix = Matrix::new(&views.collect()).with_broken(self.broken().await);
+        let matrix = survey(&self.me, &self.peer.node, self.peer.timeout);
+        let matrix = matrix.await?.with_broken(self.broken().await);
         Ok(match &self.peer.agent {
             Some(agent) => {
                 let missed = agent.status.absent().into_iter();
@@ -150,13 +142,9 @@ impl<'a> Connection<'a> {
         paths.iter().filter_map(pair).collect()
     }
 
-    /// `nodes(Kind)` of the last node in `hops`, or of the peer when there is none.
-    async fn nodes(
-        &self,
-        hops: &[NodeName],
-        kind: &'static str,
-    ) -> Result<BTreeSet<NodeName>, RpcError> {
-        let route = Route::new(&self.me, &self.peer.node, self.peer.timeout).over(hops);
+    /// `nodes(Kind)` of the peer.
+    async fn nodes(&self, kind: &'static str) -> Result<BTreeSet<NodeName>, RpcError> {
+        let route = Route::new(&self.me, &self.peer.node, self.peer.timeout);
         let answer = route.call("erlang", "nodes", vec![Term::atom(kind)]);
         Ok(node_names(&answer.await?))
     }

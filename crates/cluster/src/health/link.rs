@@ -33,7 +33,7 @@ pub struct LinkHealth {
     pub last_input_ms: Option<u64>,
     /// Time since the last acknowledgement from the peer's kernel, in milliseconds. A frozen node's kernel still sends them.
     pub last_ack_ms: Option<u64>,
-    /// Time since the link was made, in milliseconds.
+    /// Time since the link was made, in milliseconds. Known only if an agent saw it come up.
     pub age_ms: Option<u64>,
 }
 
@@ -55,7 +55,8 @@ pub enum LinkState {
 }
 
 impl LinkState {
-    const ALL: [Self; 5] = [
+    /// Every state.
+    pub const ALL: [Self; 5] = [
         Self::Good,
         Self::Unknown,
         Self::Lossy,

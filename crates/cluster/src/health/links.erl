@@ -1,4 +1,5 @@
-%% Returns `{Now, TickTime, Limit, Visible, Rows}`, compressed. A row is `{Node, Controller, Queue, Socket}`.
+%% Returns `{Now, TickTime, Limit, Visible, Rows, Made}`, compressed. A row is `{Node, Controller, Queue, Socket}`. `ages.erl`
+%% writes `Made`.
 %%
 %% The program asks each socket itself. `net_kernel:getopts/2` would make `net_kernel` wait for the link's owner, which waits for
 %% the TLS process. The controller of a TLS link is a process, and its socket belongs to a sibling under the same supervisor.
@@ -26,5 +27,6 @@ begin
     Time = process_info(whereis(net_kernel), message_queue_len) =:= {message_queue_len, 0}
         andalso (catch gen_server:call(net_kernel, ticktime, 100)),
     Now = erlang:monotonic_time(millisecond),
-    term_to_binary({Now, Time, erlang:system_info(dist_buf_busy_limit), nodes(), Rows}, [{compressed, 1}])
+    Made = application:get_env(trunkline, link_times, []),
+    term_to_binary({Now, Time, erlang:system_info(dist_buf_busy_limit), nodes(), Rows, Made}, [{compressed, 1}])
 end.

@@ -1,11 +1,13 @@
 //! The health of a node's links. For Trunkline's own crates, and no part of the stable API.
 
+mod ages;
 mod counters;
 mod link;
 mod reading;
 mod tcp_info;
 mod traffic;
 
+pub use self::ages::note_ages;
 pub use self::link::{LinkHealth, LinkState, Links};
 pub use self::reading::Reading;
 pub use self::traffic::{Packets, Traffic};

@@ -29,6 +29,8 @@ struct Row {
     /// The port or process that controls the link. The next link to the same peer has another one.
     id: Term,
     counters: Counters,
+    /// The node's monotonic time when the link was made, if an agent has noted it.
+    made_ms: Option<i64>,
 }
 
 impl Reading {
@@ -58,7 +60,11 @@ impl Reading {
         let health = |peer| {
             let row = self.rows.get(peer)?;
             let earlier = earlier.and_then(|it| it.before(self.at_ms, peer, row));
-            Some(row.counters.health(self.limits, earlier))
+            let age_ms = row.made_ms.and_then(|made| self.at_ms.checked_sub(made));
+            Some(LinkHealth {
+                age_ms: age_ms.and_then(|ms| ms.try_into().ok()),
+                ..row.counters.health(self.limits, earlier)
+            })
         };
         let peers = self.peers.iter();
         peers
@@ -85,14 +91,6 @@ impl Reading {
         self
     }
 
-    /// Whether a link is bad or may be, so that a second reading is worth a short wait.
-    pub fn is_doubtful(&self) -> bool {
-        let is_bad = |link: LinkHealth| link.state.is_bad();
-        let mut rows = self.rows.values();
-        rows.any(|row| row.counters.is_doubtful(self.limits))
-            || self.links(None).into_values().any(is_bad)
-    }
-
     /// This reading of the link that `later` describes at `now_ms`.
     fn before(&self, now_ms: i64, peer: &NodeName, later: &Row) -> Option<Earlier<'_>> {
         let row = self.rows.get(peer).filter(|row| row.id == later.id)?;
@@ -104,11 +102,12 @@ impl Reading {
     fn parse(answer: &Term) -> Option<Self> {
         let bytes = Bytes::copy_from_slice(answer.as_binary()?);
         let answer = Term::decode(&bytes, &trunkline_etf::Limits::default()).ok()?;
-        let [now, tick_time, limit, visible, rows] = answer.as_tuple()? else {
+        let [now, tick_time, limit, visible, rows, made] = answer.as_tuple()? else {
             return None;
         };
         let peers = node_names(visible);
-        let rows = rows.as_list()?.iter().filter_map(row);
+        let made = made.as_list().unwrap_or_default();
+        let rows = rows.as_list()?.iter().filter_map(|it| row(it, made));
         Some(Self {
             at_ms: now.as_i64()?,
             limits: Limits {
@@ -121,7 +120,7 @@ impl Reading {
     }
 }
 
-fn row(row: &Term) -> Option<(NodeName, Row)> {
+fn row(row: &Term, made: &[Term]) -> Option<(NodeName, Row)> {
     let [peer, id, queue, socket] = row.as_tuple()? else {
         return None;
     };
@@ -132,20 +131,65 @@ fn row(row: &Term) -> Option<(NodeName, Row)> {
         tcp: socket(1).and_then(|it| TcpInfo::parse(it.first()?.as_tuple()?.get(3)?.as_binary()?)),
         recent: None,
     };
-    let id = id.clone();
-    Some((peer.as_atom()?.as_str().parse().ok()?, Row { id, counters }))
+    let row = Row {
+        id: id.clone(),
+        counters,
+        made_ms: value_of(made, id).and_then(Term::as_i64),
+    };
+    Some((peer.as_atom()?.as_str().parse().ok()?, row))
 }
 
 fn port_counters(pairs: &[Term]) -> Option<PortCounters> {
-    let count = |key| {
-        pairs.iter().find_map(|pair| match pair.as_tuple()? {
-            [name, count] if name.is_atom(key) => count.as_u64(),
-            _ => None,
-        })
-    };
+    let count = |key| value_of(pairs, &Term::atom(key))?.as_u64();
     Some(PortCounters {
         received_bytes: count("recv_oct")?,
         sent_bytes: count("send_oct")?,
         pending_bytes: count("send_pend")?,
     })
+}
+
+fn value_of<'a>(pairs: &'a [Term], key: &Term) -> Option<&'a Term> {
+    pairs.iter().find_map(|pair| match pair.as_tuple()? {
+        [name, value] if name == key => Some(value),
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::health::LinkState;
+
+    /// A node without the kernel's figures, with a link to `b@h` and a hidden one.
+    fn reading(now: u64, id: u8, sent: u64) -> Reading {
+        let socket = format!(
+            "{{{{ok, [{{recv_oct, 0}}, {{send_oct, {sent}}}, {{send_pend, 0}}]}}, {{ok, []}}}}"
+        );
+        let rows = format!("[{{b@h, {id}, {{ok, 1, 1, 7}}, {socket}}}, {{hidden@h, 0, x, none}}]");
+        let answer = format!("{{{now}, 60000, 1024, [b@h, new@h], {rows}, [{{1, -500}}]}}");
+        let mut bytes = Vec::new();
+        answer.parse::<Term>().unwrap().encode(&mut bytes);
+        Reading::parse(&Term::binary(bytes)).unwrap()
+    }
+
+    #[test]
+    fn rates_and_age_belong_to_one_link_and_not_to_its_successor() {
+        let first = reading(1000, 1, 100);
+        let links = reading(3000, 1, 700).links(Some(&first));
+        assert_eq!(Vec::from_iter(links.keys()), ["b@h", "new@h"]);
+        assert_eq!(links["new@h"], LinkHealth::default());
+        let link = &links["b@h"];
+        assert_eq!(
+            (link.sent_bytes_per_s, link.age_ms),
+            (Some(300), Some(3500))
+        );
+        assert_eq!(
+            (link.state, link.queued_bytes),
+            (LinkState::Unknown, Some(7))
+        );
+
+        let next = &reading(3000, 2, 700).links(Some(&first))["b@h"];
+        assert_eq!((next.sent_bytes_per_s, next.age_ms), (None, None));
+        assert_eq!(first.links(Some(&first)), first.links(None));
+    }
 }

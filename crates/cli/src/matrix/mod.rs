@@ -1,10 +1,21 @@
 //! The connections between all nodes, as a table.
 
+mod survey;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde::Serialize;
+use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_agent::health::figures::{bytes, round_trip};
+use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
+
+pub(crate) use self::survey::survey;
+
+const APART: char = '–';
+const BROKEN: char = '✕';
+const UNASKED: char = '?';
 
 /// The output of `--matrix --json`. Each pair is there once, sorted by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -18,6 +29,8 @@ pub(crate) struct Matrix {
     unasked: Vec<String>,
     /// Listed peers that no node of the cluster sees. Null without an agent of the cluster on this host.
     absent: Option<Vec<String>>,
+    /// The links of each node that answered, as that node sees them.
+    health: BTreeMap<String, Links>,
 }
 
 impl Matrix {
@@ -31,6 +44,7 @@ impl Matrix {
             broken: Vec::new(),
             unasked: Vec::new(),
             absent: None,
+            health: BTreeMap::new(),
         };
         let sees = |of: &Option<BTreeSet<NodeName>>, other| of.as_ref().map(|v| v.contains(other));
         for (n, (a, seen_by_a)) in views.iter().enumerate() {
@@ -47,6 +61,12 @@ impl Matrix {
             }
         }
         matrix
+    }
+
+    /// Adds the links of each node that answered.
+    pub(crate) fn with_health(mut self, health: BTreeMap<String, Links>) -> Self {
+        self.health = health;
+        self
     }
 
     /// Adds pairs that can't connect.
@@ -66,7 +86,7 @@ impl Matrix {
         self
     }
 
-    /// The table for people, with the missing connections below. `name` formats the names of nodes.
+    /// The table for people, with its legend and the problems below. `name` formats the names of nodes.
     pub(crate) fn text(&self, name: impl Fn(&str) -> String) -> String {
         let width = self.nodes.len().to_string().len();
         let mut out = format!("{:width$} ", "");
@@ -80,6 +100,14 @@ impl Matrix {
                 write!(out, " {:>width$}", self.mark(a, b)).expect("a String takes everything");
             }
             writeln!(out, "  {}", name(a)).expect("a String takes everything");
+        }
+        out.push_str(&legend());
+        for (from, links) in &self.health {
+            for (to, link) in links.iter().filter(|(_, link)| link.state.is_bad()) {
+                let (state, from, to) = (link.state.as_str(), name(from), name(to));
+                writeln!(out, "{state}: {from} → {to} · {}", figures(link))
+                    .expect("a String takes everything");
+            }
         }
         for [a, b] in &self.missing {
             writeln!(out, "missing: {} - {}", name(a), name(b)).expect("a String takes everything");
@@ -99,17 +127,50 @@ impl Matrix {
 
     fn mark(&self, a: &str, b: &str) -> char {
         let pair = [a.min(b), a.max(b)];
-        let holds = |pairs: &[[String; 2]]| pairs.iter().any(|[x, y]| [x, y] == pair);
+        let holds = |pairs: &[[String; 2]]| pairs.iter().any(|[x, y]| [x.min(y), x.max(y)] == pair);
+        let link = self.health.get(a).and_then(|links| links.get(b));
         if a == b {
-            '.'
+            '·'
         } else if holds(&self.edges) {
-            'x'
+            link.map_or(UNASKED, |link| link.state.sign())
+        } else if holds(&self.broken) {
+            BROKEN
         } else if holds(&self.missing) {
-            '-'
+            APART
         } else {
-            '?'
+            UNASKED
         }
     }
+}
+
+fn legend() -> String {
+    let states = LinkState::ALL.map(|it| format!("{} {}", it.sign(), it.as_str()));
+    format!(
+        "from row to column: {}\n{:20}{APART} not connected  {BROKEN} can't connect  {UNASKED} not asked\n",
+        states.join("  "),
+        ""
+    )
+}
+
+/// The figures that are known.
+fn figures(link: &LinkHealth) -> String {
+    let queue = link.queued_bytes.zip(link.queue_limit_bytes);
+    let figures = [
+        queue.map(|(queued, limit)| format!("queue {} of {}", bytes(queued), bytes(limit))),
+        (link.unsent_bytes.filter(|it| *it > 0)).map(|it| format!("{} in the socket", bytes(it))),
+        link.sent_bytes_per_s
+            .map(|it| format!("out {}/s", bytes(it))),
+        link.received_bytes_per_s
+            .map(|it| format!("in {}/s", bytes(it))),
+        link.rtt_us
+            .map(|it| format!("round trip {}", round_trip(it))),
+        link.retransmissions
+            .map(|it| format!("retransmissions {it}")),
+        (link.lost_percent.filter(|it| *it > 0)).map(|it| format!("{it} % lost")),
+        link.last_input_ms
+            .map(|it| format!("last input {} ago", duration(it))),
+    ];
+    Vec::from_iter(figures.into_iter().flatten()).join(", ")
 }
 
 #[cfg(test)]
@@ -152,25 +213,46 @@ mod tests {
     }
 
     #[test]
-    fn text_shows_table_and_problems() {
+    fn text_shows_each_direction_and_the_problems() {
         let matrix = Matrix::new(&views(&[
-            ("a", Some(&["b", "c"])),
+            ("a", Some(&["b", "c", "d"])),
             ("b", Some(&["a"])),
             ("c", Some(&["a"])),
+            ("d", None),
         ]));
+        let health = serde_json::json!({
+            "a@h": {
+                "b@h": {"state": "saturated", "queued_bytes": 1_100_000, "queue_limit_bytes": 1_048_576, "unsent_bytes": 3_000_000,
+                    "sent_bytes_per_s": 950_000, "received_bytes_per_s": 0, "rtt_us": 48_200, "retransmissions": 2, "lost_percent": 0},
+                "c@h": {"state": "good"},
+                "d@h": {"state": "stalled", "last_input_ms": 41_000},
+            },
+            "b@h": {"a@h": {"state": "lossy", "lost_percent": 30}},
+            "c@h": {"a@h": {}},
+        });
+        let matrix = matrix.with_health(serde_json::from_value(health).unwrap());
         let matrix = matrix.with_broken(vec![["b@h".into(), "d@h".into()]]);
         let missed = || vec!["c@h".to_owned(), "e@h".to_owned()];
         let matrix = matrix.with_absent("other@h", missed());
         assert_eq!(matrix.absent, None, "that agent serves another cluster");
         let matrix = matrix.with_absent("b@h", missed());
         insta::assert_snapshot!(matrix.text(str::to_owned), @r"
-       1 2 3
-    1  . x x  a@h
-    2  x . -  b@h
-    3  x - .  c@h
+       1 2 3 4
+    1  · ! ✓ ‖  a@h
+    2  ~ · – ✕  b@h
+    3  ○ – · –  c@h
+    4  ? ✕ – ·  d@h
+    from row to column: ✓ good  ○ unknown  ~ lossy  ! saturated  ‖ stalled
+                        – not connected  ✕ can't connect  ? not asked
+    saturated: a@h → b@h · queue 1.0 MiB of 1.0 MiB, 2.9 MiB in the socket, out 928 KiB/s, in 0 B/s, round trip 48 ms, retransmissions 2
+    stalled: a@h → d@h · last input 41 s ago
+    lossy: b@h → a@h · 30 % lost
     missing: b@h - c@h
+    missing: b@h - d@h
+    missing: c@h - d@h
     can't connect: b@h - d@h
     absent: e@h
+    not asked: d@h
     ");
     }
 }

@@ -1,0 +1,35 @@
+//! Tells the node the ages of the links that this agent saw come up.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use trunkline::Cluster;
+use trunkline::attached::Sampler;
+use trunkline::health::note_ages;
+
+use super::UNTIL_ANSWERED;
+
+/// Links that come up within this time are noted together.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// A node that runs the request later than this has noted ages that are too low, and gets them again.
+const LATE: Duration = Duration::from_secs(5);
+
+/// Writes after each new link, until it is dropped.
+pub(super) async fn watch(cluster: Cluster, sampler: Sampler) {
+    let mut noted_at = None::<Instant>;
+    loop {
+        sleep(PAUSE).await;
+        let (now, ages) = (Instant::now(), cluster.link_ages());
+        let is_new = |age: &Duration| noted_at.is_none_or(|at| *age <= now - at);
+        if ages.values().any(is_new) {
+            let note = sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
+                note_ages(route, &ages).await
+            });
+            if let Some(Err(why)) = note.await {
+                tracing::debug!("cannot note the ages of links: {why}");
+            }
+            noted_at = (now.elapsed() < LATE).then_some(now);
+        }
+    }
+}

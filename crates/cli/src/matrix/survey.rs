@@ -1,0 +1,108 @@
+//! Reads the links of every node of a cluster, around links that are bad.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline::eval::{Route, WalkLimits, walk};
+use trunkline::health::Reading;
+use trunkline_node::{Node, RpcError};
+use trunkline_proto::NodeName;
+
+use super::Matrix;
+
+/// The time between the two readings of a node, which give the rates.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// What came of asking a node.
+#[derive(Clone)]
+struct Answer {
+    hops: Vec<NodeName>,
+    reading: Result<Reading, RpcError>,
+    /// The peers that this node is to ask for us.
+    onward: BTreeSet<NodeName>,
+}
+
+type Answers = BTreeMap<NodeName, Answer>;
+
+/// Reads all nodes through `entry`, which `me` is connected to. It fails only if `entry` doesn't answer.
+pub(crate) async fn survey(
+    me: &Node,
+    entry: &NodeName,
+    limit: Duration,
+) -> Result<Matrix, RpcError> {
+    let survey = Survey { me, entry, limit };
+    let over_good_links = survey.walk(&Answers::new()).await;
+    if let Some(Err(why)) = over_good_links.get(entry).map(|it| &it.reading) {
+        return Err(why.clone());
+    }
+    let answers = survey.walk(&over_good_links).await;
+    tokio::time::sleep(PAUSE).await;
+
+    let again = answers.iter().map(async |(node, answer)| {
+        let first = answer.reading.as_ref().ok()?;
+        let second = survey.read(&answer.hops, limit).await;
+        let (last, earlier) = match second {
+            Ok(second) => (second, Some(first)),
+            Err(_) => (first.clone(), None),
+        };
+        Some((node, last.peers().clone(), last.links(earlier)))
+    });
+    let mut views: BTreeMap<_, _> = answers.keys().map(|node| (node.clone(), None)).collect();
+    let mut health = BTreeMap::new();
+    for (node, peers, links) in join_all(again).await.into_iter().flatten() {
+        for peer in &peers {
+            views.entry(peer.clone()).or_default();
+        }
+        views.insert(node.clone(), Some(peers));
+        health.insert(node.to_string(), links);
+    }
+    Ok(Matrix::new(&views).with_health(health))
+}
+
+struct Survey<'a> {
+    me: &'a Node,
+    entry: &'a NodeName,
+    limit: Duration,
+}
+
+impl Survey<'_> {
+    /// The first walk has no `earlier` answers, and avoids bad links. The second one keeps the readings of the first, and tries
+    /// the other nodes over any link that hasn't failed yet.
+    async fn walk(&self, earlier: &Answers) -> Answers {
+        let ask = async |hops: Vec<NodeName>| {
+            let node = hops.last().unwrap_or(self.entry).clone();
+            let (hops, reading) = match earlier.get(&node) {
+                Some(known) if known.reading.is_ok() => (known.hops.clone(), known.reading.clone()),
+                // A frozen node is silent on every route, so its second chance is short.
+                Some(_) => (hops.clone(), self.read(&hops, self.limit / 2).await),
+                None => (hops.clone(), self.read(&hops, self.limit).await),
+            };
+            let onward = reading.as_ref().map(|it| self.onward(&node, it, earlier));
+            Answer {
+                hops,
+                onward: onward.unwrap_or_default(),
+                reading,
+            }
+        };
+        walk(self.entry, WalkLimits::NONE, ask, |it| Some(&it.onward)).await
+    }
+
+    fn onward(&self, node: &NodeName, reading: &Reading, earlier: &Answers) -> BTreeSet<NodeName> {
+        let links = reading.links(None);
+        let is_bad = |peer: &NodeName| links.get(peer.as_str()).is_some_and(|it| it.state.is_bad());
+        let is_worth_a_try = |peer: &&NodeName| match earlier.get(*peer) {
+            Some(known) if known.reading.is_ok() => !is_bad(peer),
+            Some(silent) => {
+                silent.hops.iter().nth_back(1).unwrap_or(self.entry) != node && !is_bad(peer)
+            }
+            None => !earlier.is_empty() || !is_bad(peer),
+        };
+        let peers = reading.peers().iter();
+        peers.filter(is_worth_a_try).cloned().collect()
+    }
+
+    async fn read(&self, hops: &[NodeName], limit: Duration) -> Result<Reading, RpcError> {
+        Reading::read(Route::new(self.me, self.entry, limit).over(hops)).await
+    }
+}
