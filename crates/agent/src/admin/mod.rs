@@ -53,6 +53,7 @@ pub trait View: Send + Sync + 'static {
             self.status(),
             LinkCounts::default(),
             self.health().unwrap_or_default(),
+            false,
         )
     }
 }

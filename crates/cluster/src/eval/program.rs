@@ -116,6 +116,8 @@ fn mark_variables(source: &str) -> String {
     while let Some(c) = chars.next() {
         match c {
             '%' => while chars.next_if(|next| *next != '\n').is_some() {},
+            // A tree with one line number compresses better.
+            '\n' => marked.push(' '),
             '"' | '\'' => {
                 marked.push(c);
                 marked.extend(chars.by_ref().take_while(|next| *next != c));
@@ -159,7 +161,7 @@ mod tests {
     #[test]
     fn only_variables_are_marked() {
         let source = "%% It's A comment\n{End,IsUp,_,_Rest,a_B,'Elixir.Code',\"No %\"}.";
-        let marked = "\n{ ?'end', ?'isUp',_,_Rest,a_B,'Elixir.Code',\"No %\"}.";
+        let marked = " { ?'end', ?'isUp',_,_Rest,a_B,'Elixir.Code',\"No %\"}.";
         assert_eq!(mark_variables(source), marked);
     }
 }

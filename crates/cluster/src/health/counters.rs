@@ -10,8 +10,11 @@ const STALLED_ATTEMPTS: u8 = 4;
 /// tick time. This much is added for a timer that fires late.
 const LATE_TICK_MS: u64 = 5000;
 
-/// A backlog that drains within this time is a burst. It is a fifth of the default timeout of a `gen_server` call.
-const BURST_MS: u64 = 1000;
+/// A backlog that drains within this time is a burst. It is a tenth of the default timeout of a `gen_server` call.
+const BURST_MS: u64 = 500;
+
+/// OTP's default limit of the queue.
+const USUAL_QUEUE_BYTES: u64 = 1 << 20;
 
 /// From here on TCP often loses the retransmission too, and then waits 200 ms or more. Congestion alone costs about 1 %.
 const LOSSY_PERCENT: f64 = 5.0;
@@ -175,10 +178,11 @@ impl Counters {
             || limits.tick_time_ms.is_some_and(is_overdue)
     }
 
-    /// A full queue is a burst, unless it drains slowly or the socket has had no rest since the queue was last seen full.
+    /// A full link is a burst, unless its queue drains slowly or the socket has had no rest since it was last seen full.
     fn is_saturated(&self, limits: Limits, earlier: Option<Earlier<'_>>) -> bool {
         let drains_slowly = || {
-            let backlog = self.queued_bytes?.saturating_add(self.unsent_bytes()?);
+            let peak = limits.queue_bytes?.min(USUAL_QUEUE_BYTES);
+            let backlog = (self.queued_bytes?.max(peak)).saturating_add(self.unsent_bytes()?);
             Some(backlog.saturating_mul(1000) / self.tcp?.delivery_rate?.max(1) >= BURST_MS)
         };
         let stays_full = earlier.is_some_and(|earlier| {
@@ -191,11 +195,12 @@ impl Counters {
         self.is_full(limits) && (stays_full || drains_slowly() == Some(true))
     }
 
-    /// The queue of a flooded link swings below its limit whenever the socket takes a batch.
+    /// The queue of a flooded link swings between its limit and 0, because OTP resumes the senders only after a whole batch. The
+    /// socket refuses data all that time.
     fn is_full(&self, limits: Limits) -> bool {
-        let pending = self.port.map_or(0, |port| port.pending_bytes);
         let queue = self.queued_bytes.zip(limits.queue_bytes);
-        queue.is_some_and(|(queued, limit)| queued.saturating_add(pending) >= limit / 2)
+        queue.is_some_and(|(queued, limit)| queued >= limit / 2)
+            || self.port.is_some_and(|port| port.pending_bytes > 0)
     }
 
     fn unsent_bytes(&self) -> Option<u64> {

@@ -48,7 +48,7 @@ pub enum LinkState {
     Unknown,
     /// Many segments are sent again.
     Lossy,
-    /// The queue is at its limit, so senders are suspended.
+    /// More is sent than the link carries, so the queue fills and senders are suspended.
     Saturated,
     /// The link carries nothing, although data waits or a tick is overdue.
     Stalled,

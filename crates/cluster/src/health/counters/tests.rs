@@ -82,6 +82,19 @@ fn full_queue_is_saturated_unless_it_is_a_burst() {
 }
 
 #[test]
+fn flooded_link_stays_saturated_while_its_queue_is_briefly_empty() {
+    let mut trough = link(0, |it| {
+        (it.unsent_bytes, it.delivery_rate) = (Some(175_000), Some(956_000))
+    });
+    assert_eq!(alone(trough), Good, "the socket takes more");
+    trough.port = Some(PortCounters {
+        pending_bytes: 15_000,
+        ..PortCounters::default()
+    });
+    assert_eq!(alone(trough), Saturated);
+}
+
+#[test]
 fn losses_count_in_the_direction_that_has_them() {
     assert_eq!(alone(sent(100, 30)), Lossy);
     assert_eq!(sent(100, 30).health(LIMITS, None).lost_percent, Some(30));
