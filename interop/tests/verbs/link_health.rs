@@ -34,6 +34,12 @@ const STATE: &str = "{
     application:get_all_env(trunkline)
 }";
 
+/// OTP replaces its TLS acceptor after each connection.
+const NEW_PROCESSES: &str = "[
+    P || P <- processes() -- [self() | persistent_term:get(before)],
+    process_info(P, current_function) =/= {current_function, {prim_inet, accept0, 3}}
+]";
+
 /// Stops the process that answers `net_kernel:getopts/2` for the link to `b`.
 const SUSPEND_OWNER: &str = "
     {ok, Owner} = net_kernel:node_info('b@127.0.0.1', owner),
@@ -74,11 +80,10 @@ fn sampling_reads_tcp_and_tls_links_and_leaves_the_node_as_it_was() -> Result<()
             node.eval(WATCH)?;
             node.eval("persistent_term:put(before, processes())")?;
         }
-        let strangers = "processes() -- [self() | persistent_term:get(before)]";
         let states = || -> Result<Vec<String>> {
             for node in nodes {
                 wait::until("the sampler's processes end", SOON, || {
-                    (node.eval(strangers).ok()? == "[]").then_some(())
+                    (node.eval(NEW_PROCESSES).ok()? == "[]").then_some(())
                 });
             }
             nodes.iter().map(|node| node.eval(STATE)).collect()
