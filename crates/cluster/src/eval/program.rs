@@ -88,7 +88,7 @@ impl Program {
         }
         let args = vec![
             Term::list(self.load(route, &[]).await?),
-            term!([compressed]),
+            term!([{compressed, 9}]),
         ];
         let packed = route.call("erlang", "term_to_binary", args).await?;
         Ok(self.packed.get_or_init(|| packed))
