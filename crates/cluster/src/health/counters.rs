@@ -108,6 +108,11 @@ impl Counters {
         }
     }
 
+    /// Whether a second reading could show trouble that this one doesn't. Only a loss shrinks the window below 4 segments.
+    pub(super) fn is_doubtful(&self, limits: Limits) -> bool {
+        self.is_full(limits) || self.tcp.is_some_and(|tcp| tcp.window < 4)
+    }
+
     /// The share of segments that the path lost lately, or in the link's life if there is no earlier reading.
     pub(super) fn losses(&self, earlier: Option<Earlier<'_>>) -> Option<Losses> {
         let Some(earlier) = earlier else {

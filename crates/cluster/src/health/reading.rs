@@ -91,6 +91,14 @@ impl Reading {
         self
     }
 
+    /// Whether a link is bad or may be, so that a second reading is worth a short wait.
+    pub fn is_doubtful(&self) -> bool {
+        let is_bad = |link: LinkHealth| link.state.is_bad();
+        let mut rows = self.rows.values();
+        rows.any(|row| row.counters.is_doubtful(self.limits))
+            || self.links(None).into_values().any(is_bad)
+    }
+
     /// This reading of the link that `later` describes at `now_ms`.
     fn before(&self, now_ms: i64, peer: &NodeName, later: &Row) -> Option<Earlier<'_>> {
         let row = self.rows.get(peer).filter(|row| row.id == later.id)?;

@@ -13,6 +13,8 @@ pub(super) struct TcpInfo {
     pub(super) unanswered: u8,
     /// Segments in flight.
     pub(super) unacked: u32,
+    /// The congestion window, in segments.
+    pub(super) window: u32,
     pub(super) last_data_ms: u32,
     pub(super) last_ack_ms: u32,
     pub(super) rtt_us: u32,
@@ -65,6 +67,7 @@ impl TcpInfo {
             last_data_ms: word(52)?,
             last_ack_ms: word(56)?,
             rtt_us: word(68)?,
+            window: word(80)?,
             retransmissions: word(100)?,
             acked_bytes: long(120),
             received_bytes: long(128),
