@@ -74,6 +74,9 @@ fn sampling_reads_tcp_and_tls_links_and_leaves_the_node_as_it_was() -> Result<()
             }
             Ok(())
         };
+        // OTP starts a session cache when it first accepts a TLS connection.
+        let mut ping = desk.command(&["ping", A, "--timeout=60s"]);
+        assert_eq!(Said::of(ping.env("ERL_FLAGS", flags))?.code, 0);
         a.eval(SUSPEND_OWNER)?;
         let nodes = [&a, &b];
         for node in nodes {
