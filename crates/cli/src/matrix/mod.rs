@@ -213,6 +213,23 @@ mod tests {
     }
 
     #[test]
+    fn page_has_the_same_signs() {
+        let page = include_str!("../../../agent/src/page/assets/signs.js");
+        let states = ["good", "lossy", "saturated", "stalled", "unknown"];
+        let states = states.map(|word| (word, LinkState::from(word.to_owned()).sign()));
+        let others = [
+            ("broken", BROKEN),
+            ("unlinked", APART),
+            ("unasked", UNASKED),
+        ];
+        for (cell, sign) in states.iter().chain(&others) {
+            let entry = format!("{cell}: {{ sign: \"{sign}\"");
+            assert!(page.contains(&entry), "{entry}");
+        }
+        assert_eq!(page.matches("sign: ").count(), states.len() + others.len());
+    }
+
+    #[test]
     fn text_shows_each_direction_and_the_problems() {
         let matrix = Matrix::new(&views(&[
             ("a", Some(&["b", "c", "d"])),
