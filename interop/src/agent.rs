@@ -118,9 +118,17 @@ impl Agent {
         Self { process }
     }
 
-    /// Its log lines so far, without timestamps: `WARN what · where · fix`. The application's lines are left out.
+    /// Its log lines so far, without timestamps: `WARN what · where · fix`. The application's lines and
+    /// [pauses](Self::pauses) are left out.
     pub fn lines(&self) -> Vec<String> {
         self.output().lines().filter_map(line).collect()
+    }
+
+    /// Its lines about pauses of its node. An overloaded machine can cause one at any time.
+    pub fn pauses(&self) -> Vec<String> {
+        let output = self.output();
+        let pauses = output.lines().filter(|line| line.contains(PAUSE));
+        pauses.map(str::to_owned).collect()
     }
 
     /// All that it has written.
@@ -176,11 +184,14 @@ impl Agent {
     }
 }
 
-/// `2026-11-22T01:27:10.123456Z  WARN what · where` → `WARN what · where`.
-fn line(line: &str) -> Option<String> {
+const PAUSE: &str = "INFO the node did not answer for ";
+
+/// `2026-11-22T01:27:10.123456Z  WARN what · where` → `WARN what · where`; `None` for a line of the application, and
+/// for a [pause](Agent::pauses).
+pub(crate) fn line(line: &str) -> Option<String> {
     let (time, rest) = line.split_once(' ')?;
     let ours = time.len() > 20 && time.ends_with('Z') && time.contains('T');
-    ours.then(|| rest.trim_start().to_owned())
+    (ours && !rest.contains(PAUSE)).then(|| rest.trim_start().to_owned())
 }
 
 /// The code in `WARN cannot connect (CODE): why · PEER · fix`.

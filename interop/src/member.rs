@@ -83,9 +83,9 @@ impl Member {
         read_lossy(&self.log_file())
     }
 
-    /// The agent's lines alone, without their times.
+    /// The agent's lines alone, as [`Agent::lines`](crate::agent::Agent::lines) gives them.
     pub fn agent_log(&self) -> Vec<String> {
-        self.log().lines().filter_map(agent_line).collect()
+        self.log().lines().filter_map(crate::agent::line).collect()
     }
 
     /// The running `exec`.
@@ -127,11 +127,4 @@ impl Member {
     fn log_file(&self) -> PathBuf {
         self.host.dir().join(LOG)
     }
-}
-
-/// `2026-11-22T01:27:10.123456Z  WARN what · where` → `WARN what · where`; `None` for lines of the application.
-fn agent_line(line: &str) -> Option<String> {
-    let (time, rest) = line.split_once(' ')?;
-    let ours = time.len() > 20 && time.ends_with('Z') && time.contains('T');
-    ours.then(|| rest.trim_start().to_owned())
 }

@@ -160,14 +160,11 @@ fn frozen_node_raises_an_alarm_and_a_frozen_host_does_not() -> Result<()> {
     assert!(pair.get("/readyz").ends_with("200"));
     assert!(pair.has_metric("node_silent", 0));
     assert_eq!(pair.agent.count("WARN alarm (node_silent)", A), 1);
-    assert_eq!(
-        pair.agent
-            .count("INFO the node did not answer for ", " min"),
-        1
-    );
+    let pauses = pair.agent.pauses();
+    assert_eq!(pauses.iter().filter(|it| it.contains(" min")).count(), 1);
 
     // A short pause is logged too.
-    let pauses = || pair.agent.count("INFO the node did not answer for ", A);
+    let pauses = || pair.agent.pauses().len();
     let before = pauses();
     pair.a.signal(Signal::STOP);
     pair.until_status(&["the node has not answered for "]);

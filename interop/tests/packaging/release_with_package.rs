@@ -35,6 +35,13 @@ fn application_starts_when_the_running_peers_are_connected() -> Result<()> {
         let node = app.start(&[NO_LIMIT])?;
         let seen = format!("init: peers {peers}, singleton on app@10.20.0.1");
         assert_eq!(line(&node, "init: "), seen, "{}", node.output());
+        if running.is_empty() {
+            // A new agent holds this back for a moment, and drops it if the peer connects meanwhile.
+            line(
+                &node,
+                "[warning] trunkline: cannot connect (epmd_unreachable)",
+            );
+        }
         running.push(node);
     }
     let said = c.trunkline(&["wait", "--first-round"])?;
@@ -49,10 +56,6 @@ fn application_starts_when_the_running_peers_are_connected() -> Result<()> {
     let log = &running[0];
     line(log, "[info] trunkline: connected · app@10.20.0.3");
     line(log, "event: trunkline.peer.connected app@10.20.0.3");
-    line(
-        log,
-        "[warning] trunkline: cannot connect (epmd_unreachable)",
-    );
     assert!(!log.output().contains(" INFO "), "{}", log.output());
     assert!(!log.output().contains("started "), "{}", log.output());
 

@@ -188,7 +188,8 @@ impl Driver {
             let (event, action) = (engine.poll_event(), engine.poll_action());
             drop(engine);
             if event.is_none() && action.is_none() {
-                return self.telling.flush(&self.shared.plans());
+                let links = || self.shared.engine().linked_nodes();
+                return self.telling.flush(&self.shared.plans(), links);
             }
             if let Some(event) = event {
                 self.engine_event(event);
@@ -217,7 +218,8 @@ impl Driver {
         let due = self.shared.engine().poll_timeout();
         let due = due.map(|at| self.shared.clock(at));
         let held = self.shared.held().due();
-        let due = [due, self.bursts.due(), held].into_iter().flatten().min();
+        let due = [due, self.bursts.due(), held, self.telling.due()];
+        let due = due.into_iter().flatten().min();
         let timer = async {
             match due {
                 Some(at) => sleep_until(at).await,

@@ -76,7 +76,7 @@ impl Driver {
         drop(engine);
         self.shared.plans().hear(notice, &links);
         if !is_own {
-            self.telling.hear(notice);
+            self.telling.hear(notice, links.len());
         }
     }
 

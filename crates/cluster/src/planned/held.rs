@@ -18,6 +18,9 @@ const REVIEW: Duration = Duration::from_secs(1);
 /// at most this long a failed dial waits for them.
 const ARRIVAL: Duration = Duration::from_secs(20);
 
+/// How long first dials count as peers that may tell us. A dial to a dead host takes much longer.
+const FIRST_DIALS: Duration = Duration::from_secs(5);
+
 /// How long a new peer has to tell us.
 const REPLY: Duration = Duration::from_secs(2);
 
@@ -131,8 +134,11 @@ impl Held {
     /// Whether a peer may still tell us of nodes that stopped before we came.
     fn awaits_reply(&self, status: &Status) -> bool {
         let is_first_dial = |it: &PeerStatus| it.state == PeerState::Connecting && it.failures == 0;
+        let is_early = self
+            .attached_at
+            .is_some_and(|at| at.elapsed() < FIRST_DIALS);
         self.connected_at.is_some_and(|at| at.elapsed() < REPLY)
-            || status.peers.iter().any(is_first_dial)
+            || is_early && status.peers.iter().any(is_first_dial)
     }
 }
 

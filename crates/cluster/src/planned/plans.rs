@@ -12,7 +12,8 @@ use super::notice::MAX_AWAY;
 use super::{Notice, Word};
 
 /// How long a node may take to stop, and then how long it may stay away. A deploy that pulls an
-/// image fits into it. The shipped alerts wait as long.
+/// image fits into it. The shipped alerts wait as long. No notice holds longer, so a lost one does
+/// no lasting harm.
 pub(crate) const AWAY_LIMIT: Duration = Duration::from_secs(300);
 
 /// How long a node that is back may take to be listed, and to pass its health checks, which come
@@ -38,7 +39,7 @@ struct Plan {
     /// `Draining`, `Left` or `Stopping`.
     word: Word,
     place: Place,
-    /// `None` while the peer shows that an operator's order still stands.
+    /// `None` while our dials show that the peer has left.
     until: Option<Instant>,
 }
 
@@ -69,9 +70,14 @@ impl Plans {
     /// Whether this node, our own or a peer, drains, has left, stops or has stopped on purpose.
     pub(crate) fn has(&self, node: &NodeName) -> bool {
         match *node == self.me {
-            true => self.membership != Membership::Joined || self.is_stopping(),
+            true => self.drains_or_has_left() || self.is_stopping(),
             false => self.peers.get(node).is_some_and(Plan::holds),
         }
+    }
+
+    /// Whether an operator's order stands for our own node.
+    pub(crate) fn drains_or_has_left(&self) -> bool {
+        self.membership != Membership::Joined
     }
 
     /// Whether our own node stops, or has stopped on purpose.
@@ -130,7 +136,8 @@ impl Plans {
             away: stopped.take(MAX_AWAY).collect(),
             ..Notice::new(&self.me, word)
         };
-        (word != Word::Joined || !notice.away.is_empty()).then_some(notice)
+        // `Joined` is news when our node is just back.
+        (self.excuses(&self.me) || !notice.away.is_empty()).then_some(notice)
     }
 
     pub(crate) fn set_membership(&mut self, membership: Membership) {
@@ -161,7 +168,7 @@ impl Plans {
     /// Our own node is gone, and its links with it.
     pub(crate) fn detached(&mut self) {
         self.membership = Membership::Joined;
-        self.own_stop = self.own_stop.map(|_| limit());
+        self.own_stop = self.own_stop.filter(|at| is_ahead(*at)).map(|_| limit());
         let peers: Vec<_> = self.peers.keys().cloned().collect();
         peers.iter().for_each(|peer| self.link_ended(peer, ""));
     }
@@ -170,12 +177,14 @@ impl Plans {
     pub(crate) fn hear(&mut self, notice: &Notice, links: &BTreeSet<NodeName>) {
         let Notice { from, word, away } = notice;
         let known = self.peers.get(from).map(|plan| (plan.word, plan.place));
+        let holds = self.has(from);
         match word {
             Word::Stopping if *from == self.me => self.stop(),
             _ if *from == self.me => {}
             Word::Hello | Word::Unwatched => {}
             // A repeated notice gives a hanging stop no more time.
-            _ if known == Some((Word::Stopping, Place::Linked)) => {}
+            _ if known == Some((Word::Stopping, Place::Linked))
+                && (holds || *word == Word::Stopping) => {}
             Word::Joined if known.is_some() => self.returned(from),
             Word::Joined => {}
             Word::Draining | Word::Left | Word::Stopping => {
@@ -185,8 +194,7 @@ impl Plans {
                 } else {
                     Place::Away
                 };
-                let until = (*word == Word::Stopping || !is_linked).then(limit);
-                self.insert(from, *word, place, until);
+                self.insert(from, *word, place, Some(limit()));
             }
         }
         for (peer, left) in away {
@@ -211,7 +219,7 @@ impl Plans {
             return;
         };
         let was_silent = why == "net_tick_timeout" || why == DownReason::TickTimeout.to_string();
-        if plan.word == Word::Draining || was_silent {
+        if plan.word == Word::Draining || was_silent || !plan.holds() {
             self.peers.remove(peer);
         } else {
             (plan.place, plan.until) = (Place::Away, Some(limit()));
@@ -228,7 +236,7 @@ impl Plans {
                 // The node is back, and something else is wrong.
                 Some(_) if reason.is_lasting() => drop(self.peers.remove(peer)),
                 // A node that has left has no link over which it could announce its stop.
-                Some(plan) if plan.word == Word::Left => {
+                Some(plan) if plan.word == Word::Left && plan.holds() => {
                     self.insert(peer, Word::Stopping, Place::Away, Some(limit()));
                 }
                 _ => {}

@@ -8,12 +8,11 @@ use trunkline_reconcile::Event;
 use crate::{Cluster, ClusterEvent};
 
 impl Cluster {
-    /// Whether this node, a peer or our own, drains, has left, stops or has stopped on purpose. While
-    /// our own node stops or has left, that holds for every peer.
+    /// Whether this node, a peer or our own, has left, stops or has stopped on purpose. While our own
+    /// node stops or has left, that holds for every peer. Draining doesn't count: it ends no link.
     #[doc(hidden)]
     pub fn is_planned(&self, node: &NodeName) -> bool {
-        let plans = self.shared.plans();
-        plans.has(node) || plans.cause_of_loss(node).is_some()
+        self.shared.plans().cause_of_loss(node).is_some()
     }
 
     /// Whether an event that was just received is the planned end of a link, or of our own node. It

@@ -21,6 +21,13 @@ const ASKED_FOR: Duration = Duration::from_secs(60);
 /// Up to OTP 27 every stop takes more than a second.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
 
+/// All peers ask, so each waits this long for each of its links. The node then gets at most 50
+/// questions a second, after the first one of each peer.
+const FOR_EACH_LINK: Duration = Duration::from_millis(20);
+
+/// How often a node that drains or has left says so again, because a notice expires.
+const REPEAT: Duration = Duration::from_secs(60);
+
 /// At most this many peers are asked at once.
 const MAX_ASKED: usize = 8;
 
@@ -29,6 +36,7 @@ pub(crate) struct Telling {
     /// Peers that wait for our hello, and for our news.
     to_greet: BTreeSet<NodeName>,
     to_inform: BTreeSet<NodeName>,
+    repeat_at: Option<Instant>,
     /// At most one task, so that no requests pile up on a frozen node.
     sending: JoinSet<()>,
     /// Each gives its peer if that stops.
@@ -42,6 +50,7 @@ impl Telling {
             member,
             to_greet: BTreeSet::new(),
             to_inform: BTreeSet::new(),
+            repeat_at: None,
             sending: JoinSet::new(),
             asking: JoinSet::new(),
             asked: BTreeMap::new(),
@@ -58,10 +67,12 @@ impl Telling {
         self.to_inform.insert(peer.clone());
     }
 
-    /// Reacts to the notice of a peer.
-    pub(crate) fn hear(&mut self, Notice { from, word, .. }: &Notice) {
-        if matches!(word, Word::Hello | Word::Stopping | Word::Unwatched)
-            && let Some(asking) = self.asked.remove(from)
+    /// Reacts to the notice of a peer. Our node has that many `links`.
+    pub(crate) fn hear(&mut self, Notice { from, word, .. }: &Notice, links: usize) {
+        if matches!(
+            word,
+            Word::Hello | Word::Left | Word::Stopping | Word::Unwatched
+        ) && let Some(asking) = self.asked.remove(from)
         {
             asking.abort();
         }
@@ -69,15 +80,33 @@ impl Telling {
         match word {
             Word::Hello => self.inform(from),
             Word::Unwatched if self.asked.len() < MAX_ASKED => {
-                let asking = ask(Arc::clone(&self.member), from.clone());
+                let asking = ask(Arc::clone(&self.member), from.clone(), links);
                 self.asked.insert(from.clone(), self.asking.spawn(asking));
             }
             _ => {}
         }
     }
 
-    /// Sends what waits, unless earlier notices are still on their way.
-    pub(crate) fn flush(&mut self, plans: &Plans) {
+    /// When [`flush`](Self::flush) has a notice to repeat.
+    pub(crate) const fn due(&self) -> Option<Instant> {
+        self.repeat_at
+    }
+
+    /// Sends what waits, unless earlier notices are still on their way. `links` is called only if it
+    /// is needed.
+    pub(crate) fn flush(&mut self, plans: &Plans, links: impl FnOnce() -> BTreeSet<NodeName>) {
+        let (now, is_ordered) = (Instant::now(), plans.drains_or_has_left());
+        // The end of an order is told at once.
+        if self
+            .repeat_at
+            .take_if(|at| *at <= now || !is_ordered)
+            .is_some()
+        {
+            self.to_inform.extend(links());
+        }
+        if is_ordered {
+            self.repeat_at.get_or_insert(now + REPEAT);
+        }
         if !self.sending.is_empty() || self.to_greet.is_empty() && self.to_inform.is_empty() {
             return;
         }
@@ -117,13 +146,15 @@ pub(crate) async fn is_stopping(caller: &Node, via: &NodeName, peer: &NodeName) 
 }
 
 /// Ends at the first question that gets no answer.
-async fn ask(member: Arc<dyn Member>, peer: NodeName) -> Option<NodeName> {
+async fn ask(member: Arc<dyn Member>, peer: NodeName, links: usize) -> Option<NodeName> {
     let end = Instant::now() + ASKED_FOR;
+    let interval = ASK_INTERVAL.max(FOR_EACH_LINK * u32::try_from(links).unwrap_or(u32::MAX));
+    sleep(ASK_INTERVAL).await;
     while Instant::now() < end {
-        sleep(ASK_INTERVAL).await;
         if member.is_stopping(peer.clone()).await? {
             return Some(peer);
         }
+        sleep(interval).await;
     }
     None
 }

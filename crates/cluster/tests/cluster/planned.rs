@@ -7,6 +7,7 @@ use tokio::time::sleep;
 use trunkline::planned::{Notice, Word};
 use trunkline::{ClusterEvent, MemberEvent};
 use trunkline_proto::{Reason, Step};
+use trunkline_reconcile::Membership;
 
 use crate::pretend::{Stage, name, until};
 
@@ -170,5 +171,90 @@ async fn new_agent_learns_from_a_peer_which_nodes_stopped_before() {
             [soon.len(), later.len()],
             [!is_told, is_told].map(usize::from)
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_host_delays_the_warning_for_another_peer_only_by_seconds() {
+    let stage = Stage::new();
+    let events = stage.cluster.events();
+    let mut scene = Scene { stage, events };
+    scene.stage.member.set_failure("a@h", Some(CLOSED));
+    scene.stage.member.set_dead_host("b@h");
+    scene.stage.attach();
+    assert_eq!(scene.warnings(4, &ALL).await, NONE);
+    assert_eq!(scene.warnings(3, &ALL).await, ["cannot connect"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn draining_hides_no_alarm_but_leaving_and_stopping_do() {
+    for (word, membership, expected) in [
+        (Word::Draining, Membership::Draining, [false; 3]),
+        (Word::Left, Membership::Joined, [false, true, false]),
+        (Word::Stopping, Membership::Joined, [false, true, false]),
+        (Word::Joined, Membership::Left, [true; 3]),
+    ] {
+        let scene = Scene::whole().await;
+        scene.says("a@h", word);
+        scene.stage.tell(MemberEvent::Membership(membership));
+        sleep(Duration::from_secs(1)).await;
+        let planned = ALL.map(|node| scene.stage.cluster.is_planned(&name(node)));
+        assert_eq!(planned, expected, "{word:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_repeats_that_it_drains_and_tells_its_return_at_once() {
+    let Scene { stage, .. } = Scene::whole().await;
+    stage.member.take_told();
+    stage.tell(MemberEvent::Membership(Membership::Draining));
+    sleep(Duration::from_secs(130)).await;
+    assert_eq!(stage.member.take_told(), [Word::Draining; 4]);
+    stage.tell(MemberEvent::Membership(Membership::Joined));
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(stage.member.take_told(), [Word::Joined; 2]);
+    sleep(Duration::from_secs(600)).await;
+    assert_eq!(stage.member.take_told(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn peer_is_shown_as_draining_only_while_it_repeats_that() {
+    let mut scene = Scene::whole().await;
+    for _ in 0..2 {
+        scene.says("a@h", Word::Draining);
+        assert_eq!(scene.warnings(295, &ALL).await, NONE);
+        assert_eq!(scene.stage.cluster.draining(), [name("a@h")].into());
+    }
+    assert_eq!(scene.warnings(10, &ALL).await, NONE);
+    assert_eq!(scene.stage.cluster.draining(), [].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_long_after_a_stop_that_never_happened_is_a_warning() {
+    let mut scene = Scene::whole().await;
+    scene.says("a@h", Word::Stopping);
+    scene.says("me@h", Word::Stopping);
+    assert_eq!(scene.warnings(310, &ALL).await, NONE);
+    scene.goes("a@h", "connection_closed");
+    let warnings = scene.warnings(60, &ALL).await;
+    assert_eq!(warnings, ["connection lost:", "cannot connect"]);
+    scene.stage.tell(MemberEvent::Detached { reason: CLOSED });
+    let warnings = scene.warnings(25, &ALL).await;
+    assert!(warnings.contains(&"not attached".into()), "{warnings:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn peer_without_an_agent_is_asked_less_in_a_large_cluster_and_not_after_it_has_left() {
+    for (links, expected) in [(2, 27), (100, 6)] {
+        let scene = Scene::whole().await;
+        for n in 2..links {
+            (scene.stage).tell(MemberEvent::LinkUp(name(&format!("n{n}@h"))));
+        }
+        scene.says("a@h", Word::Unwatched);
+        sleep(Duration::from_secs(11)).await;
+        assert_eq!(scene.stage.member.take_stop_questions(), expected);
+        scene.says("a@h", Word::Left);
+        sleep(Duration::from_secs(60)).await;
+        assert_eq!(scene.stage.member.take_stop_questions(), 0);
     }
 }

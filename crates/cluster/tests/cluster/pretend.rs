@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc};
+use trunkline::planned::{Notice, Word};
 use trunkline::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::health::CheckKind;
 use trunkline_discovery::strategies::Topology;
@@ -140,6 +141,12 @@ impl Source for Script {
 
 #[derive(Debug, Default)]
 struct State {
+    /// The words of the notices that were sent, once for each receiver.
+    told: Vec<Word>,
+    /// How often a peer was asked whether it stops.
+    stop_questions: usize,
+    /// A dial to this node never ends.
+    dead_host: Option<NodeName>,
     links: BTreeSet<NodeName>,
     dialled: Vec<NodeName>,
     panic_at: Option<NodeName>,
@@ -169,6 +176,18 @@ impl Pretender {
             released: Arc::default(),
             events,
         }
+    }
+
+    pub(crate) fn take_told(&self) -> Vec<Word> {
+        std::mem::take(&mut self.state.lock().unwrap().told)
+    }
+
+    pub(crate) fn take_stop_questions(&self) -> usize {
+        std::mem::take(&mut self.state.lock().unwrap().stop_questions)
+    }
+
+    pub(crate) fn set_dead_host(&self, node: &str) {
+        self.state.lock().unwrap().dead_host = Some(name(node));
     }
 
     fn lend(&self) -> impl Member + use<> {
@@ -218,9 +237,23 @@ impl Pretender {
 }
 
 impl Member for Lent {
+    fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        let words = peers.iter().map(|_| notice.word);
+        self.state.lock().unwrap().told.extend(words);
+        async {}.boxed()
+    }
+
+    fn is_stopping(&self, _: NodeName) -> BoxFuture<'_, Option<bool>> {
+        self.state.lock().unwrap().stop_questions += 1;
+        async { Some(false) }.boxed()
+    }
+
     fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
         let mut state = self.state.lock().unwrap();
         state.dialled.push(target.node.clone());
+        if state.dead_host.as_ref() == Some(&target.node) {
+            return std::future::pending().boxed();
+        }
         if let Some(reason) = state.failures.get(&target.node).cloned() {
             return async { Err(reason).into() }.boxed();
         }

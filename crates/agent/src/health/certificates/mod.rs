@@ -1,7 +1,8 @@
 //! The rule of `certificate_expires`, for the agent and for `doctor`.
 //!
 //! Each member is asked for its certificates over a link that exists. A handshake would miss a client certificate and a
-//! root, and the peer would log one that fails.
+//! root, and the peer would log one that fails. The question and its answer can each fill a packet, so they can stall a
+//! link with an MTU black hole.
 
 mod watch;
 
@@ -28,7 +29,7 @@ static HELD: Program = Program::new(include_str!("held.erl"));
 /// # Errors
 /// [`RpcError::NotSupported`] when the node answers, but not with certificates.
 pub async fn read(route: Route<'_>) -> Result<Earliest, RpcError> {
-    let answer = match HELD.run(route, &[]).await {
+    let answer = match HELD.run_packed(route).await {
         Err(RpcError::NotSupported) => route.call("trunkline", "certificates", vec![]).await,
         answer => answer,
     };

@@ -32,6 +32,7 @@ pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeNa
     let mut known = Known::new(own);
     loop {
         let answered = look(&mut known, &Questions::new(&status, &sampler)).await;
+        known.end_round(&answered, status.silence.ms().is_some());
         let alarms = Vec::from_iter(known.alarm());
         status.alarms.set("mnesia_partitioned", alarms);
         sleep(match answered {
@@ -147,6 +148,13 @@ impl Known {
         }
     }
 
+    /// Takes how the own node answered. One that has ended or left is in no partition; a silent one may be.
+    fn end_round(&mut self, answered: &Answer<()>, is_silent: bool) {
+        if matches!(answered, Answer::NotConnected) && !is_silent {
+            self.update(None, &BTreeSet::new());
+        }
+    }
+
     fn alarm(&self) -> Option<ActiveAlarm> {
         let own = (&self.own, self.database.as_ref()?);
         let pairs = self.missing.iter().filter_map(|(node, entry)| {
@@ -196,6 +204,18 @@ mod tests {
         assert!(rounds(known, 100, Answer::Silence).await);
         known.update(Some(database("abc", "ab")), &[name('b')].into());
         assert_eq!(known.alarm(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn alarm_ends_with_the_own_node_and_outlasts_its_silence() {
+        let known = &mut Known::new(name('a'));
+        assert!(rounds(known, 3, split()).await);
+        known.end_round(&Answer::Silence, false);
+        known.end_round(&Answer::NotConnected, true);
+        assert!(known.alarm().is_some());
+        known.end_round(&Answer::NotConnected, false);
+        assert_eq!(known.alarm(), None);
+        assert!(!rounds(known, 1, split()).await, "the next run starts anew");
     }
 
     #[tokio::test(start_paused = true)]
