@@ -176,6 +176,7 @@ impl Engine {
         let origin = self.now;
         let mut copy = self.clone();
         copy.now = Instant::ZERO;
+        copy.up_since = rebased(self.up_since, origin);
         copy.timers.rebase(origin);
         for since in copy.links.values_mut().chain(copy.lost.values_mut()) {
             *since = rebased(*since, origin);
