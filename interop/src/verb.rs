@@ -68,6 +68,7 @@ impl Desk {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", self.dir())
             .env("XDG_RUNTIME_DIR", self.dir())
+            .env("RELEASE_TMP", self.dir())
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())
             .current_dir(self.dir());
         if let Some(cookie) = &self.cookie {

@@ -70,11 +70,11 @@ fn erlang(release: Release) -> Result<()> {
     }
     let late = say(&[
         "--timeout",
-        "3s",
+        "8s",
         "register(slow, self()), io:put_chars(\"begun\"), timer:sleep(infinity)",
     ])?;
     assert_eq!((late.code, late.out.as_str()), (1, "begun\n"), "{late:?}");
-    assert!(late.err.contains("no value after 3s"), "{late:?}");
+    assert!(late.err.contains("no value after 8s"), "{late:?}");
     // The node answers when it has sent the kill signal, which takes effect later.
     wait::until("the late evaluation ends", PATIENCE / 4, || {
         (otp.eval("whereis(slow)").ok()? == "undefined").then_some(())
