@@ -161,7 +161,9 @@ fn matrix_shows_a_stalled_link_and_asks_the_node_behind_it_over_another() -> Res
         let mut command = hosts[0].command(workspace::trunkline());
         command.args(["nodes", a, "--matrix"]);
         let said = Said::of(command.env("RELEASE_COOKIE", COOKIE)).ok()?;
-        let is_shown = said.out.contains(&format!("stalled: {a} → {b} · queue"));
+        let is_shown = said
+            .out
+            .contains(&format!("stalled: {a} → {b} · round trip"));
         (is_shown && !said.out.contains("not asked: ")).then_some(said.out)
     });
     assert!(text.contains(&format!("1  · ‖ ✓  {a}\n")), "{text}");

@@ -25,6 +25,8 @@ const CALM: usize = 4;
 const SATURATED_CURE: &str = "find the sender with trunkline doctor --senders, then send less or give the path more bandwidth";
 const STALLED_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or the path drops packets";
+const SILENT_CURE: &str =
+    "run trunkline doctor, and check whether the peer is frozen or has a longer net_ticktime";
 
 /// The links that were saturated or stalled in a recent reading.
 #[derive(Default)]
@@ -115,6 +117,7 @@ impl Trouble {
     fn alarm(&self, peer: &str) -> ActiveAlarm {
         let link = &self.figures;
         let (what, cure) = match self.code {
+            Some(LINK_STALLED) if link.is_only_silent => ("carries nothing", SILENT_CURE),
             Some(LINK_STALLED) => ("carries nothing", STALLED_CURE),
             _ => ("is saturated, so its senders are suspended", SATURATED_CURE),
         };
@@ -222,5 +225,16 @@ mod tests {
             "the link to b@h is saturated, so its senders are suspended; 1.5 MiB queued; 120 KiB/s out"
         );
         assert_eq!(causes[0].lasted_ms, 15_000);
+    }
+
+    #[test]
+    fn fix_names_the_tick_time_when_the_peer_is_only_silent() {
+        for is_only_silent in [true, false] {
+            let mut trouble = Trouble::new();
+            trouble.code = Some(LINK_STALLED);
+            trouble.figures.is_only_silent = is_only_silent;
+            let cure = trouble.alarm("b@h").cure;
+            assert_eq!(cure.contains("net_ticktime"), is_only_silent, "{cure}");
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Collects the facts of all members. No member is made to dial another.
 //!
 //! A hidden connection of this command is the first choice for each member. A request that a member relays would wait on a full link,
-//! and would stall a link that drops large packets.
+//! and would stall a link that drops large packets. A member that is silent on our open connection may be behind such a path, so the
+//! others relay to it only a request that fits into one packet.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
 use super::facts::{Facts, HUGE_MAILBOX, MAX_SCANNED};
+use super::links::verdict::Silence;
 use super::way::{Session, Way, first_answer};
 
 /// Locks, syncs and missing connections are normal while nodes join. They are reported when they last this long.
@@ -44,6 +46,8 @@ pub(super) struct Member {
     /// The index of the first session that reaches it.
     pub(super) partition: usize,
     pub(super) facts: Result<Facts, RpcError>,
+    /// Why it has given no facts, if the cause is not the member.
+    pub(super) excuse: Option<Silence>,
     links: Links,
 }
 
@@ -149,12 +153,60 @@ impl Cluster {
 
     /// Adds the nodes that `session` reaches and that are no members yet.
     async fn add_partition(&mut self, session: &Session, partition: usize) {
-        let mut tried = BTreeMap::<NodeName, Tried>::new();
+        let mut tried = BTreeMap::new();
+        self.read_members(session, partition, &mut tried).await;
+        let unasked = self.unasked(&tried);
+        if !unasked.is_empty() {
+            tokio::time::sleep(SECOND_LOOK).await;
+            self.read_links_to(&unasked).await;
+            self.read_members(session, partition, &mut tried).await;
+        }
+        for node in self.unasked(&tried) {
+            let member = self.members.entry(node);
+            member.and_modify(|it| it.excuse = Some(Silence::Unasked));
+        }
+    }
+
+    /// The nodes that have got no request, because we can't dial them and the links to them are full.
+    fn unasked(&self, tried: &BTreeMap<NodeName, Tried>) -> BTreeSet<NodeName> {
+        let is_listed = |node| self.answers().any(|(_, it)| it.nodes.contains(node));
+        let unasked = tried.iter().filter(|(node, tried)| {
+            let member = self.members.get(*node);
+            member.is_some_and(|it| tried.has_sent_nothing(&it.facts)) && is_listed(*node)
+        });
+        unasked.map(|(node, _)| node.clone()).collect()
+    }
+
+    /// Renews the links of the members that are connected to one of `nodes`.
+    async fn read_links_to(&mut self, nodes: &BTreeSet<NodeName>) {
+        let is_near = |facts: &Facts| nodes.iter().any(|node| facts.nodes.contains(node));
+        let near = self.answers().filter(|(_, facts)| is_near(facts));
+        let reads = stream::iter(near).map(async |(node, _)| {
+            let read = async |route: Route<'_>| Reading::read(route).await;
+            (node.clone(), self.ask(node, Duration::ZERO, read).await)
+        });
+        let readings: Vec<_> = reads.buffer_unordered(AT_ONCE).collect().await;
+        for (node, reading) in readings {
+            if let (Some(member), Ok(reading)) = (self.members.get_mut(&node), reading) {
+                member.links = reading.links(None);
+            }
+        }
+    }
+
+    /// Asks the nodes that `session` reaches, until each has answered or no way to it is left.
+    async fn read_members(
+        &mut self,
+        session: &Session,
+        partition: usize,
+        tried: &mut BTreeMap<NodeName, Tried>,
+    ) {
         loop {
             let listed = self.answers().flat_map(|(_, facts)| &facts.nodes);
             let mut nodes: BTreeSet<_> = listed.chain([&session.peer.node]).collect();
             nodes.retain(|node| match self.members.get(*node) {
-                Some(member) => member.partition == partition && member.is_silent(),
+                Some(member) => {
+                    member.partition == partition && member.is_silent() && member.excuse.is_none()
+                }
                 None => true,
             });
             let plans = nodes.into_iter().filter_map(|node| {
@@ -166,9 +218,9 @@ impl Cluster {
                 return;
             }
             let (pause, challenge) = (session.way().head_start(), self.challenge);
-            let reads = stream::iter(plans).map(|(node, (ways, dial))| async move {
-                let read = async |way: &Way| read(way, dial, challenge).await;
-                let answer = first_answer(&ways, pause, read).await;
+            let reads = stream::iter(plans).map(|(node, plan)| async move {
+                let read = async |way: &Way| read(way, &plan, challenge).await;
+                let answer = first_answer(&plan.ways, pause, read).await;
                 (node, answer.map(|(way, answer)| (way.clone(), answer)))
             });
             for (node, answer) in reads.buffer_unordered(AT_ONCE).collect::<Vec<_>>().await {
@@ -177,18 +229,18 @@ impl Cluster {
         }
     }
 
-    /// The ways to `node` that are tried next, and how long to wait for a connection. `None` if all have been tried.
-    fn plan(
-        &self,
-        session: &Session,
-        node: &NodeName,
-        tried: &mut Tried,
-    ) -> Option<(Vec<Way>, Duration)> {
+    /// How `node` is asked next. `None` if all ways have been tried.
+    fn plan(&self, session: &Session, node: &NodeName, tried: &mut Tried) -> Option<Plan> {
         let own = self.way(node).or_else(|| session.way_to(node));
         tried.rounds += 1;
         if tried.rounds == 1 {
-            return Some((Vec::from_iter(own), session.way().head_start()));
+            return Some(Plan {
+                ways: Vec::from_iter(own),
+                dial: session.way().head_start(),
+                relays_facts: true,
+            });
         }
+        let is_open = own.as_ref().is_some_and(Way::is_open_and_direct);
         let mut ways = self.relayed(node);
         ways.retain(|way| {
             let relay = way.relay().cloned();
@@ -200,27 +252,32 @@ impl Cluster {
             && matches!(facts, Some(Err(RpcError::Timeout)))
             && self.way(node).is_none()
         {
-            ways.extend(own);
+            let at = if is_open { 0 } else { ways.len() };
+            ways.splice(at..at, own);
         }
-        (!ways.is_empty()).then_some((ways, session.peer.timeout))
+        (!ways.is_empty()).then_some(Plan {
+            ways,
+            dial: session.peer.timeout,
+            relays_facts: !is_open,
+        })
     }
 
-    fn add(
-        &mut self,
-        node: NodeName,
-        partition: usize,
-        answer: Result<(Way, (Option<Facts>, Links)), RpcError>,
-    ) {
-        let (facts, links) = match answer {
-            Ok((way, (facts, links))) => {
+    fn add(&mut self, node: NodeName, partition: usize, answer: Result<(Way, Answer), RpcError>) {
+        let (facts, links, excuse) = match answer {
+            Ok((way, Answer::Full(facts, links))) => {
                 self.ways.get_mut().insert(node.clone(), way);
-                (facts.ok_or(RpcError::NotSupported), links)
+                let facts = facts.map(|it| *it).ok_or(RpcError::NotSupported);
+                (facts, links, None)
             }
-            Err(why) => (Err(why), Links::new()),
+            Ok((_, Answer::Alive)) => {
+                (Err(RpcError::Timeout), Links::new(), Some(Silence::OwnPath))
+            }
+            Err(why) => (Err(why), Links::new(), None),
         };
         let member = Member {
             partition,
             facts,
+            excuse,
             links,
         };
         self.members.insert(node, member);
@@ -261,9 +318,33 @@ struct Tried {
     relays: BTreeSet<NodeName>,
 }
 
+impl Tried {
+    /// A dial that times out counts as a request, because a frozen node doesn't finish the handshake.
+    fn has_sent_nothing(&self, facts: &Result<Facts, RpcError>) -> bool {
+        self.relays.is_empty() && matches!(facts, Err(RpcError::Disconnected))
+    }
+}
+
+/// One attempt to read a node.
+struct Plan {
+    ways: Vec<Way>,
+    /// How long to wait for a connection.
+    dial: Duration,
+    /// Whether other members may relay the request for the facts, which is larger than a packet.
+    relays_facts: bool,
+}
+
+enum Answer {
+    /// A node that can't evaluate Erlang has neither facts nor links.
+    Full(Option<Box<Facts>>, Links),
+    /// It has answered a request that fits into one packet.
+    Alive,
+}
+
+/// A stalled link with room in its queue is not full. Only a request tells whether its peer is frozen or ticks rarely.
 fn is_full(link: &LinkHealth) -> bool {
     let queue = link.queued_bytes.zip(link.queue_limit_bytes);
-    link.state >= LinkState::Saturated || queue.is_some_and(|(queued, limit)| queued >= limit / 2)
+    link.state == LinkState::Saturated || queue.is_some_and(|(queued, limit)| queued >= limit / 2)
 }
 
 fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
@@ -278,20 +359,19 @@ fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
     pairs
 }
 
-/// The facts and the links of the last node on `way`. A node that can't evaluate Erlang has neither.
-async fn read(
-    way: &Way,
-    dial: Duration,
-    challenge: u32,
-) -> Result<(Option<Facts>, Links), RpcError> {
-    way.open(dial).await?;
+/// Asks the last node on `way`.
+async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, RpcError> {
+    way.open(plan.dial).await?;
     let route = way.route(Duration::ZERO);
+    if way.relay().is_some() && !plan.relays_facts {
+        return Reading::read(route).await.map(|_| Answer::Alive);
+    }
     let facts = match read_facts(route, way.limit / 2, challenge).await {
-        Err(RpcError::NotSupported) => return Ok((None, Links::new())),
+        Err(RpcError::NotSupported) => return Ok(Answer::Full(None, Links::new())),
         facts => facts?,
     };
     let reading = Reading::read(route).await.unwrap_or_default();
-    Ok((Some(facts), reading.links(None)))
+    Ok(Answer::Full(Some(Box::new(facts)), reading.links(None)))
 }
 
 async fn read_facts(route: Route<'_>, limit: Duration, challenge: u32) -> Result<Facts, RpcError> {
@@ -306,4 +386,31 @@ async fn read_facts(route: Route<'_>, limit: Duration, challenge: u32) -> Result
     let asked = SystemTime::now();
     let answer = FACTS.run(route, &variables).await?;
     Facts::read(&answer, asked).ok_or(RpcError::NotSupported)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_is_unasked_only_without_a_relay_and_without_a_timeout() {
+        let mut tried = Tried::default();
+        assert!(tried.has_sent_nothing(&Err(RpcError::Disconnected)));
+        assert!(!tried.has_sent_nothing(&Err(RpcError::Timeout)));
+        tried.relays.insert("a@h".parse().unwrap());
+        assert!(!tried.has_sent_nothing(&Err(RpcError::Disconnected)));
+    }
+
+    #[test]
+    fn stalled_link_relays_unless_its_queue_is_half_full() {
+        let link = |state, queued| LinkHealth {
+            state,
+            queued_bytes: Some(queued),
+            queue_limit_bytes: Some(1000),
+            ..LinkHealth::default()
+        };
+        assert!(!is_full(&link(LinkState::Stalled, 0)));
+        assert!(is_full(&link(LinkState::Stalled, 500)));
+        assert!(is_full(&link(LinkState::Saturated, 0)));
+    }
 }

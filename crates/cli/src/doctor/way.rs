@@ -81,6 +81,11 @@ impl Way {
         self.limit / 4
     }
 
+    /// Whether it is a connection of our own, and open.
+    pub(super) fn is_open_and_direct(&self) -> bool {
+        self.hops.is_empty() && self.me.connection(&self.first.name).is_some()
+    }
+
     /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.
     pub(super) async fn open(&self, limit: Duration) -> Result<(), RpcError> {
         match timeout(limit, self.me.connect(&self.first)).await {

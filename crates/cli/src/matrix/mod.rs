@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde::Serialize;
-use trunkline::health::{LinkHealth, LinkState, Links};
-use trunkline_agent::health::figures::{bytes, round_trip};
-use trunkline_agent::status::duration;
+use trunkline::health::{LinkState, Links};
+use trunkline_agent::health::figures::phrases;
 use trunkline_proto::NodeName;
 
 pub(crate) use self::survey::survey;
@@ -105,7 +104,7 @@ impl Matrix {
         for (from, links) in &self.health {
             for (to, link) in links.iter().filter(|(_, link)| link.state.is_bad()) {
                 let (state, from, to) = (link.state.as_str(), name(from), name(to));
-                writeln!(out, "{state}: {from} → {to} · {}", figures(link))
+                writeln!(out, "{state}: {from} → {to} · {}", phrases(link).join(", "))
                     .expect("a String takes everything");
             }
         }
@@ -150,27 +149,6 @@ fn legend() -> String {
         states.join("  "),
         ""
     )
-}
-
-/// The figures that are known.
-fn figures(link: &LinkHealth) -> String {
-    let queue = link.queued_bytes.zip(link.queue_limit_bytes);
-    let figures = [
-        queue.map(|(queued, limit)| format!("queue {} of {}", bytes(queued), bytes(limit))),
-        (link.unsent_bytes.filter(|it| *it > 0)).map(|it| format!("{} in the socket", bytes(it))),
-        link.sent_bytes_per_s
-            .map(|it| format!("out {}/s", bytes(it))),
-        link.received_bytes_per_s
-            .map(|it| format!("in {}/s", bytes(it))),
-        link.rtt_us
-            .map(|it| format!("round trip {}", round_trip(it))),
-        link.retransmissions
-            .map(|it| format!("retransmissions {it}")),
-        (link.lost_percent.filter(|it| *it > 0)).map(|it| format!("{it} % lost")),
-        link.last_input_ms
-            .map(|it| format!("last input {} ago", duration(it))),
-    ];
-    Vec::from_iter(figures.into_iter().flatten()).join(", ")
 }
 
 #[cfg(test)]
@@ -261,7 +239,7 @@ mod tests {
     4  ? ✕ – ·  d@h
     from row to column: ✓ good  ○ unknown  ~ lossy  ! saturated  ‖ stalled
                         – not connected  ✕ can't connect  ? not asked
-    saturated: a@h → b@h · queue 1.0 MiB of 1.0 MiB, 2.9 MiB in the socket, out 928 KiB/s, in 0 B/s, round trip 48 ms, retransmissions 2
+    saturated: a@h → b@h · round trip 48 ms, 928 KiB/s out, 0 B/s in, 1.0 MiB queued (limit 1.0 MiB), 2.9 MiB in the socket, retransmissions 2
     stalled: a@h → d@h · last input 41 s ago
     lossy: b@h → a@h · 30 % lost
     missing: b@h - c@h

@@ -10,6 +10,9 @@ const STALLED_ATTEMPTS: u8 = 4;
 /// tick time. This much is added for a timer that fires late.
 const LATE_TICK_MS: u64 = 5000;
 
+/// OTP's default `net_ticktime`.
+const USUAL_TICK_TIME_MS: u64 = 60_000;
+
 /// A backlog that drains within this time is a burst. It is a tenth of the default timeout of a `gen_server` call.
 const BURST_MS: u64 = 500;
 
@@ -105,6 +108,7 @@ impl Counters {
             last_input_ms: self.tcp.map(|tcp| tcp.last_data_ms.into()),
             last_ack_ms: self.tcp.map(|tcp| tcp.last_ack_ms.into()),
             age_ms: None,
+            is_only_silent: self.is_silent(limits) == Some(true) && !self.is_stuck(earlier),
         }
     }
 
@@ -155,20 +159,29 @@ impl Counters {
     }
 
     fn state(&self, limits: Limits, earlier: Option<Earlier<'_>>) -> LinkState {
-        if self.is_stalled(limits, earlier) {
+        let is_silent = self.is_silent(limits);
+        if self.is_stuck(earlier) || is_silent == Some(true) {
             LinkState::Stalled
         } else if self.is_saturated(limits, earlier) {
             LinkState::Saturated
         } else if self.losses(earlier).is_some_and(Losses::are_many) {
             LinkState::Lossy
-        } else if self.tcp.is_some() && self.queued_bytes.is_some() {
+        } else if is_silent.is_some() && self.queued_bytes.is_some() {
             LinkState::Good
         } else {
             LinkState::Unknown
         }
     }
 
-    fn is_stalled(&self, limits: Limits, earlier: Option<Earlier<'_>>) -> bool {
+    /// Whether a tick is overdue. `None` without the kernel's figures, and after a long silence if the tick time is unknown.
+    fn is_silent(&self, limits: Limits) -> Option<bool> {
+        let tick_time = limits.tick_time_ms.unwrap_or(USUAL_TICK_TIME_MS);
+        let is_overdue = u64::from(self.tcp?.last_data_ms) > tick_time / 2 + LATE_TICK_MS;
+        (limits.tick_time_ms.is_some() || !is_overdue).then_some(is_overdue)
+    }
+
+    /// Whether waiting data gets no further.
+    fn is_stuck(&self, earlier: Option<Earlier<'_>>) -> bool {
         let Some(tcp) = self.tcp else {
             let stuck = |it: &Self| it.port.filter(|port| port.pending_bytes > 0);
             let counts = |it| stuck(it).map(|port| (port.sent_bytes, port.pending_bytes));
@@ -177,16 +190,18 @@ impl Counters {
         };
         let is_shut_out =
             tcp.unacked == 0 && tcp.unsent_bytes != Some(0) && tcp.probes >= STALLED_ATTEMPTS;
-        let is_overdue = |tick_time| u64::from(tcp.last_data_ms) > tick_time / 2 + LATE_TICK_MS;
-        tcp.timeouts >= STALLED_ATTEMPTS
-            || is_shut_out
-            || limits.tick_time_ms.is_some_and(is_overdue)
+        tcp.timeouts >= STALLED_ATTEMPTS || is_shut_out
     }
 
-    /// A full link is a burst, unless its queue drains slowly or the socket has had no rest since it was last seen full.
+    /// A full link is a burst, unless its backlog drains slowly or the socket has had no rest since it was last seen full. The queue
+    /// of a link that is full again counts as at its peak.
     fn is_saturated(&self, limits: Limits, earlier: Option<Earlier<'_>>) -> bool {
+        let earlier = earlier.filter(|it| it.counters.is_full(limits));
         let drains_slowly = || {
-            let peak = limits.queue_bytes?.min(USUAL_QUEUE_BYTES);
+            let peak = earlier
+                .and(limits.queue_bytes)
+                .unwrap_or(0)
+                .min(USUAL_QUEUE_BYTES);
             let backlog = (self.queued_bytes?.max(peak)).saturating_add(self.unsent_bytes()?);
             Some(backlog.saturating_mul(1000) / self.tcp?.delivery_rate?.max(1) >= BURST_MS)
         };
@@ -194,8 +209,7 @@ impl Counters {
             let busy_us = |it: &Self| it.tcp?.busy_us;
             let busy = busy_us(self).zip(busy_us(earlier.counters));
             let busy_ms = busy.map(|(now, then)| now.saturating_sub(then) / 1000);
-            earlier.counters.is_full(limits)
-                && busy_ms.is_none_or(|ms| ms >= earlier.ago_ms / 10 * 9)
+            busy_ms.is_none_or(|ms| ms >= earlier.ago_ms / 10 * 9)
         });
         self.is_full(limits) && (stays_full || drains_slowly() == Some(true))
     }

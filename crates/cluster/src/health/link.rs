@@ -35,6 +35,9 @@ pub struct LinkHealth {
     pub last_ack_ms: Option<u64>,
     /// Time since the link was made, in milliseconds. Known only if an agent saw it come up.
     pub age_ms: Option<u64>,
+    /// Whether the link is stalled only because a tick is overdue. This is not in JSON.
+    #[serde(skip)]
+    pub is_only_silent: bool,
 }
 
 /// The state of a link in the direction away from the end that was read, from the best to the worst.

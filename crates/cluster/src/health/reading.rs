@@ -57,13 +57,14 @@ impl Reading {
 
     /// The health of each link. An earlier reading of the same node adds the rates, and makes the state surer.
     pub fn links(&self, earlier: Option<&Self>) -> Links {
+        let limits = self.limits_after(earlier);
         let health = |peer| {
             let row = self.rows.get(peer)?;
             let earlier = earlier.and_then(|it| it.before(self.at_ms, peer, row));
             let age_ms = row.made_ms.and_then(|made| self.at_ms.checked_sub(made));
             Some(LinkHealth {
                 age_ms: age_ms.and_then(|ms| ms.try_into().ok()),
-                ..row.counters.health(self.limits, earlier)
+                ..row.counters.health(limits, earlier)
             })
         };
         let peers = self.peers.iter();
@@ -79,10 +80,17 @@ impl Reading {
         Traffic::between(earlier.counters.tcp?, row.counters.tcp?, earlier.ago_ms)
     }
 
-    /// Takes over the recent losses from the previous reading. A caller that reads again and again does this before it keeps a
-    /// reading, because a link with little traffic shows its losses only over several of them.
+    /// Whether the link to `peer` is missing, or is another one than in `earlier`.
+    pub fn has_lost(&self, earlier: Option<&Self>, peer: &NodeName) -> bool {
+        let rows = earlier.and_then(|it| it.rows.get(peer).zip(self.rows.get(peer)));
+        !self.peers.contains(peer) || rows.is_some_and(|(then, now)| then.id != now.id)
+    }
+
+    /// Takes over the tick time and the recent losses from the previous reading. A caller that reads again and again does this before
+    /// it keeps a reading, because a link with little traffic shows its losses only over several of them.
     #[must_use]
     pub fn after(mut self, earlier: Option<&Self>) -> Self {
+        self.limits = self.limits_after(earlier);
         for (peer, row) in &mut self.rows {
             if let Some(earlier) = earlier.and_then(|it| it.before(self.at_ms, peer, row)) {
                 row.counters.recent = row.counters.losses(Some(earlier));
@@ -97,6 +105,14 @@ impl Reading {
         let mut rows = self.rows.values();
         rows.any(|row| row.counters.is_doubtful(self.limits))
             || self.links(None).into_values().any(is_bad)
+    }
+
+    /// A busy `net_kernel` doesn't tell the tick time.
+    fn limits_after(&self, earlier: Option<&Self>) -> Limits {
+        Limits {
+            tick_time_ms: (self.limits.tick_time_ms).or_else(|| earlier?.limits.tick_time_ms),
+            ..self.limits
+        }
     }
 
     /// This reading of the link that `later` describes at `now_ms`.
@@ -199,5 +215,30 @@ mod tests {
         let next = &reading(3000, 2, 700).links(Some(&first))["b@h"];
         assert_eq!((next.sent_bytes_per_s, next.age_ms), (None, None));
         assert_eq!(first.links(Some(&first)), first.links(None));
+    }
+
+    #[test]
+    fn link_that_is_missing_or_replaced_is_lost() {
+        let first = reading(1000, 1, 0);
+        let has_lost =
+            |id, peer: &str| reading(2000, id, 0).has_lost(Some(&first), &peer.parse().unwrap());
+        assert!(!has_lost(1, "b@h") && !has_lost(1, "new@h"));
+        assert!(has_lost(2, "b@h") && has_lost(1, "gone@h"));
+    }
+
+    #[test]
+    fn silent_peer_stays_stalled_while_the_tick_time_is_not_told() {
+        let untold = |now| {
+            let mut reading = reading(now, 1, 0);
+            reading.limits.tick_time_ms = None;
+            for row in reading.rows.values_mut() {
+                row.counters.tcp.get_or_insert_default().last_data_ms = 40_000;
+            }
+            reading
+        };
+        let second = untold(2000).after(Some(&reading(1000, 1, 0)));
+        let state = |earlier| untold(3000).links(earlier)["b@h"].state;
+        assert_eq!(state(Some(&second)), LinkState::Stalled);
+        assert_eq!(state(None), LinkState::Unknown);
     }
 }

@@ -139,6 +139,9 @@ fn missing_connection_fails_and_is_not_made() -> Result<()> {
         site.fails(&[a.name()], &["paths/path_missing"]).ok()
     });
     checks.says("paths", "not connected: a@10.20.0.1 - c@10.20.0.2\"");
+    wait::until("the command has left", PATIENCE, || {
+        c.eval("[] = nodes(hidden)").ok()
+    });
     assert_eq!(c.eval("nodes(connected)")?, "['b@10.20.0.1']");
     Ok(())
 }

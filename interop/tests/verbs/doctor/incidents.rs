@@ -135,6 +135,17 @@ fn loss_and_black_hole_are_named_with_their_direction() -> Result<()> {
     hosts[0].open_firewall()?;
     healthy(&site);
 
+    // A black hole in front of the third node stalls the command's own connection, and none of the links.
+    hosts[2].firewall(&["meta length > 1400 drop"])?;
+    let own_path = format!("cannot ask {C}: it answers other members, but not this command");
+    shows(
+        &site,
+        &[],
+        0,
+        &[&own_path, "small messages pass on 3 links"],
+    );
+    hosts[2].open_firewall()?;
+
     hosts[2].firewall(&["ip saddr 10.20.0.2 meta length > 1400 drop"])?;
     healthy(&site);
     let hole = format!("✗ links     {B} → {C} carries small messages but not 64 KiB · ");

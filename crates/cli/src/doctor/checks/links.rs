@@ -49,6 +49,10 @@ pub(super) fn check(survey: &Survey, processes: &Processes) -> Vec<Finding> {
 /// The code and the fix.
 const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
     match kind {
+        Kind::Closed => (
+            "link_closed",
+            "unless a node was stopped, look for the reason in trunkline events or in the nodes' logs, and run this again",
+        ),
         Kind::Blocked => (
             "link_stalled",
             "check the firewalls and routes in that direction: the nodes close the link after net_ticktime",
@@ -86,6 +90,7 @@ const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
 
 fn describe(Fault { from, to, kind }: &Fault) -> String {
     match *kind {
+        Kind::Closed => format!("the link between {from} and {to} ended during the check"),
         Kind::Stalled => format!("nothing passes between {from} and {to}"),
         Kind::Blocked => format!("{from} → {to} loses all packets (the way back works)"),
         Kind::DataBlocked => format!("{from} → {to} carries acknowledgements but no data"),

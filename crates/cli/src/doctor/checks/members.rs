@@ -64,6 +64,20 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
             "",
             "check whether that node hangs, is overloaded or cut off, or give a longer --timeout",
         ),
+        Silence::Unasked => {
+            let text = format!("cannot ask {nodes}: only full links lead there");
+            return MEMBERS.warn(
+                "not_checked",
+                text,
+                "see the check links, or run this again",
+            );
+        }
+        Silence::OwnPath => {
+            let text =
+                format!("cannot ask {nodes}: it answers other members, but not this command");
+            let cure = "look for an MTU black hole or loss between this host and that one, or give a longer --timeout";
+            return MEMBERS.warn("not_checked", text, cure);
+        }
         Silence::BadLinks => {
             let text = format!("cannot ask {nodes}: only bad links lead there");
             return MEMBERS.warn("not_checked", text, "see the check links");
@@ -71,4 +85,17 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
     };
     let text = format!("connected, but no answer from {nodes}{evidence}");
     MEMBERS.fail("no_answer", text, cure)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_is_not_blamed_for_the_way_to_it() {
+        let code = |silence| of_silence(silence, "b@h").code;
+        assert_eq!(code(Silence::Unasked), Some("not_checked"));
+        assert_eq!(code(Silence::OwnPath), Some("not_checked"));
+        assert_eq!(code(Silence::Frozen), Some("no_answer"));
+    }
 }

@@ -84,14 +84,15 @@ impl Survey {
             faults: verdict::faults(&ends),
             ..Self::default()
         };
-        for (node, _) in cluster.members.iter().filter(|(_, it)| it.is_silent()) {
-            let silence = verdict::silence(node, &ends, &mut survey.faults);
+        for (node, member) in cluster.members.iter().filter(|(_, it)| it.is_silent()) {
+            let by_links = || verdict::silence(node, &ends, &mut survey.faults);
+            let silence = member.excuse.unwrap_or_else(by_links);
             survey.silences.insert(node.clone(), silence);
         }
-        for ([from, to], end) in &ends {
+        for ([from, to], end) in ends.iter().filter(|(_, end)| !end.is_closed) {
             if end.traffic.is_none() {
                 survey.unmeasured.insert(from.clone());
-            } else if !survey.silences.contains_key(to)
+            } else if (survey.silences.get(to)).is_none_or(|it| *it == Silence::OwnPath)
                 && !survey.faults.iter().any(|it| it.joins(from, to))
             {
                 survey.sound.insert([from.clone(), to.clone()]);
@@ -151,38 +152,30 @@ async fn measure(cluster: &Cluster) -> Ends {
     let mut ends: Ends = all.map(|pair| (pair, End::default())).collect();
     let mut open = directions(ends.keys().cloned());
     let first = read(cluster, &open).await;
+    let mut previous = first.clone();
     for burst in [SHORT].into_iter().chain([LONG; LONG_BURSTS]) {
         if open.is_empty() {
             break;
         }
         let sent = send(cluster, &open, burst).await;
         sleep(RETRANSMISSION).await;
-        let mut readings = read(cluster, &open).await;
+        let readings = read(cluster, &open).await;
         for (from, peers) in &open {
-            let reading = readings.remove(from);
-            let both = reading.as_ref().zip(first.get(from));
-            let links = both.map(|(now, first)| now.links(Some(first)));
+            let (now, first) = (readings.get(from), first.get(from));
+            let links = now.map(|now| now.links(previous.get(from)));
             for to in peers {
                 let pair = [from.clone(), to.clone()];
-                if reading.as_ref().is_some_and(|it| !it.peers().contains(to)) {
-                    // The link has ended meanwhile.
-                    ends.remove(&pair);
-                } else if let Some(end) = ends.get_mut(&pair) {
-                    let (taken, refused) = sent.get(&pair).copied().unwrap_or_default();
-                    let link = links.as_ref().and_then(|links| links.get(to.as_str()));
-                    *end = End {
-                        bursts: end.bursts + 1,
-                        taken: end.taken + taken,
-                        refused: end.refused + refused,
-                        is_saturated: link.is_some_and(|it| it.state == LinkState::Saturated),
-                        traffic: both.and_then(|(now, first)| now.traffic(first, to)),
-                    };
-                }
+                let (taken, refused) = sent.get(&pair).copied().unwrap_or_default();
+                let link = links.as_ref().and_then(|links| links.get(to.as_str()));
+                let is_saturated = link.is_some_and(|it| it.state == LinkState::Saturated);
+                let end = ends.entry(pair).or_default();
+                end.add_burst(taken, refused, is_saturated);
+                end.traffic = now.and_then(|now| now.traffic(first?, to));
+                end.is_closed = now.is_some_and(|now| now.has_lost(first, to));
             }
         }
-        let unclear = pairs(&open).filter(|pair| {
-            ends.contains_key(pair) && verdict::is_unclear(&ends, &pair[0], &pair[1])
-        });
+        previous = readings;
+        let unclear = pairs(&open).filter(|[from, to]| verdict::is_unclear(&ends, from, to));
         open = directions(unclear);
     }
     ends

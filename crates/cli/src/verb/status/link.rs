@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use trunkline::health::{LinkHealth, LinkState};
 use trunkline_agent::health::Health;
-use trunkline_agent::health::figures::{bytes, round_trip};
+use trunkline_agent::health::figures::phrases;
 use trunkline_agent::status::{PeerStatus, duration};
 
 use super::text::join;
@@ -47,28 +47,12 @@ fn age(peer: &PeerStatus, health: &Health) -> Option<u64> {
     link.and_then(|link| link.age_ms).or(peer.connected_ms)
 }
 
-/// Figures that are unknown, or say nothing about a good link, are left out.
 fn figures(link: &LinkHealth) -> String {
     let state = match link.state {
         LinkState::Unknown => "health unknown",
         known => known.as_str(),
     };
-    let if_bad = |figure: Option<u64>| figure.filter(|n| *n > 0 && link.state.is_bad());
-    let limit = link
-        .queue_limit_bytes
-        .map(|n| format!(" (limit {})", bytes(n)));
-    let queued = link.queued_bytes.filter(|n| *n > 0);
-    list([
-        Some(state.to_owned()),
-        link.rtt_us
-            .map(|us| format!("round trip {}", round_trip(us))),
-        link.sent_bytes_per_s.map(|n| format!("{}/s out", bytes(n))),
-        link.received_bytes_per_s
-            .map(|n| format!("{}/s in", bytes(n))),
-        queued.map(|n| format!("{} queued{}", bytes(n), limit.unwrap_or_default())),
-        if_bad(link.lost_percent).map(|n| format!("{n} % lost")),
-        if_bad(link.last_input_ms).map(|ms| format!("last input {} ago", duration(ms))),
-    ])
+    [vec![state.to_owned()], phrases(link)].concat().join(", ")
 }
 
 fn list<const N: usize>(parts: [Option<String>; N]) -> String {

@@ -2,8 +2,10 @@
 
 use std::cmp::Reverse;
 
+use trunkline_agent::health::figures::bytes;
+
 use super::grid::{Cell, Grid};
-use super::text::{Lines, bytes};
+use super::text::Lines;
 use crate::top::answer::ROWS;
 use crate::top::ets::Tables;
 

@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 
 use ratatui::text::Line;
 use trunkline::health::{LinkHealth, LinkState};
+use trunkline_agent::health::figures::{bytes, round_trip};
 
 use super::grid::{Cell, Grid};
 use super::table::NOT_CONNECTED;
-use super::text::{Lines, Tone, bytes, span};
+use super::text::{Lines, Tone, span};
 use crate::top::cluster::{Cluster, Member};
 
 /// The heading, and a line for each other member, the worst first. Empty unless `node` answers.
@@ -79,13 +80,6 @@ fn queue(link: &LinkHealth) -> Option<Cell> {
     ))
 }
 
-fn round_trip(micros: u64) -> String {
-    match micros {
-        0..10_000 => format!("{:.2}ms", micros as f64 / 1000.0),
-        _ => format!("{}ms", micros / 1000),
-    }
-}
-
 /// `1.5M` for 1.5 MiB, so that all columns fit into 80.
 fn short_bytes(count: u64) -> String {
     bytes(count).replace(' ', "").replace("iB", "")
@@ -119,7 +113,7 @@ mod tests {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
-        assert_eq!(words(1), "a@b ! saturated ✓ 48ms !104% 1.5M ? ? ? 2s");
+        assert_eq!(words(1), "a@b ! saturated ✓ 48 ms !104% 1.5M ? ? ? 2s");
         assert_eq!(words(2), "c@d ? ? ? ? ? ? ? ? ?");
     }
 }

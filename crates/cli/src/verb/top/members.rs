@@ -4,9 +4,10 @@ use ratatui::Frame;
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Layout, Rect};
 use ratatui::widgets::Paragraph;
+use trunkline_agent::health::figures::bytes;
 
 use super::table::{self, Members};
-use super::text::{Lines, Tone, bytes, field, figure, height, line, rule, section, span};
+use super::text::{Lines, Tone, field, figure, height, line, rule, section, span};
 use super::view::View;
 use crate::top::cluster::Cluster;
 use crate::top::poll::SCAN_LIMIT;

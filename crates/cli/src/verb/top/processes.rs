@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 
 use ratatui::text::{Line, Span};
+use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Pid;
 
 use super::grid::{Cell, Grid};
 use super::table::mailbox_tone;
-use super::text::{Lines, Tone, bytes, field, figure, line, section};
+use super::text::{Lines, Tone, field, figure, line, section};
 use crate::top::answer::ROWS;
 use crate::top::processes::{Detail, Row, Scan};
 

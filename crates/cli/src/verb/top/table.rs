@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 
 use trunkline::health::{LinkState, Links};
+use trunkline_agent::health::figures::bytes;
 
 use super::grid::{Cell, Grid};
-use super::text::{Tone, bytes, span};
+use super::text::{Tone, span};
 use crate::top::cluster::{Cluster, Member, State};
 use crate::top::sample::{Sample, Usage};
 

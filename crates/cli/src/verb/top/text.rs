@@ -93,15 +93,6 @@ pub(super) fn height(rows: usize) -> u16 {
     rows.try_into().unwrap_or(u16::MAX)
 }
 
-pub(super) fn bytes(count: u64) -> String {
-    let (shift, unit) = match count.checked_ilog2() {
-        Some(30..) => (30, "GiB"),
-        Some(20..) => (20, "MiB"),
-        _ => (10, "KiB"),
-    };
-    format!("{:.1} {unit}", count as f64 / f64::from(1 << shift))
-}
-
 pub(super) fn span(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds}s"),

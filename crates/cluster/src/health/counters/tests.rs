@@ -60,6 +60,16 @@ fn idle_link_is_stalled_only_when_a_tick_is_overdue() {
 }
 
 #[test]
+fn silence_is_told_from_data_that_is_stuck() {
+    let is_only_silent = |ms, timeouts| {
+        let link = link(0, |it| (it.last_data_ms, it.timeouts) = (ms, timeouts));
+        link.health(LIMITS, None).is_only_silent
+    };
+    assert!(is_only_silent(36_000, 0));
+    assert!(!is_only_silent(36_000, 4) && !is_only_silent(0, 0));
+}
+
+#[test]
 fn link_is_stalled_when_waiting_data_gets_no_further() {
     assert_eq!(alone(link(0, |it| it.timeouts = 1)), Good);
     assert_eq!(alone(link(MIB, |it| it.timeouts = 4)), Stalled);
@@ -91,7 +101,16 @@ fn flooded_link_stays_saturated_while_its_queue_is_briefly_empty() {
         pending_bytes: 15_000,
         ..PortCounters::default()
     });
-    assert_eq!(alone(trough), Saturated);
+    assert_eq!(alone(trough), Good, "one large message on a slow path");
+    assert_eq!(after(link(0, |_| {}), trough), Good);
+    assert!(trough.is_doubtful(LIMITS));
+    let peak = Counters {
+        queued_bytes: Some(MIB),
+        ..trough
+    };
+    for (earlier, now) in [(trough, trough), (peak, trough), (trough, peak)] {
+        assert_eq!(after(earlier, now), Saturated);
+    }
 }
 
 #[test]

@@ -25,8 +25,10 @@ pub(super) struct End {
     pub(super) taken: u64,
     /// Our messages that found the queue full.
     pub(super) refused: u64,
-    /// What the latest reading says.
-    pub(super) is_saturated: bool,
+    /// Whether the link was full during the latest burst.
+    pub(super) is_full: bool,
+    /// Whether the link has ended. The nodes may have a new one.
+    pub(super) is_closed: bool,
     pub(super) traffic: Option<Traffic>,
 }
 
@@ -42,6 +44,8 @@ pub(crate) struct Fault {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
+    /// The link has ended during the probe.
+    Closed,
     /// The link carries nothing. The direction is unknown, or it is both.
     Stalled,
     /// Nothing arrives in this direction, and the other one works.
@@ -67,7 +71,7 @@ pub(crate) enum Kind {
     BlackHole,
 }
 
-/// What the links to a member show about its silence.
+/// Why a member has given no facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Silence {
     /// Its kernel answers, and the node sends nothing.
@@ -78,6 +82,10 @@ pub(crate) enum Silence {
     Gone,
     /// All links to it are bad, so the node itself may be well.
     BadLinks,
+    /// It has got no request, because all links to it are full.
+    Unasked,
+    /// It answers over another member, and not over our own connection.
+    OwnPath,
     Unknown,
 }
 
@@ -89,6 +97,14 @@ impl Fault {
 }
 
 impl End {
+    /// Counts the messages of a burst. `is_saturated` is what the reading after it says.
+    pub(super) fn add_burst(&mut self, taken: u64, refused: u64, is_saturated: bool) {
+        self.bursts += 1;
+        self.taken += taken;
+        self.refused += refused;
+        self.is_full = is_saturated || refused * 2 > taken;
+    }
+
     fn is_stalled(&self) -> bool {
         self.taken + self.refused > 0 && self.traffic.is_some_and(|it| it.acked_bytes == 0)
     }
@@ -97,9 +113,9 @@ impl End {
         (self.traffic).is_some_and(|it| it.lost_segments >= MANY.max(it.segments.div_ceil(ONE_IN)))
     }
 
-    /// A queue that is full only during the first burst has taken a burst of the application.
+    /// A full link gets all bursts. If it has room during one of them, it has only carried a transfer of the application.
     fn stays_full(&self) -> bool {
-        self.bursts > 1 && (self.is_saturated || self.refused * 2 > self.taken)
+        self.bursts > 1 && self.is_full
     }
 }
 
@@ -116,15 +132,15 @@ pub(super) fn is_unclear(ends: &Ends, a: &NodeName, b: &NodeName) -> bool {
         let traffic = end.traffic.unwrap_or_default();
         if end.bursts == 1 {
             let has_loss = traffic.lost_segments > 0 && traffic.segments < ENOUGH;
-            return end.is_stalled() || is_lossy || has_loss || end.refused > 0 || end.is_saturated;
+            return end.is_stalled() || is_lossy || has_loss || end.refused > 0 || end.is_full;
         }
         let is_too_little = match is_lossy {
             true => other.traffic.is_some() && traffic.packets.sent < ENOUGH,
             false => traffic.lost_segments > 0 && traffic.segments < ENOUGH,
         };
-        end.is_stalled() || is_too_little
+        end.is_stalled() || end.is_full || is_too_little
     };
-    is_open(ab, ba) || is_open(ba, ab)
+    !ab.is_closed && !ba.is_closed && (is_open(ab, ba) || is_open(ba, ab))
 }
 
 pub(super) fn faults(ends: &Ends) -> Vec<Fault> {
@@ -148,6 +164,9 @@ fn of_link([ab, ba]: [End; 2]) -> Vec<(bool, Kind)> {
         let found = [(true, rule(ab, ba)), (false, rule(ba, ab))].into_iter();
         Vec::from_iter(found.filter_map(|(is_forward, kind)| Some((is_forward, kind?))))
     };
+    if ab.is_closed || ba.is_closed {
+        return vec![(true, Kind::Closed)];
+    }
     if ab.is_stalled() || ba.is_stalled() {
         let found = in_each_direction(blocked);
         return match found.is_empty() {

@@ -89,23 +89,42 @@ fn stalled_link_has_a_direction_only_if_the_other_one_works() {
 }
 
 #[test]
-fn queue_that_is_full_only_at_first_is_not_saturated() {
-    let full = |bursts, taken, refused| End {
-        bursts,
-        taken,
-        refused,
-        ..probed(0, 900, 900)
-    };
+fn full_link_gets_all_bursts_and_is_judged_by_the_last() {
     let other = probed(0, 900, 900);
-    let (a, b) = (name('a'), name('b'));
-    let at_first = ends(&[('a', 'b', full(1, 0, 24)), ('b', 'a', other)]);
-    assert!(is_unclear(&at_first, &b, &a));
-    assert_eq!(of_link([full(2, 60, 24), other]), []);
+    let judge = |bursts: &[(u64, u64)]| {
+        let mut end = End {
+            traffic: other.traffic,
+            ..End::default()
+        };
+        for &(taken, refused) in bursts {
+            end.add_burst(taken, refused, false);
+        }
+        let ends = ends(&[('a', 'b', end), ('b', 'a', other)]);
+        let goes_on = is_unclear(&ends, &name('b'), &name('a'));
+        (goes_on, of_link([end, other]))
+    };
+    assert_eq!(judge(&[(0, 24)]), (true, vec![]));
+    assert!(judge(&[(0, 24), (2, 58)]).0);
+    assert_eq!(judge(&[(0, 24), (2, 58), (50, 10)]), (false, vec![]));
     let bytes_per_s = Some(1333);
     assert_eq!(
-        of_link([full(2, 2, 82), other]),
+        judge(&[(0, 24), (2, 58), (2, 58), (2, 58)]).1,
         [(true, Kind::Saturated { bytes_per_s })]
     );
+}
+
+#[test]
+fn link_that_ends_during_the_probe_is_one_fault() {
+    let closed = End {
+        is_closed: true,
+        ..End::default()
+    };
+    for other in [closed, stalled(5, 0), probed(0, 24, 24)] {
+        let ends = ends(&[('a', 'b', other), ('b', 'a', closed)]);
+        let (from, to, kind) = (name('a'), name('b'), Kind::Closed);
+        assert!(!is_unclear(&ends, &from, &to));
+        assert_eq!(faults(&ends), [Fault { from, to, kind }]);
+    }
 }
 
 #[test]
