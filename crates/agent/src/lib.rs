@@ -45,6 +45,7 @@ mod metrics;
 pub mod name {
     pub use crate::identity::name::{bad_address, parse};
 }
+mod misses;
 mod optional;
 mod os;
 mod own_node;

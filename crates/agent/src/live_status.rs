@@ -165,8 +165,7 @@ impl View for LiveStatus {
     fn health(&self) -> Option<Health> {
         let silent_ms = self.silence.ms();
         let links = silent_ms.is_none().then(|| self.latest_links.current());
-        let mut links = links.unwrap_or_default();
-        self.events.borrow().add_ages(&mut links, now_ms());
+        let links = links.unwrap_or_default();
         let last_losses = self.events.borrow().last_losses(now_ms());
         Some(Health {
             alarms: self.alarms.active(),

@@ -218,7 +218,7 @@ fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
         let out = here.host.command("curl").args(stream).output().ok()?.stdout;
         let out = String::from_utf8_lossy(&out);
         let data = out.split_once("event: incidents\n")?.1.lines().next()?;
-        (data.contains(came) && data.ends_with(r#""unasked":[]}"#)).then_some(())
+        (data.contains(came) && data.ends_with(r#""unasked":[],"incomplete":[]}"#)).then_some(())
     });
     Ok(())
 }

@@ -248,7 +248,7 @@ impl From<Unasked> for Reply {
 pub async fn ask(route: Route<'_>, query: String, limit: Duration) -> Reply {
     let query = Term::binary(query.into_bytes());
     let variables = [("Request", query.clone()), ("Timeout", millis(limit / 2))];
-    let program = ASK.load(route, &variables).await;
+    let program = ASK.load_packed(route, &variables).await;
     let sent_ms = now_ms();
     let found = match program {
         Ok(program) => route.eval(program).await,

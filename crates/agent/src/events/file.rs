@@ -44,16 +44,35 @@ pub fn xdg_state_folder(env: &Env) -> Option<PathBuf> {
     Some(state.join("trunkline"))
 }
 
+/// Whether a folder of `STATE_DIRECTORY` is that of `StateDirectory=trunkline`, or of the unit `trunkline@.service`.
+fn is_ours(folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    name == "trunkline" || name.starts_with("trunkline@")
+}
+
+/// `env` for the application. systemd joins all folders of a unit in `STATE_DIRECTORY`, and the application expects only its own.
+pub fn without_our_state_folder(env: &Env) -> Env {
+    let given = env.get("STATE_DIRECTORY").unwrap_or_default();
+    let (ours, others): (Vec<_>, Vec<_>) = std::env::split_paths(given).partition(|it| is_ours(it));
+    let mut env = env.clone();
+    if !ours.is_empty() {
+        match std::env::join_paths(others) {
+            Ok(others) if !others.is_empty() => env.set("STATE_DIRECTORY", others),
+            _ => env.remove("STATE_DIRECTORY"),
+        }
+    }
+    env
+}
+
 /// The file for this node. Nodes of different port mappers can have the same name.
 pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
     let given = env.get("STATE_DIRECTORY").unwrap_or_default();
     let mut given: Vec<_> = std::env::split_paths(given).collect();
     given.retain(|folder| folder.is_absolute());
-    let is_ours = |folder: &&PathBuf| {
-        let name = folder.file_name().unwrap_or_default();
-        name.to_string_lossy().starts_with("trunkline")
-    };
-    let folder = given.iter().find(is_ours).or_else(|| given.first());
+    let folder = given
+        .iter()
+        .find(|it| is_ours(it))
+        .or_else(|| given.first());
     let folder = folder.cloned().or_else(|| xdg_state_folder(env))?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-".contains(c);
     let name = node.chars().map(|c| if is_plain(c) { c } else { '_' });
@@ -136,8 +155,7 @@ struct EventFile {
 impl EventFile {
     fn open(path: &Path, store: &watch::Sender<Store>) -> io::Result<Self> {
         let folder = path.parent().unwrap_or(path);
-        let mut builder = DirBuilder::new();
-        builder.recursive(true).mode(0o700).create(folder)?;
+        make_folder(folder, rustix::process::geteuid().as_raw())?;
         let file = open_locked(path)?;
         let version = version(&file);
         if let Some(later @ 2..) = version {
@@ -145,7 +163,8 @@ impl EventFile {
                 format!("the file has version {later} of a later Trunkline, and stays as it is");
             return Err(io::Error::other(why));
         }
-        file.set_permissions(Permissions::from_mode(0o600))?;
+        // Some volumes have no modes, and only the owner of a file may change its mode.
+        file.set_permissions(Permissions::from_mode(0o600)).ok();
         let records = read(&file)?;
         store.send_modify(|store| store.prepend(records));
         remove_others(folder);
@@ -190,6 +209,18 @@ impl EventFile {
         replace().inspect_err(|_| drop(fs::remove_file(&new)))?;
         (self.file, self.is_headless, self.next) = (file, false, next);
         Ok(())
+    }
+}
+
+/// Makes none inside a folder of another user, who could then not use a new `~/.local`. No mode locks root out.
+fn make_folder(folder: &Path, user: u32) -> io::Result<()> {
+    let owned = |path| Some((path, fs::metadata(path).ok()?.uid()));
+    match folder.ancestors().find_map(owned) {
+        Some((nearest, owner)) if nearest != folder && owner != user && owner != 0 => {
+            let why = format!("{} belongs to another user", nearest.display());
+            Err(io::Error::other(why))
+        }
+        _ => DirBuilder::new().recursive(true).mode(0o700).create(folder),
     }
 }
 

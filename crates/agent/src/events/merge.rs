@@ -12,6 +12,7 @@ use super::exchange::{MAX_BYTES, Reply, Request, Unasked};
 use super::fold::{self, Deploys, Event, Incident, Seen};
 use super::now_ms;
 use super::record::{Record, fitting};
+use crate::misses::Misses;
 use crate::status::millis;
 
 const LIMITS: WalkLimits = WalkLimits {
@@ -21,7 +22,11 @@ const LIMITS: WalkLimits = WalkLimits {
 };
 
 /// A silent node is not asked again for this long, so that requests don't pile up on it or on its link.
-const SILENT_PAUSE: Duration = Duration::from_secs(30);
+const SILENT_PAUSE_S: u64 = 30;
+
+/// The peers that may be asked through a node.
+type Links = Result<BTreeSet<NodeName>, Unasked>;
+type Reached = BTreeMap<NodeName, Links>;
 
 /// The records of all agents. Later requests get only what is new.
 #[derive(Debug)]
@@ -34,7 +39,7 @@ pub struct Merged {
     histories: BTreeMap<NodeName, History>,
     /// What each node that was reached in this round gave.
     asked: BTreeMap<NodeName, Result<(), Unasked>>,
-    silent_until: BTreeMap<NodeName, Instant>,
+    misses: BTreeMap<NodeName, Misses<SILENT_PAUSE_S>>,
     /// The nodes that the sources of the first agent list.
     listed: BTreeSet<NodeName>,
 }
@@ -58,7 +63,7 @@ impl Merged {
             nodes: 1,
             histories: BTreeMap::new(),
             asked: BTreeMap::new(),
-            silent_until: BTreeMap::new(),
+            misses: BTreeMap::new(),
             listed: BTreeSet::new(),
         }
     }
@@ -74,7 +79,6 @@ impl Merged {
             history.trim(share);
             !history.records.is_empty() || asked.contains_key(node)
         });
-        self.silent_until.retain(|_, until| Instant::now() < *until);
     }
 
     fn share(&self) -> usize {
@@ -126,38 +130,82 @@ impl Merged {
     }
 
     /// Asks `first` and all nodes that it reaches. `ask` gets the hops from `first`, and the request. Returns whether
-    /// the node `first` answered.
+    /// the node `first` answered. A silent node is asked once more, through another one.
     pub async fn gather<F: Future<Output = Reply>>(
         &mut self,
         first: &NodeName,
         ask: impl Fn(Vec<NodeName>, String) -> F,
     ) -> bool {
-        let shared = Mutex::new(self);
-        let this = || shared.lock().unwrap_or_else(PoisonError::into_inner);
-        let read = |hops: Vec<NodeName>| {
-            let node = hops.last().unwrap_or(first).clone();
-            let is_due = !this().silent_until.contains_key(&node);
-            let query = this().query(&node);
-            let reply = is_due.then(|| ask(hops, query));
-            async move {
-                let mut reply = match reply {
-                    Some(reply) => reply.await,
-                    None => Unasked::Silent.into(),
-                };
-                let (links, mut this) = (reply.links.take(), this());
-                if is_due && matches!(reply.answer, Err(Unasked::Silent)) && links.is_none() {
-                    let until = Instant::now() + SILENT_PAUSE;
-                    this.silent_until.insert(node.clone(), until);
-                }
-                this.nodes = this.nodes.max(links.as_ref().map_or(0, |it| it.len() + 1));
-                this.take(&node, reply);
-                links
-            }
-        };
-        let reached = walk(first, LIMITS, read, Option::as_ref).await;
+        let mut linked = BTreeSet::from([first.clone()]);
+        let mut reached = self.pass(first, &ask, Reached::new(), &mut linked).await;
+        let count = reached.len();
+        reached.retain(|_, links| *links != Err(Unasked::Silent));
+        if reached.len() < count {
+            reached = self.pass(first, &ask, reached, &mut linked).await;
+        }
         // A node that comes back over a new link is asked at once.
-        this().silent_until.retain(|it, _| reached.contains_key(it));
-        reached.get(first).is_some_and(Option::is_some)
+        self.misses.retain(|node, _| linked.contains(node));
+        for (node, misses) in &mut self.misses {
+            if !reached.contains_key(node) || node == first {
+                misses.found_no_way(Instant::now());
+            }
+            let silent = Err(Unasked::Silent);
+            self.asked.entry(node.clone()).or_insert(silent);
+        }
+        reached.get(first).is_some_and(Result::is_ok)
+    }
+
+    /// Asks the nodes that are not in `earlier`, around the ways on which they were silent. Adds their peers to `linked`.
+    async fn pass<F: Future<Output = Reply>>(
+        &mut self,
+        first: &NodeName,
+        ask: &impl Fn(Vec<NodeName>, String) -> F,
+        earlier: Reached,
+        linked: &mut BTreeSet<NodeName>,
+    ) -> Reached {
+        let shared = Mutex::new((self, earlier, linked));
+        let lock = || shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let read = |hops: Vec<NodeName>| async move {
+            let node = hops.last().unwrap_or(first).clone();
+            let relay = hops.iter().nth_back(1).unwrap_or(first).clone();
+            let known = lock().1.remove(&node);
+            let is_due = !hops.is_empty() || lock().0.is_open(first, first);
+            let mut links = match known {
+                Some(links) => links?,
+                None if is_due => {
+                    let query = lock().0.query(&node);
+                    let reply = ask(hops, query).await;
+                    lock().0.take_relayed(&node, &relay, reply)?
+                }
+                None => return Err(Unasked::Silent),
+            };
+            let (this, _, linked) = &mut *lock();
+            linked.extend(links.iter().take(LIMITS.nodes).cloned());
+            links.retain(|peer| this.is_open(&node, peer));
+            Ok(links)
+        };
+        walk(first, LIMITS, read, |links| links.as_ref().ok()).await
+    }
+
+    fn is_open(&self, relay: &NodeName, node: &NodeName) -> bool {
+        let misses = self.misses.get(node);
+        misses.is_none_or(|it| it.allows(relay, Instant::now()))
+    }
+
+    /// Takes the reply that came through `relay`, and returns the node's links.
+    fn take_relayed(&mut self, node: &NodeName, relay: &NodeName, mut reply: Reply) -> Links {
+        let links = reply.links.take();
+        if links.is_none() && matches!(reply.answer, Err(Unasked::Silent)) {
+            let misses = self.misses.entry(node.clone()).or_default();
+            misses.missed(relay, Instant::now());
+            return Err(Unasked::Silent);
+        }
+        if let Some(misses) = self.misses.get_mut(node) {
+            misses.answered();
+        }
+        self.nodes = self.nodes.max(links.as_ref().map_or(0, |it| it.len() + 1));
+        self.take(node, reply);
+        links.ok_or(Unasked::Apart)
     }
 
     /// Whether an agent has answered in this round.
@@ -221,122 +269,4 @@ impl History {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::atomic::{AtomicUsize, Ordering};
-
-    use super::*;
-    use crate::events::Store;
-    use crate::events::exchange::Answer;
-    use crate::events::record::Kind;
-    use crate::events::store::Readers;
-
-    const HOUR: Duration = Duration::from_secs(3600);
-
-    fn name(alive: &str) -> NodeName {
-        format!("{alive}@h").parse().unwrap()
-    }
-
-    fn store(times: impl IntoIterator<Item = u64>) -> Store {
-        let mut store = Store::default();
-        for at_ms in times {
-            store.push(Record::new(at_ms, Kind::AgentStarted), Readers::SHARED);
-        }
-        store
-    }
-
-    /// Asks an agent whose clock shows `theirs` while ours goes from `ours` to 4 ms later.
-    fn ask(merged: &mut Merged, node: &str, store: &Store, [ours, theirs]: [u64; 2]) {
-        let request = Request::parse(&merged.query(&name(node)));
-        let reply = Reply {
-            links: None,
-            answer: Ok(Answer::of(store, request, theirs)),
-            between: [ours, ours + 4],
-        };
-        merged.take(&name(node), reply);
-    }
-
-    fn times(merged: &Merged) -> Vec<u64> {
-        merged.events().iter().map(|it| it.at_ms).collect()
-    }
-
-    #[test]
-    fn clocks_that_differ_are_corrected_and_those_that_agree_are_not() {
-        let mut merged = Merged::new(HOUR, 1 << 20);
-        let ours = 100_000_000;
-        for (node, theirs, ago) in [
-            ("a", ours + 2, 3002),
-            ("b", 2 * ours, 2000),
-            ("c", ours / 2, 1000),
-        ] {
-            let store = store([theirs - 2 * millis(HOUR), theirs - ago]);
-            ask(&mut merged, node, &store, [ours, theirs]);
-        }
-        assert_eq!(times(&merged), [ours - 3000, ours - 1996, ours - 1000]);
-    }
-
-    #[test]
-    fn each_record_is_taken_once_also_when_the_agent_restarts() {
-        let (mut merged, mut first) = (Merged::new(HOUR, 1 << 20), store([1, 2]));
-        ask(&mut merged, "a", &first, [9, 9]);
-        first.push(Record::new(3, Kind::AgentStopped), Readers::SHARED);
-        ask(&mut merged, "a", &first, [9, 9]);
-        assert_eq!(times(&merged), [1, 2, 3]);
-        let mut second = store([4]);
-        second.run = first.run + 5;
-        ask(&mut merged, "a", &second, [9, 9]);
-        assert_eq!(times(&merged), [1, 2, 3, 4]);
-        second.prepend(first.shared(0).cloned().collect());
-        ask(&mut merged, "a", &second, [9, 9]);
-        assert_eq!(times(&merged), [1, 2, 3, 4]);
-    }
-
-    #[test]
-    fn answer_is_bounded_and_the_node_is_named_as_incomplete() {
-        let mut merged = Merged::new(HOUR, 1600);
-        ask(&mut merged, "a", &store(0..100), [100, 100]);
-        assert_eq!(times(&merged), Vec::from_iter(90..100));
-        assert_eq!(merged.incomplete(), [&name("a")]);
-        assert_eq!(Request::parse("bytes=99999999999&x").bytes, MAX_BYTES);
-    }
-
-    #[test]
-    fn answer_of_another_version_or_garbage_is_not_used() {
-        let json = serde_json::to_vec(&Answer::default()).unwrap();
-        for json in [&json[..], b"{", b""] {
-            assert_eq!(
-                Reply::of_json(json, 0).answer.err(),
-                Some(Unasked::OtherVersion)
-            );
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn nodes_that_gave_nothing_are_named_and_a_silent_one_is_rarely_asked() {
-        let (mut merged, requests) = (Merged::new(HOUR, 1 << 20), AtomicUsize::new(0));
-        let ask = |hops: Vec<NodeName>, _| {
-            std::future::ready(match hops.last().map(NodeName::alive) {
-                None => Reply {
-                    links: Some(["bare", "frozen"].map(name).into()),
-                    answer: Ok(Answer {
-                        listed: vec!["apart@h".to_owned(), "bare@h".to_owned()],
-                        ..Answer::default()
-                    }),
-                    between: [0; 2],
-                },
-                Some("bare") => Unasked::NoAgent.into(),
-                Some(_) => {
-                    requests.fetch_add(1, Ordering::Relaxed);
-                    Unasked::Silent.into()
-                }
-            })
-        };
-        for _ in 0..40 {
-            merged.begin_round();
-            merged.gather(&name("a"), ask).await;
-            let unasked = Vec::from_iter(merged.unasked().into_values());
-            assert_eq!(unasked, [Unasked::Apart, Unasked::NoAgent, Unasked::Silent]);
-            tokio::time::advance(Duration::from_secs(1)).await;
-        }
-        assert_eq!(requests.into_inner(), 2);
-    }
-}
+mod tests;

@@ -29,7 +29,7 @@ use trunkline_discovery::Env;
 
 pub(crate) use self::exchange::answer;
 pub use self::exchange::{Reply, Unasked, ask};
-pub use self::file::xdg_state_folder;
+pub use self::file::{without_our_state_folder, xdg_state_folder};
 pub use self::fold::{Deploys, Event, Incident};
 pub use self::merge::Merged;
 pub(crate) use self::store::Store;

@@ -56,7 +56,7 @@ pub(super) struct Record {
     /// The line in the log, or OTP's reason for the end of a link.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) text: Box<str>,
-    /// The code of an alarm or of the reason for `Detached`, the incarnation of the node, or the identity of a connection.
+    /// The code of an alarm or of the reason for `Detached`, or the incarnation of the node.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) code: Box<str>,
     /// The length of a pause. In other records the node's tick time.

@@ -69,31 +69,18 @@ impl Inbox {
 struct Facts {
     creation: Option<u64>,
     tick_ms: u64,
-    connections: BTreeMap<Box<str>, Box<str>>,
 }
 
 impl Facts {
     async fn read(route: Route<'_>) -> Self {
-        let info = |key| route.call("erlang", "system_info", vec![Term::atom(key)]);
+        let creation = route.call("erlang", "system_info", vec![Term::atom("creation")]);
         let tick = route.call("net_kernel", "get_net_ticktime", vec![]);
-        let (creation, ports, tick) = tokio::join!(info("creation"), info("dist_ctrl"), tick);
-        // Before OTP 23 a node has only three incarnations, so they identify nothing.
+        let (creation, tick) = tokio::join!(creation, tick);
         let creation = creation.ok().and_then(|it| it.as_u64());
-        let connection = |pair: &Term| {
-            let creation = creation.filter(|it| *it > 3)?;
-            let [peer, port] = pair.as_tuple()? else {
-                return None;
-            };
-            let id = format!("{creation}/{port}");
-            Some((peer.as_atom()?.as_str().into(), id.into()))
-        };
-        let ports = ports.unwrap_or_default();
-        let ports = ports.as_list().unwrap_or_default();
         let seconds = tick.ok().and_then(|it| it.as_u64());
         Self {
             creation,
             tick_ms: seconds.unwrap_or(0).saturating_mul(1000),
-            connections: ports.iter().filter_map(connection).collect(),
         }
     }
 }
@@ -199,9 +186,7 @@ impl Records {
             self.tick_ms = facts.tick_ms;
         }
         let code: Box<str> = facts.creation?.to_string().into();
-        let store = &self.status.events;
-        store.send_modify(|store| store.connections = facts.connections);
-        let store = store.borrow();
+        let store = self.status.events.borrow();
         let is_about_node = |it: &&Record| matches!(it.event, Kind::Node | Kind::Restarted);
         let event = match store.shared(0).rfind(is_about_node) {
             Some(last) if last.code != code => Kind::Restarted,
@@ -270,8 +255,6 @@ impl Records {
     fn link(&mut self, mut record: Record, peer: NodeName, why: &str) {
         record.peer = peer.as_str().into();
         if record.event != Kind::LinkDown {
-            let connections = &self.status.events.borrow().connections;
-            record.code = connections.get(&record.peer).cloned().unwrap_or_default();
             self.linked.insert(peer);
         } else {
             self.linked.remove(&peer);

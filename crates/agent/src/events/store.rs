@@ -1,9 +1,8 @@
 //! The records of this agent, in bounded memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
-use trunkline::health::Links;
 
 use super::now_ms;
 use super::record::{Kind, Record, fitting};
@@ -60,8 +59,6 @@ pub(crate) struct Store {
     pub(super) run: u64,
     /// Whether the agent has reached its node.
     pub(super) was_attached: bool,
-    /// The identity of the node's present connection to each peer.
-    pub(super) connections: BTreeMap<Box<str>, Box<str>>,
 }
 
 impl Default for Store {
@@ -72,7 +69,6 @@ impl Default for Store {
             next: 1,
             run: now_ms(),
             was_attached: false,
-            connections: BTreeMap::new(),
         }
     }
 }
@@ -153,31 +149,10 @@ impl Store {
         }
         losses
     }
-
-    /// Gives each link its age where that is sure: an agent saw it come up, and has watched it since or finds the same connection.
-    pub(crate) fn add_ages(&self, links: &mut Links, now_ms: u64) {
-        let (mut is_watched, mut done) = (true, BTreeSet::new());
-        for record in self.shared(0).rev() {
-            match record.event {
-                Kind::Attached | Kind::Detached | Kind::AgentStarted => is_watched = false,
-                Kind::LinkDown => drop(done.insert(&record.peer)),
-                Kind::LinkUp if done.insert(&record.peer) => {
-                    let is_same = self.connections.get(&record.peer) == Some(&record.code);
-                    let link = links.get_mut(&*record.peer);
-                    if let Some(link) = link.filter(|_| is_watched || is_same) {
-                        link.age_ms = now_ms.checked_sub(record.at_ms);
-                    }
-                }
-                _ => {}
-            }
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use trunkline::health::LinkHealth;
-
     use super::*;
 
     const LINE: Readers = Readers {
@@ -185,10 +160,9 @@ mod tests {
         shared: false,
     };
 
-    fn link(at_ms: u64, event: Kind, peer: &str, code: &str) -> Record {
+    fn link(at_ms: u64, event: Kind, peer: &str) -> Record {
         Record {
             peer: peer.into(),
-            code: code.into(),
             ..Record::new(at_ms, event)
         }
     }
@@ -235,35 +209,10 @@ mod tests {
     #[test]
     fn last_loss_of_each_peer_may_be_from_an_earlier_run() {
         let mut store = Store::default();
-        store.push(link(70, Kind::LinkDown, "b@h", ""), Readers::SHARED);
-        let earlier = ["b@h", "c@h"].map(|peer| link(10, Kind::LinkDown, peer, ""));
+        store.push(link(70, Kind::LinkDown, "b@h"), Readers::SHARED);
+        let earlier = ["b@h", "c@h"].map(|peer| link(10, Kind::LinkDown, peer));
         store.prepend(earlier.to_vec());
         let losses = store.last_losses(100);
         assert_eq!((losses["b@h"].ago_ms, losses["c@h"].ago_ms), (30, 90));
-    }
-
-    #[test]
-    fn link_has_an_age_only_when_it_is_sure() {
-        let mut store = Store::default();
-        store.prepend(vec![
-            link(10, Kind::LinkUp, "same@h", "1"),
-            link(10, Kind::LinkUp, "replaced@h", "2"),
-            link(10, Kind::LinkUp, "unnamed@h", ""),
-            link(10, Kind::LinkUp, "lost@h", "4"),
-            link(20, Kind::LinkDown, "lost@h", ""),
-            Record::new(30, Kind::Attached),
-            link(30, Kind::LinkFound, "same@h", "1"),
-            link(30, Kind::LinkFound, "found@h", "5"),
-            link(60, Kind::LinkUp, "watched@h", ""),
-        ]);
-        let now = [("same@h", "1"), ("replaced@h", "3"), ("lost@h", "4")];
-        store.connections = now.map(|(peer, id)| (peer.into(), id.into())).into();
-        let peers = ["same", "replaced", "unnamed", "lost", "found", "watched"];
-        let mut links = Links::from(peers.map(|it| (format!("{it}@h"), LinkHealth::default())));
-        store.add_ages(&mut links, 100);
-        let ages = links
-            .iter()
-            .filter_map(|(peer, it)| Some((peer.as_str(), it.age_ms?)));
-        assert_eq!(Vec::from_iter(ages), [("same@h", 90), ("watched@h", 40)]);
     }
 }

@@ -30,6 +30,7 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(50);
 struct Data<'a> {
     incidents: &'a [Incident],
     unasked: Vec<&'a str>,
+    incomplete: Vec<&'a str>,
 }
 
 /// Asks the agents until it is dropped, and puts each change into `event`.
@@ -65,6 +66,26 @@ fn data(merged: &Merged) -> Bytes {
     let data = Data {
         incidents: &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..],
         unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
+        incomplete: Vec::from_iter(merged.incomplete().into_iter().map(NodeName::as_str)),
     };
     json_event("incidents", &data)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn node_whose_older_records_are_left_out_is_named() {
+        let mut merged = Merged::new(DAY, MAX_BYTES);
+        for (node, cut) in [("a@h", false), ("b@h", true)] {
+            let answer = serde_json::json!({
+                "version": 1, "now_ms": 0, "run": 1, "next": 1, "cut": cut, "listed": [], "records": [],
+            });
+            let reply = Reply::of_json(answer.to_string().as_bytes(), 0);
+            merged.take(&node.parse().unwrap(), reply);
+        }
+        let data = String::from_utf8(data(&merged).to_vec()).unwrap();
+        assert!(data.contains(r#""incomplete":["b@h"]"#), "{data}");
+    }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use trunkline_agent::Identity;
 use trunkline_agent::erl_flags::ErlFlags;
+use trunkline_agent::events::without_our_state_folder;
 use trunkline_agent::identity::{cookie, name};
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
@@ -93,7 +94,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         (Naming::CmdOrOff, None, _) => {}
         _ => agent.check()?,
     }
-    let child = Child::start(&program, &agent.env)?;
+    let child = Child::start(&program, &without_our_state_folder(&agent.env))?;
     open_files::raise_limit();
     tracing::info!("started {} · pid {}", program.path.display(), child.pid());
     let follower = Follower {
@@ -143,7 +144,7 @@ fn run_without_agent(
             cx.env.clone()
         }
     };
-    Child::replace_us(program, &env)
+    Child::replace_us(program, &without_our_state_folder(&env))
 }
 
 /// Everything that CMD and the agent need.

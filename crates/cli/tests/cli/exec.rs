@@ -52,6 +52,35 @@ fn cmd_gets_variables_and_cookie_by_environment_only() {
 }
 
 #[test]
+fn cmd_gets_the_state_directory_without_the_folder_of_the_agent() {
+    let host = Host::new();
+    let unit = include_str!("../../../../packaging/systemd/trunkline@.service");
+    let packaged = unit
+        .lines()
+        .find_map(|it| it.strip_prefix("StateDirectory="));
+    let packaged = packaged.unwrap().replace("%i", "shop");
+    let joined =
+        |names: &[&str]| std::env::join_paths(names.iter().map(|it| host.path(it))).unwrap();
+    let cases: [(&[&str], &[&str]); 4] = [
+        (&[&packaged, "shop"], &["shop"]),
+        (&[&packaged], &[]),
+        (&["shop", "trunkline", "data"], &["shop", "data"]),
+        (&["trunkline-shop"], &["trunkline-shop"]),
+    ];
+    for (given, left) in cases {
+        let mut command = host.exec("", &["/bin/sh", "-c", "echo \"${STATE_DIRECTORY-unset}\""]);
+        command.env("STATE_DIRECTORY", joined(given));
+        let (out, err) = texts(&command.output().unwrap());
+        let left = if left.is_empty() {
+            "unset".into()
+        } else {
+            joined(left)
+        };
+        assert_eq!(left, out.trim(), "{err}");
+    }
+}
+
+#[test]
 fn exports_file_has_no_cookie() {
     let host = Host::new();
     assert!(

@@ -70,16 +70,32 @@ impl Program {
     /// As [`run`](Self::run), but sends the program compressed, so that a short one fits into one packet. A larger request would
     /// stall a link with an MTU black hole.
     pub async fn run_packed(&self, route: Route<'_>) -> Result<Term, RpcError> {
+        route.eval(self.load_packed(route, &[]).await?).await
+    }
+
+    /// As [`load`](Self::load), with the program compressed if the first node of `route` can do that.
+    pub async fn load_packed(
+        &self,
+        route: Route<'_>,
+        variables: &[(&str, Term)],
+    ) -> Result<Vec<Term>, RpcError> {
         let packed = match self.pack(route.over(&[])).await {
             Ok(packed) => packed,
             Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => return Err(why),
-            Err(_) => return self.run(route, &[]).await,
+            Err(_) => return self.load(route, variables).await,
         };
-        let args = tree::call("erlang", "binary_to_term", [tree::variable("data")]);
+        let mut args = tree::call("erlang", "binary_to_term", [tree::variable("data")]);
+        let mut given = vec![(Term::atom("data"), packed.clone())];
+        if !variables.is_empty() {
+            // Only the tree is taken from the packed arguments.
+            let mut rest = self.load(route, variables).await?;
+            given.push((Term::atom("args"), Term::list(rest.split_off(1))));
+            let tree = tree::call("erlang", "hd", [args]);
+            args = tree::form("cons", [tree, tree::variable("args")]);
+        }
         let apply = [tree::atom("erl_eval"), tree::atom("expr"), args];
         let unpack = tree::call("erlang", "apply", apply);
-        let bindings = Term::map([(Term::atom("data"), packed.clone())]);
-        route.eval(tree::expr_args(unpack, bindings)).await
+        Ok(tree::expr_args(unpack, Term::map(given)))
     }
 
     async fn pack(&self, route: Route<'_>) -> Result<&Term, RpcError> {

@@ -101,7 +101,7 @@ window.fetch = async () => {
       const send = (event, data) => stream.enqueue(new TextEncoder().encode(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`));
       const repeat = (work, ms) => setInterval(work, ms) && work();
       send("timeline", timeline);
-      send("incidents", { incidents, unasked: has("links") ? [name(5)] : [] });
+      send("incidents", { incidents, unasked: has("links") ? [name(5)] : [], incomplete: has("links") ? [name(4)] : [] });
       repeat(() => send("mesh", mesh()), 5000);
       repeat(() => send("status", status), 2000);
     },

@@ -38,6 +38,8 @@ fn folder_is_that_of_systemd_else_that_of_xdg() {
     let systemd = |folders| folder(&[("STATE_DIRECTORY", folders), xdg, home]);
     assert_eq!(systemd("/v/app:/v/trunkline"), Path::new("/v/trunkline"));
     assert_eq!(systemd("/v/app:/v/data"), Path::new("/v/app"));
+    let unit = systemd("/v/trunkline-shop:/v/trunkline@shop");
+    assert_eq!(unit, Path::new("/v/trunkline@shop"));
     assert_eq!(systemd(""), Path::new("/x/trunkline"));
     assert_eq!(folder(&[home]), Path::new("/home/a/.local/state/trunkline"));
     assert_eq!(of(&[]), None);
@@ -60,6 +62,21 @@ fn records_survive_restarts_in_a_private_file() {
     assert_eq!(run(&path, [3]), [1, 2, 3]);
     assert!(fs::read_to_string(&path).unwrap().starts_with(HEADER));
     assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn no_folder_is_made_in_the_home_of_another_user() {
+    let home = tempdir().unwrap();
+    // Only root can give the folder away, and only root has to.
+    std::os::unix::fs::chown(home.path(), Some(4321), None).ok();
+    let owner = fs::metadata(home.path()).unwrap().uid();
+    let folder = home.path().join(".local/state/trunkline");
+    let refusal = make_folder(&folder, 0).unwrap_err().to_string();
+    assert!(refusal.ends_with("belongs to another user"), "{refusal}");
+    assert!(!home.path().join(".local").exists());
+    make_folder(home.path(), 0).unwrap();
+    make_folder(&folder, owner).unwrap();
+    assert!(folder.is_dir());
 }
 
 #[test]

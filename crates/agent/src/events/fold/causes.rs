@@ -235,6 +235,12 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     } else if is_unlisted {
         let text = format!("{node}, which no source lists, disconnected from {peers}");
         ("guest_left", text)
+    } else if losses.len() == 1 {
+        let why = "crashed, was stopped or disconnected, or a firewall or proxy reset the link";
+        (
+            "closed",
+            format!("{peers} lost its link to {node}: {node} {why}"),
+        )
     } else {
         let why = "it crashed, was stopped or disconnected";
         let text = format!("{node} closed its connections to {peers}: {why}");

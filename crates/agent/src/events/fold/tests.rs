@@ -248,6 +248,16 @@ fn link_that_both_ends_saw_closed_is_the_cause_of_the_cuts() {
 }
 
 #[test]
+fn one_closed_link_without_the_other_end_may_be_a_reset() {
+    check(
+        "0 a closed b",
+        &[
+            "! a lost its link to b: b crashed, was stopped or disconnected, or a firewall or proxy reset the link; not back",
+        ],
+    );
+}
+
+#[test]
 fn recorded_kill_is_told_as_far_as_the_records_go() {
     let unsure = "! b closed its connections to a, c and d: it crashed, was stopped or disconnected; not back";
     check(KILL, &[unsure]);
@@ -341,7 +351,7 @@ fn crash_during_a_deploy_is_not_hidden() {
     let records = "0 c closed a planned; 9000 c link_up a; 30000 c closed b planned; 30500 c closed d; 39000 c link_up b";
     let texts = texts(&parse(records));
     assert!(
-        texts.len() == 2 && texts[1].starts_with("! d closed"),
+        texts.len() == 2 && texts[1].starts_with("! c lost its link to d"),
         "{texts:?}"
     );
 }

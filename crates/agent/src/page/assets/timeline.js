@@ -36,7 +36,7 @@ export function drawTimeline(ownEntries, folded, limit) {
     Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => it.kind === kind), start, span)),
     html("div", { class: "axis" }, ticks.map((tick) => html("span", {}, tick))));
   show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, "No events in this time."));
-  show("unasked", isFolded && unasked(folded.unasked));
+  show("unasked", isFolded && gaps(folded));
 
   const earlier = span < DAY_HOURS * HOUR_MS ? found.length - shown.length : 0;
   const isCut = shown.length > limit;
@@ -44,9 +44,12 @@ export function drawTimeline(ownEntries, folded, limit) {
   show("older", isCut ? "Show older events" : `Show the last day (${number(earlier)} more)`);
 }
 
-function unasked(nodes) {
-  const more = nodes.length > MAX_NAMED ? ` and ${nodes.length - MAX_NAMED} more` : "";
-  return nodes.length > 0 && `Events may be missing: no agent answered for ${nodes.slice(0, MAX_NAMED).join(", ")}${more}.`;
+function gaps({ unasked, incomplete }) {
+  const named = (nodes) => nodes.slice(0, MAX_NAMED).join(", ") + (nodes.length > MAX_NAMED ? ` and ${nodes.length - MAX_NAMED} more` : "");
+  return [
+    unasked.length > 0 && `Events may be missing: no agent answered for ${named(unasked)}.`,
+    incomplete.length > 0 && `Older events of ${named(incomplete)} are left out, so an older incident may name a wrong cause. trunkline events reads more.`,
+  ].filter(Boolean).join(" ");
 }
 
 function lane(kind, entries, start, span) {

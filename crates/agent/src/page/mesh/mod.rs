@@ -1,7 +1,6 @@
 //! Reads all members that this node reaches, breadth first, and around links that are full.
 
 mod mailbox;
-mod misses;
 mod row;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +15,8 @@ use trunkline::health::{LinkState, Reading};
 use trunkline_proto::NodeName;
 
 use self::mailbox::{Mailbox, Scans};
-use self::misses::Misses;
 use self::row::{LINKS_PER_ROUND, Row};
+use crate::misses::Misses;
 use crate::status::millis;
 
 /// Further nodes are ignored. Members that are more links away are named, but not read.
@@ -64,7 +63,7 @@ struct Known {
     /// The member answered, but its links weren't read yet.
     waits_for_row: bool,
     scans: Scans,
-    misses: Misses,
+    misses: Misses<10>,
 }
 
 impl Known {

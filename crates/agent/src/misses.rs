@@ -7,44 +7,44 @@ use trunkline_proto::NodeName;
 
 /// How long a relay is avoided after the member didn't answer it.
 const DETOUR: Duration = Duration::from_secs(60);
-/// A member that didn't answer on two ways is asked only this often.
-const PAUSE: Duration = Duration::from_secs(10);
 
+/// A member that didn't answer on two ways, or on the only one, is asked only every `PAUSE_S` seconds.
 #[derive(Debug, Default)]
-pub(super) struct Misses {
+pub(crate) struct Misses<const PAUSE_S: u64> {
     /// The last node before the member on each way, and when the request failed.
     relays: Vec<(NodeName, Instant)>,
     in_a_row: u32,
     last: Option<Instant>,
 }
 
-impl Misses {
-    pub(super) fn missed(&mut self, relay: &NodeName, now: Instant) {
+impl<const PAUSE_S: u64> Misses<PAUSE_S> {
+    pub(crate) fn missed(&mut self, relay: &NodeName, now: Instant) {
         self.relays.retain(|(_, at)| now - *at < DETOUR);
         self.relays.push((relay.clone(), now));
         self.in_a_row = self.in_a_row.saturating_add(1);
         self.last = Some(now);
     }
 
-    pub(super) const fn answered(&mut self) {
+    pub(crate) const fn answered(&mut self) {
         self.in_a_row = 0;
     }
 
     /// No relay was allowed in this round. After the pause all of them are allowed again.
-    pub(super) fn found_no_way(&mut self, now: Instant) {
+    pub(crate) fn found_no_way(&mut self, now: Instant) {
         if !self.is_recent(now) {
             self.relays.clear();
         }
     }
 
-    pub(super) fn allows(&self, relay: &NodeName, now: Instant) -> bool {
+    pub(crate) fn allows(&self, relay: &NodeName, now: Instant) -> bool {
         let failed = |(name, at): &(NodeName, Instant)| name == relay && now - *at < DETOUR;
         let is_paused = self.in_a_row >= 2 && self.is_recent(now);
         !is_paused && !self.relays.iter().any(failed)
     }
 
     fn is_recent(&self, now: Instant) -> bool {
-        self.last.is_some_and(|last| now - last < PAUSE)
+        self.last
+            .is_some_and(|last| now - last < Duration::from_secs(PAUSE_S))
     }
 }
 
@@ -57,7 +57,7 @@ mod tests {
         let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
         let [a, b, c] = &["a@h", "b@h", "c@h"].map(|name| name.parse::<NodeName>().unwrap());
-        let mut misses = Misses::default();
+        let mut misses = Misses::<10>::default();
         misses.missed(a, start);
         assert!(!misses.allows(a, after(59)) && misses.allows(a, after(60)));
         assert!(misses.allows(b, start));

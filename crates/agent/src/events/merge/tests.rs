@@ -1,0 +1,158 @@
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::*;
+use crate::events::Store;
+use crate::events::exchange::Answer;
+use crate::events::record::Kind;
+use crate::events::store::Readers;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+fn name(alive: &str) -> NodeName {
+    format!("{alive}@h").parse().unwrap()
+}
+
+fn store(times: impl IntoIterator<Item = u64>) -> Store {
+    let mut store = Store::default();
+    for at_ms in times {
+        store.push(Record::new(at_ms, Kind::AgentStarted), Readers::SHARED);
+    }
+    store
+}
+
+/// Asks an agent whose clock shows `theirs` while ours goes from `ours` to 4 ms later.
+fn ask(merged: &mut Merged, node: &str, store: &Store, [ours, theirs]: [u64; 2]) {
+    let request = Request::parse(&merged.query(&name(node)));
+    let reply = Reply {
+        links: None,
+        answer: Ok(Answer::of(store, request, theirs)),
+        between: [ours, ours + 4],
+    };
+    merged.take(&name(node), reply);
+}
+
+fn times(merged: &Merged) -> Vec<u64> {
+    merged.events().iter().map(|it| it.at_ms).collect()
+}
+
+#[test]
+fn clocks_that_differ_are_corrected_and_those_that_agree_are_not() {
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let ours = 100_000_000;
+    for (node, theirs, ago) in [
+        ("a", ours + 2, 3002),
+        ("b", 2 * ours, 2000),
+        ("c", ours / 2, 1000),
+    ] {
+        let store = store([theirs - 2 * millis(HOUR), theirs - ago]);
+        ask(&mut merged, node, &store, [ours, theirs]);
+    }
+    assert_eq!(times(&merged), [ours - 3000, ours - 1996, ours - 1000]);
+}
+
+#[test]
+fn each_record_is_taken_once_also_when_the_agent_restarts() {
+    let (mut merged, mut first) = (Merged::new(HOUR, 1 << 20), store([1, 2]));
+    ask(&mut merged, "a", &first, [9, 9]);
+    first.push(Record::new(3, Kind::AgentStopped), Readers::SHARED);
+    ask(&mut merged, "a", &first, [9, 9]);
+    assert_eq!(times(&merged), [1, 2, 3]);
+    let mut second = store([4]);
+    second.run = first.run + 5;
+    ask(&mut merged, "a", &second, [9, 9]);
+    assert_eq!(times(&merged), [1, 2, 3, 4]);
+    second.prepend(first.shared(0).cloned().collect());
+    ask(&mut merged, "a", &second, [9, 9]);
+    assert_eq!(times(&merged), [1, 2, 3, 4]);
+}
+
+#[test]
+fn answer_is_bounded_and_the_node_is_named_as_incomplete() {
+    let mut merged = Merged::new(HOUR, 1600);
+    ask(&mut merged, "a", &store(0..100), [100, 100]);
+    assert_eq!(times(&merged), Vec::from_iter(90..100));
+    assert_eq!(merged.incomplete(), [&name("a")]);
+    assert_eq!(Request::parse("bytes=99999999999&x").bytes, MAX_BYTES);
+}
+
+#[test]
+fn answer_of_another_version_or_garbage_is_not_used() {
+    let json = serde_json::to_vec(&Answer::default()).unwrap();
+    for json in [&json[..], b"{", b""] {
+        assert_eq!(
+            Reply::of_json(json, 0).answer.err(),
+            Some(Unasked::OtherVersion)
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_gave_nothing_are_named_and_a_silent_one_is_rarely_asked() {
+    let (mut merged, requests) = (Merged::new(HOUR, 1 << 20), AtomicUsize::new(0));
+    let ask = |hops: Vec<NodeName>, _| {
+        std::future::ready(match hops.last().map(NodeName::alive) {
+            None => Reply {
+                links: Some(["bare", "frozen"].map(name).into()),
+                answer: Ok(Answer {
+                    listed: vec!["apart@h".to_owned(), "bare@h".to_owned()],
+                    ..Answer::default()
+                }),
+                between: [0; 2],
+            },
+            Some("bare") => Unasked::NoAgent.into(),
+            Some(_) => {
+                requests.fetch_add(1, Ordering::Relaxed);
+                Unasked::Silent.into()
+            }
+        })
+    };
+    for _ in 0..40 {
+        merged.begin_round();
+        merged.gather(&name("a"), ask).await;
+        let unasked = Vec::from_iter(merged.unasked().into_values());
+        assert_eq!(unasked, [Unasked::Apart, Unasked::NoAgent, Unasked::Silent]);
+        tokio::time::advance(Duration::from_secs(1)).await;
+    }
+    assert_eq!(requests.into_inner(), 2);
+}
+
+/// The routes of the requests in each of 20 rounds, in a full mesh of four nodes, and the nodes that gave nothing.
+async fn rounds(is_silent: impl Fn(&str) -> bool) -> Vec<(String, usize)> {
+    let (mut merged, mut rounds) = (Merged::new(HOUR, 1 << 20), Vec::new());
+    for _ in 0..20 {
+        let routes = Mutex::new(Vec::new());
+        let ask = |hops: Vec<NodeName>, _| {
+            let route =
+                String::from_iter(["a"].into_iter().chain(hops.iter().map(NodeName::alive)));
+            routes.lock().unwrap().push(route.clone());
+            std::future::ready(match is_silent(&route) {
+                true => Unasked::Silent.into(),
+                false => Reply {
+                    links: Some(["a", "b", "c", "d"].map(name).into()),
+                    answer: Ok(Answer::default()),
+                    between: [0; 2],
+                },
+            })
+        };
+        merged.begin_round();
+        merged.gather(&name("a"), ask).await;
+        rounds.push((routes.lock().unwrap().join(" "), merged.unasked().len()));
+        tokio::time::advance(Duration::from_secs(1)).await;
+    }
+    rounds.dedup();
+    rounds
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_behind_a_bad_link_is_asked_through_another_in_the_same_round() {
+    let expected = [("a ab ac ad acb".into(), 0), ("a ac ad acb".into(), 0)];
+    assert_eq!(rounds(|route| route == "ab").await, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn frozen_node_is_asked_on_two_ways_and_then_left_alone() {
+    let expected = [("a ab ac ad acb".into(), 1), ("a ac ad".into(), 1)];
+    assert_eq!(rounds(|route| route.ends_with('b')).await, expected);
+    let first = [("a".into(), 1), (String::new(), 1)];
+    assert_eq!(rounds(|_| true).await, first);
+}
