@@ -174,6 +174,7 @@ impl View for LiveStatus {
             links,
             draining: (self.cluster.draining().iter().map(ToString::to_string)).collect(),
             last_losses,
+            cookies: None,
         })
     }
 

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 use trunkline::Joins;
 use trunkline_discovery::Env;
-use trunkline_discovery::config::{self as options, BuildCx, Field, read};
+use trunkline_discovery::config::{self as options, BuildCx, Field, Secret, read};
 use trunkline_discovery::strategies::{self, Strategy, Topology};
 use trunkline_reconcile::Config;
 
@@ -164,6 +164,12 @@ impl AgentConfig {
         let root = self.document.as_ref().map(|document| &document.root);
         let written = root.and_then(|root| root.get("topologies")?.as_table());
         written.is_some_and(|topologies| !topologies.is_empty())
+    }
+
+    /// The second place in `[node] cookie = [new, old]`. No part of the promise of compatibility.
+    #[doc(hidden)]
+    pub fn old_cookie(&self) -> Option<Secret> {
+        node::old_cookie(&self.document.as_ref()?.root)
     }
 
     /// Adds the topology of the environment when there is none.
@@ -321,6 +327,13 @@ struct Sections {
 
 /// The largest configuration, in bytes. A wrong path must not fill the memory.
 pub const MAX_FILE: u64 = 1 << 20;
+
+/// The second place in `[node] cookie = [new, old]` of `file`, for commands that read only [`NodeOptions`]. Reading those
+/// reports the file's mistakes. No part of the promise of compatibility.
+#[doc(hidden)]
+pub fn old_cookie(file: &Path) -> Option<Secret> {
+    node::old_cookie(&open(file).ok()?.root)
+}
 
 fn open(file: &Path) -> Result<Document, ConfigError> {
     Document::parse(file, &text_of(file)?)

@@ -4,13 +4,15 @@ use std::num::NonZeroU16;
 use std::path::Path;
 
 use serde::{Deserialize, Deserializer, de};
-use toml::Table;
+use toml::{Table, Value};
 use trunkline_discovery::Env;
 use trunkline_discovery::config::{ConfigError, Field, Secret, read};
 use trunkline_proto::NodeName;
 
 use super::{TlsOptions, references};
 use crate::name::bad_address;
+
+const COOKIE_FORMS: &str = "{ env = \"NAME\" } or { file = \"/path\" }, or two of them: [new, old]";
 
 /// The keys of `[node]`.
 pub const FIELDS: &[Field] = &[
@@ -23,8 +25,8 @@ pub const FIELDS: &[Field] = &[
     Field::new("mode", "\"attach\" or \"member\"", "run beside a BEAM node, or be a visible node").default("\"attach\""),
     Field::new(
         "cookie",
-        "{ env = \"NAME\" } or { file = \"/path\" }",
-        "where the cookie is; by default as documented in \"Cookies\"",
+        COOKIE_FORMS,
+        "where the cookie is, or the new and the old one while a deploy changes it; by default as documented in \"Cookies\"",
     )
     .secret()
     .example("{ env = \"RELEASE_COOKIE\" }"),
@@ -49,7 +51,7 @@ pub struct NodeOptions {
     pub name: Option<NodeName>,
     /// Whether the agent is that node itself.
     pub mode: Mode,
-    /// Where its cookie is. `None`: in the usual places of OTP and releases.
+    /// Where its cookie is; of two, the new one. `None`: in the usual places of OTP and releases.
     pub cookie: Option<Secret>,
     /// The TLS files for connections to it. `None`: those in the node's flags, else plain TCP.
     pub tls: Option<TlsOptions>,
@@ -84,7 +86,7 @@ impl NodeOptions {
         document.root.retain(|section, _| section == "node");
         let locate = |error| super::locate(Some(&document), error);
         let available = references::available(&document.root, env);
-        let Some(toml::Value::Table(table)) = available.get("node") else {
+        let Some(Value::Table(table)) = available.get("node") else {
             return Ok(Default::default());
         };
         let options = references::read("node", table, env, Self::read).map_err(locate)?;
@@ -94,13 +96,12 @@ impl NodeOptions {
 
     pub(super) fn read(table: &Table) -> Result<Self, ConfigError> {
         let raw: Raw = read("node", table, FIELDS)?;
-        if let Some(Secret::Text(_)) = raw.cookie {
-            return Err(ConfigError::bad_value(
-                "node",
-                "cookie",
-                "(hidden)",
-                "{ env = \"NAME\" } or { file = \"/path\" }",
-            ));
+        let cookies = raw.cookie.as_ref().map(cookies).transpose()?;
+        let (cookie, old_cookie) = cookies.unzip();
+        if old_cookie.flatten().is_some() && raw.mode == Mode::Member {
+            let what = "mode = \"member\" takes only one cookie";
+            let cure = "name one, and restart the member with the new cookie after all other nodes";
+            return Err(ConfigError::new("node", Some("cookie"), what, cure));
         }
         let name = raw.name.map(|Name(name)| name);
         if let Some(why) = name.as_ref().and_then(bad_address) {
@@ -110,19 +111,55 @@ impl NodeOptions {
         Ok(Self {
             name,
             mode: raw.mode,
-            cookie: raw.cookie,
+            cookie,
             tls: raw.tls.as_ref().map(TlsOptions::read).transpose()?,
             port: raw.port.map(NonZeroU16::get),
         })
     }
 }
 
-#[derive(Debug, Default, Deserialize)]
+/// The place of the cookie, and that of the old one.
+fn cookies(written: &Value) -> Result<(Secret, Option<Secret>), ConfigError> {
+    let place = |written: &Value| match written.clone().try_into::<Secret>() {
+        Ok(Secret::Text(_)) | Err(_) => Err(ConfigError::bad_value(
+            "node",
+            "cookie",
+            "(hidden)",
+            COOKIE_FORMS,
+        )),
+        Ok(place) => Ok(place),
+    };
+    let wrong = |what: &str, cure: &str| Err(ConfigError::new("node", Some("cookie"), what, cure));
+    match written.as_array().map(Vec::as_slice) {
+        None => Ok((place(written)?, None)),
+        Some([only]) => Ok((place(only)?, None)),
+        Some([new, old]) => match (place(new)?, place(old)?) {
+            // `exec` and `env` overwrite that variable with the new cookie.
+            (_, Secret::Env(name)) if name == "RELEASE_COOKIE" => wrong(
+                "the old cookie can't be in RELEASE_COOKIE, because a release starts with that one",
+                "put the new cookie there, and write [{ env = \"RELEASE_COOKIE\" }, { env = \"OLD_COOKIE\" }]",
+            ),
+            (new, old) => Ok((new, Some(old))),
+        },
+        Some(all) => wrong(
+            &format!("cookie is a list of {}", all.len()),
+            "name one cookie, or two: [new, old]",
+        ),
+    }
+}
+
+/// The place of the old cookie in a file whose `[node]` has no mistake.
+pub(super) fn old_cookie(root: &Table) -> Option<Secret> {
+    cookies(root.get("node")?.get("cookie")?).ok()?.1
+}
+
+/// No `Debug`, because `cookie` may be the cookie itself, written in the wrong place.
+#[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Raw {
     name: Option<Name>,
     mode: Mode,
-    cookie: Option<Secret>,
+    cookie: Option<Value>,
     port: Option<NonZeroU16>,
     tls: Option<Table>,
 }

@@ -134,9 +134,9 @@ fn bad_values_name_what_is_allowed() {
     10.0.0.300 is not a valid IP address · trunkline.toml:2 [node] · correct the address
     name = 5 is not allowed · trunkline.toml:2 [node] · expected a node name, "name@host"
     mode = "both" is not allowed · trunkline.toml:2 [node] · expected "attach" or "member"
-    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }
-    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }
-    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }
+    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }, or two of them: [new, old]
+    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }, or two of them: [new, old]
+    cookie = (hidden) is not allowed · trunkline.toml:2 [node] · expected { env = "NAME" } or { file = "/path" }, or two of them: [new, old]
     optfile can't be combined with the other keys · trunkline.toml:2 [node.tls] · keep only optfile, or leave it out
     keyfile needs certfile · trunkline.toml:3 [node.tls] · name the certificate too
     [node.tls] has neither optfile nor cacertfile · trunkline.toml:1 [node.tls] · name the node's own -ssl_dist_optfile, or the CA

@@ -24,7 +24,7 @@ use trunkline_proto::NodeName;
 pub(crate) use self::alarms::{Alarms, CODES, NODE_SILENT};
 pub(crate) use self::readings::LatestLinks;
 pub(crate) use self::silence::Silence;
-pub use self::status::{ActiveAlarm, CertificateEnds, Health, Loss};
+pub use self::status::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
 use crate::live_status::LiveStatus;
 use crate::own_node::OwnNode;
 

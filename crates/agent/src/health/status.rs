@@ -22,6 +22,25 @@ pub struct Health {
     pub last_losses: BTreeMap<String, Loss>,
     /// When the certificates end. Null without TLS.
     pub certificates: Option<CertificateEnds>,
+    /// Which node has which cookie. Null unless the agent has two different cookies.
+    pub cookies: Option<CookieChange>,
+}
+
+/// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The own node is among them. A
+/// command makes the fingerprints, from [`LocalAgent::cookies`](crate::socket::LocalAgent::cookies).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CookieChange {
+    /// The nodes that have the new cookie.
+    pub new: BTreeSet<String>,
+    /// The nodes that have the old cookie.
+    pub old: BTreeSet<String>,
+    /// Listed peers that aren't connected, and members that don't tell or have a third cookie.
+    pub unknown: BTreeSet<String>,
+    /// The variable or file of the old cookie.
+    pub old_source: String,
+    /// Whether all nodes have the new cookie: `old` and `unknown` are empty.
+    pub old_can_go: bool,
 }
 
 /// The earliest ends in the chains of certificates, in seconds since 1970. Null is unknown.

@@ -193,6 +193,18 @@ fn configured(secret: &Secret, env: &Env) -> Found {
     }
 }
 
+/// The old cookie of `[node] cookie = [new, old]`, from its place `secret`. There is none if the variable is unset or empty, or
+/// the file doesn't exist. So the configuration can stay as it is between two changes.
+pub fn old(secret: Option<&Secret>, env: &Env) -> Found {
+    match secret {
+        Some(Secret::File(path)) => {
+            platform::file_cookie(path, CookieSource::ConfigFile(path.clone())).map_err(unusable)
+        }
+        Some(secret @ Secret::Env(name)) if env.get(name).is_some() => configured(secret, env),
+        _ => Ok(None),
+    }
+}
+
 /// A cookie that is not from a file.
 const fn at(secret_cookie: Cookie, source: CookieSource) -> FoundCookie {
     FoundCookie {

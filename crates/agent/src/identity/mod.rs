@@ -13,7 +13,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use trunkline_discovery::config::BuildCx;
+use trunkline_discovery::config::{BuildCx, Secret};
 use trunkline_discovery::platform::{Env, FoundCookie, NameOptions, Named, PlatformError};
 use trunkline_discovery::strategies::{self, Names};
 use trunkline_node::epmd;
@@ -214,4 +214,22 @@ pub fn cookie(
 ) -> Result<Option<FoundCookie>, ConfigError> {
     let found = cookie::find(cookie::Asker::Run, env, flag, node.cookie.as_ref());
     found.now_or_never().expect("this order has no agent")
+}
+
+/// The cookies in the order in which to try them: that of [`cookie()`], then the old one from its place `old`
+/// ([`AgentConfig::old_cookie`]), if it is another. The file `flag` replaces both. No part of the promise of compatibility.
+///
+/// # Errors
+/// As [`cookie()`].
+#[doc(hidden)]
+pub fn cookies(
+    env: &Env,
+    flag: Option<&Path>,
+    node: &NodeOptions,
+    old: Option<&Secret>,
+) -> Result<Vec<FoundCookie>, ConfigError> {
+    let mut all = Vec::from_iter(cookie(env, flag, node)?);
+    all.extend(cookie::old(old.filter(|_| flag.is_none()), env)?);
+    all.dedup_by(|one, other| one.secret_cookie == other.secret_cookie);
+    Ok(all)
 }

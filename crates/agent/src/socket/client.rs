@@ -246,6 +246,24 @@ impl LocalAgent {
         Cookie::new(body.to_vec()).map_err(io::Error::other)
     }
 
+    /// Its cookies: the new and the old one while it has two, else that of [`cookie`](Self::cookie). Its node may have
+    /// either. No part of the promise of compatibility.
+    ///
+    /// # Errors
+    /// When the agent no longer answers.
+    #[doc(hidden)]
+    pub async fn cookies(&self) -> io::Result<Vec<Cookie>> {
+        let (200, body) = ask(&self.socket, "GET", "/api/v1/cookies", TIMEOUT).await? else {
+            // An older agent has only one.
+            return Ok(vec![self.cookie().await?]);
+        };
+        // The parser's error could quote the body.
+        let all: Vec<Vec<u8>> =
+            serde_json::from_slice(&body).map_err(|_| io::ErrorKind::InvalidData)?;
+        let cookie = |bytes| Cookie::new(bytes).map_err(io::Error::other);
+        all.into_iter().map(cookie).collect()
+    }
+
     /// The TLS files with which the agent connects to its node. `None`: plain TCP.
     pub(crate) async fn tls_files(&self) -> io::Result<Option<TlsFiles>> {
         let body = get(&self.socket, "/api/v1/tls").await?;
