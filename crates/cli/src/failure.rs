@@ -52,6 +52,11 @@ impl Failure {
         }
     }
 
+    /// The same failure in another place, with the fix that fits there.
+    pub(crate) fn at(self, place: &str, cure: &str) -> Self {
+        Self::new(self.code, self.what, place, cure)
+    }
+
     /// Writes the line to stderr as a warning.
     pub(crate) fn warn(&self) {
         let prefix = prefix(Level::WARN);

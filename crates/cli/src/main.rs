@@ -6,6 +6,7 @@
 
 mod app_config;
 mod child;
+mod connect;
 mod context;
 mod cookies;
 mod demo;

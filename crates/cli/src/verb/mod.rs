@@ -2,6 +2,7 @@
 
 mod completions;
 mod config;
+mod connect;
 mod cookie;
 mod demo;
 mod discover;
@@ -61,6 +62,8 @@ pub(crate) enum Verb {
     Doctor(doctor::Args),
     /// Open an interactive shell on a node: IEx where it has Elixir, else Erlang's
     Remote(remote::Args),
+    /// Start a local iex, erl or mix that reaches every member, also through one tunnel
+    Connect(connect::Args),
     /// Watch the cluster live: members, links, memory, the fullest mailboxes
     Top(top::Args),
     /// Run the agent in the foreground: discover, connect, keep connected
@@ -114,7 +117,12 @@ impl Verb {
     pub(crate) const fn is_beside_application(&self) -> bool {
         matches!(
             self,
-            Self::Exec(_) | Self::Run(_) | Self::ElixirPort(_) | Self::Env(_) | Self::Epmd(_)
+            Self::Exec(_)
+                | Self::Run(_)
+                | Self::ElixirPort(_)
+                | Self::Env(_)
+                | Self::Epmd(_)
+                | Self::Connect(_)
         )
     }
 
@@ -129,6 +137,7 @@ impl Verb {
             | Self::Rpc(_)
             | Self::Doctor(_)
             | Self::Remote(_)
+            | Self::Connect(_)
             | Self::Top(_) => true,
             Self::Wait(_) | Self::Leave(_) | Self::Drain(_) | Self::Join(_) => true,
             Self::Config(args) => args.is_lenient(),
@@ -158,6 +167,7 @@ impl Verb {
             Self::Rpc(args) => rpc::run(&args, cx),
             Self::Doctor(args) => doctor::run(&args, cx),
             Self::Remote(args) => remote::run(&args, cx),
+            Self::Connect(args) => connect::run(&args, cx),
             Self::Top(args) => top::run(&args, cx),
             Self::Run(args) => run::run(args, cx),
             Self::Status(args) => status::run(&args, cx),

@@ -1,0 +1,170 @@
+//! One loopback port for each member. The port decides where a connection leads, so a client can't name a target.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
+use trunkline_proto::NodeName;
+
+use super::notices::Unreached;
+use super::relay::Relay;
+use super::tunnel::Tunnel;
+use crate::failure::Failure;
+
+/// The most connections to one member, which bounds the relays that other local users can start.
+const MAX_CONNECTIONS: usize = 4;
+
+/// OTP's `net_setuptime`.
+const SETUP: Duration = Duration::from_secs(7);
+
+/// The length, the tag and the flags of the handshake's first message.
+const HEAD: usize = 11;
+
+/// The port of each member.
+pub(crate) type Numbers = BTreeMap<NodeName, u16>;
+
+/// The open ports. Closing one ends its connections.
+pub(crate) struct Ports {
+    loopback: IpAddr,
+    unreached: Unreached,
+    open: BTreeMap<NodeName, (u16, AbortOnDropHandle<()>)>,
+    connections: TaskTracker,
+}
+
+/// Where a port leads.
+#[derive(Clone)]
+struct Way {
+    tunnel: Arc<Tunnel>,
+    member: NodeName,
+    unreached: Unreached,
+}
+
+impl Ports {
+    pub(crate) fn new(loopback: IpAddr, unreached: Unreached) -> Self {
+        Self {
+            loopback,
+            unreached,
+            open: BTreeMap::new(),
+            connections: TaskTracker::new(),
+        }
+    }
+
+    /// Opens the ports of new members, and closes those of all other nodes.
+    pub(crate) async fn follow(
+        &mut self,
+        tunnel: &Arc<Tunnel>,
+        members: &BTreeSet<NodeName>,
+    ) -> Result<(), Failure> {
+        self.open.retain(|node, _| members.contains(node));
+        for member in members {
+            if !self.open.contains_key(member) {
+                let opened = self.listen(tunnel, member).await;
+                let opened = opened.map_err(|error| self.not_listening(&error))?;
+                self.open.insert(member.clone(), opened);
+            }
+        }
+        Ok(())
+    }
+
+    async fn listen(
+        &self,
+        tunnel: &Arc<Tunnel>,
+        member: &NodeName,
+    ) -> io::Result<(u16, AbortOnDropHandle<()>)> {
+        let listener = TcpListener::bind((self.loopback, 0)).await?;
+        let port = listener.local_addr()?.port();
+        let way = Way {
+            tunnel: Arc::clone(tunnel),
+            member: member.clone(),
+            unreached: self.unreached.clone(),
+        };
+        let task = tokio::spawn(accept(listener, way, self.connections.clone()));
+        Ok((port, AbortOnDropHandle::new(task)))
+    }
+
+    fn not_listening(&self, error: &io::Error) -> Failure {
+        Failure::operation(
+            format!("cannot listen: {error}"),
+            self.loopback.to_string(),
+            "check that the loopback interface has this address, and the limit on open files (ulimit -n)",
+        )
+    }
+
+    pub(crate) fn numbers(&self) -> Numbers {
+        let open = self.open.iter();
+        open.map(|(node, (port, _))| (node.clone(), *port))
+            .collect()
+    }
+
+    pub(crate) fn close(&mut self) {
+        self.open.clear();
+    }
+
+    /// Waits until all connections have ended.
+    pub(crate) async fn drained(&self) {
+        self.connections.close();
+        self.connections.wait().await;
+    }
+}
+
+async fn accept(listener: TcpListener, way: Way, tracker: TaskTracker) {
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            Some(_) = connections.join_next() => {}
+            accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => match accepted {
+                Ok((stream, _)) => drop(connections.spawn(tracker.track_future(serve(stream, way.clone())))),
+                // Out of files, for example.
+                Err(_) => sleep(Duration::from_millis(100)).await,
+            },
+        }
+    }
+}
+
+async fn serve(mut stream: TcpStream, way: Way) {
+    let mut head = [0; HEAD];
+    let Ok(Ok(_)) = timeout(SETUP, stream.read_exact(&mut head)).await else {
+        return;
+    };
+    if !is_hidden(&head) {
+        let why = Failure::operation(
+            "refused a local connection that is not from a hidden node",
+            way.member.as_str(),
+            "let trunkline connect start the distribution: a visible node can split the cluster",
+        );
+        return way.unreached.report(&way.member, &why);
+    }
+    stream.set_nodelay(true).ok();
+    match Relay::open(&way.tunnel, &way.member).await {
+        Ok(relay) => {
+            way.unreached.remove(&way.member);
+            relay.carry(&head, stream).await;
+        }
+        Err(why) => way.unreached.report(&way.member, &why),
+    }
+}
+
+/// Whether this begins `send_name` of `erl_dist_protocol`, without `DFLAG_PUBLISHED`.
+const fn is_hidden(head: &[u8; HEAD]) -> bool {
+    head[2] == b'N' && head[HEAD - 1] & 1 == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_handshake_of_a_hidden_node_passes() {
+        assert!(is_hidden(b"\0\x20N\0\0\0\x0d\x07\xdf\x7f\xbc"));
+        assert!(!is_hidden(b"\0\x20N\0\0\0\x0d\x07\xdf\x7f\xbd"));
+        assert!(!is_hidden(b"\0\x20n\0\x05\x07\xdf\x7f\xbdab"));
+        assert!(!is_hidden(b"GET / HTTP/"));
+    }
+}

@@ -1,0 +1,98 @@
+//! Keeps a port open for each member, and dials the entry node again when its link is lost.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use trunkline_node::RpcError;
+
+use super::notices::say;
+use super::ports::{Numbers, Ports};
+use super::tunnel::{STEP, Tunnel};
+use crate::failure::Failure;
+use crate::peer::Peer;
+
+/// The pause after a node has refused the command. It logs each refusal.
+const AFTER_REFUSAL: Duration = Duration::from_secs(60);
+
+/// How long the last bytes of the local node may take, and then the end of the link.
+const CLOSE: Duration = Duration::from_secs(2);
+
+pub(crate) struct Session<'a> {
+    pub(crate) peer: &'a Peer,
+    pub(crate) tunnel: Arc<Tunnel>,
+    pub(crate) ports: Ports,
+    /// What the local node is told.
+    pub(crate) numbers: watch::Sender<Numbers>,
+}
+
+impl Session<'_> {
+    /// Runs until it is cancelled.
+    pub(crate) async fn keep(&mut self) {
+        loop {
+            let what = match self.follow().await {
+                RpcError::Timeout => "the connection is silent, so all nodes are down; retrying",
+                _ => "the connection was lost, so all nodes are down; retrying",
+            };
+            self.ports.close();
+            self.publish();
+            self.tunnel.me().disconnect(&self.peer.node);
+            let cure = self.peer.cure_unanswered(&RpcError::Disconnected);
+            say(Failure::operation(what, self.peer.node.as_str(), cure));
+            self.tunnel = Arc::new(self.dial().await);
+            say(format_args!("connected again · {}", self.peer.node));
+        }
+    }
+
+    /// Returns why the link is lost.
+    async fn follow(&mut self) -> RpcError {
+        let mut said = None;
+        loop {
+            let members = match self.tunnel.members().await {
+                Ok(members) => members,
+                Err(why) => return why,
+            };
+            let failure = self.ports.follow(&self.tunnel, &members).await.err();
+            if let Some(failure) = failure.as_ref().filter(|_| failure != said) {
+                say(failure);
+            }
+            said = failure;
+            self.publish();
+            sleep(STEP).await;
+        }
+    }
+
+    async fn dial(&self) -> Tunnel {
+        let mut said = Vec::new();
+        let mut pause = STEP;
+        loop {
+            sleep(pause).await;
+            let why = match Tunnel::open(self.peer).await {
+                Ok(tunnel) => return tunnel,
+                Err(why) => why.to_string(),
+            };
+            // The line begins with the reason's code.
+            let code = why.split(':').next().unwrap_or_default().to_owned();
+            let is_refusal = matches!(code.as_str(), "cookie_mismatch" | "not_allowed");
+            pause = if is_refusal { AFTER_REFUSAL } else { STEP };
+            if !said.contains(&code) {
+                say(why);
+                said.push(code);
+            }
+        }
+    }
+
+    fn publish(&self) {
+        let numbers = self.ports.numbers();
+        if *self.numbers.borrow() != numbers {
+            self.numbers.send_replace(numbers);
+        }
+    }
+
+    /// Delivers what the local node sent last, and closes the link.
+    pub(crate) async fn close(self) {
+        timeout(CLOSE, self.ports.drained()).await.ok();
+        self.tunnel.me().shutdown(CLOSE).await;
+    }
+}

@@ -1,0 +1,123 @@
+%% The port mapper module of the local node of `trunkline connect`. It runs on this machine only.
+%% It gets the cookie and a loopback port for each member from the command: control.rs has the protocol.
+%% The macros are the private FOLDER, and the FLAGS that the command has put into ERL_AFLAGS.
+-module(trunkline_connect).
+-export([start_link/0, register_node/2, register_node/3, address_please/3, port_please/2, port_please/3, names/1]).
+-export([boot/0, init/1]).
+
+%% The kernel calls this before it starts the distribution. The file server and the terminal may not run yet.
+start_link() -> proc_lib:start_link(?MODULE, init, [self()]).
+
+register_node(Name, Port) -> register_node(Name, Port, inet).
+register_node(_Name, _Port, _Family) -> {ok, -1}.
+
+address_please(Name, Host, Family) ->
+    case call({port, list_to_atom(Name ++ "@" ++ Host)}) of
+        none -> {error, nxdomain};
+        Port when Family =:= inet6 -> {ok, {0, 0, 0, 0, 0, 0, 0, 1}, Port, 6};
+        Port -> {ok, {127, 0, 0, 1}, Port, 6}
+    end.
+
+port_please(_Name, _Host) -> noport.
+port_please(_Name, _Host, _Timeout) -> noport.
+
+%% After an error here, Observer's menu would leave out hidden connections.
+names(_Host) -> {ok, []}.
+
+%% Runs before the user's code, which then finds the members connected.
+boot() ->
+    %% With another port mapper module the kernel hasn't started this one.
+    whereis(?MODULE) =:= undefined andalso greet(),
+    Dials = [monitor(process, Pid) || Pid <- call(boot)],
+    [receive {'DOWN', Dial, _, _, _} -> ok end || Dial <- Dials],
+    ok.
+
+call(Request) ->
+    Tag = monitor(process, ?MODULE),
+    ?MODULE ! {call, self(), Tag, Request},
+    receive
+        {Tag, Answer} -> demonitor(Tag, [flush]), Answer;
+        {'DOWN', Tag, _, _, Why} -> exit(Why)
+    end.
+
+init(Parent) ->
+    register(?MODULE, self()),
+    %% The BEAMs that this one starts are ordinary ones.
+    Rest = string:replace(os:getenv("ERL_AFLAGS", ""), ?FLAGS, ""),
+    os:putenv("ERL_AFLAGS", string:trim(unicode:characters_to_list(Rest))),
+    Greeted = greet(),
+    proc_lib:init_ack(Parent, {ok, self()}),
+    case Greeted of
+        {Socket, SecretCookie} ->
+            set_cookie_when_alive(SecretCookie),
+            net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
+            Ports = case gen_tcp:recv(Socket, 0) of {ok, List} -> ports(List); _ -> #{} end,
+            inet:setopts(Socket, [{active, true}]),
+            loop(Socket, Ports);
+        alone ->
+            loop(none, #{})
+    end.
+
+greet() ->
+    case gen_tcp:connect({local, ?FOLDER ++ "/control"}, 0, [local, binary, {packet, 4}, {active, false}]) of
+        {ok, Socket} ->
+            gen_tcp:send(Socket, lists:join(" ", conflicts())),
+            case gen_tcp:recv(Socket, 0) of
+                {ok, <<"cookie ", SecretCookie/binary>>} -> {Socket, SecretCookie};
+                {ok, <<"halt">>} -> halt(2);
+                _ -> alone
+            end;
+        {error, _} ->
+            alone
+    end.
+
+%% The user's flags that contradict those of the command.
+conflicts() ->
+    Values = fun(Flag) -> case init:get_argument(Flag) of {ok, All} -> All; error -> [] end end,
+    Differ = [atom_to_list(Flag) || Flag <- [epmd_module, dist_listen], length(lists:usort(Values(Flag))) > 1],
+    Differ
+        ++ ["name" || length(Values(name) ++ Values(sname)) > 1]
+        ++ ["proto_dist" || lists:usort(lists:append(Values(proto_dist))) -- ["inet_tcp", "inet6_tcp"] =/= []]
+        ++ ["no_epmd" || Values(no_epmd) =/= []]
+        ++ ["setcookie" || Values(setcookie) =/= []].
+
+set_cookie_when_alive(SecretCookie) ->
+    case is_alive() of
+        true -> erlang:set_cookie(node(), binary_to_atom(SecretCookie, latin1));
+        false -> receive after 5 -> set_cookie_when_alive(SecretCookie) end
+    end.
+
+ports(List) ->
+    Pairs = [binary:split(Line, <<" ">>) || Line <- binary:split(List, <<"\n">>, [global, trim_all])],
+    maps:from_list([{binary_to_atom(Node, utf8), binary_to_integer(Port)} || [Port, Node] <- Pairs]).
+
+%% A member is dialled once when it gets a port, and once after a lost link. It logs each attempt with a wrong cookie.
+loop(Socket, Ports) ->
+    receive
+        {call, From, Tag, {port, Node}} ->
+            From ! {Tag, maps:get(Node, Ports, none)},
+            loop(Socket, Ports);
+        {call, From, Tag, boot} ->
+            From ! {Tag, [dial(Socket, Node) || Node <- maps:keys(Ports)]},
+            loop(Socket, Ports);
+        {tcp, Socket, List} ->
+            New = ports(List),
+            [dial(Socket, Node) || {Node, _} <- maps:to_list(New) -- maps:to_list(Ports)],
+            loop(Socket, New);
+        {nodedown, Node, Info} ->
+            %% A member that has stopped is off the list by then.
+            lists:member({nodedown_reason, disconnect}, Info) orelse erlang:send_after(3000, self(), {dial, Node}),
+            loop(Socket, Ports);
+        {dial, Node} when is_map_key(Node, Ports) ->
+            dial(Socket, Node),
+            loop(Socket, Ports);
+        {tcp_closed, Socket} ->
+            %% The command was killed. Another user could now listen on its ports.
+            file:del_dir_r(?FOLDER),
+            loop(none, #{});
+        _ ->
+            loop(Socket, Ports)
+    end.
+
+dial(Socket, Node) ->
+    spawn(fun() -> net_kernel:connect_node(Node) =:= true orelse gen_tcp:send(Socket, atom_to_binary(Node, utf8)) end).

@@ -1,0 +1,120 @@
+//! The link to the entry node.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use trunkline::eval::{Program, Route, member_names, millis};
+use trunkline_etf::{Pid, Term};
+use trunkline_node::{Node, Process, RpcError};
+use trunkline_proto::NodeName;
+
+use crate::failure::Failure;
+use crate::peer::{Caller, Peer};
+
+static WATCHDOG: Program = Program::new(include_str!("watchdog.erl"));
+
+/// How often the entry node is asked for its members, and dialled while it is away.
+pub(super) const STEP: Duration = Duration::from_secs(1);
+
+/// OTP's default, for a node whose tick time is changing.
+const TICK_TIME: Duration = Duration::from_secs(60);
+
+/// One connection to the entry node. After a break there is a new one.
+pub(crate) struct Tunnel {
+    caller: Caller,
+    pub(crate) entry: NodeName,
+    /// The entry node's `net_ticktime`.
+    pub(crate) tick_time: Duration,
+    /// The process of `watchdog.erl`. It ends with `owner`.
+    pub(super) watchdog: Pid,
+    owner: Process,
+    /// Whether a relay has sent something since the last question. On a slow path the answer waits behind its data.
+    heard: AtomicBool,
+}
+
+impl Tunnel {
+    pub(crate) async fn open(peer: &Peer) -> Result<Self, Failure> {
+        let caller = peer.open().await?;
+        let started = timeout(peer.timeout, Self::start(caller, peer)).await;
+        let started = started.unwrap_or(Err(RpcError::Timeout));
+        started.map_err(|why| peer.unanswered(&why))
+    }
+
+    async fn start(caller: Caller, peer: &Peer) -> Result<Self, RpcError> {
+        let route = Route::new(&caller.node, &peer.node, peer.timeout);
+        let owner = caller.node.process();
+        let seconds = route.call("net_kernel", "get_net_ticktime", vec![]).await?;
+        let tick_time = seconds.as_u64().map_or(TICK_TIME, Duration::from_secs);
+        let limit = (tick_time / 3).max(Duration::from_secs(3));
+        let variables = [("User", owner.pid().into()), ("Timeout", millis(limit))];
+        let args = WATCHDOG.load(route, &variables).await?;
+        let spawn = owner.spawn_monitor_at(&peer.node, "erl_eval", "expr", args);
+        let (watchdog, _) = spawn.await?;
+        Ok(Self {
+            caller,
+            entry: peer.node.clone(),
+            tick_time,
+            watchdog,
+            owner,
+            heard: AtomicBool::new(false),
+        })
+    }
+
+    /// The hidden node of this command.
+    pub(crate) const fn me(&self) -> &Node {
+        &self.caller.node
+    }
+
+    /// How long the entry node may be silent: 12 s by default.
+    pub(super) fn patience(&self) -> Duration {
+        (self.tick_time / 5).max(Duration::from_secs(2))
+    }
+
+    pub(super) fn route(&self) -> Route<'_> {
+        Route::new(self.me(), &self.entry, self.patience())
+    }
+
+    /// The entry node and its visible peers. The question also resets the watchdog.
+    pub(crate) async fn members(&self) -> Result<BTreeSet<NodeName>, RpcError> {
+        loop {
+            self.heard.store(false, Ordering::Relaxed);
+            self.send(&self.owner, &self.watchdog, Term::atom("ok"))
+                .await;
+            match self.route().call("erlang", "nodes", vec![]).await {
+                Err(RpcError::Timeout) if self.heard.load(Ordering::Relaxed) => {}
+                answer => {
+                    let mut members = member_names(&answer?);
+                    members.insert(self.entry.clone());
+                    return Ok(members);
+                }
+            }
+        }
+    }
+
+    /// Resets the watchdog until the link is lost. Returns why.
+    pub(crate) async fn lost(&self) -> RpcError {
+        loop {
+            sleep(STEP).await;
+            if let Err(why) = self.members().await {
+                return why;
+            }
+        }
+    }
+
+    pub(super) fn note_traffic(&self) {
+        self.heard.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.me().connection(&self.entry).is_some()
+    }
+
+    /// Doesn't dial again: monitors and [`Self::members`] report a lost link.
+    pub(super) async fn send(&self, from: &Process, to: &Pid, message: Term) {
+        if self.is_up() {
+            from.send(to, message).await.ok();
+        }
+    }
+}

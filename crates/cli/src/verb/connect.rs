@@ -1,0 +1,200 @@
+//! `trunkline connect`: a local `iex`, `erl` or `mix run` that reaches every member of a cluster.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::watch;
+use trunkline_discovery::Env;
+use trunkline_proto::NodeName;
+
+use crate::child::{Action, Child, Ended, Program, Signals, StopSignal};
+use crate::connect::control::Control;
+use crate::connect::local::{self, Folder};
+use crate::connect::notices::Unreached;
+use crate::connect::ports::Ports;
+use crate::connect::relay::Relay;
+use crate::connect::session::Session;
+use crate::connect::tunnel::Tunnel;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::visible;
+use crate::peer::{Peer, PeerArgs};
+use crate::runtime::block_on;
+use crate::{open_files, stderr};
+
+/// How many members are tested at once.
+const AT_ONCE: usize = 32;
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    peer: PeerArgs,
+    /// The local program and its arguments, like iex -S mix [default: iex, else erl]
+    #[arg(last = true, value_name = "CMD")]
+    command: Vec<OsString>,
+}
+
+pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
+    let program = program(&args.command, &cx.env)?;
+    let erl = erl_of(&program, &cx.env)?;
+    block_on(async {
+        let mut signals = Signals::listen()?;
+        let peer = Peer::find(&args.peer, cx).await?;
+        if peer.tls.is_some() {
+            return Err(Failure::usage(
+                "TLS distribution is not supported: the local node would check the members' certificates against a loopback address",
+                peer.node.as_str(),
+                "use trunkline remote or trunkline rpc",
+            ));
+        }
+        let folder = Folder::create(&cx.env)?;
+        let (mut session, control, env) = tokio::select! {
+            prepared = prepare(&peer, &program, &erl, &folder, &cx.env) => prepared?,
+            signal = signals.stop() => {
+                return Ok(Ended::Killed(signal.as_raw().try_into().unwrap_or(0)).exit_code());
+            }
+        };
+        // Its number is part of the local node's name, so no other command on this host may take it.
+        let _first = Arc::clone(&session.tunnel);
+        let child = Child::start(&program, &env)?;
+        open_files::raise_limit();
+        let ended = tokio::select! {
+            ended = wait(&child, &mut signals) => ended,
+            _ = async { tokio::join!(session.keep(), control.serve()) } => unreachable!("both run until they are cancelled"),
+        };
+        session.close().await;
+        Ok(ended.exit_code())
+    })
+}
+
+/// Connects, and makes the environment of CMD.
+async fn prepare<'a>(
+    peer: &'a Peer,
+    program: &Program,
+    erl: &Path,
+    folder: &Folder,
+    env: &Env,
+) -> Result<(Session<'a>, Control, Env), Failure> {
+    let tunnel = Arc::new(Tunnel::open(peer).await?);
+    let members = tunnel.members().await;
+    let members = members.map_err(|why| peer.unanswered(&why))?;
+    let loopback = local::loopback(&members);
+    let me = tunnel.me().name();
+    let flags = local::flags(&peer.node, me, loopback, tunnel.tick_time, folder);
+    let unreached = Unreached::default();
+    let work = async {
+        tokio::join!(
+            folder.compile(erl, &flags, env),
+            reachable(&tunnel, &members, &unreached)
+        )
+    };
+    let (compiled, reached) = tokio::select! {
+        done = work => done,
+        why = tunnel.lost() => return Err(peer.unanswered(&why)),
+    };
+    compiled?;
+    let mut ports = Ports::new(loopback, unreached.clone());
+    ports.follow(&tunnel, &members).await?;
+    stderr::write(greeting(&reached, &peer.node, speaks_erlang(program)));
+    let (sender, numbers) = watch::channel(ports.numbers());
+    let control = Control {
+        listener: folder.listen()?,
+        secret_cookie: peer.cookie()?,
+        numbers,
+        unreached,
+    };
+    let session = Session {
+        peer,
+        tunnel,
+        ports,
+        numbers: sender,
+    };
+    Ok((session, control, local::environment(env, &flags)))
+}
+
+/// The members whose port the entry node can open. Warns of the others.
+async fn reachable<'a>(
+    tunnel: &Tunnel,
+    members: &'a BTreeSet<NodeName>,
+    unreached: &Unreached,
+) -> Vec<&'a NodeName> {
+    let tests = stream::iter(members).map(async |member| {
+        let Err(why) = Relay::open(tunnel, member).await else {
+            return Some(member);
+        };
+        unreached.insert(member);
+        why.warn();
+        None
+    });
+    let results: Vec<_> = tests.buffered(AT_ONCE).collect().await;
+    results.into_iter().flatten().collect()
+}
+
+/// Passes signals on unchanged, until the child ends.
+async fn wait(child: &Child, signals: &mut Signals) -> Ended {
+    let mut stop = StopSignal::default();
+    loop {
+        let signal = signals.next().await;
+        match stop.action(signal) {
+            Action::Reap => {
+                if let Some(ended) = child.reap() {
+                    return ended;
+                }
+            }
+            Action::Stop(_) | Action::Forward(_) => child.signal(signal),
+            Action::Nothing => {}
+        }
+    }
+}
+
+fn program(command: &[OsString], env: &Env) -> Result<Program, Failure> {
+    if command.is_empty() {
+        return Program::find(vec!["iex".into()], env).or_else(|_| erl(env));
+    }
+    let found = Program::find(command.to_vec(), env);
+    found.map_err(|why| why.at("trunkline connect", "name a program, like iex or erl"))
+}
+
+fn erl(env: &Env) -> Result<Program, Failure> {
+    let cure = "install Erlang, or use trunkline remote, which needs none";
+    Program::find(vec!["erl".into()], env).map_err(|why| why.at("trunkline connect", cure))
+}
+
+/// The `erl` that CMD will run. Elixir's scripts take it from `PATH`.
+fn erl_of(program: &Program, env: &Env) -> Result<PathBuf, Failure> {
+    match program.path.ends_with("erl") {
+        true => Ok(program.path.clone()),
+        false => Ok(erl(env)?.path),
+    }
+}
+
+fn speaks_erlang(program: &Program) -> bool {
+    let mut tools = ["erl", "escript", "rebar3"].into_iter();
+    tools.any(|tool| program.path.ends_with(tool))
+}
+
+fn greeting(reached: &[&NodeName], entry: &NodeName, is_erlang: bool) -> String {
+    let names = Vec::from_iter(reached.iter().map(|node| visible(node.as_str())));
+    let (call, observer) = match is_erlang {
+        true => (
+            "erpc:multicall(nodes(connected), erlang, node, []).",
+            "observer:start().",
+        ),
+        false => (
+            ":erpc.multicall(Node.list(:connected), :erlang, :node, [])",
+            ":observer.start()",
+        ),
+    };
+    format!(
+        "Reachable through {entry}: {}\nCall them all: {call}\nWatch one, from the menu Nodes: {observer}\n",
+        if names.is_empty() {
+            "none".to_owned()
+        } else {
+            names.join(", ")
+        }
+    )
+}
