@@ -124,6 +124,7 @@ fn refusal(flag: &str) -> Option<Failure> {
         }
         "proto_dist" => "this -proto_dist is not supported: the cluster speaks plain TCP",
         "dist_listen" => "-dist_listen true is not supported: the local node only dials",
+        "ipv6" => "this -proto_dist is in the way: the members' names need inet6_tcp, exactly once",
         "epmd_module" | "no_epmd" => {
             "-epmd_module and -no_epmd are not supported: the local node finds the members with a module of its own"
         }

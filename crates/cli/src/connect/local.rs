@@ -22,12 +22,12 @@ use crate::failure::Failure;
 const MODULE: &str = "trunkline_connect";
 const SOURCE: &str = include_str!("trunkline_connect.erl");
 
-/// Compiles the module. Its two macros come from the environment.
+/// Compiles the module, and prints the OTP release. The two macros come from the environment.
 const COMPILE: &str = r#"
     [Folder, Flags] = [os:getenv(Name) || Name <- ["FOLDER", "FLAGS"]],
     Options = [report_errors, {outdir, Folder}, {d, 'FOLDER', Folder}, {d, 'FLAGS', Flags}],
     case catch compile:file(Folder ++ "/trunkline_connect.erl", Options) of
-        {ok, _} -> halt(0);
+        {ok, _} -> io:put_chars(erlang:system_info(otp_release)), halt(0);
         Other -> io:format("~0P~n", [Other, 8]), halt(1)
     end."#;
 
@@ -74,6 +74,21 @@ fn alive_name(entry: &NodeName, me: &NodeName) -> String {
     format!("rem-trunkline-{:08x}", hasher.finish() >> 32)
 }
 
+/// `flags` without the one for IPv6, if the user gives it. OTP 25 uses IPv4 when it gets `-proto_dist` twice.
+pub(crate) fn without_repeat(flags: &str, cmd: &str, env: &Env) -> String {
+    let names = ["ERL_AFLAGS", "ERL_FLAGS", "ERL_ZFLAGS"].into_iter();
+    let elixir = cmd
+        .split_whitespace()
+        .next()
+        .is_some_and(|it| !it.ends_with("erl"));
+    let names = names.chain(elixir.then_some("ELIXIR_ERL_OPTIONS"));
+    let mut texts = names.filter_map(|name| env.text(name)).chain([cmd]);
+    match texts.any(|text| text.contains("inet6_tcp")) {
+        true => flags.replace(" -proto_dist inet6_tcp", " -trunkline_ipv6"),
+        false => flags.to_owned(),
+    }
+}
+
 /// `env` with `flags` before the user's own, where they take precedence.
 pub(crate) fn environment(env: &Env, flags: &str) -> Env {
     let mut all = OsString::from(flags);
@@ -104,8 +119,13 @@ impl Folder {
         UnixListener::bind(self.0.join("control")).map_err(|error| unwritable(&self.0, &error))
     }
 
-    /// Compiles the module with the OTP release that will load it.
-    pub(crate) async fn compile(&self, erl: &Path, flags: &str, env: &Env) -> Result<(), Failure> {
+    /// Compiles the module with the OTP release that will load it. Returns that release.
+    pub(crate) async fn compile(
+        &self,
+        erl: &Path,
+        flags: &str,
+        env: &Env,
+    ) -> Result<Option<u32>, Failure> {
         let source = self.0.join(format!("{MODULE}.erl"));
         fs::write(source, SOURCE).map_err(|error| unwritable(&self.0, &error))?;
         // The user's flags could start a node or an application. Version managers need the other variables.
@@ -125,7 +145,9 @@ impl Folder {
             .kill_on_drop(true)
             .output();
         let why = match output.await {
-            Ok(output) if output.status.success() => return Ok(()),
+            Ok(output) if output.status.success() => {
+                return Ok(String::from_utf8_lossy(&output.stdout).parse().ok());
+            }
             Ok(output) => String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
             Err(error) => error.to_string(),
         };
@@ -176,9 +198,18 @@ mod tests {
     }
 
     #[test]
+    fn flag_for_ipv6_is_not_given_twice() {
+        let mut env = Env::from_iter([("ERL_AFLAGS", "+S 1")]);
+        let ours = "-hidden -proto_dist inet6_tcp";
+        let stays = |cmd, env: &Env| without_repeat(ours, cmd, env) == ours;
+        assert!(stays("iex", &env) && !stays("erl -proto_dist inet6_tcp", &env));
+        env.set("ELIXIR_ERL_OPTIONS", "-proto_dist inet6_tcp");
+        assert!(stays("erl", &env) && !stays("iex", &env));
+    }
+
+    #[test]
     fn folder_is_private_needs_no_quotes_and_is_removed() {
-        let mut env = Env::default();
-        env.set("TMPDIR", "/my files");
+        let env = Env::from_iter([("TMPDIR", "/my files")]);
         let folder = Folder::create(&env).unwrap();
         let path = folder.0.clone();
         assert!(path.starts_with("/tmp"));

@@ -21,7 +21,6 @@ address_please(Name, Host, Family) ->
 port_please(_Name, _Host) -> noport.
 port_please(_Name, _Host, _Timeout) -> noport.
 
-%% After an error here, Observer's menu would leave out hidden connections.
 names(_Host) -> {ok, []}.
 
 %% Runs before the user's code, which then finds the members connected.
@@ -79,7 +78,13 @@ conflicts() ->
         ++ ["name" || length(Values(name) ++ Values(sname)) > 1]
         ++ ["proto_dist" || lists:usort(lists:append(Values(proto_dist))) -- ["inet_tcp", "inet6_tcp"] =/= []]
         ++ ["no_epmd" || Values(no_epmd) =/= []]
+        ++ ["ipv6" || lacks_ipv6(Values(trunkline_ipv6), Values(proto_dist))]
         ++ ["setcookie" || Values(setcookie) =/= []].
+
+%% With -trunkline_ipv6 the command relies on the user's -proto_dist. OTP 25 ignores the flag when it comes twice.
+lacks_ipv6([], [["inet6_tcp"], _ | _]) -> true;
+lacks_ipv6([], _) -> false;
+lacks_ipv6(_, Protocols) -> Protocols =/= [["inet6_tcp"]].
 
 set_cookie_when_alive(SecretCookie) ->
     case is_alive() of

@@ -86,6 +86,7 @@ async fn prepare<'a>(
     let me = tunnel.me().name();
     let flags = local::flags(&peer.node, me, loopback, tunnel.tick_time, folder);
     let unreached = Unreached::default();
+    let flags = local::without_repeat(&flags, &program.wrapper_code(), env);
     let work = async {
         tokio::join!(
             folder.compile(erl, &flags, env),
@@ -96,10 +97,10 @@ async fn prepare<'a>(
         done = work => done,
         why = tunnel.lost() => return Err(peer.unanswered(&why)),
     };
-    compiled?;
+    let start = first_line(&peer.node, speaks_erlang(program), compiled?);
     let mut ports = Ports::new(loopback, unreached.clone());
     ports.follow(&tunnel, &members).await?;
-    stderr::write(greeting(&reached, &peer.node, speaks_erlang(program)));
+    stderr::write(greeting(&reached, &peer.node, &start));
     let (sender, numbers) = watch::channel(ports.numbers());
     let control = Control {
         listener: folder.listen()?,
@@ -122,7 +123,7 @@ async fn reachable<'a>(
     members: &'a BTreeSet<NodeName>,
     unreached: &Unreached,
 ) -> Vec<&'a NodeName> {
-    let tests = stream::iter(members).map(async |member| {
+    let tests = stream::iter(members).map(|member| async move {
         let Err(why) = Relay::open(tunnel, member).await else {
             return Some(member);
         };
@@ -177,24 +178,21 @@ fn speaks_erlang(program: &Program) -> bool {
     tools.any(|tool| program.path.ends_with(tool))
 }
 
-fn greeting(reached: &[&NodeName], entry: &NodeName, is_erlang: bool) -> String {
-    let names = Vec::from_iter(reached.iter().map(|node| visible(node.as_str())));
-    let (call, observer) = match is_erlang {
-        true => (
-            "erpc:multicall(nodes(connected), erlang, node, []).",
-            "observer:start().",
-        ),
-        false => (
-            ":erpc.multicall(Node.list(:connected), :erlang, :node, [])",
-            ":observer.start()",
-        ),
+fn greeting(reached: &[&NodeName], entry: &NodeName, start: &str) -> String {
+    let names = Vec::from_iter(reached.iter().map(|node| node.as_str()));
+    let names = match names.is_empty() {
+        true => "none".to_owned(),
+        false => visible(&names.join(", ")),
     };
-    format!(
-        "Reachable through {entry}: {}\nCall them all: {call}\nWatch one, from the menu Nodes: {observer}\n",
-        if names.is_empty() {
-            "none".to_owned()
-        } else {
-            names.join(", ")
-        }
-    )
+    format!("Reachable through {entry}: {names}\nTo begin: {start}\n")
+}
+
+/// A line to type. Observer takes a node as its argument from OTP 26 on.
+fn first_line(node: &NodeName, is_erlang: bool, release: Option<u32>) -> String {
+    match (is_erlang, release.is_none_or(|release| release >= 26)) {
+        (true, true) => format!("observer:start('{node}')."),
+        (false, true) => format!(":observer.start(:\"{node}\")"),
+        (true, false) => format!("erpc:call('{node}', erlang, memory, [])."),
+        (false, false) => format!(":erpc.call(:\"{node}\", :erlang, :memory, [])"),
+    }
 }
