@@ -1,13 +1,28 @@
 //! Asks `identity` for the cookie, with the configuration of this command.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use trunkline_agent::identity::COOKIE_PLACES;
 use trunkline_agent::identity::cookie::{self, Asker};
-use trunkline_discovery::platform::{Env, FoundCookie};
+use trunkline_agent::socket::{Folders, LocalAgent};
+use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
 use crate::context::Context;
+use crate::cookie_pair::CookiePair;
 use crate::failure::Failure;
+
+// The flags that name the cookies.
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct CookieFiles {
+    /// File that holds the cookie [default: the configuration, RELEASE_COOKIE, the release's
+    /// COOKIE file, ~/.erlang.cookie, or the agent on this host]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) cookie_file: Option<PathBuf>,
+    /// File that holds the old cookie, while a deploy changes it [default: without --cookie-file,
+    /// that of the configuration or of the agent on this host]
+    #[arg(long, value_name = "FILE")]
+    old_cookie_file: Option<PathBuf>,
+}
 
 /// The cookie in the environment `env`. `file` is `--cookie-file`. Lenient verbs skip a `[node] cookie` that they can't read.
 pub(crate) async fn find(
@@ -25,6 +40,66 @@ pub(crate) async fn find(
         Some(found) => Ok(found),
         None => Ok(cookie::find(asker, env, None, None).await?),
     }
+}
+
+/// The cookie of [`find`], and during a change the other one.
+pub(crate) async fn find_pair(
+    asker: Asker<'_>,
+    files: &CookieFiles,
+    cx: &Context,
+) -> Result<Option<CookiePair>, Failure> {
+    let Some(found) = find(asker, &cx.env, files.cookie_file.as_deref(), cx).await? else {
+        return Ok(None);
+    };
+    let old = match (&files.old_cookie_file, &found.source) {
+        (Some(file), _) => find(asker, &cx.env, Some(file), cx).await?,
+        (None, CookieSource::ConfigFile(_) | CookieSource::ConfigVariable(_)) => {
+            let place = cx
+                .config_file()?
+                .and_then(trunkline_agent::config::old_cookie);
+            cx.or_warn(cookie::old(place.as_ref(), &cx.env))?.flatten()
+        }
+        (None, _) => None,
+    };
+    if old.is_some() || files.cookie_file.is_some() {
+        return Ok(Some(CookiePair::new(found, old)));
+    }
+    let of_agent = match asker {
+        Asker::Served(agent) | Asker::Named(Some(agent)) => of_agent(agent).await,
+        Asker::Check => match LocalAgent::only(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await
+        {
+            Ok(agent) => of_agent(&agent).await,
+            Err(_) => None,
+        },
+        _ => None,
+    };
+    Ok(Some(match of_agent {
+        Some(pair) if pair.new.secret_cookie == found.secret_cookie => {
+            CookiePair::new(found, pair.old)
+        }
+        Some(pair)
+            if pair
+                .each()
+                .any(|it| it.secret_cookie == found.secret_cookie) =>
+        {
+            pair
+        }
+        // An agent that doesn't have this cookie belongs to another cluster.
+        _ => CookiePair::new(found, None),
+    }))
+}
+
+/// The cookies of an agent that has two.
+pub(crate) async fn of_agent(agent: &LocalAgent) -> Option<CookiePair> {
+    let old_source = agent.health().cookies?.old_source;
+    let [new, old] = <[_; 2]>::try_from(agent.cookies().await.ok()?).ok()?;
+    let found = |secret_cookie, place| FoundCookie {
+        secret_cookie,
+        source: CookieSource::Agent(place),
+        file_mode: None,
+    };
+    let new = found(new, agent.status.node.cookie_source.clone());
+    Some(CookiePair::new(new, Some(found(old, old_source))))
 }
 
 /// The failure when there is no cookie.

@@ -8,6 +8,8 @@ mod app_config;
 mod child;
 mod connect;
 mod context;
+mod cookie_change;
+mod cookie_pair;
 mod cookies;
 mod demo;
 mod doctor;

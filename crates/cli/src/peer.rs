@@ -1,7 +1,6 @@
 //! The node that a verb connects to, with its cookie, port and TLS files.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,11 +12,12 @@ use trunkline_agent::identity;
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_agent::socket::{self, Folders, LocalAgent};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
-use trunkline_proto::{Cookie, NameForm, NodeName, Reason};
+use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::bridge;
 
 use crate::context::Context;
-use crate::cookies;
+use crate::cookie_pair::CookiePair;
+use crate::cookies::{self, CookieFiles};
 use crate::failure::Failure;
 use crate::flags::duration;
 use crate::node_arg;
@@ -37,10 +37,8 @@ pub(crate) struct PeerArgs {
 // The flags that say how to connect.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ConnectionArgs {
-    /// File that holds the cookie [default: the configuration, RELEASE_COOKIE, the release's
-    /// COOKIE file, ~/.erlang.cookie, or the agent on this host]
-    #[arg(long, value_name = "FILE")]
-    pub(crate) cookie_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) cookies: CookieFiles,
     /// The node's distribution port, where no EPMD knows it [default: the configuration for its own
     /// node, else the EPMD on the node's host]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
@@ -61,9 +59,7 @@ pub(crate) struct Peer {
     pub(crate) port: Option<u16>,
     /// The tunnel to its port. Other nodes are then reachable only through this one.
     pub(crate) via: Option<SocketAddr>,
-    pub(crate) secret_cookie: Option<Cookie>,
-    /// The source of the cookie.
-    pub(crate) cookie_source: String,
+    pub(crate) cookies: Option<CookiePair>,
     pub(crate) timeout: Duration,
     pub(crate) epmd_port: u16,
     pub(crate) resolver: Arc<dyn Resolve>,
@@ -99,11 +95,7 @@ impl Peer {
             Some(agent) if args.node.is_none() => Asker::Served(agent),
             agent => Asker::Named(agent.as_ref()),
         };
-        let file = args.connection.cookie_file.as_deref();
-        let found = cookies::find(asker, &cx.env, file, cx).await?;
-        let (secret_cookie, cookie_source) = found
-            .map(|it| (it.secret_cookie, it.source.to_string()))
-            .unzip();
+        let cookies = cookies::find_pair(asker, &args.connection.cookies, cx).await?;
         let epmd_port = epmd_port(cx, agent.as_ref())?;
         let tls = trunkline_agent::tls::tls(&cx.env, &options);
         let tls = match options.tls {
@@ -127,8 +119,7 @@ impl Peer {
             node,
             port,
             via,
-            secret_cookie,
-            cookie_source: cookie_source.unwrap_or_default(),
+            cookies,
             timeout: args.connection.timeout,
             epmd_port,
             resolver,
@@ -147,12 +138,16 @@ impl Peer {
     }
 
     /// A hidden node of this command, connected to this one.
-    pub(crate) async fn connect(&self, name: NodeName, cookie: Cookie) -> Result<Node, Reason> {
+    pub(crate) async fn connect(
+        &self,
+        name: NodeName,
+        cookies: &CookiePair,
+    ) -> Result<Node, Reason> {
         let bad = |error: StartError| Reason::BadName {
             detail: error.to_string(),
         };
         let mut me = Node::builder(name)
-            .cookie(cookie)
+            .cookie(cookies.new.secret_cookie.clone())
             .epmd_port(self.epmd_port)
             .resolver(Arc::clone(&self.resolver))
             .connect_timeout(self.timeout)
@@ -161,16 +156,14 @@ impl Peer {
             me = me.tls(tls.clone());
         }
         let me = me.start().await.map_err(bad)?;
-        me.connect(&self.target())
-            .await
-            .map_err(|error| error.into_reason())?;
+        cookies.dial(&me, &self.target()).await?;
         Ok(me)
     }
 
     /// A hidden node of this command under a free name, connected to this one.
     pub(crate) async fn open(&self) -> Result<Caller, Failure> {
-        let secret_cookie = self.cookie()?;
-        let connect = async |name| self.connect(name, secret_cookie.clone()).await;
+        let cookies = self.cookies()?;
+        let connect = async |name| self.connect(name, cookies).await;
         let (node, _number) = self
             .hold_free_name(connect)
             .await
@@ -180,8 +173,25 @@ impl Peer {
 
     /// The failure when the node can't be connected.
     pub(crate) fn unreachable(&self, why: &Reason) -> Failure {
-        let what = format!("{}: {why}", why.code());
+        let what = format!("{}: {}", why.code(), self.describe(why));
         Failure::operation(what, self.node.to_string(), self.cure(why))
+    }
+
+    /// Why the connection failed, in words.
+    pub(crate) fn describe(&self, why: &Reason) -> String {
+        match (why, &self.cookies) {
+            (
+                Reason::CookieMismatch,
+                Some(CookiePair {
+                    new,
+                    old: Some(old),
+                }),
+            ) => format!(
+                "{why}: both were tried, the new one in {} and the old one in {}",
+                new.source, old.source
+            ),
+            _ => why.to_string(),
+        }
     }
 
     /// What to do about a failed connection. A tunnel closes the connection when its far end is refused.
@@ -218,9 +228,9 @@ impl Peer {
         }
     }
 
-    /// The cookie, or the failure with all places that were searched.
-    pub(crate) fn cookie(&self) -> Result<Cookie, Failure> {
-        self.secret_cookie.clone().ok_or_else(|| {
+    /// The cookies, or the failure with all places that were searched.
+    pub(crate) fn cookies(&self) -> Result<&CookiePair, Failure> {
+        self.cookies.as_ref().ok_or_else(|| {
             Failure::usage(
                 "no cookie was found",
                 format!("[node] cookie, {}", identity::COOKIE_PLACES),

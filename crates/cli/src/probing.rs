@@ -7,9 +7,9 @@ use trunkline_proto::{NodeName, Reason};
 
 use crate::peer::Peer;
 
+/// It has no cookie.
 pub(crate) fn probe_config(peer: &Peer, me: NodeName, depth: Depth) -> ProbeConfig {
     ProbeConfig {
-        cookie: peer.secret_cookie.clone(),
         depth,
         timeout: peer.timeout,
         epmd_port: peer.epmd_port,

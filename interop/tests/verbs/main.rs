@@ -15,3 +15,4 @@ mod ping;
 mod release;
 mod terminal;
 mod tls;
+mod two_cookies;

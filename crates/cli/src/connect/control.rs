@@ -5,7 +5,7 @@
 //! | from | packet |
 //! |---|---|
 //! | the node, first | the user's flags that contradict ours, with spaces between them |
-//! | the command, first | `cookie ` and the cookie, `halt`, or `busy` |
+//! | the command, first | `cookie ` and the cookie, `halt`, or `busy`. During a change `other ` and the other cookie come before it |
 //! | the command | a line `PORT NODE` for each member, at once and after each change |
 //! | the node | a member to which it could not connect |
 
@@ -27,7 +27,8 @@ const MAX_PACKET: u32 = 4096;
 
 pub(crate) struct Control {
     pub(crate) listener: UnixListener,
-    pub(crate) secret_cookie: Cookie,
+    /// The cookie of the entry node, and during a change the other one.
+    pub(crate) secret_cookies: Vec<Cookie>,
     pub(crate) numbers: watch::Receiver<Numbers>,
     pub(crate) unreached: Unreached,
 }
@@ -80,8 +81,10 @@ impl Control {
                 "remove it, because other users can read argument lists",
             ));
         }
-        let secret_packet = [b"cookie ", self.secret_cookie.expose()].concat();
-        write(&mut output, &secret_packet).await?;
+        for (tag, secret_cookie) in ["cookie ", "other "].iter().zip(&self.secret_cookies).rev() {
+            let secret_packet = [tag.as_bytes(), secret_cookie.expose()].concat();
+            write(&mut output, &secret_packet).await?;
+        }
         tokio::select! {
             ended = self.send_ports(&mut output) => ended,
             ended = self.report_failures(&mut input) => ended,
@@ -104,8 +107,12 @@ impl Control {
             let Some(member) = member.filter(|it| self.numbers.borrow().contains_key(it)) else {
                 continue;
             };
+            let what = match self.secret_cookies.len() {
+                1 => "not reachable: the handshake of the local node failed",
+                _ => "not reachable: the handshake of the local node failed with both cookies",
+            };
             let why = Failure::operation(
-                "not reachable: the handshake of the local node failed",
+                what,
                 member.as_str(),
                 "it may have another cookie or a list of allowed nodes: run trunkline doctor",
             );

@@ -61,13 +61,21 @@ greet() ->
     case gen_tcp:connect({local, ?FOLDER ++ "/control"}, 0, [local, binary, {packet, 4}, {active, false}]) of
         {ok, Socket} ->
             gen_tcp:send(Socket, lists:join(" ", conflicts())),
-            case gen_tcp:recv(Socket, 0) of
-                {ok, <<"cookie ", SecretCookie/binary>>} -> {Socket, SecretCookie};
-                {ok, <<"halt">>} -> halt(2);
-                _ -> alone
-            end;
+            greeted(Socket, []);
         {error, _} ->
             alone
+    end.
+
+greeted(Socket, SecretOthers) ->
+    case gen_tcp:recv(Socket, 0) of
+        {ok, <<"other ", SecretOther/binary>>} ->
+            greeted(Socket, [SecretOther]);
+        {ok, <<"cookie ", SecretCookie/binary>>} ->
+            %% A crash report shows the dictionary, but not what a fun holds.
+            put(cookies, fun() -> [binary_to_atom(It, latin1) || It <- [SecretCookie | SecretOthers]] end),
+            {Socket, SecretCookie};
+        {ok, <<"halt">>} -> halt(2);
+        _ -> alone
     end.
 
 %% The user's flags that contradict those of the command.
@@ -125,4 +133,13 @@ loop(Socket, Ports) ->
     end.
 
 dial(Socket, Node) ->
-    spawn(fun() -> net_kernel:connect_node(Node) =:= true orelse gen_tcp:send(Socket, atom_to_binary(Node, utf8)) end).
+    Cookies = get(cookies),
+    spawn(fun() -> connect(Node, Cookies()) orelse gen_tcp:send(Socket, atom_to_binary(Node, utf8)) end).
+
+%% During a change of the cookie a member may have either. The one that worked stays set for it, and is tried first next time.
+connect(Node, [_]) ->
+    net_kernel:connect_node(Node) =:= true;
+connect(Node, SecretCookies) ->
+    [SecretOther | _] = SecretCookies -- [erlang:get_cookie(Node)],
+    net_kernel:connect_node(Node) =:= true
+        orelse (erlang:set_cookie(Node, SecretOther) andalso net_kernel:connect_node(Node) =:= true).

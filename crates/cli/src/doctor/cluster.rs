@@ -39,7 +39,7 @@ pub(super) struct Cluster {
     /// The way over which each member has answered last.
     ways: RefCell<BTreeMap<NodeName, Way>>,
     /// Each member hashes its cookie with this number.
-    challenge: u32,
+    pub(super) challenge: u32,
 }
 
 pub(super) struct Member {

@@ -34,10 +34,11 @@
         {ticktime, fun() ->
             case net_kernel:get_net_ticktime() of {ongoing_change_to, Time} -> Time; Time -> Time end
         end},
-        %% As in the handshake, the cookie itself stays here. A node with a cookie for each peer has none to compare.
-        {cookie_digest, fun() ->
-            [Cookie] = lists:usort([erlang:get_cookie() | [erlang:get_cookie(Node) || Node <- nodes()]]),
-            erlang:md5([atom_to_list(Cookie), integer_to_list(Challenge)])
+        %% The node's own cookie, and the peers for which it has another one. As in the handshake, the cookies themselves stay here.
+        {cookie_digests, fun() ->
+            Digest = fun(Cookie) -> erlang:md5([atom_to_list(Cookie), integer_to_list(Challenge)]) end,
+            Own = erlang:get_cookie(),
+            {Digest(Own), [{Node, Digest(Other)} || Node <- nodes(), Other <- [erlang:get_cookie(Node)], Other =/= Own]}
         end},
         %% The record `state` of global.erl begins with conf, known, synced and resolvers.
         {global, fun() ->

@@ -1,6 +1,6 @@
 //! What a member says about itself: the value of `facts.erl`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -26,8 +26,7 @@ pub(super) struct Facts {
     /// How many milliseconds its clock is ahead of ours, at least and at most.
     pub(super) ahead: (i64, i64),
     pub(super) ticktime: Option<u64>,
-    /// Equal for members with the same cookie. Never printed: a weak cookie could be guessed from it.
-    pub(super) secret_digest: Option<Vec<u8>>,
+    pub(super) secret_digests: Option<Digests>,
     pub(super) global_answers: bool,
     pub(super) connect_all: Option<bool>,
     pub(super) prevent_overlapping_partitions: Option<bool>,
@@ -37,6 +36,13 @@ pub(super) struct Facts {
     pub(super) mailboxes: Option<Mailboxes>,
     pub(super) public_ports: Option<Vec<SocketAddr>>,
     pub(super) public_epmd: Option<Vec<SocketAddr>>,
+}
+
+/// Equal cookies have equal digests. Never printed: a weak cookie could be guessed from them.
+pub(super) struct Digests {
+    pub(super) own: [u8; 16],
+    /// The connected peers for which the node has another cookie.
+    pub(super) peers: BTreeMap<NodeName, [u8; 16]>,
 }
 
 /// A lock of `global`.
@@ -85,9 +91,7 @@ impl Facts {
             proto_dist: get("proto_dist")?.to_text()?,
             ahead: (ahead_of(SystemTime::now())?, ahead_of(asked)?),
             ticktime: get("ticktime").and_then(Term::as_u64),
-            secret_digest: get("cookie_digest")
-                .and_then(Term::as_binary)
-                .map(Vec::from),
+            secret_digests: get("cookie_digests").and_then(digests),
             global_answers: get("global").is_some(),
             connect_all: global("connect_all").and_then(Term::as_bool),
             prevent_overlapping_partitions: global("prevent_overlapping_partitions")
@@ -133,6 +137,21 @@ impl Mailboxes {
             now.growth > 0
         });
     }
+}
+
+fn digests(term: &Term) -> Option<Digests> {
+    let [own, peers] = term.as_tuple()? else {
+        return None;
+    };
+    let digest = |term: &Term| <[u8; 16]>::try_from(term.as_binary()?).ok();
+    let peer = |term: &Term| match term.as_tuple()? {
+        [node, other] => Some((node.to_text()?.parse().ok()?, digest(other)?)),
+        _ => None,
+    };
+    Some(Digests {
+        own: digest(own)?,
+        peers: peers.as_list()?.iter().filter_map(peer).collect(),
+    })
 }
 
 fn mailboxes(term: &Term) -> Option<Mailboxes> {

@@ -14,13 +14,14 @@ mod targets;
 mod way;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures_util::future::join_all;
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_reconcile::other_image;
 
 use self::checks::cookie::Fingerprints;
-use self::checks::{alarms, platform, sources};
+use self::checks::{alarms, member_cookies, platform, sources};
 use self::cluster::Cluster;
 use self::links::Survey;
 use self::process::Processes;
@@ -47,6 +48,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     let mut targets = Targets::find(request, &agents, cx).await?;
     let first = targets.nodes.first();
     let mut sources = sources::check(&agents, first, request.connection.timeout, cx).await;
+    let is_list_complete = sources.is_complete();
 
     let mut routes = Routes::default();
     let peers = targets.peers(request, &agents, cx).await?;
@@ -72,8 +74,22 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
 
     let mut report = routes.report;
-    let of_cluster = checks::of_cluster(&cluster, &survey, &processes, targets.is_one_cluster);
+    let of_cluster = checks::of_cluster(
+        &cluster,
+        &routes.sessions,
+        &survey,
+        &processes,
+        targets.is_one_cluster,
+    );
     report.add(Subject::Cluster, of_cluster);
+    let mut expected = targets.nodes;
+    expected.extend(sources.all);
+    report.cookies = routes.sessions.iter().find_map(|session| {
+        let (cookies, shown) = (&session.cookies, &routes.fingerprints);
+        member_cookies::change(&cluster, cookies, shown, &expected, is_list_complete)
+    });
+    let of_change = report.cookies.as_ref().map(member_cookies::of_change);
+    report.add(Subject::Cluster, of_change.unwrap_or_default());
     report.add(Subject::Cluster, mnesia.into_iter().chain(certificates));
     report.add(Subject::Host, targets.findings);
     report.add(Subject::Host, [platform::check(&cx.env, &agents)]);
@@ -111,7 +127,10 @@ impl Routes {
             }
             let me = result.ok().flatten();
             self.report.add(Subject::Node(peer.node.clone()), findings);
-            self.sessions.extend(me.map(|me| Session { me, peer }));
+            if let (Some(me), Some(cookies)) = (me, peer.cookies.clone()) {
+                let cookies = Arc::new(cookies);
+                self.sessions.push(Session { me, peer, cookies });
+            }
         }
     }
 }

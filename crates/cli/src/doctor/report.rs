@@ -5,9 +5,14 @@ use std::collections::BTreeMap;
 use trunkline_proto::NodeName;
 
 use super::finding::{Finding, Status};
+use crate::cookie_change::CookieChange;
 
 #[derive(Default)]
-pub(crate) struct Report(pub(crate) BTreeMap<Subject, Vec<Finding>>);
+pub(crate) struct Report {
+    pub(crate) findings: BTreeMap<Subject, Vec<Finding>>,
+    /// Who has which cookie, if this host has two.
+    pub(crate) cookies: Option<CookieChange>,
+}
 
 /// What findings are about, in the order of the output.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +26,10 @@ pub(crate) enum Subject {
 impl Report {
     pub(super) fn add(&mut self, subject: Subject, findings: impl IntoIterator<Item = Finding>) {
         for finding in findings {
-            self.0.entry(subject.clone()).or_default().push(finding);
+            self.findings
+                .entry(subject.clone())
+                .or_default()
+                .push(finding);
         }
     }
 
@@ -30,7 +38,7 @@ impl Report {
     }
 
     pub(crate) fn count(&self, status: Status) -> usize {
-        let findings = self.0.values().flatten();
+        let findings = self.findings.values().flatten();
         findings.filter(|finding| finding.status == status).count()
     }
 }

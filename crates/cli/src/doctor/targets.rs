@@ -108,16 +108,15 @@ impl Targets {
             self.findings
                 .push(NAME.warn("not_checked", text, "pass them as NODE arguments"));
         }
-        let mut peers = Vec::new();
+        let (mut peers, files) = (Vec::new(), &request.connection.cookies);
         for (node, port) in listed.iter().take(MAX_ABSENT) {
             let mut peer = peer(Some(node), request, cx).await?;
             peer.port = peer.port.or(*port);
             // The question is whether the peer accepts the cookie of the agent's node.
-            if let (Some(agent), None) = (&peer.agent, &request.connection.cookie_file)
-                && let Some(found) = cookies::find(Asker::Served(agent), &cx.env, None, cx).await?
+            if let (Some(agent), None) = (&peer.agent, &files.cookie_file)
+                && let Some(found) = cookies::find_pair(Asker::Served(agent), files, cx).await?
             {
-                peer.secret_cookie = Some(found.secret_cookie);
-                peer.cookie_source = found.source.to_string();
+                peer.cookies = Some(found);
             }
             peers.push(peer);
         }

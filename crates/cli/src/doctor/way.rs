@@ -1,5 +1,6 @@
 //! The ways to a member: a hidden connection of this command, or links of other members.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -9,18 +10,21 @@ use trunkline::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::NodeName;
 
+use crate::cookie_pair::CookiePair;
 use crate::peer::Peer;
 
 /// A hidden node of this command, connected to `peer`.
 pub(super) struct Session {
     pub(super) me: Node,
     pub(super) peer: Peer,
+    pub(super) cookies: Arc<CookiePair>,
 }
 
 /// A [`Route`] that owns its parts.
 #[derive(Clone)]
 pub(super) struct Way {
     me: Node,
+    cookies: Arc<CookiePair>,
     first: Target,
     hops: Vec<NodeName>,
     /// How long a call may take.
@@ -34,6 +38,7 @@ impl Session {
     pub(super) fn way(&self) -> Way {
         Way {
             me: self.me.clone(),
+            cookies: Arc::clone(&self.cookies),
             first: self.peer.target(),
             hops: Vec::new(),
             limit: self.peer.timeout,
@@ -88,8 +93,8 @@ impl Way {
 
     /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.
     pub(super) async fn open(&self, limit: Duration) -> Result<(), RpcError> {
-        match timeout(limit, self.me.connect(&self.first)).await {
-            Ok(Ok(_)) => Ok(()),
+        match timeout(limit, self.cookies.dial(&self.me, &self.first)).await {
+            Ok(Ok(())) => Ok(()),
             Ok(Err(why)) => {
                 tracing::debug!("no connection of our own to {}: {why}", self.first.name);
                 Err(RpcError::Disconnected)

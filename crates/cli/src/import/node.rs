@@ -19,10 +19,10 @@ static TOPOLOGIES: Program = Program::new(include_str!("node.erl"));
 pub(super) fn read(args: &PeerArgs, cx: &Context) -> Result<Found, Failure> {
     block_on(async {
         let peer = Peer::find(args, cx).await?;
-        let secret_cookie = peer.cookie()?;
+        let cookies = peer.cookies()?;
         let asked = peer
             .under_free_name(async |name| {
-                let me = peer.connect(name, secret_cookie.clone()).await?;
+                let me = peer.connect(name, cookies).await?;
                 Ok::<_, Reason>(ask(&me, &peer).await)
             })
             .await;

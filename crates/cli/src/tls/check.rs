@@ -108,11 +108,11 @@ pub(crate) async fn handshake(
     cx: &Context,
 ) -> Result<Vec<Finding>, Failure> {
     let mut peer = Peer::find(node, cx).await?;
-    let secret_cookie = peer.cookie()?;
     peer.tls = Some(tls);
+    let cookies = peer.cookies()?;
     let shown = peer.under_free_name(async |me| {
         let config = probe_config(&peer, me.clone(), Depth::Handshake);
-        let me = peer.connect(me, secret_cookie.clone()).await?;
+        let me = peer.connect(me, cookies).await?;
         // OTP logs a crash if the connection ends before it is set up. Any answer shows that it is.
         me.erpc(&peer.node, "erlang", "node", vec![], peer.timeout)
             .await
@@ -125,6 +125,6 @@ pub(crate) async fn handshake(
             findings.extend(names.map(|names| dates("the certificate that it presents", &names)));
             findings
         }
-        Err(why) => vec![HANDSHAKE.fail(why.code(), &why, peer.cure(&why))],
+        Err(why) => vec![HANDSHAKE.fail(why.code(), peer.describe(&why), peer.cure(&why))],
     })
 }

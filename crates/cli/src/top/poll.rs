@@ -84,10 +84,10 @@ impl<'a> Poller<'a> {
     /// Polls, and connects again when the first node is lost. Returns only if that node has never answered.
     pub(crate) async fn forever(&self, interval: Duration) -> Result<(), Failure> {
         let (peer, start) = (self.peer, self.cluster.subscribe());
-        let secret_cookie = peer.cookie()?;
+        let cookies = peer.cookies()?;
         loop {
             let polled = peer.under_free_name(async |name| {
-                let me = peer.connect(name, secret_cookie.clone()).await?;
+                let me = peer.connect(name, cookies).await?;
                 tokio::select! {
                     result = self.poll(&me, Some(interval)) => Ok(result),
                     never = self.read_focus(&me) => match never {},
@@ -96,7 +96,7 @@ impl<'a> Poller<'a> {
             let (failure, why) = match polled.await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(why)) => (peer.unanswered(&why), why.to_string()),
-                Err(why) => (peer.unreachable(&why), why.to_string()),
+                Err(why) => (peer.unreachable(&why), peer.describe(&why)),
             };
             if !start.has_changed().unwrap_or(false) {
                 return Err(failure);

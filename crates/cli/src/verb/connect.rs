@@ -104,7 +104,7 @@ async fn prepare<'a>(
     let (sender, numbers) = watch::channel(ports.numbers());
     let control = Control {
         listener: folder.listen()?,
-        secret_cookie: peer.cookie()?,
+        secret_cookies: peer.cookies()?.order_for(&peer.node),
         numbers,
         unreached,
     };

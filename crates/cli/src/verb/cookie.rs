@@ -1,7 +1,6 @@
 //! `trunkline cookie generate|check`: makes a strong cookie, and checks the one that is used here.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use serde::Serialize;
@@ -9,6 +8,7 @@ use trunkline_agent::identity::cookie::Asker;
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 
 use crate::context::Context;
+use crate::cookies::CookieFiles;
 use crate::failure::Failure;
 use crate::fingerprint::fingerprint;
 use crate::output::JsonFlag;
@@ -30,10 +30,8 @@ enum Action {
 
 #[derive(clap::Args)]
 struct CheckArgs {
-    /// The file that holds the cookie [default: RELEASE_COOKIE, else the release's, else the user's, else
-    /// that of the agent on this host]
-    #[arg(long, value_name = "FILE")]
-    cookie_file: Option<PathBuf>,
+    #[command(flatten)]
+    files: CookieFiles,
     #[command(flatten)]
     output: JsonFlag,
 }
@@ -54,6 +52,9 @@ struct Report {
     weaknesses: Vec<Fault>,
     /// Hosts with the same cookie print the same fingerprint. Null for a weak cookie.
     fingerprint: Option<String>,
+    /// The old cookie, during a change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old: Option<Box<Self>>,
 }
 
 #[derive(Serialize)]
@@ -63,10 +64,14 @@ struct Fault {
     cure: &'static str,
 }
 
-/// The exit code is 1 when there is any weakness.
+/// The exit code is 1 when there is any weakness. Those of an old cookie don't count: it is being replaced.
 fn check(args: &CheckArgs, cx: &Context) -> Result<ExitCode, Failure> {
-    let found = cookies::find(Asker::Check, &cx.env, args.cookie_file.as_deref(), cx);
-    let report = Report::new(&runtime::block_on(found)?.ok_or_else(cookies::none)?);
+    let found = cookies::find_pair(Asker::Check, &args.files, cx);
+    let found = runtime::block_on(found)?.ok_or_else(cookies::none)?;
+    let report = Report {
+        old: found.old.as_ref().map(|old| Box::new(Report::new(old))),
+        ..Report::new(&found.new)
+    };
     if args.output.json {
         output::json(&report)?;
     } else {
@@ -93,11 +98,19 @@ impl Report {
             source: found.source.to_string(),
             weaknesses: found.weaknesses().into_iter().map(fault).collect(),
             fingerprint: fingerprint(&found.secret_cookie),
+            old: None,
         }
     }
 
     fn text(&self) -> String {
-        let mut text = format!("the cookie in {}\n", self.source);
+        match &self.old {
+            None => self.lines("cookie"),
+            Some(old) => [self.lines("new cookie"), old.lines("old cookie")].concat(),
+        }
+    }
+
+    fn lines(&self, which: &str) -> String {
+        let mut text = format!("the {which} in {}\n", self.source);
         for fault in &self.weaknesses {
             writeln!(text, "  {} · {}", fault.text, fault.cure).ok();
         }

@@ -7,6 +7,7 @@ use std::time::SystemTime;
 use serde::Serialize;
 
 use crate::context::Context;
+use crate::cookie_change::CookieChange;
 use crate::doctor::finding::{Finding, Status, counted};
 use crate::doctor::report::Report;
 use crate::doctor::{Request, examine};
@@ -44,6 +45,8 @@ pub(crate) struct Args {
 struct Out<'a> {
     ok: bool,
     checks: Vec<CheckOut<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cookies: Option<&'a CookieChange>,
 }
 
 #[derive(Serialize)]
@@ -81,7 +84,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 fn json(report: &Report) -> Out<'_> {
-    let checks = report.0.iter().flat_map(|(subject, findings)| {
+    let checks = report.findings.iter().flat_map(|(subject, findings)| {
         let subject = subject.as_str();
         findings
             .iter()
@@ -90,12 +93,13 @@ fn json(report: &Report) -> Out<'_> {
     Out {
         ok: report.is_ok(),
         checks: checks.collect(),
+        cookies: report.cookies.as_ref(),
     }
 }
 
 fn text(report: &Report) -> String {
     let mut lines = Vec::new();
-    for (subject, findings) in &report.0 {
+    for (subject, findings) in &report.findings {
         lines.push(subject.as_str().to_owned());
         lines.extend(findings.iter().map(line));
     }

@@ -7,9 +7,10 @@ use serde::Serialize;
 use trunkline::eval::{Route, node_names};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
-use trunkline_proto::{Cookie, NodeName, Reason};
+use trunkline_proto::{NodeName, Reason};
 
 use crate::context::Context;
+use crate::cookie_pair::CookiePair;
 use crate::failure::Failure;
 use crate::matrix::{Matrix, survey};
 use crate::output::{self, JsonFlag, SyntaxFlag};
@@ -40,10 +41,10 @@ struct Out {
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
         let peer = Peer::find(&args.peer, cx).await?;
-        let secret_cookie = peer.cookie()?;
+        let cookies = peer.cookies()?;
         let asked = peer
             .under_free_name(async |me| {
-                let connection = Connection::connect(me, &peer, secret_cookie.clone()).await?;
+                let connection = Connection::connect(me, &peer, cookies).await?;
                 Ok(if args.matrix {
                     connection.matrix().await.map(Answer::Matrix)
                 } else {
@@ -92,8 +93,8 @@ struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    async fn connect(name: NodeName, peer: &'a Peer, cookie: Cookie) -> Result<Self, Reason> {
-        let me = peer.connect(name, cookie).await?;
+    async fn connect(name: NodeName, peer: &'a Peer, cookies: &CookiePair) -> Result<Self, Reason> {
+        let me = peer.connect(name, cookies).await?;
         Ok(Self { me, peer })
     }
 

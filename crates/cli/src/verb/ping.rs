@@ -1,13 +1,13 @@
 //! `trunkline ping`: whether a node can be reached, and why not.
 
-use std::fmt;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use trunkline_node::probe::{Depth, Probe, probe};
-use trunkline_proto::{Reason, Step};
+use trunkline_node::probe::{Depth, Probe, ProbeConfig, probe};
+use trunkline_proto::{NodeName, Reason, Step};
 
 use crate::context::Context;
+use crate::cookie_pair::CookiePair;
 use crate::failure::Failure;
 use crate::fingerprint::fingerprint;
 use crate::node_arg::{self, NoNode};
@@ -34,9 +34,21 @@ struct Answer<'a> {
     reason: Option<ReasonOut>,
     /// The time of one round trip to the node, in microseconds. Null after `pang`.
     rtt_us: Option<u64>,
+    #[serde(flatten)]
+    cookies: CookiesOut,
+}
+
+#[derive(Default, Serialize)]
+struct CookiesOut {
+    /// With two cookies, the one that the node has: `new` or `old`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cookie: Option<&'static str>,
     /// The fingerprint of the cookie here, when the node has another one. A weak cookie has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     cookie_fingerprint: Option<String>,
+    /// The same for the old cookie.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_cookie_fingerprint: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -54,26 +66,24 @@ pub(crate) fn run(mut args: Args, cx: &Context) -> Result<ExitCode, Failure> {
             }
         }
         let peer = Peer::find(&args.peer, cx).await?;
-        let secret_cookie = peer.cookie()?;
+        let cookies = peer.cookies()?;
         let result = peer
             .under_free_name(async |me| {
-                let config = probe_config(&peer, me, Depth::Handshake);
-                let found = probe(&config, &peer.target()).await;
-                match &found.result {
-                    Ok(_) => Ok(rtt_us(&found)),
-                    Err(why) => Err(prefer_name_form(why.clone(), &peer.node)),
-                }
+                let handshake = async |cookie| {
+                    let config = ProbeConfig {
+                        cookie: Some(cookie),
+                        ..probe_config(&peer, me.clone(), Depth::Handshake)
+                    };
+                    let found = probe(&config, &peer.target()).await;
+                    match &found.result {
+                        Ok(_) => Ok(rtt_us(&found)),
+                        Err(why) => Err(prefer_name_form(why.clone(), &peer.node)),
+                    }
+                };
+                cookies.try_each(&peer.node, handshake).await
             })
             .await;
-        let fingerprint = match &result {
-            Err(Reason::CookieMismatch) => fingerprint(&secret_cookie),
-            _ => None,
-        };
-        let differs = fingerprint.map(|fingerprint| OwnCookie {
-            fingerprint,
-            source: &peer.cookie_source,
-        });
-        report(&peer, result, differs, &args)
+        report(&peer, cookies, &result, &args)
     })
 }
 
@@ -81,46 +91,69 @@ pub(crate) fn run(mut args: Args, cx: &Context) -> Result<ExitCode, Failure> {
 fn bad_name(text: &str, error: NoNode, args: &Args) -> Result<ExitCode, Failure> {
     if args.output.json {
         let detail = error.why.clone();
-        output::json(&answer(text, &Err(Reason::BadName { detail }), None))?;
+        let result = Err(Reason::BadName { detail });
+        output::json(&answer(text, &result, Reason::to_string))?;
     }
     Err(error.into())
 }
 
-/// The cookie here, when the node has another one.
-struct OwnCookie<'a> {
-    fingerprint: String,
-    source: &'a str,
-}
+impl CookiesOut {
+    fn new(node: &NodeName, cookies: &CookiePair, result: &Result<Option<u64>, Reason>) -> Self {
+        match (result, &cookies.old) {
+            (Ok(_), Some(_)) => Self {
+                cookie: Some(if cookies.uses_old(node) { "old" } else { "new" }),
+                ..Self::default()
+            },
+            (Err(Reason::CookieMismatch), old) => Self {
+                cookie: None,
+                cookie_fingerprint: fingerprint(&cookies.new.secret_cookie),
+                old_cookie_fingerprint: (old.as_ref())
+                    .and_then(|it| fingerprint(&it.secret_cookie)),
+            },
+            _ => Self::default(),
+        }
+    }
 
-impl fmt::Display for OwnCookie<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the cookie in {} has the fingerprint {}, compare it on the other host: trunkline cookie check",
-            self.source, self.fingerprint
-        )
+    /// The part of the line that is about the cookies. It is empty, or begins with a separator.
+    fn text(&self, cookies: &CookiePair) -> String {
+        if let Some(which) = self.cookie {
+            return format!(" · it has the {which} cookie");
+        }
+        let fingerprints = [&self.cookie_fingerprint, &self.old_cookie_fingerprint];
+        let each = cookies.each().zip(fingerprints).filter_map(|(it, shown)| {
+            let (source, shown) = (&it.source, shown.as_ref()?);
+            Some(format!(
+                "the cookie in {source} has the fingerprint {shown}, "
+            ))
+        });
+        match each.collect::<String>() {
+            none if none.is_empty() => none,
+            each => format!(" · {each}compare it on the other host: trunkline cookie check"),
+        }
     }
 }
 
 fn report(
     peer: &Peer,
-    result: Result<Option<u64>, Reason>,
-    differs: Option<OwnCookie<'_>>,
+    cookies: &CookiePair,
+    result: &Result<Option<u64>, Reason>,
     args: &Args,
 ) -> Result<ExitCode, Failure> {
+    let shown = CookiesOut::new(&peer.node, cookies, result);
     if args.output.json {
-        let fingerprint = differs.map(|differs| differs.fingerprint);
-        output::json(&answer(peer.node.as_str(), &result, fingerprint))?;
+        output::json(&Answer {
+            cookies: shown,
+            ..answer(peer.node.as_str(), result, |why| peer.describe(why))
+        })?;
     } else {
         let colon = if args.syntax.elixir { ":" } else { "" };
-        output::text(&match &result {
-            Ok(None) => format!("{colon}pong\n"),
-            Ok(Some(us)) => format!("{colon}pong ({}.{:03} ms)\n", us / 1000, us % 1000),
+        let shown = shown.text(cookies);
+        output::text(&match result {
+            Ok(None) => format!("{colon}pong{shown}\n"),
+            Ok(Some(us)) => format!("{colon}pong ({}.{:03} ms){shown}\n", us / 1000, us % 1000),
             Err(why) => {
-                let differs = differs.map(|differs| format!(" · {differs}"));
-                let (code, differs) = (why.code(), differs.unwrap_or_default());
-                let cure = peer.cure(why);
-                output::escaped_lines([format!("{colon}pang: {code}: {why}{differs} · {cure}")])
+                let (code, text, cure) = (why.code(), peer.describe(why), peer.cure(why));
+                output::escaped_lines([format!("{colon}pang: {code}: {text}{shown} · {cure}")])
             }
         })?;
     }
@@ -133,18 +166,18 @@ fn report(
 fn answer<'a>(
     node: &'a str,
     result: &Result<Option<u64>, Reason>,
-    cookie_fingerprint: Option<String>,
+    describe: impl Fn(&Reason) -> String,
 ) -> Answer<'a> {
     let reason = result.as_ref().err().map(|why| ReasonOut {
         code: why.code(),
-        text: why.to_string(),
+        text: describe(why),
     });
     Answer {
         node,
         result: if result.is_ok() { "pong" } else { "pang" },
         reason,
         rtt_us: result.as_ref().ok().copied().flatten(),
-        cookie_fingerprint,
+        cookies: CookiesOut::default(),
     }
 }
 

@@ -84,10 +84,10 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
     }
     let mut peer = Peer::find(&args.peer, cx).await?;
     peer.timeout = peer.timeout.min(ATTEMPT_LIMIT);
-    let secret_cookie = peer.cookie()?;
+    let cookies = peer.cookies()?;
     loop {
         let watched = peer.under_free_name(async |name| {
-            let me = peer.connect(name, secret_cookie.clone()).await?;
+            let me = peer.connect(name, cookies).await?;
             Ok(enough_peers(&me, &peer, args, obstacle).await)
         });
         *obstacle = match watched.await {

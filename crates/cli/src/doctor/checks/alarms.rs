@@ -49,7 +49,7 @@ fn is_reported(
     report: &Report,
 ) -> bool {
     let about = alarm.peer.as_deref().unwrap_or(own.as_str());
-    report.0.iter().any(|(subject, findings)| {
+    report.findings.iter().any(|(subject, findings)| {
         findings.iter().any(|finding| {
             let words = finding.text.split([' ', ',', ';', '[', ']']);
             let names = |node: &str| {

@@ -11,6 +11,7 @@ mod global;
 pub(super) mod handshake;
 mod links;
 mod mailboxes;
+pub(super) mod member_cookies;
 mod members;
 pub(super) mod mnesia;
 pub(super) mod name;
@@ -33,10 +34,12 @@ use super::facts::Facts;
 use super::finding::{Finding, list};
 use super::links::Survey;
 use super::process::Processes;
+use super::way::Session;
 
 /// The checks over all members. Partitions are compared with each other only if they should be one cluster.
 pub(super) fn of_cluster(
     cluster: &Cluster,
+    sessions: &[Session],
     survey: &Survey,
     processes: &Processes,
     is_one_cluster: bool,
@@ -53,7 +56,10 @@ pub(super) fn of_cluster(
         &partitions
     };
     for answers in compared {
-        findings.extend(cookie::compare(answers));
+        let first = answers.first().and_then(|it| cluster.members.get(it.0));
+        let session = first.and_then(|member| sessions.get(member.partition));
+        let cookies = session.map(|session| &*session.cookies);
+        findings.extend(member_cookies::compare(answers, cookies, cluster.challenge));
         findings.push(release::check(answers));
         findings.extend(settings::check(answers));
     }

@@ -39,6 +39,8 @@ pub(crate) struct Sources {
     pub(crate) listed: Listed,
     /// Listed nodes that are kept apart, because their machines run another image.
     pub(crate) apart: BTreeSet<String>,
+    /// All listed nodes, also those that are connected, kept apart or stopped on purpose.
+    pub(crate) all: BTreeSet<NodeName>,
 }
 
 /// The one finding for all listed nodes whose machines run another image.
@@ -85,10 +87,18 @@ pub(crate) async fn check(
             .map(|finding| finding.warning_if(true))
             .collect();
     }
+    sources.all.extend(sources.listed.keys().cloned());
     sources
 }
 
 impl Sources {
+    /// Whether there is a list of nodes, and no source may have left one out.
+    pub(crate) fn is_complete(&self) -> bool {
+        let is_harmless = |code| matches!(code, "off" | "quota_low");
+        let mut codes = self.findings.iter().filter_map(|finding| finding.code);
+        !self.all.is_empty() && codes.all(is_harmless)
+    }
+
     async fn ask_all(
         &mut self,
         me: Option<&NodeName>,
@@ -198,6 +208,9 @@ impl Sources {
 
     fn read_topology(&mut self, topology: &TopologyStatus) {
         let fallback = "see trunkline status";
+        let peers = topology.peers.iter();
+        self.all
+            .extend(peers.filter_map(|peer| peer.node.parse::<NodeName>().ok()));
         for source in &topology.sources {
             let id = &source.id;
             if let Some(error) = &source.error {

@@ -43,10 +43,10 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
         let peer = Peer::find(&args.peer, cx).await?;
-        let secret_cookie = peer.cookie()?;
+        let cookies = peer.cookies()?;
         // The name stays reserved while the shell runs, so other commands don't try it.
         let ended = peer.under_free_name(async |name| {
-            let me = peer.connect(name, secret_cookie.clone()).await?;
+            let me = peer.connect(name, cookies).await?;
             let result = open(&me, &peer, args, cx).await;
             me.shutdown(CLOSE).await;
             Ok(result)

@@ -8,8 +8,14 @@ mod text;
 
 use std::process::ExitCode;
 
+use trunkline_agent::socket::LocalAgent;
+
 use crate::context::Context;
+use crate::cookie_change::CookieChange;
+use crate::cookie_pair::CookiePair;
+use crate::cookies;
 use crate::failure::Failure;
+use crate::fingerprint::fingerprint;
 use crate::local_agent::AgentArgs;
 use crate::output::{self, JsonFlag, SyntaxFlag};
 use crate::runtime::block_on;
@@ -25,11 +31,48 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
-    let agent = block_on(args.agent.find(cx))?;
+    let (agent, change) = block_on(async {
+        let agent = args.agent.find(cx).await?;
+        let change = cookie_change(&agent).await;
+        Ok((agent, change))
+    })?;
     if args.output.json {
-        output::text(&output::json_line(&agent.json))?;
+        let json = change.and_then(|change| with_fingerprints(&agent.json, change));
+        output::text(&output::json_line(&json.unwrap_or(agent.json)))?;
     } else {
-        output::text(&text::text(&agent.status, &agent.health(), args.syntax))?;
+        output::text(&text::text(
+            &agent.status,
+            &agent.health(),
+            change.as_ref(),
+            args.syntax,
+        ))?;
     }
     output::done()
+}
+
+/// The agent computes no fingerprints, because each takes more memory than it may use.
+async fn cookie_change(agent: &LocalAgent) -> Option<CookieChange> {
+    let told = agent.health().cookies?;
+    let pair = cookies::of_agent(agent).await;
+    let mut fingerprints = pair
+        .iter()
+        .flat_map(CookiePair::each)
+        .map(|it| fingerprint(&it.secret_cookie));
+    Some(CookieChange {
+        new: told.new,
+        old: told.old,
+        unknown: told.unknown,
+        old_can_go: told.old_can_go,
+        new_fingerprint: fingerprints.next().flatten(),
+        old_fingerprint: fingerprints.next().flatten(),
+        ..CookieChange::default()
+    })
+}
+
+fn with_fingerprints(json: &str, change: CookieChange) -> Option<String> {
+    let mut json: serde_json::Value = serde_json::from_str(json).ok()?;
+    let cookies = json.pointer_mut("/health/cookies")?.as_object_mut()?;
+    cookies.insert("new_fingerprint".to_owned(), change.new_fingerprint.into());
+    cookies.insert("old_fingerprint".to_owned(), change.old_fingerprint.into());
+    Some(json.to_string())
 }

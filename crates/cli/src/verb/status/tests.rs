@@ -10,14 +10,14 @@ use crate::output::SyntaxFlag;
 const PLAIN: SyntaxFlag = SyntaxFlag { elixir: false };
 
 fn text(status: &AgentStatus, syntax: SyntaxFlag) -> String {
-    super::text::text(status, &Health::default(), syntax)
+    super::text::text(status, &Health::default(), None, syntax)
 }
 
 /// The text for these peers of one topology, without its sources.
 fn with_health(peers: &[Value], health: Value) -> String {
     let topologies = json!([topology("web", peers, json!({"sources": []}))]);
     let health = serde_json::from_value(health).unwrap();
-    super::text::text(&status(&topologies, json!({})), &health, PLAIN)
+    super::text::text(&status(&topologies, json!({})), &health, None, PLAIN)
 }
 
 fn peer(node: &str, state: &str, more: Value) -> Value {

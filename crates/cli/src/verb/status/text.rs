@@ -8,6 +8,7 @@ use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologySta
 
 use super::away::{urgency, why_not};
 use super::link;
+use crate::cookie_change::CookieChange;
 use crate::other_image;
 use crate::output::{SyntaxFlag, visible};
 
@@ -16,7 +17,12 @@ const MAX_LINES: usize = 20;
 
 const OPEN_PORTS: &str = "open the distribution port and EPMD's (4369) between these hosts";
 
-pub(super) fn text(status: &AgentStatus, health: &Health, syntax: SyntaxFlag) -> String {
+pub(super) fn text(
+    status: &AgentStatus,
+    health: &Health,
+    change: Option<&CookieChange>,
+    syntax: SyntaxFlag,
+) -> String {
     let mut peers = BTreeMap::new();
     for topology in &status.topologies {
         for peer in &topology.peers {
@@ -61,6 +67,11 @@ pub(super) fn text(status: &AgentStatus, health: &Health, syntax: SyntaxFlag) ->
     });
     let unlisted = columns(unlisted.collect());
     section(&mut out, "connected, though no source lists them", unlisted);
+    if let Some(change) = change {
+        let mut lines = columns(change.rows(|node| syntax.node(node)));
+        lines.push(change.verdict().to_owned());
+        section(&mut out, "cookies", lines);
+    }
     let sources = status.topologies.iter().flat_map(|t| &t.sources);
     let mut sources: Vec<_> = sources.collect();
     sources.sort_by_key(|source| source.error.is_none());

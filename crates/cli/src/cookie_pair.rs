@@ -1,0 +1,149 @@
+//! The cookie of a command, the old one during a change, and which of them each node accepts.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use trunkline_discovery::platform::FoundCookie;
+use trunkline_node::{Node, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
+
+/// Bounds the memory of a verb that runs for long in a fleet whose names keep changing.
+const MAX_REMEMBERED: usize = 4096;
+
+#[derive(Clone, Debug)]
+pub(crate) struct CookiePair {
+    /// The only cookie, or the new one.
+    pub(crate) new: FoundCookie,
+    /// Set during a change. It differs from `new`.
+    pub(crate) old: Option<FoundCookie>,
+}
+
+impl CookiePair {
+    pub(crate) fn new(new: FoundCookie, old: Option<FoundCookie>) -> Self {
+        let old = old.filter(|old| old.secret_cookie != new.secret_cookie);
+        Self { new, old }
+    }
+
+    /// The new cookie, then the old one.
+    pub(crate) fn each(&self) -> impl Iterator<Item = &FoundCookie> {
+        [&self.new].into_iter().chain(&self.old)
+    }
+
+    /// Whether `node` was last offered the old cookie. After a handshake that is the one that it has.
+    pub(crate) fn uses_old(&self, node: &NodeName) -> bool {
+        let memory = memory();
+        let known = memory.offered.get(node).or(memory.accepted.as_ref());
+        (self.old.as_ref()).is_some_and(|old| Some(&old.secret_cookie) == known)
+    }
+
+    /// The cookies in the order in which to offer them. The node logs each refusal, so the first is the one that it had last
+    /// time, else the one that any node accepted last.
+    pub(crate) fn order_for(&self, node: &NodeName) -> Vec<Cookie> {
+        let mut order = Vec::from_iter(self.each().map(|it| it.secret_cookie.clone()));
+        if self.uses_old(node) {
+            order.reverse();
+        }
+        order
+    }
+
+    /// Runs `handshake` with one cookie, and after a refusal with the other.
+    pub(crate) async fn try_each<T>(
+        &self,
+        node: &NodeName,
+        mut handshake: impl AsyncFnMut(Cookie) -> Result<T, Reason>,
+    ) -> Result<T, Reason> {
+        for secret_cookie in self.order_for(node) {
+            // Noted first, because the caller may give up waiting.
+            memory().offer(node, &secret_cookie);
+            let result = handshake(secret_cookie.clone()).await;
+            if result.is_ok() {
+                memory().accepted = Some(secret_cookie);
+            }
+            if !matches!(result, Err(Reason::CookieMismatch)) {
+                return result;
+            }
+        }
+        Err(Reason::CookieMismatch)
+    }
+
+    /// Connects `me` to `target` with the cookie that it accepts.
+    pub(crate) async fn dial(&self, me: &Node, target: &Target) -> Result<(), Reason> {
+        let connect = async |secret_cookie| {
+            me.set_cookie(target.name.clone(), secret_cookie);
+            let connected = me.connect(target).await;
+            connected.map(drop).map_err(|error| error.into_reason())
+        };
+        self.try_each(&target.name, connect).await
+    }
+}
+
+/// It belongs to the process, because a verb finds its cookies once for each node.
+struct Memory {
+    offered: BTreeMap<NodeName, Cookie>,
+    accepted: Option<Cookie>,
+}
+
+impl Memory {
+    fn offer(&mut self, node: &NodeName, secret_cookie: &Cookie) {
+        if self.offered.len() >= MAX_REMEMBERED {
+            self.offered.clear();
+        }
+        self.offered.insert(node.clone(), secret_cookie.clone());
+    }
+}
+
+fn memory() -> MutexGuard<'static, Memory> {
+    static MEMORY: Mutex<Memory> = Mutex::new(Memory {
+        offered: BTreeMap::new(),
+        accepted: None,
+    });
+    MEMORY.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+impl CookiePair {
+    pub(crate) fn of(new: &str, old: Option<&str>) -> Self {
+        let found = |text: &str| FoundCookie {
+            secret_cookie: Cookie::new(text).unwrap(),
+            source: trunkline_discovery::platform::CookieSource::Environment,
+            file_mode: None,
+        };
+        Self::new(found(new), old.map(found))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The cookies that are offered to a node that has `has`, or that is `down`.
+    async fn offered(pair: &CookiePair, node: &str, has: &str) -> String {
+        let mut offered = Vec::new();
+        let handshake = async |cookie: Cookie| {
+            offered.push(String::from_utf8_lossy(cookie.expose()).into_owned());
+            match has {
+                "down" => Err(Reason::LostRace),
+                _ if cookie.expose() == has.as_bytes() => Ok(()),
+                _ => Err(Reason::CookieMismatch),
+            }
+        };
+        let result = pair.try_each(&node.parse().unwrap(), handshake).await;
+        assert_eq!(result.is_ok(), offered.last().unwrap() == has);
+        offered.join(" ")
+    }
+
+    #[tokio::test]
+    async fn cookie_that_worked_is_offered_first() {
+        let pair = CookiePair::of("new", Some("old"));
+        assert_eq!(offered(&pair, "a@h", "new").await, "new");
+        assert_eq!(offered(&pair, "b@h", "old").await, "new old");
+        assert_eq!(offered(&pair, "c@h", "old").await, "old");
+        assert_eq!(offered(&pair, "a@h", "new").await, "new");
+        assert_eq!(offered(&pair, "b@h", "old").await, "old");
+        assert_eq!(offered(&pair, "b@h", "down").await, "old");
+        assert_eq!(offered(&pair, "b@h", "new").await, "old new");
+        assert_eq!(offered(&pair, "b@h", "third").await, "new old");
+        let same = CookiePair::of("new", Some("new"));
+        assert_eq!(offered(&same, "c@h", "old").await, "new");
+    }
+}

@@ -1,0 +1,194 @@
+//! Whether the members agree on their cookies, and how far a change of the cookie has come.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use trunkline_discovery::platform::FoundCookie;
+use trunkline_proto::NodeName;
+
+use super::cookie::{COOKIE, Fingerprints};
+use crate::cookie_change::CookieChange;
+use crate::cookie_pair::CookiePair;
+use crate::doctor::cluster::{Answers, Cluster};
+use crate::doctor::facts::Digests;
+use crate::doctor::finding::{Finding, list};
+
+const SAME_FOR_ALL: &str = "give all nodes the same cookie, and look for a call of set_cookie";
+
+/// The digests of the new and the old cookie, during a change.
+type Known = Option<[[u8; 16]; 2]>;
+
+/// A member that has told its digests.
+struct Member<'a> {
+    node: &'a NodeName,
+    digests: &'a Digests,
+    connected: &'a BTreeSet<NodeName>,
+}
+
+impl Member<'_> {
+    /// The cookie that it uses for `peer`. A member reports those of its connected peers only.
+    fn towards(&self, peer: &NodeName) -> Option<[u8; 16]> {
+        let is_told = self.connected.contains(peer) || self.digests.peers.is_empty();
+        is_told.then(|| *self.digests.peers.get(peer).unwrap_or(&self.digests.own))
+    }
+}
+
+fn known(cookies: &CookiePair, challenge: u32) -> Known {
+    let both = [&cookies.new, cookies.old.as_ref()?];
+    Some(both.map(|it| it.secret_cookie.digest(challenge)))
+}
+
+/// A connection outlives a change of the cookie, but cannot be made again.
+pub(super) fn compare(
+    answers: &Answers<'_>,
+    cookies: Option<&CookiePair>,
+    challenge: u32,
+) -> Option<Finding> {
+    let members = answers.iter().filter_map(|&(node, facts)| {
+        Some(Member {
+            node,
+            digests: facts.secret_digests.as_ref()?,
+            connected: &facts.nodes,
+        })
+    });
+    let known = cookies.and_then(|it| known(it, challenge));
+    judge(&Vec::from_iter(members), known)
+}
+
+fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
+    let is_known = |digest: &[u8; 16]| known.is_some_and(|both| both.contains(digest));
+    let third = members.iter().filter(|it| !is_known(&it.digests.own));
+    let third = Vec::from_iter(third.map(|it| it.node));
+    if known.is_some() && !third.is_empty() {
+        let text = format!("neither the new cookie nor the old one on {}", list(third));
+        return Some(COOKIE.fail("cookies_differ", text, SAME_FOR_ALL));
+    }
+
+    let (mut pairs, mut own_differ) = (Vec::new(), false);
+    for (n, a) in members.iter().enumerate() {
+        for b in members.iter().skip(n + 1) {
+            let Some((of_a, of_b)) = a.towards(b.node).zip(b.towards(a.node)) else {
+                continue;
+            };
+            let is_mixed = a.digests.own != b.digests.own;
+            // The agent of the node with the new cookie chooses the right one when it dials.
+            let is_changing = is_mixed && is_known(&of_a) && is_known(&of_b);
+            if of_a != of_b && !is_changing {
+                pairs.push(format!("{} and {}", a.node, b.node));
+                own_differ |= is_mixed && known.is_none();
+            }
+        }
+    }
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for member in members {
+        let group = groups.entry(member.digests.own).or_default();
+        group.push(member.node);
+    }
+    let mut groups = Vec::from_iter(groups.values().map(list));
+    groups.sort();
+    let shown = format!("one on {}", groups.join("; another on "));
+    if own_differ {
+        let text = format!("members cannot reconnect, their cookies differ: {shown}");
+        Some(COOKIE.fail("cookies_differ", text, SAME_FOR_ALL))
+    } else if !pairs.is_empty() {
+        let text = format!(
+            "members cannot reconnect, they have different cookies for each other: {}",
+            list(pairs)
+        );
+        Some(COOKIE.fail("cookies_differ", text, SAME_FOR_ALL))
+    } else if groups.len() > 1 && known.is_none() {
+        Some(COOKIE.ok(format!(
+            "the cookies differ, but each pair of members agrees on one, as during a change: {shown}"
+        )))
+    } else {
+        None
+    }
+}
+
+/// Who has which cookie. `None` with one cookie. `expected` are nodes that should be members. `is_complete`: there are no others.
+pub(crate) fn change(
+    cluster: &Cluster,
+    cookies: &CookiePair,
+    fingerprints: &Fingerprints,
+    expected: &BTreeSet<NodeName>,
+    is_complete: bool,
+) -> Option<CookieChange> {
+    let [new, old] = known(cookies, cluster.challenge)?;
+    let shown = |found: &FoundCookie| fingerprints.get(&found.secret_cookie).map(str::to_owned);
+    let mut change = CookieChange {
+        new_fingerprint: shown(&cookies.new),
+        old_fingerprint: cookies.old.as_ref().and_then(shown),
+        ..CookieChange::default()
+    };
+    for (node, member) in &cluster.members {
+        let is_direct = || cluster.way(node).is_some_and(|way| way.relay().is_none());
+        let own = match &member.facts {
+            Ok(facts) => facts.secret_digests.as_ref().map(|it| it.own),
+            // It can't evaluate Erlang, but its handshake has shown the cookie.
+            Err(_) if !member.is_silent() && is_direct() => {
+                Some(if cookies.uses_old(node) { old } else { new })
+            }
+            Err(_) => None,
+        };
+        let group = match own {
+            Some(own) if own == new => &mut change.new,
+            Some(own) if own == old => &mut change.old,
+            Some(_) => &mut change.neither,
+            None => &mut change.unknown,
+        };
+        group.insert(node.to_string());
+    }
+    let members = BTreeSet::from_iter(cluster.members.keys().map(NodeName::canonical));
+    let away = (expected.iter()).filter(|node| !members.contains(&node.canonical()));
+    change.unknown.extend(away.map(ToString::to_string));
+    change.old_can_go = is_complete && change.all_have_new();
+    Some(change)
+}
+
+/// A change in progress is no fault.
+pub(crate) fn of_change(change: &CookieChange) -> Vec<Finding> {
+    let rows = change.rows(str::to_owned).into_iter();
+    let rows = rows.map(|(label, nodes)| COOKIE.ok(format!("{label}: {nodes}")));
+    rows.chain([COOKIE.ok(change.verdict())]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOTH: Known = Some([[b'n'; 16], [b'o'; 16]]);
+
+    /// Judges the connected members `a@h` and `b@h`. Each has a letter for its own cookie, and one for the cookie that it uses
+    /// for the other.
+    fn judged(a: &[u8; 2], b: &[u8; 2], known: Known) -> String {
+        let names: [NodeName; 2] = ["a@h", "b@h"].map(|name| name.parse().unwrap());
+        let digests = [(a, 1), (b, 0)].map(|(&[own, used], peer)| Digests {
+            own: [own; 16],
+            peers: BTreeMap::from_iter((own != used).then(|| (names[peer].clone(), [used; 16]))),
+        });
+        let connected = BTreeSet::from(names.clone());
+        let members = [0, 1].map(|n| Member {
+            node: &names[n],
+            digests: &digests[n],
+            connected: &connected,
+        });
+        let found = judge(&members, known);
+        found.map_or_else(String::new, |it| format!("{:?}: {}", it.status, it.text))
+    }
+
+    #[test]
+    fn change_of_the_cookie_passes_and_a_third_cookie_fails() {
+        assert_eq!(judged(b"nn", b"nn", None), "");
+        assert_eq!(judged(b"no", b"oo", BOTH), "");
+        assert_eq!(judged(b"nn", b"oo", BOTH), "");
+        assert!(judged(b"no", b"oo", None).starts_with("Ok: the cookies differ, but"));
+        assert!(judged(b"nn", b"oo", None).ends_with("differ: one on a@h; another on b@h"));
+        assert_eq!(
+            judged(b"nx", b"xx", BOTH),
+            "Failed: neither the new cookie nor the old one on b@h"
+        );
+        let pair = "Failed: members cannot reconnect, they have different cookies for each other: a@h and b@h";
+        assert_eq!(judged(b"no", b"nn", BOTH), pair);
+        assert_eq!(judged(b"nx", b"oo", BOTH), pair);
+        assert_eq!(judged(b"nx", b"nn", None), pair);
+    }
+}
