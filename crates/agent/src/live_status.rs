@@ -1,6 +1,6 @@
 //! The agent's current state, as the admin address and the unix socket report it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
@@ -9,11 +9,13 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use trunkline::{Cluster, ClusterEvent, ClusterStatus, NodeEnvironment};
 use trunkline_discovery::strategies::Topology;
+use trunkline_proto::NodeName;
 use trunkline_reconcile::{Membership, PeerState, PeerStatus};
 
 use crate::admin::View;
 use crate::events::{Store, now_ms};
-use crate::health::{Alarms, CertificateEnds, Health, LatestLinks, Silence};
+use crate::health::{Alarms, CertificateEnds, CookieChange, Health, LatestLinks, Silence};
+use crate::identity::rotation::NodeCookie;
 use crate::metrics::{self, LinkCounters};
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -25,6 +27,9 @@ pub(crate) struct LiveStatus {
     pub(crate) cluster: Cluster,
     pub(crate) node: String,
     pub(crate) cookie_source: String,
+    pub(crate) cookie: Arc<NodeCookie>,
+    /// `None` for a member.
+    pub(crate) attached: Option<NodeEnvironment>,
     pub(crate) epmd_port: u16,
     /// Where the node listens, when no EPMD knows it.
     pub(crate) port: Option<u16>,
@@ -111,6 +116,39 @@ impl LiveStatus {
         }
     }
 
+    /// Who has which cookie, while there are two.
+    fn cookie_change(&self) -> Option<CookieChange> {
+        let node = self.attached.as_ref();
+        let owners = node
+            .filter(|_| self.cookie.all().len() > 1)?
+            .cookie_owners();
+        let names = |nodes: &BTreeSet<NodeName>| -> BTreeSet<String> {
+            nodes.iter().map(NodeName::to_string).collect()
+        };
+        let (mut new, mut old) = (names(&owners.new), names(&owners.old));
+        let mut unknown = names(&owners.unknown);
+        unknown.insert(self.node.clone());
+        for peer in self.cluster.status().engine.peers {
+            let name = peer.node.to_string();
+            // It may come back with either cookie.
+            if !peer.missing && peer.state != PeerState::Connected {
+                new.remove(&name);
+                old.remove(&name);
+            }
+            if !peer.missing {
+                unknown.insert(name);
+            }
+        }
+        unknown.retain(|name| !new.contains(name) && !old.contains(name));
+        Some(CookieChange {
+            old_can_go: old.is_empty() && unknown.is_empty(),
+            old_source: self.cookie.old_source(),
+            new,
+            old,
+            unknown,
+        })
+    }
+
     /// The cluster's status, with what only the agent knows.
     fn complete(&self, status: ClusterStatus) -> AgentStatus {
         let engine = status.engine;
@@ -174,7 +212,7 @@ impl View for LiveStatus {
             links,
             draining: (self.cluster.draining().iter().map(ToString::to_string)).collect(),
             last_losses,
-            cookies: None,
+            cookies: self.cookie_change(),
         })
     }
 

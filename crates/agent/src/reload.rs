@@ -19,7 +19,7 @@ use trunkline_discovery::platform::Env;
 use trunkline_reconcile::Config;
 
 use crate::config::{AdminOptions, AgentConfig, ConfigError, HookOptions, TopologyOptions};
-use crate::identity;
+use crate::identity::{self, rotation};
 use crate::live_status::LiveStatus;
 use crate::optional::IfMissing;
 
@@ -44,7 +44,7 @@ pub struct Reloaded {
     pub changed: Vec<String>,
     /// Removed topologies. Links to their nodes stay.
     pub removed: Vec<String>,
-    /// Whether `[engine]`, `[hooks]` or a key of `[admin]` that needs no restart changed.
+    /// Whether `[engine]`, `[hooks]`, the old cookie or a key of `[admin]` that needs no restart changed.
     pub settings: bool,
     /// Changed keys that take effect only after a restart of the agent.
     pub restart: Vec<&'static str>,
@@ -160,6 +160,7 @@ impl Reloader {
         let new = AgentConfig::load(running.config.file.as_deref(), &self.env)?;
         self.if_missing.check_hooks(&new)?;
         let mut built = new.build(&identity::build_cx(&self.env)?)?;
+        let both = rotation::configured(&new, &self.env)?;
         let topologies = fingerprints(&new, &self.env, &running.hasher);
         let mut reloaded = difference(&running.topologies, &topologies);
         let is_new =
@@ -175,6 +176,7 @@ impl Reloader {
         let old = &running.config;
         reloaded.settings = engine != old.engine || new.admin.min_nodes != old.admin.min_nodes;
         reloaded.settings |= new.joins != old.joins;
+        reloaded.settings |= self.status.cookie.set_both(both);
         reloaded.settings |= self.hooks.send_replace(new.hooks.clone()) != new.hooks;
         reloaded.settings |= new.unready_when_silent != old.unready_when_silent;
         self.status

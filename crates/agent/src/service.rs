@@ -20,7 +20,7 @@ use crate::first_round;
 use crate::health::{self, Alarms, LatestLinks, Silence};
 use crate::hosts::HostResolver;
 use crate::identity::name::warn_of_two_names;
-use crate::identity::rotation::NodeCookie;
+use crate::identity::rotation::{self, NodeCookie};
 use crate::identity::{self, Identity};
 use crate::live_status::{LiveStatus, strategies};
 use crate::metrics::LinkCounters;
@@ -91,6 +91,7 @@ impl Agent {
         let epmd_port = identity::epmd_port(env)?;
         if_missing.check_hooks(&config)?;
         let topologies = config.build(&identity::build_cx(env)?)?;
+        let both = rotation::configured(&config, env)?;
         let folders = Folders::new(env.path("XDG_RUNTIME_DIR"));
         let (tls, tls_files) = crate::tls::of_node(&config.node, &config.flags)?.unzip();
         let (claim, unix) = Claim::take(&identity.node, epmd_port, &folders)?;
@@ -101,6 +102,7 @@ impl Agent {
         let tcp = if_missing.bind_admin(listen).await?;
         let cookie_source = cookie.source.to_string();
         let cookie = Arc::new(NodeCookie::new(cookie));
+        cookie.set_both(both);
         log_start(&config, env, &identity, &topologies, tcp.as_ref());
 
         let port = config.node.port.or_else(|| port_in_flags(&config));
@@ -130,6 +132,8 @@ impl Agent {
             cluster: cluster.clone(),
             node: identity.node.to_string(),
             cookie_source,
+            cookie: Arc::clone(&cookie),
+            attached: node.attached(),
             epmd_port,
             port,
             release: RwLock::new(env.text("RELEASE_ROOT").map(str::to_owned)),
@@ -192,6 +196,7 @@ impl Agent {
             }
         }));
         if let Ok(unix) = unix {
+            let orders = orders.merge(socket::cookies_route(Arc::clone(&cookie)));
             let cookie = move || cookie.current();
             let secrets = Secrets { cookie, tls_files };
             let unix = socket::serve_with(unix, view, secrets, orders.merge(records), stop.clone());

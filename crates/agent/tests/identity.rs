@@ -309,3 +309,64 @@ async fn relx_release_ignores_the_flags_for_elixir() {
     let found = host.with_launch(find).await.unwrap().unwrap();
     assert_eq!(found.secret_cookie.expose(), b"one");
 }
+
+#[test]
+fn old_cookie_comes_second_unless_it_is_missing_or_the_same() {
+    let mut host = Host::new();
+    let file = host.write("old", "filed\n");
+    for (name, value) in [
+        ("RELEASE_COOKIE", "ignored"),
+        ("NEW", "new"),
+        ("OLD", "old"),
+        ("EMPTY", ""),
+    ] {
+        host.env.set(name, value);
+    }
+    let tried = |old: &str| {
+        let config = host.config(&format!("[node]\ncookie = [{{ env = 'NEW' }}, {old}]"));
+        let old = config.old_cookie();
+        let all = trunkline_agent::identity::cookies(&host.env, None, &config.node, old.as_ref());
+        let all = all.unwrap();
+        let texts = all
+            .iter()
+            .map(|it| String::from_utf8_lossy(it.secret_cookie.expose()));
+        Vec::from_iter(texts).join(" ")
+    };
+    assert_eq!(tried("{ env = 'OLD' }"), "new old");
+    assert_eq!(tried(&format!("{{ file = {file:?} }}")), "new filed");
+    for none in [
+        "",
+        "{ env = 'NEW' }",
+        "{ env = 'UNSET' }",
+        "{ env = 'EMPTY' }",
+        "{ file = '/no/such/file' }",
+    ] {
+        assert_eq!(tried(none), "new", "{none}");
+    }
+}
+
+#[test]
+fn wrong_lists_of_cookies_are_refused_without_their_text() {
+    let host = Host::new();
+    for (written, what) in [
+        ("[]", "a list of 0"),
+        (
+            "[{ env = 'A' }, { env = 'B' }, { env = 'C' }]",
+            "a list of 3",
+        ),
+        ("[{ env = 'A' }, 'hush']", "(hidden) is not allowed"),
+        (
+            "[{ env = 'A' }, { env = 'RELEASE_COOKIE' }]",
+            "can't be in RELEASE_COOKIE",
+        ),
+        (
+            "[{ env = 'A' }, { env = 'B' }]\nmode = 'member'",
+            "only one cookie",
+        ),
+    ] {
+        let file = host.write("trunkline.toml", &format!("[node]\ncookie = {written}"));
+        let error = AgentConfig::load(Some(&file), &host.env).unwrap_err();
+        let error = error.to_string();
+        assert!(error.contains(what) && !error.contains("hush"), "{error}");
+    }
+}

@@ -102,6 +102,7 @@ impl RustNode {
                 own: Own::Rust(native),
                 hidden,
                 programs: Arc::new(Programs::new()),
+                two_cookies: None,
             };
             match Joiner::new(steps, board, requests, events).run().await {}
         }));

@@ -18,6 +18,7 @@ mod grows;
 mod ipv6;
 mod lab;
 mod leaves;
+mod new_cookie;
 mod planned;
 mod reliability;
 mod replaced;

@@ -13,7 +13,7 @@ use trunkline_discovery::strategies::{self, COMMON, Topology};
 use super::document::Document;
 use super::references::{self, option_of};
 use super::suspicious::suspicious;
-use super::{AgentConfig, ConfigError, FileConfig, SECTIONS, nearest_strategy};
+use super::{AgentConfig, ConfigError, FileConfig, NodeOptions, SECTIONS, nearest_strategy};
 use crate::identity;
 
 /// What [`check`] found.
@@ -89,7 +89,7 @@ pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
     warnings.extend(doubts);
     let understood = match written {
         Some(written) if mistakes.is_empty() && !guessed => {
-            let cookie = identity::cookie(env, None, &written.node).err();
+            let cookie = cookie_doubt(&written.node, &root, env);
             warnings.extend(cookie.map(|error| {
                 let error = OptionError::new("node", Some("cookie"), error.what, error.cure);
                 Finding::option(document.as_ref(), &error)
@@ -116,6 +116,23 @@ pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
         mistakes,
         warnings,
         understood,
+    }
+}
+
+/// Why this host lacks a cookie that `[node]` names.
+fn cookie_doubt(node: &NodeOptions, root: &Table, env: &Env) -> Option<ConfigError> {
+    let old = super::node::old_cookie(root);
+    match (identity::cookies(env, None, node, old.as_ref()), old) {
+        (Err(error), _) => Some(error),
+        (Ok(all), Some(old)) if all.len() < 2 => Some(ConfigError::new(
+            format!(
+                "{} has no other cookie, so only the first one is used",
+                old.source()
+            ),
+            "[node]",
+            "put the old cookie there before a deploy changes it",
+        )),
+        _ => None,
     }
 }
 

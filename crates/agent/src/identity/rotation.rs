@@ -1,10 +1,29 @@
-//! Follows a change of the node's cookie, and reads the source again when the node refuses the agent.
+//! Follows a change of the node's cookie, and reads the source again when the node refuses the agent. Holds the
+//! old cookie while a deploy changes it.
 
 use std::sync::{PoisonError, RwLock};
 
+use tokio::sync::watch;
 use trunkline::ReadCookie;
-use trunkline_discovery::platform::{FoundCookie, file_cookie};
+use trunkline_discovery::platform::{Env, FoundCookie, file_cookie};
 use trunkline_proto::Cookie;
+
+use crate::config::{AgentConfig, ConfigError};
+
+/// The new and the old cookie of `config`, if it has two different ones.
+pub(crate) fn configured(
+    config: &AgentConfig,
+    env: &Env,
+) -> Result<Option<[FoundCookie; 2]>, ConfigError> {
+    let Some(old) = config.old_cookie() else {
+        return Ok(None);
+    };
+    if super::cookie::old(Some(&old), env)?.is_none() {
+        return Ok(None);
+    }
+    let all = super::cookies(env, None, &config.node, Some(&old))?;
+    Ok(all.try_into().ok())
+}
 
 /// The cookie and where it came from.
 #[derive(Debug)]
@@ -12,6 +31,9 @@ pub(crate) struct NodeCookie {
     /// What the source had at the start.
     first: FoundCookie,
     cookie: RwLock<Cookie>,
+    /// The new and the old one. The node has one of them.
+    both: watch::Sender<Option<[Cookie; 2]>>,
+    old_source: RwLock<String>,
 }
 
 impl NodeCookie {
@@ -20,6 +42,8 @@ impl NodeCookie {
         Self {
             cookie: RwLock::new(found.secret_cookie.clone()),
             first: found,
+            both: watch::Sender::new(None),
+            old_source: RwLock::default(),
         }
     }
 
@@ -27,6 +51,42 @@ impl NodeCookie {
     pub(crate) fn current(&self) -> Cookie {
         let cookie = self.cookie.read().unwrap_or_else(PoisonError::into_inner);
         cookie.clone()
+    }
+
+    /// Takes the result of [`configured`]. Returns whether the cookies have changed.
+    pub(crate) fn set_both(&self, found: Option<[FoundCookie; 2]>) -> bool {
+        let current = self.current();
+        let both = found.map(|[new, old]| {
+            let source = self.old_source.write();
+            *source.unwrap_or_else(PoisonError::into_inner) = old.source.to_string();
+            // The node's cookie may be from a source that comes before the configuration.
+            match current == old.secret_cookie {
+                true => [new.secret_cookie, current],
+                false => [current, old.secret_cookie],
+            }
+        });
+        if *self.both.borrow() == both {
+            return false;
+        }
+        let source = self.old_source();
+        match both {
+            Some(_) => tracing::info!("peers may still have the old cookie · {source}"),
+            None => tracing::info!("the old cookie is no longer used for peers · {source}"),
+        }
+        self.both.send_replace(both);
+        true
+    }
+
+    /// The new and the old cookie, or the only one.
+    pub(crate) fn all(&self) -> Vec<Cookie> {
+        let both = self.both.borrow().clone();
+        both.map_or_else(|| vec![self.current()], Vec::from)
+    }
+
+    /// The variable or file of the last old cookie.
+    pub(crate) fn old_source(&self) -> String {
+        let source = self.old_source.read();
+        source.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// `None` for a cookie from the environment, which can't change while the agent runs.
@@ -43,6 +103,20 @@ impl ReadCookie for NodeCookie {
 
     fn switched_to(&self, cookie: &Cookie) {
         *self.cookie.write().unwrap_or_else(PoisonError::into_inner) = cookie.clone();
+        let both = self.both.borrow().clone();
+        match both {
+            Some([_, old]) if old == *cookie => {
+                let source = self.old_source();
+                tracing::info!(
+                    "the node still has the old cookie · {source} · restart it with the new one"
+                );
+                return;
+            }
+            Some([new, old]) if new != *cookie => {
+                self.both.send_replace(Some([cookie.clone(), old]));
+            }
+            _ => {}
+        }
         tracing::info!("the cookie has changed, the new one is used from now on");
         let stored = self.read_file().unwrap_or_else(|| self.first.clone());
         if stored.secret_cookie == *cookie {
@@ -53,6 +127,10 @@ impl ReadCookie for NodeCookie {
                 "the node uses another cookie than the stored one · {source} · store the new cookie before the node or the agent restarts"
             );
         }
+    }
+
+    fn both(&self) -> Option<watch::Receiver<Option<[Cookie; 2]>>> {
+        Some(self.both.subscribe())
     }
 
     fn place(&self) -> String {

@@ -7,7 +7,7 @@
 //! - `/tmp/trunkline-<uid>`, mode 0700
 //!
 //! Further routes are `GET /api/v1/records` for `events`,
-//! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie` and
+//! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`, `GET /api/v1/cookies` and
 //! `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie nor TLS options in their environment. Only the socket's
 //! owner and root can open it. These users could also read the agent's environment in `/proc`.
 
@@ -30,6 +30,7 @@ pub use folders::Folders;
 
 use crate::admin::{View, routes};
 use crate::http;
+use crate::identity::rotation::NodeCookie;
 use crate::tls::TlsFiles;
 
 /// Answers on the socket until `stop`. `orders` are routes that change something. At most 32 connections
@@ -77,6 +78,15 @@ pub(crate) async fn serve_with(
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx).map_ok(|(stream, _)| stream);
     http::serve("the unix socket", accept, router, stop).await;
     Ok(())
+}
+
+/// `GET /api/v1/cookies`: the new and the old cookie, or the only one. Each is a list of bytes.
+pub(crate) fn cookies_route(cookie: Arc<NodeCookie>) -> Router {
+    let answer = async move || {
+        let all = cookie.all();
+        Json(Vec::from_iter(all.iter().map(|it| it.expose().to_vec())))
+    };
+    Router::new().route("/api/v1/cookies", get(answer))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
 use trunkline_proto::handshake::Greeting;
-use trunkline_proto::{Creation, Flags, Reason, Step};
+use trunkline_proto::{Cookie, Creation, Flags, Reason, Step};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use super::beam::Beam;
@@ -20,7 +20,8 @@ pub(super) type Probing = ProbeConfig;
 pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
-    let first = if proof == Proof::First {
+    // Of two cookies, it isn't known yet which one the peer has.
+    let first = if proof == Proof::First && !session.two_cookies.is_on() {
         Depth::Handshake
     } else {
         Depth::Greeting
@@ -45,6 +46,19 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         attempt.proved |= attempt.result.is_err();
         return attempt;
     }
+    let mut probing = probing.clone();
+    if seen.result.is_ok() {
+        match Box::pin(admit(session, &target, is_visible)).await {
+            Ok(Some(cookie)) => probing.cookie = Some(cookie),
+            Ok(None) => {}
+            Err(reason) => {
+                attempt.result = Err(reason);
+                attempt.proved = true;
+                return attempt;
+            }
+        }
+    }
+    let probing = &probing;
     let refused = match seen.result {
         Ok(_) if is_visible => match Box::pin(membership::check_peer(probing, &target)).await {
             Err(Reason::Left) => {
@@ -92,6 +106,24 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         Err(why) => Err(unanswered(&why)),
     };
     attempt
+}
+
+/// With two cookies, prepares the node for a dial without a test, and returns the peer's cookie.
+async fn admit(
+    session: &Session,
+    target: &Target,
+    is_visible: bool,
+) -> Result<Option<Cookie>, Reason> {
+    let is_whole = is_visible && session.joining.is_some();
+    match session.two_cookies.admit(target, is_whole).await {
+        Ok(Some(admitted)) => {
+            admitted.caller.disconnect(&target.name);
+            admitted.obstacle.map_or(Ok(Some(admitted.cookie)), Err)
+        }
+        // The node may have a cookie of its own for this peer, or be allowed where the agent isn't.
+        Ok(None) | Err(Reason::CookieMismatch | Reason::NotAllowed { .. }) => Ok(None),
+        Err(reason) => Err(reason),
+    }
 }
 
 /// The peer greets us, but the node can't connect to it. Checks whether the peer has our cookie. If

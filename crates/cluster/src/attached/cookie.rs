@@ -4,11 +4,13 @@
 //! source only when the node refuses the one in use. So a file that changes before the node does
 //! has no effect.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::mpsc;
-use trunkline_proto::Cookie;
+use tokio::sync::{mpsc, watch};
+use trunkline_node::{Node, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
 
 use super::beam::Beam;
 use super::hidden_nodes::HiddenNodes;
@@ -25,6 +27,12 @@ pub trait ReadCookie: fmt::Debug + Send + Sync {
 
     /// Called when the agent switches to `cookie`, which it has from this source or from the node.
     fn switched_to(&self, _cookie: &Cookie) {}
+
+    /// The new and the old cookie, while there are two. No part of the stable API.
+    #[doc(hidden)]
+    fn both(&self) -> Option<watch::Receiver<Option<[Cookie; 2]>>> {
+        None
+    }
 }
 
 /// The cookie of the agent's hidden nodes and probes.
@@ -41,6 +49,19 @@ struct Cookies {
     in_use: Cookie,
     /// The last one that the source had. A restarted node has it again.
     stored: Cookie,
+    /// The peers for which another cookie was tried. The hidden nodes keep an entry for each.
+    tried: BTreeSet<NodeName>,
+}
+
+/// Makes the hidden nodes use the cookie in use for this peer again, when it is dropped.
+struct Trial<'a>(&'a AgentCookie, &'a NodeName);
+
+impl Drop for Trial<'_> {
+    fn drop(&mut self) {
+        let mut cookies = self.0.cookies();
+        self.0.set_for(self.1, &cookies.in_use);
+        cookies.tried.insert(self.1.clone());
+    }
 }
 
 impl AgentCookie {
@@ -53,6 +74,7 @@ impl AgentCookie {
         let cookies = Mutex::new(Cookies {
             in_use: cookie.clone(),
             stored: cookie,
+            tried: BTreeSet::new(),
         });
         Self {
             nodes,
@@ -66,6 +88,56 @@ impl AgentCookie {
         self.cookies().in_use.clone()
     }
 
+    pub(super) fn watch_both(&self) -> Option<watch::Receiver<Option<[Cookie; 2]>>> {
+        self.source.as_ref()?.both()
+    }
+
+    /// The new and the old cookie, while there are two.
+    pub(super) fn both(&self) -> Option<[Cookie; 2]> {
+        self.watch_both()?.borrow().clone()
+    }
+
+    /// Connects to the agent's own node. Of two cookies, the one that it accepts is used from now on.
+    pub(super) async fn attach(&self, target: &Target) -> Result<&Node, Reason> {
+        let Some([new, old]) = self.both() else {
+            return self.nodes.connect(target).await;
+        };
+        let is_old = self.in_use() == old;
+        let order = if is_old { [&old, &new] } else { [&new, &old] };
+        let (node, cookie) = self.connect_with_either(target, order).await?;
+        self.switch_to(cookie.clone());
+        Ok(node)
+    }
+
+    /// Tries the second cookie if `target` refuses the first. Returns the connected node, and the cookie.
+    pub(super) async fn connect_with_either<'c>(
+        &self,
+        target: &Target,
+        cookies: [&'c Cookie; 2],
+    ) -> Result<(&Node, &'c Cookie), Reason> {
+        for cookie in cookies {
+            let _trial = (*cookie != self.in_use()).then(|| {
+                self.set_for(&target.name, cookie);
+                Trial(self, &target.name)
+            });
+            match self.nodes.connect(target).await {
+                Err(Reason::CookieMismatch) => {}
+                result => return result.map(|node| (node, cookie)),
+            }
+        }
+        Err(Reason::CookieMismatch)
+    }
+
+    fn set_for(&self, peer: &NodeName, cookie: &Cookie) {
+        for node in self.nodes.both() {
+            node.set_cookie(peer.clone(), cookie.clone());
+        }
+    }
+
+    pub(super) fn say(&self, event: MemberEvent) {
+        say(&self.events, event);
+    }
+
     /// The file or variable of the source, if there is a source.
     pub(super) fn place(&self) -> Option<String> {
         Some(self.source.as_ref()?.place())
@@ -76,7 +148,7 @@ impl AgentCookie {
     pub(super) async fn follow_node(&self, beam: &Beam) -> bool {
         let changed = beam.cookie().await.is_some_and(|new| self.switch_to(new));
         if changed {
-            say(&self.events, MemberEvent::CookieChanged);
+            self.say(MemberEvent::CookieChanged);
         }
         changed
     }
@@ -107,6 +179,9 @@ impl AgentCookie {
         }
         for node in self.nodes.both() {
             node.set_default_cookie(cookie.clone());
+        }
+        for peer in &cookies.tried {
+            self.set_for(peer, &cookie);
         }
         if let Some(source) = &self.source {
             source.switched_to(&cookie);

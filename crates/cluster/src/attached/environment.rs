@@ -2,7 +2,7 @@
 
 use std::sync::{PoisonError, RwLock, Weak};
 
-use super::{Beam, Session};
+use super::{Beam, CookieOwners, Session};
 
 /// The environment that the attached node was started with. Its agent's may differ.
 #[derive(Clone, Debug)]
@@ -23,6 +23,15 @@ impl NodeEnvironment {
             Some(session) => session.cookie.follow_node(&session.beam).await,
             None => false,
         }
+    }
+
+    /// Who has which cookie, while the agent has two. Empty until that has been read.
+    #[doc(hidden)]
+    pub fn cookie_owners(&self) -> CookieOwners {
+        let session = self.session();
+        session
+            .map(|it| it.two_cookies.owners())
+            .unwrap_or_default()
     }
 
     /// A new process on the hidden node with which the agent is attached. `None` while it isn't.

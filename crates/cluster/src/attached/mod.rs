@@ -17,6 +17,7 @@ mod other_agent;
 mod resolver;
 mod sampler;
 mod session;
+mod two_cookies;
 mod watcher;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,8 @@ pub use self::environment::NodeEnvironment;
 use self::hidden_nodes::HiddenNodes;
 use self::resolver::NodeResolver;
 pub use self::sampler::{Sample, Sampler};
+pub use self::two_cookies::CookieOwners;
+pub(crate) use self::two_cookies::TwoCookies;
 use crate::joining::{Board, Joining};
 use crate::own_name::old_form;
 use crate::planned::{Notice, is_stopping};
@@ -62,6 +65,7 @@ struct Session {
     beam: Beam,
     probing: ProbeConfig,
     cookie: Arc<AgentCookie>,
+    two_cookies: Arc<TwoCookies>,
     /// Set if `global` keeps the node's mesh complete. Peers then join it through this.
     joining: Option<Joining>,
     board: Arc<Board>,

@@ -20,7 +20,7 @@ use super::beam::Beam;
 use super::cookie::AgentCookie;
 use super::hidden_nodes::HiddenNodes;
 use super::link_changes::{LinkChanges, Refused};
-use super::{Session, other_agent, say};
+use super::{Session, TwoCookies, other_agent, say};
 use crate::joining::{Board, Joiner, Joining, Own, Programs, Steps};
 use crate::own_name::probe;
 use crate::{MemberError, MemberEvent};
@@ -93,7 +93,7 @@ impl Keeper {
         self.wait_for_start().await;
         loop {
             self.look_here().await;
-            let reason = match self.nodes.connect(&self.target).await {
+            let reason = match self.cookie.attach(&self.target).await {
                 Ok(node) => match other_agent::find(&self.nodes, &self.beam(node)).await {
                     Ok(None) => {
                         (told, pause) = (None, LASTING_RETRY);
@@ -238,7 +238,8 @@ impl Keeper {
                 None
             }
         };
-        let Ok(joiner) = self.joiner(&beam, programs).await else {
+        let two_cookies = Arc::new(TwoCookies::new(beam.clone(), Arc::clone(&self.cookie)));
+        let Ok(joiner) = self.joiner(&beam, programs, &two_cookies).await else {
             return ended;
         };
         let (joiner, joining) = joiner.unzip();
@@ -258,6 +259,7 @@ impl Keeper {
             beam: beam.clone(),
             probing,
             cookie: Arc::clone(&self.cookie),
+            two_cookies: Arc::clone(&two_cookies),
             joining: joining.clone(),
             board: Arc::clone(&self.board),
         }));
@@ -272,6 +274,7 @@ impl Keeper {
             reason = self.link_down(&mut links) => reason,
             never = changes.run(watcher) => match never {},
             never = self.notice_others(&beam) => match never {},
+            never = two_cookies.run() => match never {},
             never = join(joiner) => match never {},
         }
     }
@@ -294,6 +297,7 @@ impl Keeper {
         &self,
         beam: &Beam,
         programs: Option<Programs>,
+        two_cookies: &Arc<TwoCookies>,
     ) -> Result<Option<(Joiner, Joining)>, MemberError> {
         let Some(programs) = programs else {
             return Ok(None);
@@ -302,6 +306,7 @@ impl Keeper {
             own: Own::Beam(beam.clone()),
             hidden: self.nodes.clone(),
             programs: Arc::new(programs),
+            two_cookies: Some(Arc::clone(two_cookies)),
         };
         if !steps.is_whole().await? {
             return Ok(None);

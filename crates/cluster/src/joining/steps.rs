@@ -18,7 +18,7 @@ use super::terms::{Seen, binary_name, parse_claims, parse_look};
 use crate::MemberError;
 use crate::attached::beam::Beam;
 use crate::attached::hidden_nodes::HiddenNodes;
-use crate::attached::{databases, membership};
+use crate::attached::{TwoCookies, databases, membership};
 use crate::eval::{Route, node_atom, node_names};
 
 /// The time limits of the programs.
@@ -47,6 +47,8 @@ pub(crate) struct Steps {
     /// Connects to peers that our node has no link to.
     pub(crate) hidden: HiddenNodes,
     pub(crate) programs: Arc<Programs>,
+    /// `None` for a Rust node.
+    pub(crate) two_cookies: Option<Arc<TwoCookies>>,
 }
 
 impl Steps {
@@ -72,7 +74,7 @@ impl Steps {
         let Some(peer) = peer else {
             return self.read(node).await.map_err(|_| Reason::Timeout { step });
         };
-        let caller = self.hidden.connect(&peer.target).await?;
+        let caller = self.reach(&peer.target).await?;
         // The engine decides whether another incarnation is wanted too.
         if caller.connection(node).map(|it| it.creation) != Some(peer.creation) {
             return Err(Reason::Closed { step });
@@ -82,6 +84,16 @@ impl Steps {
             (Some(Membership::Left), _) => Err(Reason::Left),
             (_, seen) => seen.map_err(|_| Reason::Timeout { step }),
         }
+    }
+
+    /// Connects the agent to a peer. With two cookies, every pair of both meshes has a common one afterwards.
+    async fn reach(&self, peer: &Target) -> Result<&Node, Reason> {
+        if let Some(two_cookies) = &self.two_cookies
+            && let Some(admitted) = Box::pin(two_cookies.admit(peer, true)).await?
+        {
+            return admitted.obstacle.map_or(Ok(admitted.caller), Err);
+        }
+        self.hidden.connect(peer).await
     }
 
     async fn read(&self, node: &NodeName) -> Result<Seen, MemberError> {

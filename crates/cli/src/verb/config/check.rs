@@ -94,6 +94,10 @@ fn text_for_people(file: Option<&Path>, checked: &Checked, env: &Env) -> String 
     let names = config.names(env);
     let cookie = config.node.cookie.as_ref().map(|cookie| cookie.source());
     let cookie = cookie.map_or_else(String::new, |source| format!(", cookie from {source}"));
+    let cookie = match config.old_cookie() {
+        Some(old) => format!("{cookie}, old cookie from {}", old.source()),
+        None => cookie,
+    };
     let admin = &config.admin;
     let listen = admin
         .listen

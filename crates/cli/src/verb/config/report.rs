@@ -50,6 +50,9 @@ struct NodeOut<'a> {
     name: Option<&'a str>,
     /// The source of the cookie. Null when the configuration names none.
     cookie: Option<String>,
+    /// The source of the old cookie, if the configuration names two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_cookie: Option<String>,
     /// Whether the configuration has `[node.tls]`. The node's flags may also switch TLS on.
     tls: bool,
 }
@@ -129,6 +132,7 @@ impl<'a> Understood<'a> {
             node: NodeOut {
                 name: config.node.name.as_ref().map(|name| name.as_str()),
                 cookie: config.node.cookie.as_ref().map(|cookie| cookie.source()),
+                old_cookie: config.old_cookie().map(|cookie| cookie.source()),
                 tls: config.node.tls.is_some(),
             },
             engine: EngineOut::new(&config.engine, config.joins),

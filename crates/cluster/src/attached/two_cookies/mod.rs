@@ -1,0 +1,388 @@
+//! Lets nodes with a new cookie and nodes with the old one form one mesh.
+//!
+//! A node with the new cookie has an entry (`erlang:set_cookie/2`) for each peer with the old one. Nodes with the old cookie
+//! need nothing. One process on the node owns the entries (`keep.erl`). Before a join, the agent reads the cookies of both
+//! meshes and has all members correct their entries, because one refused dial would make `global` cut other links.
+//! Only names and digests travel between nodes.
+
+mod pairs;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use trunkline_etf::{Atom, Term};
+use trunkline_node::{Node, Process, RpcError, Target};
+use trunkline_proto::{Cookie, Creation, Digest, NodeName, Reason, Step};
+use trunkline_reconcile::is_helper;
+
+use self::pairs::{Cookies, Member, Mesh, gives_way, without_common_cookie};
+use super::beam::{ANSWER_LIMIT, Beam};
+use super::cookie::AgentCookie;
+use crate::MemberEvent;
+use crate::cluster::lock;
+use crate::eval::{Program, Route, node_atom, node_names};
+
+static KEEP: Program = Program::new(include_str!("keep.erl"));
+static READ: Program = Program::new(include_str!("read.erl"));
+static TELL: Program = Program::new(include_str!("tell.erl"));
+
+/// How long a join waits for a silent member. Its neighbour then answers for it.
+const MEMBER_LIMIT: Duration = Duration::from_secs(2);
+
+/// A mesh that was prepared this recently isn't read again for its other members. No node restarts that fast.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// For this time a member of that mesh is expected to have the same cookie.
+const RECENT: Duration = Duration::from_secs(10);
+
+/// How long a peer's agent may take to attach after its node has started.
+const ATTACHING: Duration = Duration::from_secs(20);
+
+/// How often the own mesh is read, for each 8 members. So the calls of a cluster don't grow with the square of its size.
+const RECOUNT: Duration = Duration::from_secs(2);
+
+/// Bounds the memory beside peers whose names keep changing.
+const MAX_APART: usize = 256;
+
+/// The attached node and its members, by the cookie that each has as its own. No part of the stable API.
+#[derive(Clone, Debug, Default)]
+pub struct CookieOwners {
+    /// Those with the new cookie.
+    pub new: BTreeSet<NodeName>,
+    /// Those with the old cookie.
+    pub old: BTreeSet<NodeName>,
+    /// Those that don't tell, or have a third one.
+    pub unknown: BTreeSet<NodeName>,
+}
+
+/// The state of one attachment. With one cookie it makes no call.
+#[derive(Debug)]
+pub(crate) struct TwoCookies {
+    beam: Beam,
+    cookie: Arc<AgentCookie>,
+    /// Peers are prepared one at a time, so that the first one shows the cookies of its mesh.
+    state: tokio::sync::Mutex<State>,
+    owners: Mutex<CookieOwners>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The old cookie that the node has got, and the process whose end takes it back.
+    lent: Option<(Cookie, Process)>,
+    last: Option<Prepared>,
+    /// The agent's connections that were made with the old cookie.
+    by_old: BTreeMap<NodeName, Node>,
+    /// The peers that have no cookie in common with a member, and since when.
+    apart: BTreeMap<NodeName, (Option<Creation>, Instant)>,
+}
+
+/// The other mesh of a join.
+#[derive(Debug)]
+struct Prepared {
+    at: Instant,
+    /// Its members, and whether each has the old cookie.
+    is_old: BTreeMap<NodeName, bool>,
+    /// A pair that can't connect.
+    obstacle: Option<[NodeName; 2]>,
+}
+
+/// A peer that the agent is connected to.
+pub(crate) struct Admitted<'a> {
+    /// The hidden node that has the connection.
+    pub(crate) caller: &'a Node,
+    pub(crate) cookie: Cookie,
+    /// Why `global` would not keep a link to it.
+    pub(crate) obstacle: Option<Reason>,
+}
+
+impl TwoCookies {
+    pub(super) fn new(beam: Beam, cookie: Arc<AgentCookie>) -> Self {
+        Self {
+            beam,
+            cookie,
+            state: tokio::sync::Mutex::default(),
+            owners: Mutex::default(),
+        }
+    }
+
+    /// Whether the agent has two cookies now.
+    pub(super) fn is_on(&self) -> bool {
+        self.cookie.both().is_some()
+    }
+
+    pub(super) fn owners(&self) -> CookieOwners {
+        lock(&self.owners).clone()
+    }
+
+    /// Connects the agent to a peer with either cookie, and prepares both meshes for a join. `None` with one cookie.
+    /// `is_whole` says whether `global` keeps the node's mesh complete.
+    pub(crate) async fn admit(
+        &self,
+        peer: &Target,
+        is_whole: bool,
+    ) -> Result<Option<Admitted<'_>>, Reason> {
+        let Some([new, old]) = self.cookie.both() else {
+            return Ok(None);
+        };
+        let mut state = self.state.lock().await;
+        self.lend(&mut state, &old).await;
+        let is_old = state.had_old_cookie(&peer.name);
+        let order = if is_old { [&old, &new] } else { [&new, &old] };
+        let (caller, cookie) = self.cookie.connect_with_either(peer, order).await?;
+        if *cookie == old {
+            state.by_old.insert(peer.name.clone(), caller.clone());
+        }
+        let is_fresh =
+            |it: &mut Prepared| it.at.elapsed() < FRESH && it.is_old.contains_key(&peer.name);
+        let prepared = match state.last.take_if(is_fresh) {
+            Some(last) => last,
+            None => {
+                let prepared = self
+                    .prepare(caller, &peer.name, cookie, &old, is_whole)
+                    .await;
+                prepared.ok_or(Reason::Timeout {
+                    step: Step::Connect,
+                })?
+            }
+        };
+        let creation = caller.connection(&peer.name).map(|it| it.creation);
+        let obstacle = prepared.obstacle.as_ref();
+        let obstacle = obstacle.map(|pair| state.reason(&peer.name, creation, pair));
+        let cookie = cookie.clone();
+        state.last = Some(prepared);
+        Ok(Some(Admitted {
+            caller,
+            cookie,
+            obstacle,
+        }))
+    }
+
+    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if either node is silent.
+    async fn prepare(
+        &self,
+        caller: &Node,
+        peer: &NodeName,
+        cookie: &Cookie,
+        old: &Cookie,
+        is_whole: bool,
+    ) -> Option<Prepared> {
+        let (me, challenge) = (&self.beam.name, rand::random());
+        let in_use = self.cookie.in_use();
+        let (mine, theirs) = tokio::join!(
+            read_mesh(&self.beam.node, me, &in_use, challenge),
+            read_mesh(caller, peer, cookie, challenge)
+        );
+        let (mut mine, mut theirs) = (mine?, theirs?);
+        // A mesh may still have the link to the last run of a node.
+        theirs.retain(|name, it| it.is_told || !mine.contains_key(name) || name == peer);
+        mine.retain(|name, it| it.is_told || !theirs.contains_key(name) || name == me);
+        let old = old.digest(challenge);
+        let is_old = BTreeMap::from_iter(
+            theirs
+                .iter()
+                .map(|(name, it)| (name.clone(), it.own == old)),
+        );
+        let obstacle = without_common_cookie([&mine, &theirs], &old);
+        let obstacle = obstacle.filter(|_| is_whole);
+        let obstacle = obstacle.map(|pair| pair.map(NodeName::clone));
+        // Only a part of the entries would let only a part of the links come up.
+        if obstacle.is_none() {
+            let mut corrections = Vec::new();
+            for node in &mine {
+                corrections.push(correct(&self.beam.node, me, node, &theirs, true));
+            }
+            for node in &theirs {
+                corrections.push(correct(caller, peer, node, &mine, true));
+            }
+            join_all(corrections).await;
+        }
+        Some(Prepared {
+            at: Instant::now(),
+            is_old,
+            obstacle,
+        })
+    }
+
+    /// Gives the node the old cookie, unless it has it.
+    async fn lend(&self, state: &mut State, old: &Cookie) {
+        if state.lent.as_ref().is_some_and(|(lent, _)| lent == old) {
+            return;
+        }
+        // The handshake takes each character as one byte.
+        let text: String = old.expose().iter().copied().map(char::from).collect();
+        let Ok(atom) = Atom::new(&text) else {
+            return;
+        };
+        let process = self.beam.node.process();
+        let variables = [("Agent", process.pid().into()), ("Old", atom.into())];
+        let route = Route::new(&self.beam.node, &self.beam.name, ANSWER_LIMIT);
+        match KEEP.run(route, &variables).await {
+            Err(RpcError::Timeout | RpcError::Disconnected) => return,
+            Ok(started) if started.is_atom("true") => {}
+            // The error may contain the cookie.
+            _ => self.cookie.say(MemberEvent::Note(format!(
+                "the node can't take the old cookie for its peers · {} · keep stdlib's erl_eval, erl_scan and erl_parse in the release",
+                self.beam.name
+            ))),
+        }
+        (state.lent, state.last) = (Some((old.clone(), process)), None);
+    }
+
+    /// Follows the configuration, and reads the cookies of the own mesh while there are two.
+    pub(super) async fn run(&self) -> Infallible {
+        let Some(mut both) = self.cookie.watch_both() else {
+            return pending().await;
+        };
+        loop {
+            let cookies = both.borrow_and_update().clone();
+            let counting = async {
+                let Some(cookies) = cookies else {
+                    *self.state.lock().await = State::default();
+                    *lock(&self.owners) = CookieOwners::default();
+                    return pending::<Infallible>().await;
+                };
+                loop {
+                    let members = self.count(&cookies).await;
+                    sleep(RECOUNT * u32::try_from(members / 8 + 1).unwrap_or(1)).await;
+                }
+            };
+            tokio::select! {
+                never = counting => return never,
+                Ok(()) = both.changed() => self.cookie.say(MemberEvent::CookieChanged),
+            }
+        }
+    }
+
+    /// Reads who has which cookie, and corrects the own node's entries. Returns the number of members.
+    async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
+        let (caller, me, challenge) = (&self.beam.node, &self.beam.name, rand::random());
+        self.lend(&mut *self.state.lock().await, old).await;
+        let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge).await;
+        let mut mesh = mesh.unwrap_or_default();
+        let (new, old) = (new.digest(challenge), old.digest(challenge));
+        let mut owners = CookieOwners::default();
+        for (name, cookies) in mesh.iter().filter(|(name, _)| !is_helper(name)) {
+            let group = match (cookies.own, cookies.is_told) {
+                (own, true) if own == new => &mut owners.new,
+                (own, true) if own == old => &mut owners.old,
+                _ => &mut owners.unknown,
+            };
+            group.insert(name.clone());
+        }
+        *lock(&self.owners) = owners;
+        let members = mesh.len();
+        // Links that are older than this agent have no entries yet.
+        mesh.retain(|_, it| it.is_told);
+        if let Some(node) = mesh.get_key_value(me) {
+            correct(caller, me, node, &mesh, false).await;
+        }
+        members
+    }
+}
+
+impl State {
+    /// Whether to try the old cookie first. The peer logs each refused handshake.
+    fn had_old_cookie(&mut self, peer: &NodeName) -> bool {
+        self.by_old
+            .retain(|peer, caller| caller.connection(peer).is_some());
+        let last = self.last.as_ref().filter(|it| it.at.elapsed() < RECENT);
+        self.by_old.contains_key(peer) || last.is_some_and(|it| it.is_old.get(peer) == Some(&true))
+    }
+
+    /// The agent of a node that has just started may still bring the missing cookie, so the reason passes at first.
+    fn reason(
+        &mut self,
+        peer: &NodeName,
+        creation: Option<Creation>,
+        [one, other]: &[NodeName; 2],
+    ) -> Reason {
+        if self.apart.len() > MAX_APART {
+            self.apart.clear();
+        }
+        let now = (creation, Instant::now());
+        let known = self.apart.entry(peer.clone()).or_insert(now);
+        if known.0 != creation {
+            *known = now;
+        }
+        if known.1.elapsed() < ATTACHING {
+            return Reason::Closed {
+                step: Step::Connect,
+            };
+        }
+        Reason::DiffersFromHere {
+            detail: format!(
+                "{one} and {other} have different cookies, and the one with the new cookie has no agent with both"
+            ),
+        }
+    }
+}
+
+/// The cookies of `via` and its members. `cookie` is the one that `via` has accepted. `None` if it doesn't answer.
+async fn read_mesh(caller: &Node, via: &NodeName, cookie: &Cookie, challenge: u32) -> Option<Mesh> {
+    let nodes = caller.erpc(via, "erlang", "nodes", vec![], ANSWER_LIMIT);
+    let mut nodes = node_names(&nodes.await.ok()?);
+    nodes.insert(via.clone());
+    let accepted = cookie.digest(challenge);
+    let members = nodes.into_iter().map(|node| async move {
+        let route = Route::new(caller, via, MEMBER_LIMIT).to(&node);
+        if let Some(told) = read(route, &node, challenge).await {
+            return (node, told);
+        }
+        let used = read(Route::new(caller, via, ANSWER_LIMIT), &node, challenge).await;
+        let cookies = match used {
+            Some(slow) if node == *via => slow,
+            _ => Cookies {
+                own: used.map_or(accepted, |it| it.own),
+                old: None,
+                is_told: false,
+            },
+        };
+        (node, cookies)
+    });
+    Some(
+        join_all(Vec::from_iter(members))
+            .await
+            .into_iter()
+            .collect(),
+    )
+}
+
+/// The cookie that the node at the end of `route` uses for `node`.
+async fn read(route: Route<'_>, node: &NodeName, challenge: u32) -> Option<Cookies> {
+    let variables = [("Node", node_atom(node)), ("Challenge", challenge.into())];
+    let answer = READ.run(route, &variables).await.ok()?;
+    let [own, old] = answer.as_tuple()? else {
+        return None;
+    };
+    let digest = |term: &Term| Digest::try_from(term.as_binary()?).ok();
+    Some(Cookies {
+        own: digest(own)?,
+        old: old.as_list().and_then(<[Term]>::first).and_then(digest),
+        is_told: true,
+    })
+}
+
+/// Corrects the entries of `node` for `peers`, which are members or about to join.
+async fn correct(caller: &Node, via: &NodeName, node: Member<'_>, peers: &Mesh, is_join: bool) {
+    if node.1.old.is_none() {
+        return;
+    }
+    let names = |is_with: bool| {
+        let peers = peers.iter().filter(|it| gives_way(node, *it) == is_with);
+        Term::list(peers.map(|(name, _)| node_atom(name)))
+    };
+    let joining = if is_join { names(false) } else { Term::nil() };
+    let variables = [
+        ("With", names(true)),
+        ("Without", names(false)),
+        ("Joining", joining),
+    ];
+    let route = Route::new(caller, via, ANSWER_LIMIT).to(node.0);
+    // The next round of the join corrects a node that has missed this.
+    TELL.run(route, &variables).await.ok();
+}
