@@ -215,9 +215,9 @@ impl Iex {
     fn eval(&self, code: &str) -> Result<String> {
         let n = self.1.replace(self.1.get() + 1);
         self.0.press(&format!(
-            "IO.puts([\"={n}\", \"=\", inspect(({code})), \"=end\"])\r"
+            "IO.puts([\"answer {n}\", \"=\", inspect(({code})), \"=end\"])\r"
         ))?;
-        let mark = format!("={n}=");
+        let mark = format!("answer {n}=");
         let value =
             |screen: &str| Some(screen.split_once(&mark)?.1.split_once("=end")?.0.to_owned());
         let screen = self.0.until(&mark, |screen| value(screen).is_some())?;
