@@ -9,6 +9,7 @@ mod firewall;
 mod import;
 mod laptop;
 mod link_health;
+mod livebook;
 mod nodes;
 mod on_call;
 mod ping;

@@ -107,6 +107,7 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
                 .ok()
         });
     }
+    connect_reaches_the_nodes(&lab, &hosts[0])?;
 
     let links = || -> Result<Vec<_>> {
         let ask = "lists:sort([L || {N, _} = L <- erlang:system_info(dist_ctrl), lists:member(N, nodes())])";
@@ -143,6 +144,31 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
         );
     }
     assert_eq!(links()?, before);
+    Ok(())
+}
+
+/// Runs `connect` with the guide's certificate for a laptop. The entry node has OTP 27.
+fn connect_reaches_the_nodes(lab: &Lab, host: &Host) -> Result<()> {
+    let setup = block("sh laptop")? + "echo \"$ERL_FLAGS\" > laptop.flags";
+    exits(lab.dir(), 0, &setup)?;
+    let flags = std::fs::read_to_string(lab.dir().join("laptop.flags"))?;
+    let connect = |variable: &str| {
+        let mut sh = host.command("sh");
+        sh.env(variable, flags.trim());
+        let script = r#"trunkline connect my_app@10.20.0.6 --timeout 120s -- erl -noinput -eval '
+            Call = fun Call(Node) -> try erpc:call(Node, erlang, node, []) catch _:_ -> timer:sleep(500), Call(Node) end end,
+            timer:apply_after(120000, erlang, halt, [1]),
+            [io:format("~s~n", [Call(list_to_atom("my_app@10.20.0." ++ [N]))]) || N <- "567"],
+            halt().'"#;
+        shell(sh, script)
+    };
+    let said = connect("ERL_FLAGS")?;
+    let all = "my_app@10.20.0.5\nmy_app@10.20.0.6\nmy_app@10.20.0.7\n";
+    ensure!(said.code == 0 && said.out.ends_with(all), "{said:?}");
+    // The command reads this variable, and `erl` doesn't.
+    let said = connect("ELIXIR_ERL_OPTIONS")?;
+    let refused = said.err.contains("the cluster speaks TLS");
+    ensure!(said.code == 2 && refused, "{said:?}");
     Ok(())
 }
 

@@ -126,6 +126,20 @@ const PLACES: &str = "CMD, ERL_AFLAGS, ERL_FLAGS or ELIXIR_ERL_OPTIONS";
 /// Why the local node can't run with this flag of the user.
 fn refusal(flag: &str) -> Option<Failure> {
     let what = match flag {
+        "livebook" => {
+            return Some(Failure::usage(
+                "Livebook is not supported: it starts its node itself, with a port mapper module of its own",
+                "trunkline connect",
+                "start it without trunkline connect, with ERL_AFLAGS=-hidden; for a tunnel see the guide \"Reach a node from your own machine\"",
+            ));
+        }
+        "tls" => {
+            return Some(Failure::usage(
+                "the cluster speaks TLS, and the local node doesn't have the flags for it",
+                PLACES,
+                "set ERL_FLAGS to -proto_dist inet_tls -ssl_dist_optfile FILE, with inet6_tls only for names with IPv6 addresses, and give each flag once",
+            ));
+        }
         "name" => {
             "--name and --sname are not supported: the local node gets a name that hash rings skip"
         }

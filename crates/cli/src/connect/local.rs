@@ -18,6 +18,7 @@ use trunkline_discovery::Env;
 use trunkline_proto::{NameForm, NodeName};
 
 use crate::failure::Failure;
+use crate::peer::Peer;
 
 const MODULE: &str = "trunkline_connect";
 const SOURCE: &str = include_str!("trunkline_connect.erl");
@@ -45,20 +46,25 @@ pub(crate) fn loopback(members: &BTreeSet<NodeName>) -> IpAddr {
 
 /// The flags for `erl` that make the local node. `me` is the name under which `entry` knows this command.
 pub(crate) fn flags(
-    entry: &NodeName,
+    entry: &Peer,
     me: &NodeName,
     loopback: IpAddr,
     tick_time: Duration,
     folder: &Folder,
 ) -> String {
-    let alive = alive_name(entry, me);
-    let name = match entry.form() {
+    let alive = alive_name(&entry.node, me);
+    let name = match entry.node.form() {
         NameForm::Short => format!("-sname {alive}@localhost"),
         _ => format!("-name {alive}@127.0.0.1"),
     };
     let family = if loopback.is_ipv6() { "inet6" } else { "inet" };
+    let protocol = match entry.tls {
+        // The user's flags have it, and OTP 25 speaks plain TCP when it gets `-proto_dist` twice. The module checks them.
+        Some(_) => format!("-trunkline_tls {family}_tls"),
+        None => format!("-proto_dist {family}_tcp"),
+    };
     format!(
-        "{name} -proto_dist {family}_tcp -hidden -dist_listen false -start_epmd false -kernel net_ticktime {} \
+        "{name} {protocol} -hidden -dist_listen false -start_epmd false -kernel net_ticktime {} \
          -pa {} -epmd_module {MODULE} -s {MODULE} boot -nocookie",
         tick_time.as_secs(),
         folder.0.display()

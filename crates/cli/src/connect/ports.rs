@@ -33,6 +33,7 @@ pub(crate) type Numbers = BTreeMap<NodeName, u16>;
 /// The open ports. Closing one ends its connections.
 pub(crate) struct Ports {
     loopback: IpAddr,
+    is_tls: bool,
     unreached: Unreached,
     open: BTreeMap<NodeName, (u16, AbortOnDropHandle<()>)>,
     connections: TaskTracker,
@@ -43,13 +44,15 @@ pub(crate) struct Ports {
 struct Way {
     tunnel: Arc<Tunnel>,
     member: NodeName,
+    is_tls: bool,
     unreached: Unreached,
 }
 
 impl Ports {
-    pub(crate) fn new(loopback: IpAddr, unreached: Unreached) -> Self {
+    pub(crate) fn new(loopback: IpAddr, is_tls: bool, unreached: Unreached) -> Self {
         Self {
             loopback,
+            is_tls,
             unreached,
             open: BTreeMap::new(),
             connections: TaskTracker::new(),
@@ -83,6 +86,7 @@ impl Ports {
         let way = Way {
             tunnel: Arc::clone(tunnel),
             member: member.clone(),
+            is_tls: self.is_tls,
             unreached: self.unreached.clone(),
         };
         let task = tokio::spawn(accept(listener, way, self.connections.clone()));
@@ -133,7 +137,8 @@ async fn serve(mut stream: TcpStream, way: Way) {
     let Ok(Ok(_)) = timeout(SETUP, stream.read_exact(&mut head)).await else {
         return;
     };
-    if !is_hidden(&head) {
+    // TLS encrypts the flags of the handshake, so there only the local node's `-hidden` keeps it hidden.
+    if !(is_hidden(&head) || way.is_tls && is_client_hello(&head)) {
         let why = Failure::operation(
             "refused a local connection that is not from a hidden node",
             way.member.as_str(),
@@ -156,6 +161,11 @@ const fn is_hidden(head: &[u8; HEAD]) -> bool {
     head[2] == b'N' && head[HEAD - 1] & 1 == 0
 }
 
+/// Whether this begins a handshake record with a `ClientHello` (RFC 8446, 5.1 and 4).
+const fn is_client_hello(head: &[u8; HEAD]) -> bool {
+    matches!(head, [22, 3, _, _, _, 1, ..])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -166,5 +176,11 @@ mod tests {
         assert!(!is_hidden(b"\0\x20N\0\0\0\x0d\x07\xdf\x7f\xbd"));
         assert!(!is_hidden(b"\0\x20n\0\x05\x07\xdf\x7f\xbdab"));
         assert!(!is_hidden(b"GET / HTTP/"));
+    }
+
+    #[test]
+    fn plain_handshake_is_not_taken_for_tls() {
+        assert!(is_client_hello(b"\x16\x03\x03\0\x90\x01\0\0\x8c\x03\x03"));
+        assert!(!is_client_hello(b"\0\x20N\0\0\0\x0d\x07\xdf\x7f\xbd"));
     }
 }

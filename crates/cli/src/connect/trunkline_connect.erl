@@ -82,9 +82,14 @@ greeted(Socket, SecretOthers) ->
 conflicts() ->
     Values = fun(Flag) -> case init:get_argument(Flag) of {ok, All} -> All; error -> [] end end,
     Differ = [atom_to_list(Flag) || Flag <- [epmd_module, dist_listen], length(lists:usort(Values(Flag))) > 1],
-    Differ
+    ["livebook" || lists:member(["Elixir.Livebook.EPMD"], Values(epmd_module))]
+        ++ Differ
         ++ ["name" || length(Values(name) ++ Values(sname)) > 1]
-        ++ ["proto_dist" || lists:usort(lists:append(Values(proto_dist))) -- ["inet_tcp", "inet6_tcp"] =/= []]
+        ++ case Values(trunkline_tls) of
+            [] -> ["proto_dist" || lists:usort(lists:append(Values(proto_dist))) -- ["inet_tcp", "inet6_tcp"] =/= []];
+            %% Without options OTP 25 would accept any certificate.
+            Tls -> ["tls" || Values(proto_dist) =/= Tls orelse Values(ssl_dist_optfile) ++ Values(ssl_dist_opt) =:= []]
+        end
         ++ ["no_epmd" || Values(no_epmd) =/= []]
         ++ ["ipv6" || lacks_ipv6(Values(trunkline_ipv6), Values(proto_dist))]
         ++ ["setcookie" || Values(setcookie) =/= []].

@@ -44,13 +44,6 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
         let mut signals = Signals::listen()?;
         let peer = Peer::find(&args.peer, cx).await?;
-        if peer.tls.is_some() {
-            return Err(Failure::usage(
-                "TLS distribution is not supported: the local node would check the members' certificates against a loopback address",
-                peer.node.as_str(),
-                "use trunkline remote or trunkline rpc",
-            ));
-        }
         let folder = Folder::create(&cx.env)?;
         let (mut session, control, env) = tokio::select! {
             prepared = prepare(&peer, &program, &erl, &folder, &cx.env) => prepared?,
@@ -84,7 +77,7 @@ async fn prepare<'a>(
     let members = members.map_err(|why| peer.unanswered(&why))?;
     let loopback = local::loopback(&members);
     let me = tunnel.me().name();
-    let flags = local::flags(&peer.node, me, loopback, tunnel.tick_time, folder);
+    let flags = local::flags(peer, me, loopback, tunnel.tick_time, folder);
     let unreached = Unreached::default();
     let flags = local::without_repeat(&flags, &program.wrapper_code(), env);
     let work = async {
@@ -98,7 +91,7 @@ async fn prepare<'a>(
         why = tunnel.lost() => return Err(peer.unanswered(&why)),
     };
     let start = first_line(&peer.node, speaks_erlang(program), compiled?);
-    let mut ports = Ports::new(loopback, unreached.clone());
+    let mut ports = Ports::new(loopback, peer.tls.is_some(), unreached.clone());
     ports.follow(&tunnel, &members).await?;
     stderr::write(greeting(&reached, &peer.node, &start));
     let (sender, numbers) = watch::channel(ports.numbers());
