@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -155,16 +156,18 @@ impl World {
         Ok(())
     }
 
+    /// The command's private folder. Mix leaves folders of its own.
+    fn folder(&self) -> Option<PathBuf> {
+        let mut entries = fs::read_dir(self.laptop.dir().join("tmp"))
+            .unwrap()
+            .flatten();
+        let ours = entries.find(|it| it.file_name().to_string_lossy().starts_with("trunkline-"));
+        ours.map(|it| it.path())
+    }
+
     fn until_no_folder(&self) {
-        // Mix leaves folders of its own.
-        let is_empty = || {
-            let mut entries = fs::read_dir(self.laptop.dir().join("tmp"))
-                .unwrap()
-                .flatten();
-            !entries.any(|it| it.file_name().to_string_lossy().starts_with("trunkline-"))
-        };
         wait::until("the folder is removed", PATIENCE, || {
-            is_empty().then_some(())
+            self.folder().is_none().then_some(())
         });
     }
 
@@ -236,7 +239,9 @@ fn call_all(world: &World, command: &Command) -> Result<Iex> {
     let iex = Iex::start(command)?;
     let names = Vec::from_iter(world.nodes.iter().map(Otp::name));
     iex.0.shows(&names.join(", "))?;
-    assert_eq!(iex.eval(ANSWERS)?, "4");
+    iex.until(ANSWERS, "4");
+    let on_path = "Enum.filter(:code.get_path(), &(Path.basename(&1) =~ ~r/^trunkline-/))";
+    assert_eq!(iex.eval(on_path)?, "[]");
     assert_eq!(iex.eval("Node.list()")?, "[]");
     for call in [
         "sys_info, []",
@@ -295,7 +300,8 @@ fn iex_reaches_all_members_and_slow_readers_slow_only_their_senders() -> Result<
 }
 
 #[test]
-fn fly_names_return_after_a_broken_tunnel_and_a_killed_command_leaves_nothing() -> Result<()> {
+fn fly_names_return_after_a_broken_tunnel_and_a_killed_command_leaves_an_empty_folder() -> Result<()>
+{
     let world = World::new(Names::Fly, 4)?;
     // The shell outlives the command, so the terminal doesn't hang up on the local node.
     let connect = world.connect(Release::Otp25, &["iex", "--erl", "-proto_dist inet6_tcp"])?;
@@ -325,7 +331,14 @@ fn fly_names_return_after_a_broken_tunnel_and_a_killed_command_leaves_nothing() 
     }
     signal(world.pid("trunkline")?, Signal::KILL)?;
     world.until_no_relay();
-    world.until_no_folder();
+    let folder = world.folder().context("the folder is gone")?;
+    wait::until("the folder is empty", PATIENCE, || {
+        fs::read_dir(&folder)
+            .unwrap()
+            .next()
+            .is_none()
+            .then_some(())
+    });
     world.assert_undisturbed()
 }
 

@@ -7,7 +7,7 @@
 //! | the node, first | the user's flags that contradict ours, with spaces between them |
 //! | the command, first | `cookie ` and the cookie, `halt`, or `busy`. During a change `other ` and the other cookie come before it |
 //! | the command | a line `PORT NODE` for each member, at once and after each change |
-//! | the node | a member to which it could not connect |
+//! | the node | `timeout ` or `refused `, and a member to which it could not connect |
 
 use std::io;
 use std::time::Duration;
@@ -103,19 +103,24 @@ impl Control {
 
     async fn report_failures(&self, input: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         loop {
-            let member = read(input).await?.parse::<NodeName>().ok();
+            let packet = read(input).await?;
+            let (reason, member) = packet.split_once(' ').unwrap_or_default();
+            let member = member.parse::<NodeName>().ok();
             let Some(member) = member.filter(|it| self.numbers.borrow().contains_key(it)) else {
                 continue;
             };
-            let what = match self.secret_cookies.len() {
-                1 => "not reachable: the handshake of the local node failed",
+            let what = match (reason, self.secret_cookies.len()) {
+                ("timeout", _) => {
+                    "not reachable: the handshake of the local node timed out; retrying"
+                }
+                (_, 1) => "not reachable: the handshake of the local node failed",
                 _ => "not reachable: the handshake of the local node failed with both cookies",
             };
-            let why = Failure::operation(
-                what,
-                member.as_str(),
-                "it may have another cookie or a list of allowed nodes: run trunkline doctor",
-            );
+            let cure = match reason {
+                "timeout" => "check the tunnel, and whether the member is overloaded",
+                _ => "it may have another cookie or a list of allowed nodes: run trunkline doctor",
+            };
+            let why = Failure::operation(what, member.as_str(), cure);
             self.unreached.report(&member, &why);
         }
     }

@@ -5,6 +5,9 @@
 -export([start_link/0, register_node/2, register_node/3, address_please/3, port_please/2, port_please/3, names/1]).
 -export([boot/0, init/1]).
 
+%% A dial that fails after this many milliseconds has timed out. An earlier failure counts as a refusal.
+-define(SLOW, 4000).
+
 %% The kernel calls this before it starts the distribution. The file server and the terminal may not run yet.
 start_link() -> proc_lib:start_link(?MODULE, init, [self()]).
 
@@ -25,6 +28,8 @@ names(_Host) -> {ok, []}.
 
 %% Runs before the user's code, which then finds the members connected.
 boot() ->
+    %% This node may outlive the folder, and another user could then make one of that name.
+    code:del_path(?FOLDER),
     %% With another port mapper module the kernel hasn't started this one.
     whereis(?MODULE) =:= undefined andalso greet(),
     Dials = [monitor(process, Pid) || Pid <- call(boot)],
@@ -109,42 +114,81 @@ ports(List) ->
     Pairs = [binary:split(Line, <<" ">>) || Line <- binary:split(List, <<"\n">>, [global, trim_all])],
     maps:from_list([{binary_to_atom(Node, utf8), binary_to_integer(Port)} || [Port, Node] <- Pairs]).
 
-%% A member is dialled once when it gets a port, and once after a lost link. It logs each attempt with a wrong cookie.
+%% A member is dialled when it gets a port, after a lost link, and after a failed dial.
 loop(Socket, Ports) ->
     receive
         {call, From, Tag, {port, Node}} ->
             From ! {Tag, maps:get(Node, Ports, none)},
             loop(Socket, Ports);
         {call, From, Tag, boot} ->
-            From ! {Tag, [dial(Socket, Node) || Node <- maps:keys(Ports)]},
+            From ! {Tag, [dial(Socket, Node, none) || Node <- maps:keys(Ports)]},
             loop(Socket, Ports);
         {tcp, Socket, List} ->
             New = ports(List),
-            [dial(Socket, Node) || {Node, _} <- maps:to_list(New) -- maps:to_list(Ports)],
+            [dial(Socket, Node, none) || {Node, _} <- maps:to_list(New) -- maps:to_list(Ports)],
             loop(Socket, New);
         {nodedown, Node, Info} ->
             %% A member that has stopped is off the list by then.
-            lists:member({nodedown_reason, disconnect}, Info) orelse erlang:send_after(3000, self(), {dial, Node}),
+            lists:member({nodedown_reason, disconnect}, Info) orelse dial_later(Node, 3000, none),
             loop(Socket, Ports);
-        {dial, Node} when is_map_key(Node, Ports) ->
-            dial(Socket, Node),
+        {failed, Node, Why, Last} ->
+            Pause = pause(Why, Last),
+            dial_later(Node, Pause, {Why, Pause}),
+            loop(Socket, Ports);
+        {dial, Node, Last} when is_map_key(Node, Ports) ->
+            dial(Socket, Node, Last),
             loop(Socket, Ports);
         {tcp_closed, Socket} ->
             %% The command was killed. Another user could now listen on its ports.
-            file:del_dir_r(?FOLDER),
+            %% The empty folder keeps its name taken, because the next BEAM of a script has it on its code path.
+            [file:delete(filename:join(?FOLDER, File)) || File <- ["control", ?MODULE_STRING ".erl", ?MODULE_STRING ".beam"]],
             loop(none, #{});
         _ ->
             loop(Socket, Ports)
     end.
 
-dial(Socket, Node) ->
+%% A member logs each refusal.
+pause(refused, _) -> 60000;
+pause(timeout, {timeout, Pause}) -> min(2 * Pause, 30000);
+pause(timeout, _) -> 1000.
+
+%% Each member has one timer.
+dial_later(Node, Pause, Last) ->
+    Old = put({timer, Node}, erlang:send_after(Pause, self(), {dial, Node, Last})),
+    is_reference(Old) andalso erlang:cancel_timer(Old).
+
+%% Last is none, or why the dial before this one failed and the pause since. The command hears of each new reason.
+dial(Socket, Node, Last) ->
     Cookies = get(cookies),
-    spawn(fun() -> connect(Node, Cookies()) orelse gen_tcp:send(Socket, atom_to_binary(Node, utf8)) end).
+    spawn(fun() ->
+        case {connect(Node, Cookies()), Last} of
+            {ok, _} -> ok;
+            {Why, {Why, _}} -> ?MODULE ! {failed, Node, Why, Last};
+            {Why, _} ->
+                gen_tcp:send(Socket, [atom_to_binary(Why, utf8), " ", atom_to_binary(Node, utf8)]),
+                ?MODULE ! {failed, Node, Why, Last}
+        end
+    end).
 
 %% During a change of the cookie a member may have either. The one that worked stays set for it, and is tried first next time.
-connect(Node, [_]) ->
-    net_kernel:connect_node(Node) =:= true;
 connect(Node, SecretCookies) ->
-    [SecretOther | _] = SecretCookies -- [erlang:get_cookie(Node)],
-    net_kernel:connect_node(Node) =:= true
-        orelse (erlang:set_cookie(Node, SecretOther) andalso net_kernel:connect_node(Node) =:= true).
+    case {attempt(Node), SecretCookies} of
+        {First, [_, _]} when First =/= ok ->
+            SecretPrevious = erlang:get_cookie(Node),
+            erlang:set_cookie(Node, hd(SecretCookies -- [SecretPrevious])),
+            case attempt(Node) of
+                ok -> ok;
+                Second ->
+                    erlang:set_cookie(Node, SecretPrevious),
+                    case First of timeout -> timeout; refused -> Second end
+            end;
+        {Only, _} ->
+            Only
+    end.
+
+attempt(Node) ->
+    case timer:tc(net_kernel, connect_node, [Node]) of
+        {_, true} -> ok;
+        {Microseconds, _} when Microseconds >= ?SLOW * 1000 -> timeout;
+        _ -> refused
+    end.
