@@ -128,7 +128,12 @@ impl LiveStatus {
         let (mut new, mut old) = (names(&owners.new), names(&owners.old));
         let mut unknown = names(&owners.unknown);
         unknown.insert(self.node.clone());
-        for peer in self.cluster.status().engine.peers {
+        let engine = self.cluster.status().engine;
+        // Without a list the node seems alone. A topology that is off has no sources.
+        let mut sources = engine.topologies.iter().flat_map(|it| &it.sources);
+        let has_list = sources.all(|it| it.age.is_some() && it.error.is_none())
+            && engine.topologies.iter().any(|it| it.listed > 0);
+        for peer in engine.peers {
             let name = peer.node.to_string();
             // It may come back with either cookie.
             if !peer.missing && peer.state != PeerState::Connected {
@@ -141,7 +146,7 @@ impl LiveStatus {
         }
         unknown.retain(|name| !new.contains(name) && !old.contains(name));
         Some(CookieChange {
-            old_can_go: old.is_empty() && unknown.is_empty(),
+            old_can_go: has_list && old.is_empty() && unknown.is_empty(),
             old_source: self.cookie.old_source(),
             new,
             old,

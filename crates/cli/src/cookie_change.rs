@@ -55,7 +55,7 @@ impl CookieChange {
         if self.old_can_go {
             "the old cookie can go: every listed node has the new one · remove it with the next deploy"
         } else if self.all_have_new() {
-            "keep the old cookie: no source here gives a complete list of the nodes · ask trunkline status on the host of a member"
+            "keep the old cookie: no source here gives a complete list of the nodes · check the sources with trunkline status on the host of a member"
         } else {
             "keep the old cookie until every listed node is known to have the new one"
         }

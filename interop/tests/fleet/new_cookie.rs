@@ -71,7 +71,11 @@ fn crashes_and_a_rollback_during_a_change_of_the_cookie_lose_no_link() -> Result
     let mut cluster = Cluster::start()?;
     cluster.restart(1, 1, Some(0))?;
     let refused: usize = [0, 2, 3].map(|n| cluster.refused(n, 1)).iter().sum();
-    assert_eq!(refused, 1, "{}", cluster.report());
+    assert!(
+        (1..=3).contains(&refused),
+        "{refused}\n{}",
+        cluster.report()
+    );
     cluster.restart(2, 1, Some(0))?;
     cluster.until_old_are(1, &[0, 3]);
 

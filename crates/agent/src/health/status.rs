@@ -39,7 +39,7 @@ pub struct CookieChange {
     pub unknown: BTreeSet<String>,
     /// The variable or file of the old cookie.
     pub old_source: String,
-    /// Whether all nodes have the new cookie: `old` and `unknown` are empty.
+    /// Whether all nodes have the new cookie: every source has answered, they list a node, and `old` and `unknown` are empty.
     pub old_can_go: bool,
 }
 

@@ -5,24 +5,52 @@ use std::sync::{PoisonError, RwLock};
 
 use tokio::sync::watch;
 use trunkline::ReadCookie;
+use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, FoundCookie, file_cookie};
 use trunkline_proto::Cookie;
 
-use crate::config::{AgentConfig, ConfigError};
+use crate::config::{AgentConfig, ConfigError, NodeOptions};
 
-/// The new and the old cookie of `config`, if it has two different ones.
-pub(crate) fn configured(
-    config: &AgentConfig,
-    env: &Env,
-) -> Result<Option<[FoundCookie; 2]>, ConfigError> {
-    let Some(old) = config.old_cookie() else {
-        return Ok(None);
-    };
-    if super::cookie::old(Some(&old), env)?.is_none() {
-        return Ok(None);
+/// Where the new and the old cookie are.
+#[derive(Clone, Debug)]
+struct Places {
+    node: NodeOptions,
+    old: Secret,
+    env: Env,
+}
+
+impl Places {
+    /// The new and the old cookie, if there are two different ones.
+    fn read(&self) -> Result<Option<[FoundCookie; 2]>, ConfigError> {
+        if super::cookie::old(Some(&self.old), &self.env)?.is_none() {
+            return Ok(None);
+        }
+        let all = super::cookies(&self.env, None, &self.node, Some(&self.old))?;
+        Ok(all.try_into().ok())
     }
-    let all = super::cookies(env, None, &config.node, Some(&old))?;
-    Ok(all.try_into().ok())
+}
+
+/// The places of two cookies, and what they hold.
+#[derive(Default)]
+pub(crate) struct Configured {
+    places: Option<Places>,
+    found: Option<[FoundCookie; 2]>,
+}
+
+/// Reads the new and the old cookie, if `config` names two.
+pub(crate) fn configured(config: &AgentConfig, env: &Env) -> Result<Configured, ConfigError> {
+    let Some(old) = config.old_cookie() else {
+        return Ok(Configured::default());
+    };
+    let places = Places {
+        node: config.node.clone(),
+        old,
+        env: env.clone(),
+    };
+    Ok(Configured {
+        found: places.read()?,
+        places: Some(places),
+    })
 }
 
 /// The cookie and where it came from.
@@ -34,6 +62,7 @@ pub(crate) struct NodeCookie {
     /// The new and the old one. The node has one of them.
     both: watch::Sender<Option<[Cookie; 2]>>,
     old_source: RwLock<String>,
+    places: RwLock<Option<Places>>,
 }
 
 impl NodeCookie {
@@ -44,6 +73,7 @@ impl NodeCookie {
             first: found,
             both: watch::Sender::new(None),
             old_source: RwLock::default(),
+            places: RwLock::default(),
         }
     }
 
@@ -54,7 +84,24 @@ impl NodeCookie {
     }
 
     /// Takes the result of [`configured`]. Returns whether the cookies have changed.
-    pub(crate) fn set_both(&self, found: Option<[FoundCookie; 2]>) -> bool {
+    pub(crate) fn set_both(&self, configured: Configured) -> bool {
+        *self.places.write().unwrap_or_else(PoisonError::into_inner) = configured.places;
+        self.take_both(configured.found)
+    }
+
+    /// A deploy may have changed both files. One that can't be read changes nothing.
+    fn read_both_again(&self) {
+        let places = self.places.read().unwrap_or_else(PoisonError::into_inner);
+        match places.as_ref().map(Places::read) {
+            Some(Ok(found)) => {
+                self.take_both(found);
+            }
+            Some(Err(error)) => tracing::warn!("{error}"),
+            None => {}
+        }
+    }
+
+    fn take_both(&self, found: Option<[FoundCookie; 2]>) -> bool {
         let current = self.current();
         let both = found.map(|[new, old]| {
             let source = self.old_source.write();
@@ -103,6 +150,7 @@ impl ReadCookie for NodeCookie {
 
     fn switched_to(&self, cookie: &Cookie) {
         *self.cookie.write().unwrap_or_else(PoisonError::into_inner) = cookie.clone();
+        self.read_both_again();
         let both = self.both.borrow().clone();
         match both {
             Some([_, old]) if old == *cookie => {

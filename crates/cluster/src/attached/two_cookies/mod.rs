@@ -31,7 +31,7 @@ static KEEP: Program = Program::new(include_str!("keep.erl"));
 static READ: Program = Program::new(include_str!("read.erl"));
 static TELL: Program = Program::new(include_str!("tell.erl"));
 
-/// How long a join waits for a silent member. Its neighbour then answers for it.
+/// How long to wait for a member that is expected to be silent. Its neighbour then answers for it.
 const MEMBER_LIMIT: Duration = Duration::from_secs(2);
 
 /// A mesh that was prepared this recently isn't read again for its other members. No node restarts that fast.
@@ -79,6 +79,8 @@ struct State {
     by_old: BTreeMap<NodeName, Node>,
     /// The peers that have no cookie in common with a member, and since when.
     apart: BTreeMap<NodeName, (Option<Creation>, Instant)>,
+    /// The members that missed their last question. Each holds up only one join, so silence keeps no node out.
+    silent: BTreeSet<NodeName>,
 }
 
 /// The other mesh of a join.
@@ -143,7 +145,13 @@ impl TwoCookies {
             Some(last) => last,
             None => {
                 let prepared = self
-                    .prepare(caller, &peer.name, cookie, &old, is_whole)
+                    .prepare(
+                        caller,
+                        &peer.name,
+                        [cookie, &old],
+                        is_whole,
+                        &mut state.silent,
+                    )
                     .await;
                 prepared.ok_or(Reason::Timeout {
                     step: Step::Connect,
@@ -162,23 +170,30 @@ impl TwoCookies {
         }))
     }
 
-    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if either node is silent.
+    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if either node is silent,
+    /// or a member has missed its correction for the first time.
     async fn prepare(
         &self,
         caller: &Node,
         peer: &NodeName,
-        cookie: &Cookie,
-        old: &Cookie,
+        [cookie, old]: [&Cookie; 2],
         is_whole: bool,
+        silent: &mut BTreeSet<NodeName>,
     ) -> Option<Prepared> {
         let (me, challenge) = (&self.beam.name, rand::random());
         let in_use = self.cookie.in_use();
+        // Both ends of the join answer directly.
+        let limit = |node: &NodeName| match node == me || node == peer || silent.contains(node) {
+            true => MEMBER_LIMIT,
+            false => ANSWER_LIMIT,
+        };
         let (mine, theirs) = tokio::join!(
-            read_mesh(&self.beam.node, me, &in_use, challenge),
-            read_mesh(caller, peer, cookie, challenge)
+            read_mesh(&self.beam.node, me, &in_use, challenge, &limit),
+            read_mesh(caller, peer, cookie, challenge, &limit)
         );
         let (mut mine, mut theirs) = (mine?, theirs?);
         // A mesh may still have the link to the last run of a node.
+        let (my_stale, their_stale) = (untold(&mine), untold(&theirs));
         theirs.retain(|name, it| it.is_told || !mine.contains_key(name) || name == peer);
         mine.retain(|name, it| it.is_told || !theirs.contains_key(name) || name == me);
         let old = old.digest(challenge);
@@ -190,18 +205,35 @@ impl TwoCookies {
         let obstacle = without_common_cookie([&mine, &theirs], &old);
         let obstacle = obstacle.filter(|_| is_whole);
         let obstacle = obstacle.map(|pair| pair.map(NodeName::clone));
+        let mut missed = BTreeSet::new();
         // Only a part of the entries would let only a part of the links come up.
         if obstacle.is_none() {
             let mut corrections = Vec::new();
             for node in &mine {
-                corrections.push(correct(&self.beam.node, me, node, &theirs, true));
+                corrections.push(correct(&self.beam.node, me, node, &theirs, &my_stale));
             }
             for node in &theirs {
-                corrections.push(correct(caller, peer, node, &mine, true));
+                corrections.push(correct(caller, peer, node, &mine, &their_stale));
             }
-            join_all(corrections).await;
+            let results = join_all(corrections).await;
+            let results = mine.keys().chain(theirs.keys()).zip(results);
+            missed.extend(
+                results
+                    .filter(|(_, is_done)| !is_done)
+                    .map(|it| it.0.clone()),
+            );
         }
-        Some(Prepared {
+        let is_prepared = missed.is_subset(silent);
+        if silent.len() > MAX_APART {
+            silent.clear();
+        }
+        silent.retain(|name| !mine.contains_key(name) && !theirs.contains_key(name));
+        silent.extend(
+            [missed, untold(&mine), untold(&theirs)]
+                .into_iter()
+                .flatten(),
+        );
+        is_prepared.then(|| Prepared {
             at: Instant::now(),
             is_old,
             obstacle,
@@ -262,7 +294,10 @@ impl TwoCookies {
     async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
         let (caller, me, challenge) = (&self.beam.node, &self.beam.name, rand::random());
         self.lend(&mut *self.state.lock().await, old).await;
-        let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge).await;
+        let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge, |_| {
+            MEMBER_LIMIT
+        })
+        .await;
         let mut mesh = mesh.unwrap_or_default();
         let (new, old) = (new.digest(challenge), old.digest(challenge));
         let mut owners = CookieOwners::default();
@@ -279,7 +314,7 @@ impl TwoCookies {
         // Links that are older than this agent have no entries yet.
         mesh.retain(|_, it| it.is_told);
         if let Some(node) = mesh.get_key_value(me) {
-            correct(caller, me, node, &mesh, false).await;
+            correct(caller, me, node, &mesh, &BTreeSet::new()).await;
         }
         members
     }
@@ -322,14 +357,27 @@ impl State {
     }
 }
 
+/// The members that didn't answer themselves.
+fn untold(mesh: &Mesh) -> BTreeSet<NodeName> {
+    let untold = mesh.iter().filter(|(_, it)| !it.is_told);
+    untold.map(|(name, _)| name.clone()).collect()
+}
+
 /// The cookies of `via` and its members. `cookie` is the one that `via` has accepted. `None` if it doesn't answer.
-async fn read_mesh(caller: &Node, via: &NodeName, cookie: &Cookie, challenge: u32) -> Option<Mesh> {
+async fn read_mesh(
+    caller: &Node,
+    via: &NodeName,
+    cookie: &Cookie,
+    challenge: u32,
+    limit: impl Fn(&NodeName) -> Duration,
+) -> Option<Mesh> {
     let nodes = caller.erpc(via, "erlang", "nodes", vec![], ANSWER_LIMIT);
     let mut nodes = node_names(&nodes.await.ok()?);
     nodes.insert(via.clone());
     let accepted = cookie.digest(challenge);
-    let members = nodes.into_iter().map(|node| async move {
-        let route = Route::new(caller, via, MEMBER_LIMIT).to(&node);
+    let nodes = Vec::from_iter(nodes.into_iter().map(|node| (limit(&node), node)));
+    let members = nodes.into_iter().map(|(limit, node)| async move {
+        let route = Route::new(caller, via, limit).to(&node);
         if let Some(told) = read(route, &node, challenge).await {
             return (node, told);
         }
@@ -367,22 +415,35 @@ async fn read(route: Route<'_>, node: &NodeName, challenge: u32) -> Option<Cooki
     })
 }
 
-/// Corrects the entries of `node` for `peers`, which are members or about to join.
-async fn correct(caller: &Node, via: &NodeName, node: Member<'_>, peers: &Mesh, is_join: bool) {
+/// Corrects the entries of `node` for `peers`, which are members or about to join. Links to those in `stale` are from their
+/// last run. Returns whether the node has confirmed it, or needs no entries.
+async fn correct(
+    caller: &Node,
+    via: &NodeName,
+    node: Member<'_>,
+    peers: &Mesh,
+    stale: &BTreeSet<NodeName>,
+) -> bool {
     if node.1.old.is_none() {
-        return;
+        return true;
     }
     let names = |is_with: bool| {
         let peers = peers.iter().filter(|it| gives_way(node, *it) == is_with);
         Term::list(peers.map(|(name, _)| node_atom(name)))
     };
-    let joining = if is_join { names(false) } else { Term::nil() };
+    let restarted = peers
+        .iter()
+        .filter(|it| stale.contains(it.0) && !gives_way(node, *it));
+    let joining = Term::list(restarted.map(|(name, _)| node_atom(name)));
     let variables = [
         ("With", names(true)),
         ("Without", names(false)),
         ("Joining", joining),
     ];
     let route = Route::new(caller, via, ANSWER_LIMIT).to(node.0);
-    // The next round of the join corrects a node that has missed this.
-    TELL.run(route, &variables).await.ok();
+    let answer = TELL.run(route, &variables).await;
+    answer.is_ok_and(|it| {
+        it.as_list()
+            .is_some_and(|all| all.iter().all(|it| it.is_atom("ok")))
+    })
 }
