@@ -1,6 +1,6 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
-//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `epmd`, `rpc` or `sampler` it
+//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `cost`, `epmd`, `rpc` or `sampler` it
 //! runs only that part. `TRUNKLINE_BINARY` names the binary.
 
 mod cost;
@@ -31,11 +31,14 @@ fn main() -> Result<()> {
             sampler: sampler::measure()?,
             epmd: epmd::measure()?,
         }),
+        Some("cost") => print(&cost::measure()?),
         Some("epmd") => print(&epmd::measure()?),
         Some("rpc") => print(&rpc::measure()?),
         Some("sampler") => print(&sampler::measure()?),
         Some(other) => {
-            anyhow::bail!("unknown part {other:?}: give epmd, rpc, sampler, or nothing for all")
+            anyhow::bail!(
+                "unknown part {other:?}: give cost, epmd, rpc, sampler, or nothing for all"
+            )
         }
     }
 }

@@ -64,6 +64,7 @@ pub mod epmd;
 mod error;
 #[doc(hidden)]
 pub mod eval;
+mod event;
 mod exception;
 #[cfg(any(doc, doctest))]
 pub mod guide;

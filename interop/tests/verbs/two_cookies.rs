@@ -206,5 +206,13 @@ fn status_shows_who_has_which_cookie_and_verbs_get_both_from_the_agent() -> Resu
         Otp::start(&epmd, C, NEW, &[])?,
     );
     until_status("the old cookie can go");
+
+    // A source that fails may list further nodes.
+    configure(&host, &[A, B, C])?;
+    let file = host.dir().join("trunkline.toml");
+    let failing = "[topologies.more]\nstrategy = 'file'\npath = '/nonexistent/nodes'\n";
+    fs::write(&file, fs::read_to_string(&file)? + failing)?;
+    passes(&host, &["reload"], &[])?;
+    until_status("keep the old cookie");
     Ok(())
 }

@@ -194,3 +194,31 @@ fn log_source(found: &FoundCookie) {
         tracing::warn!("bad cookie: {weakness} · {source} · {cure}");
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn both_files_are_read_again_when_the_node_restarts_with_a_new_cookie() {
+        let dir = tempfile::tempdir().unwrap();
+        let [new, old, file] = ["new", "old", "trunkline.toml"].map(|it| dir.path().join(it));
+        let text = format!("[node]\ncookie = [{{ file = {new:?} }}, {{ file = {old:?} }}]\n");
+        fs::write(&file, text).unwrap();
+        fs::write(&new, "first").unwrap();
+        let env = Env::from_iter([("HOME", dir.path())]).with_root(dir.path());
+        let config = AgentConfig::load(Some(&file), &env).unwrap();
+        let found = crate::identity::cookie(&env, None, &config.node).unwrap();
+        let cookie = NodeCookie::new(found.unwrap());
+        cookie.set_both(configured(&config, &env).unwrap());
+        let [first, second] = ["first", "second"].map(|it| Cookie::new(it).unwrap());
+        assert_eq!(cookie.all(), std::slice::from_ref(&first));
+
+        fs::write(&old, "first").unwrap();
+        fs::write(&new, "second").unwrap();
+        cookie.switched_to(&second);
+        assert_eq!(cookie.all(), [second, first]);
+    }
+}
