@@ -108,6 +108,16 @@ struct Agent {
     process: Process,
 }
 
+/// SIGKILL would leave the node of `exec` running, and it would register with the EPMD of a later test.
+impl Drop for Agent {
+    fn drop(&mut self) {
+        if self.process.ended().is_none() {
+            self.process.signal(Signal::TERM);
+            wait::within(PATIENCE, || self.process.ended());
+        }
+    }
+}
+
 impl Site {
     fn list_file(&self) -> PathBuf {
         self.dir.path().join("nodes")
