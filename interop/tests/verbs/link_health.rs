@@ -80,6 +80,10 @@ fn sampling_reads_tcp_and_tls_links_and_leaves_the_node_as_it_was() -> Result<()
         a.eval(SUSPEND_OWNER)?;
         let nodes = [&a, &b];
         for node in nodes {
+            // The commands of other tests decide which number the name of ours has.
+            node.eval(
+                r#"length([list_to_atom(lists:concat(["rem-trunkline-cli-", N, "@127.0.0.1"])) || N <- lists:seq(1, 100)])"#,
+            )?;
             node.eval(WATCH)?;
             node.eval("persistent_term:put(before, processes())")?;
         }

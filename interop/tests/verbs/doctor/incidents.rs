@@ -103,9 +103,17 @@ fn flooded_link_and_its_sender_are_named() -> Result<()> {
 #[test]
 fn loss_and_black_hole_are_named_with_their_direction() -> Result<()> {
     let mut site = Site::new()?;
-    let (hosts, _nodes) = mesh(&site)?;
+    let (hosts, nodes) = mesh(&site)?;
     let members = format!("✓ members   {A}, {B}, {C}\n");
-    let healthy = |site: &Site| shows(site, &[], 0, &["small messages pass on 3 links"]);
+    // TCP's back-off can outlast a fault and the tick time, and no agent repairs these links.
+    let healthy = |site: &Site| {
+        let repair = format!("[net_kernel:connect_node(N) || N <- ['{A}', '{B}', '{C}']]");
+        wait::until("all links pass", PATIENCE * 2, || {
+            nodes.iter().for_each(|node| drop(node.eval(&repair)));
+            let out = site.doctor(&[A, "--timeout", "10s"]).ok()?.out;
+            (out.contains("small messages pass on 3 links") && !out.contains('✗')).then_some(())
+        });
+    };
     shows(&site, &["--large"], 0, &["large messages pass on 3 links"]);
 
     let lose = |from| format!("ip saddr 10.20.0.{from} numgen random mod 100 < 30 drop");
