@@ -88,7 +88,7 @@ fn crashes_and_a_rollback_during_a_change_of_the_cookie_lose_no_link() -> Result
     cluster.start_agent(3, 1, Some(0))?;
     cluster.until_old_are(3, &[0, 3]);
 
-    // Entries end with their agent, so they lock nobody out.
+    // Entries end with their agent, so they keep no restarted node out.
     cluster.until_entries_are(1, 2);
     cluster.agents.remove(&1);
     cluster.until_entries_are(1, 0);

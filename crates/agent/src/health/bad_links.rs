@@ -11,15 +11,15 @@ use super::alarms::{LINK_SATURATED, LINK_STALLED};
 use super::figures::bytes;
 use crate::status::millis;
 
-/// So many stalled readings in a row raise the alarm. That is 10 s, well before OTP ends the link.
+/// Three stalled readings in a row raise the alarm. That is 10 s, well before OTP ends the link.
 const STALLED: usize = 3;
 
-/// So many bad readings among the last [`WINDOW`] raise the alarm. That is at least 15 s, and a full queue may dip below its
+/// The number of bad readings among the last [`WINDOW`] that raises the alarm. That is at least 15 s, and a full queue may dip below its
 /// limit in between.
 const SATURATED: usize = 4;
 const WINDOW: usize = 6;
 
-/// So many readings in a row without its cause end an alarm.
+/// Four readings in a row without its cause end an alarm.
 const CALM: usize = 4;
 
 const SATURATED_CURE: &str = "find the sender with trunkline doctor --senders, then send less or give the path more bandwidth";

@@ -54,7 +54,7 @@ pub(crate) enum Kind {
     DataBlocked,
     /// The receiving node doesn't read.
     Unread,
-    /// Of the packets in this direction, so many did not arrive.
+    /// Packets in this direction did not arrive.
     Loses {
         lost: u32,
         sent: u32,
