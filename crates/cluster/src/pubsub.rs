@@ -37,7 +37,7 @@ impl Node {
         pubsub: &str,
         topic: &str,
     ) -> Result<Subscription<M>, Error> {
-        if self.shared.hidden {
+        if self.shared.options.hidden {
             let why = "a hidden node gets no broadcasts · remove .hidden()";
             return Err(Error::Invalid(why.to_owned()));
         }
@@ -104,7 +104,8 @@ impl<M: DeserializeOwned> Subscription<M> {
     /// The next message, or `None` when the node has stopped. A message that does not fit `M` gives
     /// [`Error::Decode`], and the subscription goes on. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<M, Error>> {
-        Some(decode(&self.process.recv().await?.into_term()))
+        let message = self.process.recv().await?.into_term();
+        Some(decode(&self.process, &message))
     }
 }
 

@@ -3,8 +3,11 @@
 mod containers;
 mod de;
 mod error;
+mod maps;
 mod native;
 mod ser;
+mod strict;
+mod structs;
 mod variant;
 
 use bytes::Bytes;
@@ -13,6 +16,7 @@ use serde_core::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{Limits, RawTerm, Term, tag};
 
 pub use error::ConvertError;
+pub use strict::Strict;
 
 /// serde recurses, so this bounds the stack.
 const MAX_DEPTH: u8 = 128;
@@ -24,7 +28,7 @@ const UNLIMITED: Limits = Limits {
     inflated: 0,
 };
 
-/// The key under which an Elixir struct names its module.
+/// The key under which an Elixir struct names its module. An enum of this name is one of several structs.
 const STRUCT_KEY: &str = "__struct__";
 
 fn is_elixir_module(name: &str) -> bool {
@@ -35,12 +39,14 @@ fn is_elixir_module(name: &str) -> bool {
 ///
 /// | Rust | term | also read from |
 /// |---|---|---|
-/// | struct | map with atom keys; `#[serde(rename = "Elixir.Thumb")]` adds `__struct__` | binary keys |
+/// | struct | map with atom keys; `#[serde(rename = "Elixir.Thumb")]` adds `__struct__` | binary keys; keyword list |
 /// | enum | `name`, `{name, V…}`, `{name, #{…}}` | a binary as the name |
+/// | enum with `#[serde(rename = "__struct__")]` | the struct that the variant is named after | |
 /// | `Result` | `{ok, V}`, `{error, E}`; `Ok(())` is `ok` | `error` for `Err(())` |
 /// | `None`, `()` | `nil` | `undefined` |
-/// | `String`, `char` | binary | atom |
-/// | `Vec<T>` | list | binary, for `Vec<u8>` |
+/// | `String`, `char` | binary | atom, even `nil`: see [`Strict`] |
+/// | `Vec<T>`, sets | list | `MapSet`; binary, for `Vec<u8>` |
+/// | `HashMap`, `BTreeMap` | map | keyword list |
 /// | `Bytes` | binary | list of bytes |
 /// | `f64` | float | integer |
 /// | tuple, array | tuple | |

@@ -13,7 +13,7 @@ use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::conn::Sending;
 use trunkline_proto::{Cookie, NodeName};
 
-use super::{Node, port_mapper};
+use super::{Node, Options, port_mapper};
 use crate::Error;
 
 /// The settings of a node. They apply to connections, probes and discovery alike.
@@ -49,6 +49,8 @@ struct Settings {
     name: String,
     cookie: Result<Cookie, String>,
     hidden: bool,
+    strict: bool,
+    shutdown_limit: Duration,
     atom_cache: bool,
     addresses: Option<Vec<IpAddr>>,
     port: u16,
@@ -68,6 +70,8 @@ impl NodeBuilder {
             name,
             cookie: Err("it is not set".to_owned()),
             hidden: false,
+            strict: false,
+            shutdown_limit: SHUTDOWN_LIMIT,
             atom_cache: true,
             addresses: None,
             port: 0,
@@ -101,6 +105,23 @@ impl<C> NodeBuilder<C> {
     /// Use it for clients that come and go.
     pub const fn hidden(mut self) -> Self {
         self.settings.hidden = true;
+        self
+    }
+
+    /// Turns on two corrections that change what a program sees. Use it in every new program.
+    ///
+    /// - `nil`, `undefined`, `true` and `false` are no strings. `%User{name: nil}` is then an error
+    ///   that names the field. By default it gives the name `"nil"`.
+    /// - A time-out is [`Error::NoAnswer`], which names the callee. By default it is `Error::Timeout`.
+    pub const fn strict(mut self) -> Self {
+        self.settings.strict = true;
+        self
+    }
+
+    /// The limit that [`Node::run`] gives to [`Node::shutdown`]. Running calls get half of it.
+    /// Default: 10 s, after which Docker kills a container.
+    pub const fn shutdown_limit(mut self, limit: Duration) -> Self {
+        self.settings.shutdown_limit = limit;
         self
     }
 
@@ -202,6 +223,9 @@ impl Settings {
         if !self.hidden {
             core = core.visible();
         }
+        if self.strict {
+            core = core.strict();
+        }
         if let Some(tls) = self.tls {
             core = core.tls(tls);
         }
@@ -224,7 +248,12 @@ impl Settings {
             }
         }
         let core = core.start().await?;
-        Ok(Node::new(core, probing, self.hidden, guard.disarm()))
+        let options = Options {
+            hidden: self.hidden,
+            strict: self.strict,
+            shutdown_limit: self.shutdown_limit,
+        };
+        Ok(Node::new(core, probing, options, guard.disarm()))
     }
 }
 
@@ -235,3 +264,6 @@ fn default_addresses(name: &NodeName) -> Vec<IpAddr> {
         _ => port_mapper::all_addresses(),
     }
 }
+
+/// Docker's default time between SIGTERM and SIGKILL.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);

@@ -33,8 +33,9 @@ impl Node {
             .client()
             .call(to.clone(), encode(request)?, limit)
             .await;
-        decode(&reply.map_err(|why| {
-            match why {
+        decode(
+            &self.client(),
+            &reply.map_err(|why| match why {
                 CallError::NoProcess => no_process(&to),
                 CallError::NodeDown => self.send_error(SendError::NotConnected, &to),
                 CallError::Unsendable(why) => self.send_error(why, &to),
@@ -44,8 +45,8 @@ impl Node {
                 CallError::Exit(reason) => Error::Exit(reason),
                 CallError::Undecodable(why) => Error::Decode(why),
                 other => Error::Refused(other.to_string()),
-            }
-        })?)
+            })?,
+        )
     }
 
     /// `GenServer.cast/2`.
@@ -92,15 +93,18 @@ impl Node {
     ) -> Result<R, Error> {
         let args = arguments(&encode(args)?)?;
         let value = self.core().erpc(node, module, function, args, limit).await;
-        decode(&value.map_err(|why| match why {
-            RpcError::Error { reason, stack } => Error::Exception { reason, stack },
-            RpcError::Throw(value) => Error::Throw(value),
-            RpcError::Exit(reason) => Error::Exit(reason),
-            RpcError::Timeout => self.timeout(node.clone()),
-            RpcError::Disconnected => self.disconnected(node.clone()),
-            RpcError::Unsendable(why) => Error::Encode(why.to_string()),
-            other => Error::Refused(other.to_string()),
-        })?)
+        decode(
+            &self.client(),
+            &value.map_err(|why| match why {
+                RpcError::Error { reason, stack } => Error::Exception { reason, stack },
+                RpcError::Throw(value) => Error::Throw(value),
+                RpcError::Exit(reason) => Error::Exit(reason),
+                RpcError::Timeout => self.timeout(node.clone()),
+                RpcError::Disconnected => self.disconnected(node.clone()),
+                RpcError::Unsendable(why) => Error::Encode(why.to_string()),
+                other => Error::Refused(other.to_string()),
+            })?,
+        )
     }
 
     /// The process that sends and calls for the node. A peer can end it through a link.

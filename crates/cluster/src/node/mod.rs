@@ -9,6 +9,7 @@ mod stopping;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -36,7 +37,7 @@ pub(crate) struct Shared {
     core: trunkline_node::Node,
     client: Mutex<Arc<Process>>,
     probing: ProbeConfig,
-    pub(crate) hidden: bool,
+    pub(crate) options: Options,
     /// Started by the first `join`.
     cluster: OnceLock<Cluster>,
     /// How many topologies were joined.
@@ -49,6 +50,13 @@ pub(crate) struct Shared {
     stopped: CancellationToken,
 }
 
+/// The settings of the builder that a running node reads.
+pub(crate) struct Options {
+    pub(crate) hidden: bool,
+    strict: bool,
+    shutdown_limit: Duration,
+}
+
 impl Node {
     /// Sets up a node with a name such as `worker@10.0.0.5`.
     pub fn builder(name: impl Into<String>) -> NodeBuilder {
@@ -58,7 +66,7 @@ impl Node {
     fn new(
         core: trunkline_node::Node,
         probing: ProbeConfig,
-        hidden: bool,
+        options: Options,
         stopped: CancellationToken,
     ) -> Self {
         core.serve_calls();
@@ -68,7 +76,7 @@ impl Node {
             client: Mutex::new(calls::new_client(&core)),
             core,
             probing,
-            hidden,
+            options,
             cluster: OnceLock::new(),
             topologies: Mutex::default(),
             exports: exports::Exports::default(),

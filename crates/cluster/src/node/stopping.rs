@@ -33,9 +33,10 @@ impl Node {
         }
         let failure = failure.or_else(|| given_up.borrow().clone().map(Error::TooManyRestarts));
         if !self.shared.stopped.is_cancelled() {
+            let limit = self.shared.options.shutdown_limit;
             match failure {
-                Some(_) => self.stop(SHUTDOWN_LIMIT).await,
-                None => self.shutdown(SHUTDOWN_LIMIT).await,
+                Some(_) => self.stop(limit).await,
+                None => self.shutdown(limit).await,
             };
         }
         failure.map_or(Ok(()), Err)
@@ -80,7 +81,7 @@ impl Node {
 
     /// Returns an error when a visible node loses its name server, and with it all connections.
     async fn global_failure(&self) -> Option<Error> {
-        if self.shared.hidden {
+        if self.shared.options.hidden {
             return None;
         }
         let mut waiter = self.process();
@@ -119,6 +120,3 @@ async fn sigterm() -> Option<()> {
 async fn sigterm() -> Option<()> {
     None
 }
-
-/// Docker's default time between SIGTERM and SIGKILL.
-const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);

@@ -1,16 +1,16 @@
-//! Hands the parts of tuples, lists and maps to serde.
+//! Hands the parts of tuples, lists and `MapSet`s to serde.
 
 use serde_core::{
-    de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor, value::BorrowedStrDeserializer},
+    de::{self, DeserializeSeed, SeqAccess, Visitor},
     forward_to_deserialize_any,
 };
 
 use super::{
-    ConvertError, STRUCT_KEY,
-    de::{Deserializer, Names, Result},
-    is_elixir_module,
+    ConvertError,
+    de::{Deserializer, Result},
+    structs,
 };
-use crate::Token;
+use crate::{Token, Walk};
 
 /// Reads the next `count` values.
 #[inline(always)]
@@ -53,28 +53,25 @@ impl<'de> SeqAccess<'de> for Tuple<'_, 'de> {
     }
 }
 
-/// Reads a list, or a binary as the list of its bytes.
+/// Reads a list, a `MapSet`, or a binary as the list of its bytes.
 #[inline]
 pub(super) fn list<'de, V: Visitor<'de>>(
     from: &mut Deserializer<'de>,
     visitor: V,
 ) -> Result<V::Value> {
-    let (count, bytes, is_binary) = match from.walk.list() {
-        Some(count) => (count, [].as_slice(), false),
-        None => match from.walk.token() {
-            Some(Token::String(bytes)) => (0, bytes, false),
-            Some(Token::Binary(bytes)) => (0, bytes, true),
-            other => return Err(ConvertError::expected("a list", other)),
-        },
-    };
-    let elements = Elements {
+    let mut elements = Elements {
         from,
-        left: count,
-        bytes,
-        is_binary,
-        has_tail: count > 0,
+        left: 0,
+        bytes: &[],
+        is_binary: false,
+        has_tail: false,
+        set: None,
         index: 0,
     };
+    match elements.from.walk.list() {
+        Some(count) => (elements.left, elements.has_tail) = (count, count > 0),
+        None => elements.open_other()?,
+    }
     elements.visit(visitor)
 }
 
@@ -86,10 +83,40 @@ struct Elements<'a, 'de> {
     bytes: &'de [u8],
     is_binary: bool,
     has_tail: bool,
+    set: Option<Set>,
     index: usize,
 }
 
+/// The elements of a `MapSet` are the keys of its field `map`. They are read as pieces of one.
+struct Set {
+    keys: usize,
+    /// The position after the struct.
+    end: usize,
+}
+
 impl<'de> Elements<'_, 'de> {
+    fn open_other(&mut self) -> Result<()> {
+        let start = self.from.walk;
+        match self.from.walk.token() {
+            Some(Token::String(bytes)) => self.bytes = bytes,
+            Some(Token::Binary(bytes)) => (self.bytes, self.is_binary) = (bytes, true),
+            _ => {
+                let set = map_set(start).ok_or_else(|| ConvertError::expected("a list", start))?;
+                self.from.walk = set.0;
+                self.next_key(set.1);
+            }
+        }
+        Ok(())
+    }
+
+    fn next_key(&mut self, set: Set) {
+        match set.keys.checked_sub(1) {
+            Some(keys) => (self.left, self.set) = (1, Some(Set { keys, ..set })),
+            None => self.from.walk = self.from.walk.at(set.end),
+        }
+        self.has_tail = self.left > 0;
+    }
+
     #[inline]
     fn visit<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value> {
         let value = visitor.visit_seq(&mut self)?;
@@ -110,6 +137,12 @@ impl<'de> Elements<'_, 'de> {
     }
 
     fn read_tail(&mut self) -> Result<()> {
+        if let Some(set) = self.set.take() {
+            // The value of the last key.
+            self.from.walk.part();
+            self.next_key(set);
+            return Ok(());
+        }
         match self.from.walk.list() {
             Some(count) => self.left = count,
             None => {
@@ -149,6 +182,16 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
     fn size_hint(&self) -> Option<usize> {
         Some(self.left.max(self.bytes.len()))
     }
+}
+
+/// The cursor at the first element, if the next value is a `MapSet`.
+fn map_set(mut walk: Walk<'_>) -> Option<(Walk<'_>, Set)> {
+    structs::module(walk).filter(|module| *module == "Elixir.MapSet")?;
+    let mut map = structs::field(walk, "map")?;
+    let keys = map.map()?;
+    walk.part();
+    let end = walk.position();
+    Some((map, Set { keys, end }))
 }
 
 /// An element of a packed list. Unlike serde's `U8Deserializer`, it also fills options and newtypes.
@@ -194,105 +237,5 @@ impl<'de> de::Deserializer<'de> for Byte {
     forward_to_deserialize_any! {
         bool i8 i16 i32 i64 i128 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
         unit_struct seq tuple tuple_struct map struct enum identifier ignored_any
-    }
-}
-
-/// Reads a map. `name` and `fields` describe the struct that it becomes, if any.
-#[inline]
-pub(super) fn map<'de, V: Visitor<'de>>(
-    from: &mut Deserializer<'de>,
-    name: Option<&'static str>,
-    fields: Names,
-    visitor: V,
-) -> Result<V::Value> {
-    let Some(left) = from.walk.map() else {
-        return from.refuse("a map");
-    };
-    let mut pairs = Pairs {
-        key: 0,
-        from,
-        left,
-        name,
-        fields,
-        later: fields,
-    };
-    let value = visitor.visit_map(&mut pairs)?;
-    match pairs.left {
-        0 => Ok(value),
-        _ => Err(ConvertError::new("too many keys")),
-    }
-}
-
-struct Pairs<'a, 'de> {
-    from: &'a mut Deserializer<'de>,
-    left: usize,
-    /// The position of the last key, for the path of an error.
-    key: usize,
-    name: Option<&'static str>,
-    fields: Names,
-    /// The fields after the last one read.
-    later: Names,
-}
-
-impl Pairs<'_, '_> {
-    /// Reads a key that names a field. Keys often come in the order of the fields.
-    #[inline(always)]
-    fn field(&mut self) -> Option<&'static str> {
-        let (field, later) = self
-            .from
-            .one_of(self.later)
-            .or_else(|| self.from.one_of(self.fields))?;
-        self.later = later;
-        Some(field)
-    }
-
-    /// Checks and skips the pair with `__struct__`, if it is next.
-    fn skip_module(&mut self, name: &str) -> Result<bool> {
-        let walk = &mut self.from.walk;
-        if !walk.is_atom(STRUCT_KEY) {
-            return Ok(false);
-        }
-        if !is_elixir_module(name) {
-            walk.part();
-        } else if !walk.is_atom(name) {
-            return Err(ConvertError::new(format_args!(
-                "expected the struct {name}, got another struct"
-            )));
-        }
-        Ok(true)
-    }
-}
-
-impl<'de> MapAccess<'de> for Pairs<'_, 'de> {
-    type Error = ConvertError;
-
-    #[inline(always)]
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
-        while let Some(left) = self.left.checked_sub(1) {
-            self.left = left;
-            self.key = self.from.walk.position();
-            if let Some(name) = self.name {
-                if let Some(field) = self.field() {
-                    return seed
-                        .deserialize(BorrowedStrDeserializer::new(field))
-                        .map(Some);
-                }
-                if self.skip_module(name)? {
-                    continue;
-                }
-            }
-            return seed.deserialize(&mut *self.from).map(Some);
-        }
-        Ok(None)
-    }
-
-    #[inline(always)]
-    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value> {
-        seed.deserialize(&mut *self.from)
-            .map_err(|error| error.at_key(self.from.walk.at(self.key).peek()))
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        Some(self.left)
     }
 }

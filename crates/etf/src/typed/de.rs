@@ -1,11 +1,14 @@
 //! Reads a Rust value from a [`Walk`].
 
 use alloc::string::ToString;
-use core::fmt::Display;
+use core::{fmt::Display, mem};
 
 use serde_core::de::{self, IgnoredAny, Visitor, value::BytesDeserializer};
 
-use super::{ConvertError, MAX_DEPTH, containers, is_elixir_module, native, variant};
+use super::{
+    ConvertError, MAX_DEPTH, STRUCT_KEY, containers, is_elixir_module, maps, native, strict,
+    structs, variant,
+};
 use crate::{AtomRef, BigInt, DecodeError, RawTerm, Token, Walk};
 
 pub(super) type Result<T> = core::result::Result<T, ConvertError>;
@@ -18,12 +21,18 @@ pub(super) type Names = &'static [&'static str];
 pub(super) struct Deserializer<'de> {
     pub(super) walk: Walk<'de>,
     depth: u8,
+    /// Inside a [`Strict`](super::Strict).
+    strict: bool,
 }
 
 impl<'de> Deserializer<'de> {
     #[inline]
     pub(super) fn new(walk: Walk<'de>) -> Self {
-        Self { walk, depth: 0 }
+        Self {
+            walk,
+            depth: 0,
+            strict: false,
+        }
     }
 
     /// Reads the next value, which has parts.
@@ -46,7 +55,7 @@ impl<'de> Deserializer<'de> {
     /// Refuses the next value.
     #[cold]
     pub(super) fn refuse<T>(&mut self, expected: impl Display) -> Result<T> {
-        let error = ConvertError::expected(expected, self.walk.peek());
+        let error = ConvertError::expected(expected, self.walk);
         self.walk.part();
         Err(error)
     }
@@ -115,6 +124,15 @@ fn big_to_float(value: BigInt<'_>) -> Result<f64> {
         .and_then(|digits| digits.parse().ok())
         .filter(|float: &f64| float.is_finite())
         .ok_or_else(|| ConvertError::new("the integer does not fit in a float"))
+}
+
+#[cold]
+fn no_string(atom: &str) -> ConvertError {
+    let fix = match atom {
+        "true" | "false" => "bool",
+        _ => "Option for a value that can be missing",
+    };
+    ConvertError::new(format_args!("expected a binary, got {atom} · use {fix}"))
 }
 
 #[inline]
@@ -226,6 +244,9 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
             return self.refuse("a binary");
         };
         match text_of(atom) {
+            Some(text @ ("nil" | "undefined" | "true" | "false")) if self.strict => {
+                Err(no_string(text))
+            }
             Some(text) => visitor.visit_borrowed_str(text),
             None => visitor.visit_string(atom.to_string()),
         }
@@ -293,6 +314,12 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
             | (native::REFERENCE, Some(Token::Reference(_))) => {
                 visitor.visit_bytes(self.encoded()?.bytes())
             }
+            (strict::STRICT, _) => {
+                let outer = mem::replace(&mut self.strict, true);
+                let value = visitor.visit_newtype_struct(&mut *self);
+                self.strict = outer;
+                value
+            }
             (native::ATOM, _) => self.refuse("an atom"),
             (native::PID, _) => self.refuse("a pid"),
             (native::PORT, _) => self.refuse("a port"),
@@ -314,7 +341,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
                 true => containers::elements(inner, size, visitor),
                 false => Err(ConvertError::expected(
                     format_args!("a tuple of {size}"),
-                    inner.walk.at(start).peek(),
+                    inner.walk.at(start),
                 )),
             }
         })
@@ -330,7 +357,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        self.nested(|inner| containers::map(inner, None, &[], visitor))
+        self.nested(|inner| maps::map(inner, None, &[], visitor))
     }
 
     #[inline]
@@ -340,7 +367,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         fields: Names,
         visitor: V,
     ) -> Result<V::Value> {
-        self.nested(|inner| containers::map(inner, Some(name), fields, visitor))
+        self.nested(|inner| maps::map(inner, Some(name), fields, visitor))
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -349,6 +376,9 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         variants: Names,
         visitor: V,
     ) -> Result<V::Value> {
+        if name == STRUCT_KEY {
+            return self.nested(|inner| structs::one_of(inner, variants, visitor));
+        }
         let is_result = name == "Result" && variants == ["Ok", "Err"];
         self.nested(|inner| variant::read(inner, is_result, variants, visitor))
     }

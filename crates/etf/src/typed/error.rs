@@ -12,13 +12,13 @@ use serde_core::{
     ser,
 };
 
-use super::MAX_DEPTH;
-use crate::{DecodeError, Token};
+use super::{MAX_DEPTH, structs};
+use crate::{AtomRef, DecodeError, Token, Walk};
 
 /// Why a term does not fit a Rust type, or a Rust value has no term:
 /// `sizes[3].width: expected an integer, got a binary`.
 ///
-/// The text names keys and variants, but no values, unless the type's own error does.
+/// The text names keys, variants and structs, but no values, unless the type's own error does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConvertError(Box<Details>);
 
@@ -57,8 +57,8 @@ impl ConvertError {
     }
 
     #[cold]
-    pub(super) fn expected(expected: impl Display, got: Option<Token<'_>>) -> Self {
-        let got = match got {
+    pub(super) fn expected(expected: impl Display, got: Walk<'_>) -> Self {
+        let got = match got.peek() {
             Some(Token::Int(_) | Token::Big(_)) => "an integer",
             Some(Token::Float(_)) => "a float",
             Some(Token::Atom(atom)) if atom == "nil" => "nil",
@@ -67,7 +67,10 @@ impl ConvertError {
             Some(Token::Bits(..)) => "a bitstring",
             Some(Token::String(_) | Token::Nil | Token::List(_)) => "a list",
             Some(Token::Tuple(size)) => &format!("a tuple of {size}"),
-            Some(Token::Map(_)) => "a map",
+            Some(Token::Map(_)) => match structs::module(got) {
+                Some(module) => &the_struct(module),
+                None => "a map",
+            },
             Some(Token::Pid(_)) => "a pid",
             Some(Token::Port(_)) => "a port",
             Some(Token::Reference(_)) => "a reference",
@@ -76,6 +79,24 @@ impl ConvertError {
             None => "nothing",
         };
         Self::new(format_args!("expected {expected}, got {got}"))
+    }
+
+    /// A variant of an enum of structs is a tuple, or holds no struct.
+    #[cold]
+    pub(super) fn no_fields(variant: &str) -> Self {
+        Self::new(format_args!(
+            "the variant {} stands for a struct: give it named fields, or one struct",
+            printable(variant)
+        ))
+    }
+
+    /// Names the struct, if the error is about it as a whole, such as a missing field.
+    #[cold]
+    pub(super) fn in_struct(mut self, module: AtomRef<'_>) -> Self {
+        if self.0.path.is_empty() {
+            self.0.message = format!("{} in {}", self.0.message, the_struct(module));
+        }
+        self
     }
 
     #[cold]
@@ -106,6 +127,10 @@ impl ConvertError {
             "unknown {kind} `{name}`, expected one of: {known}"
         ))
     }
+}
+
+fn the_struct(module: AtomRef<'_>) -> String {
+    format!("the struct {}", printable(&module.to_string()))
 }
 
 /// A name from a peer, short and without control characters.

@@ -42,6 +42,38 @@ fn atom(name: &str) -> Result {
     Atom::new(name).map(Term::from).map_err(ConvertError::new)
 }
 
+/// The name of a variant in an enum of structs.
+fn module(variant: &str) -> Result<&str> {
+    match is_elixir_module(variant) {
+        true => Ok(variant),
+        false => Err(ConvertError::new(format_args!(
+            "the variant {variant} stands for a struct: give it #[serde(rename = \"Elixir.Its.Module\")]"
+        ))),
+    }
+}
+
+fn into_struct(module: &str, fields: &Term) -> Result {
+    let fields = fields
+        .as_map()
+        .ok_or_else(|| ConvertError::no_fields(module))?;
+    let name = (&Term::atom(STRUCT_KEY), &atom(module)?);
+    Ok(Term::map(fields.iter().chain([name])))
+}
+
+/// serde passes the names in a program as the unsized `str`, and its data as sized types. Data stays
+/// a binary, because atoms made from it would fill the peer's atom table.
+const fn is_name<T: ?Sized>() -> bool {
+    size_of::<&T>() == size_of::<&str>()
+}
+
+/// The atom with the text of a binary. Other terms stay as they are.
+fn to_atom(term: Term) -> Result {
+    match term.as_binary().map(str::from_utf8) {
+        Some(Ok(name)) => atom(name),
+        _ => Ok(term),
+    }
+}
+
 fn check_size(bytes: &[u8]) -> Result<()> {
     match bytes.len() <= Binary::MAX {
         true => Ok(()),
@@ -112,8 +144,11 @@ impl<'s> ser::Serializer for &'s mut Serializer {
         }
     }
 
-    fn serialize_unit_variant(self, _: &str, _: u32, variant: &str) -> Result {
-        atom(variant)
+    fn serialize_unit_variant(self, name: &str, _: u32, variant: &'static str) -> Result {
+        match name {
+            STRUCT_KEY => self.serialize_struct(module(variant)?, 0)?.map(),
+            _ => atom(variant),
+        }
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &str, value: &T) -> Result {
@@ -141,6 +176,9 @@ impl<'s> ser::Serializer for &'s mut Serializer {
         };
         self.unit_at = None;
         let inner = self.nested(value).map_err(|error| error.at_name(tag))?;
+        if name == STRUCT_KEY {
+            return into_struct(module(variant)?, &inner);
+        }
         if (name, variant) == ("Result", "Ok") && self.unit_at == self.depth.checked_add(1) {
             return atom(tag);
         }
@@ -161,12 +199,15 @@ impl<'s> ser::Serializer for &'s mut Serializer {
 
     fn serialize_tuple_variant(
         self,
-        _: &str,
+        name: &str,
         _: u32,
         variant: &'static str,
         length: usize,
     ) -> Result<Container<'s>> {
-        Ok(self.container(length, Some(variant)))
+        match name {
+            STRUCT_KEY => Err(ConvertError::no_fields(variant)),
+            _ => Ok(self.container(length, Some(variant))),
+        }
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Container<'s>> {
@@ -185,12 +226,15 @@ impl<'s> ser::Serializer for &'s mut Serializer {
 
     fn serialize_struct_variant(
         self,
-        _: &str,
+        name: &str,
         _: u32,
         variant: &'static str,
         length: usize,
     ) -> Result<Container<'s>> {
-        Ok(self.container(length.saturating_mul(2), Some(variant)))
+        match name {
+            STRUCT_KEY => self.serialize_struct(module(variant)?, length),
+            _ => Ok(self.container(length.saturating_mul(2), Some(variant))),
+        }
     }
 }
 
@@ -278,6 +322,11 @@ macro_rules! fields {
                 value: &T,
             ) -> Result<()> {
                 self.parts.push(atom(name)?);
+                // `#[serde(tag = "__struct__")]`
+                if is_name::<T>() && name == STRUCT_KEY {
+                    self.parts.push(to_atom(self.serializer.nested(value)?)?);
+                    return Ok(());
+                }
                 self.push(value, at_last_key)
             }
 
@@ -296,12 +345,9 @@ impl ser::SerializeMap for Container<'_> {
     type Error = ConvertError;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
-        // serde passes field names as the unsized `str`, and keys of collections as sized types.
-        // Those stay binaries, because atoms made from data would fill the peer's atom table.
-        let is_field = self.flattened && size_of::<&T>() == size_of::<&str>();
         let mut key = self.serializer.nested(key)?;
-        if is_field && let Some(Ok(name)) = key.as_binary().map(str::from_utf8) {
-            key = atom(name)?;
+        if self.flattened && is_name::<T>() {
+            key = to_atom(key)?;
         }
         self.parts.push(key);
         Ok(())

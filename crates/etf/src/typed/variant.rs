@@ -32,7 +32,7 @@ pub(super) fn read<'de, V: Visitor<'de>>(
             true => "{ok, _} or {error, _}",
             false => "an atom, or a tuple that starts with one",
         };
-        return Err(ConvertError::expected(expected, start.peek()));
+        return Err(ConvertError::expected(expected, start));
     };
     visitor.visit_enum(Variant {
         from,

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 
 use serde_core::de::DeserializeOwned;
-use trunkline_etf::{ConvertError, Limits, Term, from_raw, from_term};
+use trunkline_etf::{ConvertError, Limits, RawTerm, Strict, Term, from_raw, from_term};
 
 use super::{Mark, Process};
 use crate::Message;
@@ -20,39 +20,60 @@ pub enum Typed<T> {
     Signal(Message),
 }
 
-impl<T: DeserializeOwned> Typed<T> {
-    fn of(message: Message) -> Self {
-        match message {
-            Message::Term(term) => {
-                from_term(&term).map_or_else(|error| Self::Mismatch(term, error), Self::Value)
-            }
-            signal => Self::Signal(signal),
-        }
-    }
-}
-
 impl Process {
     /// As [`recv`](Self::recv), and converts the message by the table of [`trunkline_etf::to_term`].
     /// A message from another node is read from its bytes, without building a term. Cancel safe.
     pub async fn recv_as<T: DeserializeOwned>(&mut self) -> Option<Typed<T>> {
         if let Some(skipped) = self.unskip(Mark(0), |_| true) {
-            return Some(Typed::of(skipped));
+            return Some(self.typed(skipped));
         }
         let limits = Limits::default();
         loop {
             poll_fn(|cx| self.poll_next(cx)).await?;
-            let queue = &mut self.received.queue;
-            let typed = match queue.pop_encoded() {
-                Some(raw) => from_raw(&raw, &limits)
+            let typed = match self.received.queue.pop_encoded() {
+                Some(raw) => self
+                    .convert_raw(&raw, &limits)
                     .map(Typed::Value)
                     .or_else(|error| Ok(Typed::Mismatch(raw.decode(&limits)?, error))),
-                None => queue.pop()?.0.map(Typed::of),
+                None => self.received.queue.pop()?.0.map(|it| self.typed(it)),
             };
             self.release();
             match typed {
                 Ok(typed) => return Some(typed),
                 Err(why) => self.warn_undecodable(why),
             }
+        }
+    }
+
+    /// [`from_term`], in strict mode if the node is [strict](crate::NodeBuilder::strict).
+    ///
+    /// # Errors
+    /// When the term does not fit the type.
+    pub fn convert<T: DeserializeOwned>(&self, term: &Term) -> Result<T, ConvertError> {
+        match self.router.settings.strict {
+            true => from_term(term).map(|Strict(value)| value),
+            false => from_term(term),
+        }
+    }
+
+    fn convert_raw<T: DeserializeOwned>(
+        &self,
+        raw: &RawTerm,
+        limits: &Limits,
+    ) -> Result<T, ConvertError> {
+        match self.router.settings.strict {
+            true => from_raw(raw, limits).map(|Strict(value)| value),
+            false => from_raw(raw, limits),
+        }
+    }
+
+    fn typed<T: DeserializeOwned>(&self, message: Message) -> Typed<T> {
+        match message {
+            Message::Term(term) => match self.convert(&term) {
+                Ok(value) => Typed::Value(value),
+                Err(error) => Typed::Mismatch(term, error),
+            },
+            signal => Typed::Signal(signal),
         }
     }
 }

@@ -67,6 +67,8 @@ pub(crate) struct Settings {
     pub(crate) sending: Sending,
     /// Whether sending to a node that is not connected dials it.
     pub(crate) auto_connect: bool,
+    /// Whether Rust values are read as [`Strict`](trunkline_etf::Strict).
+    pub(crate) strict: bool,
     /// The budget for waiting bytes from other nodes. Above it, peers above their fair share are throttled.
     pub(crate) mailboxes: usize,
 }
