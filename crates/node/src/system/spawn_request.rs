@@ -47,7 +47,9 @@ pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option
 /// The function to run, and the tag of the result if `erpc` waits for one.
 fn parse(name: [Atom; 2], args: Option<RawTerm>) -> Result<(Call, Option<Term>), Atom> {
     const BADARG: Atom = atom!("badarg");
-    let args = args.ok_or(SYSTEM_LIMIT)?.decode(&Limits::default());
+    // Iodata can have a level for each of its items. The limit on size still bounds the depth.
+    let limits = Limits::default().with_depth(usize::MAX);
+    let args = args.ok_or(SYSTEM_LIMIT)?.decode(&limits);
     let args = args.map_err(|why| if why.is_limit() { SYSTEM_LIMIT } else { BADARG })?;
     let args = args.as_list().ok_or(BADARG)?.to_vec();
     let call = Call { name, args };
