@@ -15,9 +15,14 @@ const MACOS_RUST: &str = "1.96";
 /// `rust-version` in `Cargo.toml`.
 const OLDEST_RUST: &str = env!("CARGO_PKG_RUST_VERSION");
 
-/// The agent depends on all other library crates, with all their features.
+/// The agent depends on all other library crates, with all their features except the two named here.
 const LIBRARIES: &[&[&str]] = &[
-    &["--package", "trunkline-agent"],
+    &[
+        "--package",
+        "trunkline-agent",
+        "--features",
+        "trunkline/chrono,trunkline/rust_decimal",
+    ],
     &["--package", "trunkline", "--no-default-features"],
 ];
 

@@ -29,6 +29,7 @@
 //! | `:pg`, `:global` | [`Node::pg`], [`Node::global`] |
 //! | `spawn`, `receive`, links, monitors | [`Node::spawn`], [`Process`] |
 //! | terms | serde types ([`to_term`]), [`term!`], [`atom!`] |
+//! | `Date`, `DateTime`, `Decimal`, `Range`, charlists, iodata | [`elixir`] |
 //!
 //! # Features
 //!
@@ -50,6 +51,13 @@
 //! | `postgres`, `redis` | a database | its driver, an HTTP client |
 //! | `gossip` | UDP multicast | AES |
 //! | `mdns` | multicast DNS | a responder |
+//!
+//! Two features are off by default. They let [`elixir`] convert the types of the crate of that name.
+//!
+//! | feature | converts Elixir's |
+//! |---|---|
+//! | `chrono` | `Date`, `NaiveDateTime`, `DateTime` |
+//! | `rust_decimal` | `Decimal` |
 
 #[doc(hidden)]
 pub mod attached;
@@ -59,6 +67,7 @@ mod change;
 pub mod cluster;
 mod convert;
 mod driver;
+pub mod elixir;
 #[doc(hidden)]
 pub mod epmd;
 mod error;

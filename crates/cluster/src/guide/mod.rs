@@ -17,8 +17,14 @@
 //!
 #![doc = include_str!("rust.md")]
 
-// The code on the other pages consists of fragments, and cargo builds the examples itself. So
-// only the guide has doctests.
+pub mod elixir_types {
+    //! [terms]: super::terms
+    //!
+    #![doc = include_str!("elixir-types.md")]
+}
+
+// The code on the pages below consists of fragments, and cargo builds the examples itself. So
+// they have no doctests.
 #[cfg(not(doctest))]
 pub mod terms {
     #![doc = include_str!("terms.md")]
