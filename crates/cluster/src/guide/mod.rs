@@ -45,6 +45,13 @@ pub mod operating {
 }
 
 #[cfg(not(doctest))]
+pub mod libraries {
+    //! [rem]: crate::NodeBuilder::hidden
+    //!
+    #![doc = include_str!("libraries.md")]
+}
+
+#[cfg(not(doctest))]
 pub mod examples {
     //! Whole programs.
     //!
