@@ -6,7 +6,7 @@ use trunkline_etf::{Atom, Limits, Pid, RawTerm, Term, from_raw, from_term, term,
 use crate::typed::{Ask, Size, Thumb, read};
 
 #[track_caller]
-fn fails<T: DeserializeOwned>(text: &str, message: &str) {
+pub(super) fn fails<T: DeserializeOwned>(text: &str, message: &str) {
     assert_eq!(read::<T>(text).err().unwrap().to_string(), message);
 }
 
@@ -19,7 +19,7 @@ fn errors_give_the_path_and_no_values() {
     fails::<Thumb>("#{sizes => [#{}]}", "sizes[0]: missing field `width`");
     fails::<Thumb>(
         "#{'__struct__' => 'Elixir.User'}",
-        "expected the struct Elixir.Thumb, got another struct",
+        "expected the struct Elixir.Thumb, got the struct Elixir.User",
     );
     fails::<Size>(
         "#{width => 256}",

@@ -13,7 +13,10 @@ use crate::typed::{Ask, Size, Thumb, read};
 
 /// The value is written as the first form, and read from all of them.
 #[track_caller]
-fn example<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: T, forms: &[&str]) {
+pub(super) fn example<T: Serialize + DeserializeOwned + PartialEq + Debug>(
+    value: T,
+    forms: &[&str],
+) {
     for form in forms {
         assert_eq!(read::<T>(form).unwrap(), value);
     }

@@ -1,5 +1,6 @@
 //! Rust values as terms, and the compiler's messages for `term!`.
 
+mod elixir;
 mod errors;
 mod examples;
 mod term_macro;
