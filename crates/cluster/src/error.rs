@@ -1,6 +1,7 @@
 //! The error of [`Node`](crate::Node).
 
-use std::fmt;
+use std::time::Duration;
+use std::{fmt, iter};
 
 use trunkline_etf::{Atom, Term};
 use trunkline_node::StartError;
@@ -57,9 +58,20 @@ pub enum Error {
     /// Another process of this node has the name.
     #[error("a process is already registered as {}", .0.elixir())]
     NameTaken(Atom),
-    /// No answer came in time. The peer may still carry out the request.
+    /// [`NoAnswer`](Self::NoAnswer) on a node that is not [strict](crate::NodeBuilder::strict). The
+    /// log names the callee.
+    #[deprecated = "use `Error::is_timeout`, which also works on a strict node"]
     #[error("no answer in time")]
     Timeout,
+    /// No answer came in time. The peer may still carry out the request.
+    #[error("no answer from {callee} within {limit:?} (timeout)")]
+    #[non_exhaustive]
+    NoAnswer {
+        /// The server or the function, and its node.
+        callee: String,
+        /// The time limit of the call.
+        limit: Duration,
+    },
     /// The server or the function exited for this reason.
     #[error("the process exited: {}", exception::exit(.0))]
     Exit(Term),
@@ -90,6 +102,12 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether no answer came in time.
+    #[expect(deprecated, reason = "this replaces it")]
+    pub const fn is_timeout(&self) -> bool {
+        matches!(self, Self::Timeout | Self::NoAnswer { .. })
+    }
+
     pub(crate) fn connect(node: NodeName, reason: Reason) -> Self {
         let reason = Box::new(reason);
         Self::Connect { node, reason }
@@ -106,4 +124,21 @@ impl From<NameError> for Error {
     fn from(why: NameError) -> Self {
         Self::Invalid(format!("not a node name: {why}"))
     }
+}
+
+/// Any error: `?` converts `io::Error`, `anyhow::Error`, [`Error`] and strings into it.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// The error and its sources on one line. Some errors print their source themselves.
+pub(crate) fn with_causes(error: impl Into<BoxError>) -> String {
+    let error = error.into();
+    let causes = iter::successors(error.source(), |cause| cause.source());
+    causes
+        .map(ToString::to_string)
+        .fold(error.to_string(), |text, cause| {
+            match text.ends_with(&cause) {
+                true => text,
+                false => format!("{text}: {cause}"),
+            }
+        })
 }

@@ -54,6 +54,14 @@ fn top_frame(stack: &Term) -> Option<String> {
     Some(format!("{module}.{function}/{arity}"))
 }
 
+/// `Shop.price!` or `:lists.sum`, for names that the program has given.
+pub(crate) fn function_name(module: &str, function: &str) -> String {
+    match module.strip_prefix("Elixir.") {
+        Some(module) => format!("{module}.{function}"),
+        None => format!(":{module}.{function}"),
+    }
+}
+
 /// Escapes control characters, so that a peer's text can't forge a log line or steer a terminal.
 fn one_line(text: &str) -> String {
     let mut line = String::new();

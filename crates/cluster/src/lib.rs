@@ -6,7 +6,7 @@
 //! #[tokio::main]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let cookie = std::env::var("RELEASE_COOKIE")?;
-//!     let node = Node::builder("rust@10.0.0.7").cookie(cookie).start().await?;
+//!     let node = Node::builder("rust@10.0.0.7").cookie(cookie).strict().start().await?;
 //!     node.export("Elixir.Calc", "add", async |(a, b): (i64, i64)| a + b);
 //!     // Stays connected to `shop@ADDRESS`, for each address of that name.
 //!     let shop = Topology::dns("shop.internal").option("node_basename", "shop");
@@ -23,7 +23,7 @@
 //! | `--name`, `--cookie` | [`Node::builder`] |
 //! | libcluster, `DNSCluster` | [`Node::join`], [`Topology`] |
 //! | `GenServer.call`, `cast`, `send`, `:erpc.call` | [`Node::call`], [`cast`](Node::cast), [`send`](Node::send), [`erpc`](Node::erpc) |
-//! | `def` | [`Node::export`] |
+//! | `def` | [`Node::export`], [`try_export`](Node::try_export), [`export_blocking`](Node::export_blocking) |
 //! | `use GenServer`, `Supervisor` | [`GenServer`], [`Node::start_server`], [`Node::supervise`] |
 //! | `Phoenix.PubSub` | [`Node::subscribe`], [`Node::broadcast`] |
 //! | `:pg`, `:global` | [`Node::pg`], [`Node::global`] |
@@ -98,10 +98,10 @@ mod sources;
 mod topology;
 mod work;
 
-pub use error::Error;
-pub use node::{HasCookie, NoCookie, Node, NodeBuilder};
+pub use error::{BoxError, Error};
+pub use node::{HasCookie, NoCookie, Node, NodeBuilder, To};
 pub use pubsub::Subscription;
-pub use server::{Caller, Context, GenServer, Reply, Restart};
+pub use server::{Caller, Context, GenServer, Reply, Restart, Timer};
 pub use topology::Topology;
 
 // With these a program needs no other dependency.

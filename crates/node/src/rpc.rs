@@ -66,9 +66,8 @@ async fn call_here(
 ) -> Result<Term, RpcError> {
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let name = [name(module)?, name(function)?];
-    let Some(call) = Call { name, args }.admit(router, &router.id.node) else {
-        return Err(RpcError::Refused(atom!("system_limit")));
-    };
+    let call = Call { name, args }.admit(router, &router.id.node);
+    let call = call.map_err(RpcError::Refused)?;
     let (sender, result) = oneshot::channel();
     call.run(|outcome, stack| {
         drop(sender.send((outcome, stack)));

@@ -11,11 +11,11 @@ use trunkline_proto::NodeName;
 
 use crate::cluster::lock;
 use crate::convert::{decode, encode};
-use crate::{Error, Node};
+use crate::{Error, Node, To, exception};
 
 impl Node {
-    /// `GenServer.call/3`. `to` is `&pid`, `atom!("name")` or `(atom!("name"), &node)`. Connects first
-    /// if necessary, as all of these methods do.
+    /// `GenServer.call/3`. `to` is a pid or a name: see [`To`]. Connects first if necessary, as all of
+    /// these methods do.
     ///
     /// Calls, casts and sends come from one pid, so they arrive in order. Messages to that pid are
     /// dropped. To receive them, call from a [`process`](Self::process).
@@ -24,29 +24,23 @@ impl Node {
     /// If the server can't be reached, exits, does not answer in time, or answers with another type.
     pub async fn call<'a, R: DeserializeOwned>(
         &self,
-        to: impl Into<Dest<'a>>,
+        to: impl Into<To<'a>>,
         request: impl Serialize,
         limit: Duration,
     ) -> Result<R, Error> {
-        let to = to.into();
-        let reply = self
-            .client()
-            .call(to.clone(), encode(request)?, limit)
-            .await;
-        decode(
-            &self.client(),
-            &reply.map_err(|why| match why {
-                CallError::NoProcess => no_process(&to),
-                CallError::NodeDown => self.send_error(SendError::NotConnected, &to),
-                CallError::Unsendable(why) => self.send_error(why, &to),
-                CallError::Timeout => self
-                    .node_of(&to)
-                    .map_or(Error::Timeout, |node| self.timeout(node)),
-                CallError::Exit(reason) => Error::Exit(reason),
-                CallError::Undecodable(why) => Error::Decode(why),
-                other => Error::Refused(other.to_string()),
-            })?,
-        )
+        let (to, mut found, client): (To<'_>, _, _) = (to.into(), None, self.client());
+        let dest = to.resolve(self, &mut found)?;
+        let reply = client.call(dest.clone(), encode(request)?, limit).await;
+        let reply = reply.map_err(|why| match why {
+            CallError::NoProcess => Error::NoProcess(to.to_string()),
+            CallError::NodeDown => self.send_error(SendError::NotConnected, &dest),
+            CallError::Unsendable(why) => self.send_error(why, &dest),
+            CallError::Timeout => self.timeout(self.node_of(&dest).ok(), to.to_string(), limit),
+            CallError::Exit(reason) => Error::Exit(reason),
+            CallError::Undecodable(why) => Error::Decode(why),
+            other => Error::Refused(other.to_string()),
+        });
+        decode(&client, &reply?)
     }
 
     /// `GenServer.cast/2`.
@@ -55,7 +49,7 @@ impl Node {
     /// As [`send`](Self::send).
     pub async fn cast<'a>(
         &self,
-        to: impl Into<Dest<'a>>,
+        to: impl Into<To<'a>>,
         request: impl Serialize,
     ) -> Result<(), Error> {
         self.send(to, (atom!("$gen_cast"), request)).await
@@ -64,16 +58,17 @@ impl Node {
     /// `send/2`. Waits while the connection is congested.
     ///
     /// # Errors
-    /// If the node can't be reached, or a local name is not registered. As in Elixir, a message to
-    /// any other missing process is dropped silently.
+    /// If the node can't be reached, or a local or global name is not registered. As in Elixir, a
+    /// message to any other missing process is dropped silently.
     pub async fn send<'a>(
         &self,
-        to: impl Into<Dest<'a>>,
+        to: impl Into<To<'a>>,
         message: impl Serialize,
     ) -> Result<(), Error> {
-        let to = to.into();
-        let sent = self.client().send(to.clone(), encode(message)?).await;
-        sent.map_err(|why| self.send_error(why, &to))
+        let (to, mut found): (To<'_>, _) = (to.into(), None);
+        let dest = to.resolve(self, &mut found)?;
+        let sent = self.client().send(dest.clone(), encode(message)?).await;
+        sent.map_err(|why| self.send_error(why, &dest))
     }
 
     /// `:erpc.call/5`. `args` is a tuple, such as `()`, `(a,)` or `(a, b)`, or a list of the
@@ -92,6 +87,7 @@ impl Node {
         limit: Duration,
     ) -> Result<R, Error> {
         let args = arguments(&encode(args)?)?;
+        let arity = args.len();
         let value = self.core().erpc(node, module, function, args, limit).await;
         decode(
             &self.client(),
@@ -99,7 +95,14 @@ impl Node {
                 RpcError::Error { reason, stack } => Error::Exception { reason, stack },
                 RpcError::Throw(value) => Error::Throw(value),
                 RpcError::Exit(reason) => Error::Exit(reason),
-                RpcError::Timeout => self.timeout(node.clone()),
+                RpcError::Timeout => {
+                    let name = exception::function_name(module, function);
+                    self.timeout(
+                        Some(node.clone()),
+                        format!("{name}/{arity} on {node}"),
+                        limit,
+                    )
+                }
                 RpcError::Disconnected => self.disconnected(node.clone()),
                 RpcError::Unsendable(why) => Error::Encode(why.to_string()),
                 other => Error::Refused(other.to_string()),
@@ -132,15 +135,25 @@ impl Node {
                 Ok(node) => self.disconnected(node),
                 Err(invalid) => invalid,
             },
-            SendError::NotRegistered => no_process(to),
+            SendError::NotRegistered => Error::NoProcess(To::from(to.clone()).to_string()),
             other => Error::Encode(other.to_string()),
         }
     }
 
-    /// A dial of a silent host outlasts most calls. The previous dial has the cause.
-    fn timeout(&self, node: NodeName) -> Error {
-        let failure = self.core().last_failure(&node);
-        failure.map_or(Error::Timeout, |reason| Error::connect(node, reason))
+    #[expect(deprecated, reason = "programs that are not strict match `Timeout`")]
+    fn timeout(&self, node: Option<NodeName>, callee: String, limit: Duration) -> Error {
+        // A dial of a silent host outlasts most calls. The previous dial has the cause.
+        if let Some(node) = node
+            && let Some(reason) = self.core().last_failure(&node)
+        {
+            return Error::connect(node, reason);
+        }
+        let error = Error::NoAnswer { callee, limit };
+        if self.shared.options.strict {
+            return error;
+        }
+        tracing::info!("{error}");
+        Error::Timeout
     }
 
     fn disconnected(&self, node: NodeName) -> Error {
@@ -160,15 +173,6 @@ pub(super) fn new_client(core: &trunkline_node::Node) -> Arc<Process> {
         when_full: WhenFull::DropNew,
     }));
     Arc::new(client)
-}
-
-fn no_process(to: &Dest<'_>) -> Error {
-    Error::NoProcess(match to {
-        Dest::Pid(pid) => pid.to_string(),
-        Dest::Name(name) => name.elixir().to_string(),
-        Dest::NameAt(name, node) => format!("{} on {node}", name.elixir()),
-        Dest::Alias(alias) => alias.to_string(),
-    })
 }
 
 fn arguments(args: &Term) -> Result<Vec<Term>, Error> {

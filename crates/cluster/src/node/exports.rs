@@ -1,21 +1,26 @@
 //! Typed functions that other nodes call.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
-use serde::de::{self, DeserializeOwned, Visitor};
-use serde::{Deserializer, Serialize};
-use trunkline_etf::{Term, from_term, term, to_term};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::Semaphore;
+use trunkline_etf::{Term, term, to_term};
 use trunkline_node::{CallError, Dest, Exception, Process};
 
-use crate::Node;
+use super::arguments::Arguments;
 use crate::cluster::lock;
+use crate::error::with_causes;
+use crate::{BoxError, Node, exception};
 
 type Outcome = Result<Term, Exception>;
-type Handler = dyn Fn(Vec<Term>) -> Result<BoxFuture<'static, Outcome>, Exception> + Send + Sync;
-type ByArity = HashMap<usize, Arc<Handler>>;
+type Handler =
+    dyn Fn(Vec<Term>, Process) -> Result<BoxFuture<'static, Outcome>, Exception> + Send + Sync;
+type ByArity = BTreeMap<usize, Arc<Handler>>;
 
 /// The handlers of each module and function. The core owns them, and drops them at its shutdown.
 pub(super) type Exports = Mutex<HashMap<[String; 2], Weak<ByArity>>>;
@@ -24,11 +29,16 @@ impl Node {
     /// Lets other nodes call `run` through `:erpc`, `:rpc` and `Node.spawn/4`. Each call runs in a
     /// process of its own.
     ///
-    /// `run` takes its arguments as a tuple, whose length is the arity: `()`, `(a,)`, `(a, b)`. Any
-    /// other type is a single argument. A name can be exported with several arities.
+    /// **Return binary data as [`Bytes`](crate::Bytes).** A `Vec<u8>` is a list of integers, which
+    /// takes 16 times the memory in the BEAM.
+    ///
+    /// `run` takes its arguments as a tuple or an array, whose length is the arity: `()`, `(a,)`,
+    /// `(a, b)`. Any other type is a single argument. A name can be exported with several arities.
     ///
     /// The caller gets the error `{:badarg, text}` for arguments of another type, and
-    /// `{:panic, text, place}` for a panic. An `Err` is an ordinary value: `{:error, reason}`.
+    /// `{:panic, text, place}` for a panic. An `Err` is an ordinary value: `{:error, reason}`. For an
+    /// error that isn't serializable use [`try_export`](Self::try_export), and for work that blocks
+    /// [`export_blocking`](Self::export_blocking).
     ///
     /// # Panics
     /// If a name has more than 255 characters.
@@ -41,31 +51,147 @@ impl Node {
         A: DeserializeOwned,
         F: Future<Output: Serialize> + Send + 'static,
     {
-        let mut length = None;
-        A::deserialize(TupleLength(&mut length)).ok();
-        let handler: Arc<Handler> = Arc::new(move |mut args| {
-            let args = match length {
-                Some(0) => term!(nil),
-                Some(_) => Term::tuple(args),
-                None => args.pop().unwrap_or_default(),
-            };
-            let args = from_term(&args).map_err(|why| raise("badarg", &why))?;
-            let encode = |value| to_term(&value).map_err(|why| raise("bad_reply", &why));
+        let arguments = Arguments::of::<A>();
+        let handler = move |args, process| {
+            let args = decode(&process, &arguments.pack(args))?;
             Ok(run(args).map(encode).boxed())
-        });
+        };
+        self.add_export(module, function, arguments.arity(), Arc::new(handler));
+    }
 
+    /// As [`export`](Self::export), for a function that returns `io::Result`, `anyhow::Result` or
+    /// the like. The caller gets `{:ok, value}`, or `{:error, text}` with the error and its causes.
+    ///
+    /// # Panics
+    /// If a name has more than 255 characters.
+    pub fn try_export<A, F, T, E>(
+        &self,
+        module: &str,
+        function: &str,
+        run: impl Fn(A) -> F + Send + Sync + 'static,
+    ) where
+        A: DeserializeOwned,
+        F: Future<Output = Result<T, E>> + Send + 'static,
+        T: Serialize,
+        E: Into<BoxError>,
+    {
+        self.export(module, function, move |args| {
+            run(args).map(|result| result.map_err(with_causes))
+        });
+    }
+
+    /// As [`export`](Self::export), for a function that computes or blocks. It runs on a thread of
+    /// its own, so that the node keeps answering. At most `at_once` calls of it run; further ones
+    /// wait in order. 0 is taken as 1.
+    ///
+    /// A thread can't be killed. It keeps its place in the limit until `run` returns, and tokio waits
+    /// for it at the end of `main`.
+    ///
+    /// # Panics
+    /// If a name has more than 255 characters.
+    pub fn export_blocking<A, T>(
+        &self,
+        module: &str,
+        function: &str,
+        at_once: usize,
+        run: impl Fn(A) -> T + Send + Sync + 'static,
+    ) where
+        A: DeserializeOwned,
+        T: Serialize,
+    {
+        let (arguments, run) = (Arguments::of::<A>(), Arc::new(run));
+        let threads = Arc::new(Semaphore::new(at_once.clamp(1, Semaphore::MAX_PERMITS)));
+        let handler = move |args, process: Process| {
+            let (run, threads) = (Arc::clone(&run), Arc::clone(&threads));
+            let call = async move {
+                let permit = threads.acquire_owned().await;
+                let work = move |process: &Process| {
+                    let _permit = permit;
+                    encode(run(decode(process, &arguments.pack(args))?))
+                };
+                process.run_blocking(work).await
+            };
+            Ok(call.boxed())
+        };
+        self.add_export(module, function, arguments.arity(), Arc::new(handler));
+    }
+
+    /// [`export_blocking`](Self::export_blocking) with the results of [`try_export`](Self::try_export).
+    ///
+    /// # Panics
+    /// If a name has more than 255 characters.
+    pub fn try_export_blocking<A, T, E>(
+        &self,
+        module: &str,
+        function: &str,
+        at_once: usize,
+        run: impl Fn(A) -> Result<T, E> + Send + Sync + 'static,
+    ) where
+        A: DeserializeOwned,
+        T: Serialize,
+        E: Into<BoxError>,
+    {
+        self.export_blocking(module, function, at_once, move |args| {
+            run(args).map_err(with_causes)
+        });
+    }
+
+    fn add_export(&self, module: &str, function: &str, arity: usize, handler: Arc<Handler>) {
         let mut exports = lock(&self.shared.exports);
         let entry = exports
             .entry([module, function].map(str::to_owned))
             .or_default();
         let mut handlers = entry.upgrade().unwrap_or_default();
-        Arc::make_mut(&mut handlers).insert(length.unwrap_or(1), handler);
+        Arc::make_mut(&mut handlers).insert(arity, handler);
         *entry = Arc::downgrade(&handlers);
-        self.core().export(module, function, move |args, _| {
-            let handler = handlers.get(&args.len()).cloned();
-            async move { handler.ok_or_else(undef)?(args)?.await }
+        let export = Export {
+            name: exception::function_name(module, function),
+            handlers,
+            logged: AtomicU64::new(0),
+        };
+        self.core().export(module, function, move |args, process| {
+            let handler = export.handler(args.len());
+            async move { handler?(args, process)?.await }
         });
     }
+}
+
+/// One name with all its arities.
+struct Export {
+    name: String,
+    handlers: Arc<ByArity>,
+    /// A bit for each wrong arity that is logged. Those from 63 share the last.
+    logged: AtomicU64,
+}
+
+impl Export {
+    fn handler(&self, arity: usize) -> Result<Arc<Handler>, Exception> {
+        if let Some(handler) = self.handlers.get(&arity) {
+            return Ok(Arc::clone(handler));
+        }
+        let (name, bit) = (&self.name, 1 << arity.min(63));
+        if self.logged.fetch_or(bit, Relaxed) & bit == 0 {
+            let exported: Vec<_> = self
+                .handlers
+                .keys()
+                .map(|it| format!("{name}/{it}"))
+                .collect();
+            tracing::warn!(
+                "a call of {name}/{arity} fails with undef · exported: {} · a handler's tuple or array holds all \
+                 arguments, so write (T,) to take one as a single argument · logged once",
+                exported.join(", ")
+            );
+        }
+        Err(undef())
+    }
+}
+
+fn decode<A: DeserializeOwned>(process: &Process, args: &Term) -> Result<A, Exception> {
+    process.convert(args).map_err(|why| raise("badarg", &why))
+}
+
+fn encode(value: impl Serialize) -> Outcome {
+    to_term(&value).map_err(|why| raise("bad_reply", &why))
 }
 
 /// Tools such as `erl_call` can only call functions, so they reach a server through these.
@@ -109,35 +235,6 @@ fn undef() -> Exception {
 
 fn raise(tag: &'static str, why: &impl ToString) -> Exception {
     Exception::Error(term!({(Term::atom(tag)), (why.to_string().as_str())}))
-}
-
-/// A deserializer without data. It records the length of the tuple that a type asks for.
-struct TupleLength<'a>(&'a mut Option<usize>);
-
-impl<'de> Deserializer<'de> for TupleLength<'_> {
-    type Error = de::value::Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
-        Err(de::Error::custom("no data"))
-    }
-
-    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
-        self.deserialize_tuple(0, visitor)
-    }
-
-    fn deserialize_tuple<V: Visitor<'de>>(
-        self,
-        length: usize,
-        visitor: V,
-    ) -> Result<V::Value, Self::Error> {
-        *self.0 = Some(length);
-        self.deserialize_any(visitor)
-    }
-
-    serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option
-        unit_struct newtype_struct seq tuple_struct map struct enum identifier ignored_any
-    }
 }
 
 /// The time limit of `gen_server:call/2`.

@@ -1,11 +1,13 @@
 //! A Rust program as a node: the one type that most programs need.
 
+mod arguments;
 mod builder;
 mod calls;
 mod exports;
 mod peers;
 mod port_mapper;
 mod stopping;
+mod to;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -21,6 +23,7 @@ use trunkline_node::{ExitReason, Process};
 use trunkline_proto::NodeName;
 
 pub use builder::{HasCookie, NoCookie, NodeBuilder};
+pub use to::To;
 
 use crate::Cluster;
 use crate::pubsub::PubSubs;
@@ -54,7 +57,7 @@ pub(crate) struct Shared {
 pub(crate) struct Options {
     pub(crate) hidden: bool,
     strict: bool,
-    shutdown_limit: Duration,
+    pub(crate) shutdown_limit: Duration,
 }
 
 impl Node {

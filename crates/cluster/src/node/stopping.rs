@@ -13,7 +13,8 @@ use crate::{Error, Node};
 
 impl Node {
     /// Serves until SIGINT, SIGTERM, a peer's call of `:init.stop` or `System.stop`, or a
-    /// [`shutdown`](Self::shutdown) by another task. Then shuts down within about 10 s.
+    /// [`shutdown`](Self::shutdown) by another task. Then shuts down within about 10 s, or the
+    /// builder's [`shutdown_limit`](crate::NodeBuilder::shutdown_limit).
     ///
     /// This is the last line of most programs. One that handles signals itself calls `shutdown`.
     ///
@@ -42,10 +43,16 @@ impl Node {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Stops discovery, terminates the servers, newest first, sends what is queued and closes the
-    /// connections. A server that still runs at half of `limit` is killed, and the older ones get
-    /// another quarter. The result names what was cut short. The agents of visible peers learn that
-    /// the stop is planned, and log no warning.
+    /// Stops the node in these steps. The result names what was cut short in the last one.
+    ///
+    /// 1. Stops discovery. The agents of visible peers learn that the stop is planned, and log no
+    ///    warning.
+    /// 2. Refuses new calls of exports, and waits for the running ones, for at most half of `limit`.
+    /// 3. Terminates the servers, newest first. A server that still runs at half of the remaining
+    ///    time is killed, and the older ones get another quarter.
+    /// 4. Sends what is queued and closes the connections.
+    ///
+    /// An export or a server that awaits this waits for itself. Let it spawn a task instead.
     ///
     /// Cancel safe: the shutdown goes on.
     ///
@@ -64,11 +71,12 @@ impl Node {
             if let Some(cluster) = node.cluster() {
                 cluster.shutdown().await;
             }
-            node.shared
-                .servers
-                .stop_all(node.process(), limit / 2)
-                .await;
-            let rest = limit.saturating_sub(begun.elapsed()).max(limit / 4);
+            // Before the servers, because an export may call one.
+            let waiting = Instant::now();
+            node.core().finish_calls(limit / 2).await;
+            let left = limit.saturating_sub(waiting.elapsed());
+            node.shared.servers.stop_all(node.process(), left / 2).await;
+            let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
             let report = node.core().shutdown(rest).await;
             node.shared.stopped.cancel();
             report

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Serialize;
+use tokio::task::JoinSet;
 use trunkline_etf::{Pid, Term, term, to_term};
 use trunkline_node::{ExitReason, Process};
 
@@ -13,8 +14,10 @@ pub struct Context {
     /// `{pid, tag}` during a call.
     pub(super) from: Option<Term>,
     pub(super) stop: Option<Term>,
-    /// Sends the replies of [`Caller`]s, which can outlive the server.
+    /// Sends for timers, and for [`Caller`]s, which can outlive the server.
     pub(super) replier: Arc<Process>,
+    /// Dropping it cancels them.
+    pub(super) timers: JoinSet<()>,
 }
 
 impl Context {

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use trunkline_etf::{Atom, Pid, term};
 use trunkline_node::{Message, Process};
@@ -100,6 +101,7 @@ pub(super) async fn start<S: GenServer>(
                 from: None,
                 stop: None,
                 replier: Arc::clone(replier),
+                timers: JoinSet::new(),
             },
         });
         async move {

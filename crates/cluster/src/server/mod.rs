@@ -5,14 +5,18 @@ mod lifecycle;
 mod serve;
 mod supervisor;
 mod sys;
+mod timer;
 
 use serde::de::DeserializeOwned;
-use trunkline_etf::Term;
+use trunkline_etf::{Term, term};
 use trunkline_node::Message;
 
 pub use context::{Caller, Context, Reply};
 pub(crate) use lifecycle::Servers;
 pub use supervisor::Restart;
+pub use timer::Timer;
+
+use crate::BoxError;
 
 /// A process that handles one request at a time. Start it with
 /// [`Node::start_server`](crate::Node::start_server) or [`Node::supervise`](crate::Node::supervise).
@@ -31,16 +35,32 @@ pub trait GenServer: Sized + Send + 'static {
         async {}
     }
 
-    /// `handle_call/3`. Any serializable value becomes a [`Reply`] with `.into()`.
-    fn call(&mut self, request: Self::Call, cx: &mut Context)
-    -> impl Future<Output = Reply> + Send;
+    /// `handle_call/3`. Any serializable value becomes a [`Reply`] with `.into()`. Default: answers
+    /// with `{:error, {:bad_request, text}}`.
+    fn call(
+        &mut self,
+        _request: Self::Call,
+        _cx: &mut Context,
+    ) -> impl Future<Output = Reply> + Send {
+        async { term!({error, {bad_request, "this server takes no calls"}}).into() }
+    }
+
+    /// Implement this instead of [`call`](Self::call) to use `?`. For an error the caller gets
+    /// `{:error, text}`, and the server keeps running.
+    fn try_call(
+        &mut self,
+        request: Self::Call,
+        cx: &mut Context,
+    ) -> impl Future<Output = Result<Reply, BoxError>> + Send {
+        async { Ok(self.call(request, cx).await) }
+    }
 
     /// `handle_cast/2`. Default: does nothing.
     fn cast(&mut self, _request: Self::Cast, _cx: &mut Context) -> impl Future<Output = ()> + Send {
         async {}
     }
 
-    /// `handle_info/2`: all other messages, monitors and trapped exits. Default: does nothing.
+    /// `handle_info/2`: all other messages, timers, monitors and trapped exits. Default: does nothing.
     fn info(&mut self, _message: Message, _cx: &mut Context) -> impl Future<Output = ()> + Send {
         async {}
     }

@@ -5,10 +5,11 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 
 use futures_util::FutureExt as _;
 use tokio::sync::oneshot;
-use trunkline_etf::{Atom, Pid, Term, from_term, term};
+use trunkline_etf::{Atom, Pid, Term, term};
 use trunkline_node::Message;
 
 use super::{Context, GenServer};
+use crate::error::with_causes;
 use crate::exception;
 
 /// A server with its process.
@@ -73,20 +74,25 @@ impl<S: GenServer> Running<S> {
         match message.as_tuple() {
             Some([tag, from, request]) if tag.is_atom("$gen_call") => {
                 self.cx.from = Some(from.clone());
-                let reply = match from_term(request) {
-                    Ok(request) => self.server.call(request, &mut self.cx).await,
+                let reply = match self.cx.process.convert(request) {
+                    Ok(request) => {
+                        let reply = self.server.try_call(request, &mut self.cx).await;
+                        reply.unwrap_or_else(|why| Err::<(), _>(with_causes(why)).into())
+                    }
                     Err(why) => term!({error, {bad_request, (why.to_string().as_str())}}).into(),
                 };
                 self.cx.from = None;
                 reply.send(&self.cx.process, from).await;
             }
-            Some([tag, request]) if tag.is_atom("$gen_cast") => match from_term(request) {
-                Ok(request) => self.server.cast(request, &mut self.cx).await,
-                Err(why) => tracing::warn!(
-                    "a cast is dropped: {why} · {} · compare it with the server's type Cast",
-                    self.label()
-                ),
-            },
+            Some([tag, request]) if tag.is_atom("$gen_cast") => {
+                match self.cx.process.convert(request) {
+                    Ok(request) => self.server.cast(request, &mut self.cx).await,
+                    Err(why) => tracing::warn!(
+                        "a cast is dropped: {why} · {} · compare it with the server's type Cast",
+                        self.label()
+                    ),
+                }
+            }
             Some([tag, from, request]) if tag.is_atom("system") && is_caller(from) => {
                 let reply = self.system(from, request);
                 reply.send(&self.cx.process, from).await;

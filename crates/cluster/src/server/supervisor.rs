@@ -77,6 +77,7 @@ impl Node {
             restarts: Vec::new(),
             child: None,
             stopper: self.core().process(),
+            stop_limit: self.shared.options.shutdown_limit / 2,
             start_failure: Some(report),
             given_up: self.shared.given_up.clone(),
         };
@@ -94,6 +95,8 @@ struct Supervisor<S> {
     child: Option<Pid>,
     /// Stops the child in `terminate`, which has no context.
     stopper: Process,
+    /// `:shutdown` of a child specification. By default it is 5 s, as in Elixir.
+    stop_limit: Duration,
     start_failure: Option<oneshot::Sender<Error>>,
     given_up: watch::Sender<Option<Atom>>,
 }
@@ -144,7 +147,7 @@ impl<S: GenServer> GenServer for Supervisor<S> {
 
     async fn terminate(&mut self, _: &Term) {
         if let Some(child) = &self.child {
-            lifecycle::stop(&mut self.stopper, child, STOP_LIMIT).await;
+            lifecycle::stop(&mut self.stopper, child, self.stop_limit).await;
         }
     }
 }
@@ -183,6 +186,3 @@ impl<S: GenServer> Supervisor<S> {
         self.restarts.len() <= self.restart.max_restarts
     }
 }
-
-/// The default `:shutdown` of a worker's child specification.
-const STOP_LIMIT: Duration = Duration::from_secs(5);

@@ -1,13 +1,18 @@
 //! A cluster around a simulated member.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod calls;
 mod elixir_types;
+mod exports;
+mod logs;
 mod node;
 mod planned;
 mod port_mappers;
 mod pretend;
 mod rust_nodes;
 mod shared_polls;
+mod stopping;
+mod timers;
 
 use std::time::Duration;
 

@@ -5,13 +5,30 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use trunkline::{Context, Error, GenServer, Node, Reply, Restart, Term, Topology, atom, term};
+use trunkline::{
+    Context, Cookie, Error, GenServer, Node, NodeBuilder, Reply, Restart, Term, Topology, atom,
+    term,
+};
+use trunkline_node::Target;
 
-const LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
-async fn alone() -> Node {
-    let node = Node::builder("alone@127.0.0.1").cookie("secret");
-    node.without_epmd(0).start().await.unwrap()
+/// A node that needs no port mapper.
+pub(crate) fn builder(name: &str) -> NodeBuilder<Cookie> {
+    let node = Node::builder(format!("{name}@127.0.0.1")).cookie("secret");
+    node.without_epmd(0).connect_timeout(LIMIT)
+}
+
+pub(crate) async fn alone() -> Node {
+    builder("alone").start().await.unwrap()
+}
+
+/// A strict node that is connected to `service`.
+pub(crate) async fn client_of(service: &Node) -> Node {
+    let client = builder("client").strict().start().await.unwrap();
+    let target = Target::new(service.name().clone()).on_port(service.core().port().unwrap());
+    client.core().connect(&target).await.unwrap();
+    client
 }
 
 /// Stops for the reason that it is called with, and reports its `terminate`.

@@ -3,6 +3,7 @@
 //! [`Process`] is what a process holds of itself; [`Inner`] is what the node holds of it. `spawn` runs futures as processes,
 //! `remote_spawn` starts processes on other nodes.
 
+mod blocking;
 mod reason;
 mod receive;
 mod remote_spawn;

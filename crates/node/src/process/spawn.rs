@@ -8,6 +8,7 @@ use std::sync::{Arc, Once};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{AbortHandle, AbortRegistration, Abortable, Aborted};
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tracing::Instrument as _;
 use trunkline_etf::{Pid, Reference, Term, atom};
 
@@ -104,6 +105,7 @@ impl Router {
             router,
             inner,
             reason,
+            awaited: None,
         };
         Task { end, aborted }
     }
@@ -125,9 +127,17 @@ struct End {
     router: Arc<Router>,
     inner: Arc<Inner>,
     reason: Term,
+    /// Dropped after the exit signals are sent. One of them carries the result of an `erpc`.
+    awaited: Option<TaskTrackerToken>,
 }
 
 impl Task {
+    /// Keeps the token until the process has ended.
+    pub(crate) fn holding(mut self, token: Option<TaskTrackerToken>) -> Self {
+        self.end.awaited = token;
+        self
+    }
+
     pub(crate) fn pid(&self) -> Pid {
         self.end.inner.pid.clone()
     }
@@ -213,7 +223,7 @@ pub(crate) fn panicked(router: &Router, inner: &Inner, panic: &(dyn Any + Send))
 
 thread_local! {
     /// Where this thread panicked last.
-    static PLACE: Cell<Option<String>> = const { Cell::new(None) };
+    pub(super) static PLACE: Cell<Option<String>> = const { Cell::new(None) };
 }
 
 /// The place of a panic is known to the hook only. The hook that was there does what it did: it is the program's, and has the

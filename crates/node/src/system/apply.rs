@@ -17,6 +17,9 @@ use crate::router::Router;
 /// The error for a request to run a fun.
 pub(super) const NO_FUNS: Atom = atom!("rust_node_cannot_run_funs");
 
+/// The error for a request above a limit.
+pub(super) const SYSTEM_LIMIT: Atom = atom!("system_limit");
+
 /// A function and its arguments.
 pub(crate) struct Call {
     /// The module and the function.
@@ -54,29 +57,50 @@ impl Call {
         term!([{(module), (function), (self.args.len()), []}])
     }
 
-    /// Creates the process for a call from the node `caller`. `None`: too many calls run.
-    pub(crate) fn admit(self, router: &Arc<Router>, caller: &Atom) -> Option<Admitted> {
-        let Some(permit) = router.exports.permit() else {
+    /// Creates the process for a call from the node `caller`, or returns why it is refused.
+    pub(crate) fn admit(self, router: &Arc<Router>, caller: &Atom) -> Result<Admitted, Atom> {
+        let refuse = |why| {
             router.metrics.refused_calls.increment(1);
-            return None;
+            why
         };
+        // The token comes before the check, so that a stop either waits for the call or refuses it.
+        let calls = &router.exports.of_program;
+        let token = self.is_of_program(router).then(|| calls.token());
+        // A running call may need another function of this node.
+        if token.is_some() && calls.is_closed() && *caller != router.id.node {
+            return Err(refuse(atom!("shutdown")));
+        }
+        let permit = router
+            .exports
+            .permit()
+            .ok_or_else(|| refuse(SYSTEM_LIMIT))?;
         router.metrics.calls.increment(1);
         let size = self.args.iter().map(Term::encoded_len).sum();
         let charge = router
             .connection(caller)
             .map(|connection| connection.account.charge(size));
-        Some(Admitted {
+        Ok(Admitted {
             call: self,
             caller: caller.clone(),
-            task: router.new_task(),
+            task: router.new_task().holding(token),
             held: (permit, charge),
         })
     }
 
+    /// The call that `erlang:apply/3` stands for.
+    fn applied(&self) -> Option<Self> {
+        (self.name() == ["erlang", "apply"]).then(|| Self::parse(&self.args))?
+    }
+
+    /// Tools and agents call the built-in functions and those of `trunkline`, also during a stop.
+    fn is_of_program(&self, router: &Router) -> bool {
+        let applied = self.applied();
+        let name = &applied.as_ref().unwrap_or(self).name;
+        name[0] != "trunkline" && router.exports.find(name).is_some()
+    }
+
     async fn apply(mut self, router: &Router, process: Process) -> Outcome {
-        if self.name() == ["erlang", "apply"]
-            && let Some(inner) = Self::parse(&self.args)
-        {
+        if let Some(inner) = self.applied() {
             self = inner;
         }
         if self.is_fun() {

@@ -4,8 +4,11 @@ use std::collections::HashMap;
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, RwLock};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
 use trunkline_etf::{Atom, Term};
 
 use crate::lock::{read, write};
@@ -84,6 +87,22 @@ impl Node {
     pub fn set_max_calls(&self, limit: usize) {
         self.router.exports.limit.store(limit, Relaxed);
     }
+
+    /// Refuses other nodes' calls of the program's functions with `shutdown` from now on, and waits
+    /// for the running ones, at most `limit`.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub async fn finish_calls(&self, limit: Duration) {
+        let calls = &self.router.exports.of_program;
+        calls.close();
+        if timeout(limit, calls.wait()).await.is_err() {
+            tracing::warn!(
+                "calls of exported functions did not finish in time and will be killed · {} still running after {limit:?} · \
+                 they get half of the shutdown's limit: raise shutdown_limit",
+                calls.len()
+            );
+        }
+    }
 }
 
 /// The exported functions of a node, and how many calls run.
@@ -92,6 +111,8 @@ pub(crate) struct Exports {
     limit: AtomicUsize,
     running: Arc<AtomicUsize>,
     warned: AtomicBool,
+    /// The running calls of the program's own functions. Closed when the node begins to stop.
+    pub(super) of_program: TaskTracker,
 }
 
 /// Counts one running call until it is dropped.
@@ -110,6 +131,7 @@ impl Exports {
             limit: AtomicUsize::new(10_000),
             running: Arc::default(),
             warned: AtomicBool::new(false),
+            of_program: TaskTracker::new(),
         }
     }
 

@@ -36,7 +36,10 @@ fn handle(router: &Arc<Router>, message: &Term) -> Option<()> {
                 return None;
             };
             let caller = group_leader.as_pid().map_or(node, |pid| &pid.node);
-            Call::parse(parts)?.admit(router, caller)?.run(exit_reason);
+            Call::parse(parts)?
+                .admit(router, caller)
+                .ok()?
+                .run(exit_reason);
         }
         [from, request] => {
             let from = from.as_pid()?;
@@ -72,8 +75,9 @@ fn call(router: &Arc<Router>, caller: &Pid, from: Term, parts: &[Term]) {
     let Some(call) = Call::parse(parts) else {
         return reply.send(badrpc(term!(badarg)));
     };
-    let Some(call) = call.admit(router, &caller.node) else {
-        return reply.send(badrpc(term!(system_limit)));
+    let call = match call.admit(router, &caller.node) {
+        Ok(call) => call,
+        Err(why) => return reply.send(badrpc(why.into())),
     };
     call.run(|outcome, stack| {
         reply.send(match outcome {

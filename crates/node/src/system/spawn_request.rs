@@ -5,11 +5,9 @@ use std::sync::Arc;
 use trunkline_etf::{Atom, Limits, RawTerm, Term, atom, term};
 use trunkline_proto::control::{Control, PidOrName};
 
-use super::apply::{Call, NO_FUNS, exit_reason};
+use super::apply::{Call, NO_FUNS, SYSTEM_LIMIT, exit_reason};
 use super::exports::Exception;
 use crate::router::Router;
-
-const SYSTEM_LIMIT: Atom = atom!("system_limit");
 
 /// Starts the process, or refuses. `args` is `None` if they were too long.
 pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option<RawTerm>) {
@@ -25,7 +23,7 @@ pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option
         return;
     };
     let started = parse([module, function], args)
-        .and_then(|(call, tag)| Ok((call.admit(router, &from.node).ok_or(SYSTEM_LIMIT)?, tag)));
+        .and_then(|(call, tag)| Ok((call.admit(router, &from.node)?, tag)));
     let (result, flags) = match &started {
         Ok((call, _)) => (call.pid().into(), flags(&options)),
         Err(error) => (PidOrName::Name(error.clone()), 0),

@@ -1,0 +1,51 @@
+//! Collects the log of a test that runs on one thread.
+
+use std::io::{self, Write};
+use std::sync::{Arc, Mutex};
+
+use tracing::subscriber::DefaultGuard;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+pub(crate) struct Logs {
+    text: Text,
+    _guard: DefaultGuard,
+    /// With a single subscriber, `tracing` disables a call site for all threads when another thread
+    /// reaches it first.
+    _second: tracing::Dispatch,
+}
+
+impl Logs {
+    pub(crate) fn start() -> Self {
+        let text = Text::default();
+        let writer = text.clone();
+        let log = tracing_subscriber::fmt().with_writer(move || writer.clone());
+        Self {
+            text,
+            _second: tracing::Dispatch::new(tracing_subscriber::registry()),
+            _guard: log.with_ansi(false).set_default(),
+        }
+    }
+
+    /// The lines that contain `part`.
+    pub(crate) fn with(&self, part: &str) -> Vec<String> {
+        let text = self.text.0.lock().unwrap();
+        let lines = str::from_utf8(&text).unwrap().lines();
+        lines
+            .filter(|it| it.contains(part))
+            .map(str::to_owned)
+            .collect()
+    }
+}
+
+#[derive(Clone, Default)]
+struct Text(Arc<Mutex<Vec<u8>>>);
+
+impl Write for Text {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
