@@ -26,6 +26,7 @@
 //! | `def` | [`Node::export`], [`try_export`](Node::try_export), [`export_blocking`](Node::export_blocking) |
 //! | `use GenServer`, `Supervisor` | [`GenServer`], [`Node::start_server`], [`Node::supervise`] |
 //! | `Phoenix.PubSub` | [`Node::subscribe`], [`Node::broadcast`] |
+//! | `Endpoint.broadcast`, to channels | [`Node::endpoint_broadcast`] |
 //! | `:pg`, `:global` | [`Node::pg`], [`Node::global`] |
 //! | `spawn`, `receive`, links, monitors | [`Node::spawn`], [`Process`] |
 //! | terms | serde types ([`to_term`]), [`term!`], [`atom!`] |

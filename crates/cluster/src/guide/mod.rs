@@ -9,6 +9,8 @@
 //! [fleet]: examples#fleet
 //! [joins]: crate::low_level::Joins
 //! [operating]: operating
+//! [phoenix]: phoenix
+//! [push]: examples#push
 //! [reasons]: crate::Reason
 //! [strategy]: crate#features
 //! [terms]: terms
@@ -21,6 +23,13 @@ pub mod elixir_types {
     //! [terms]: super::terms
     //!
     #![doc = include_str!("elixir-types.md")]
+}
+
+pub mod phoenix {
+    //! [bridge]: super::examples#bridge
+    //! [push]: super::examples#push
+    //!
+    #![doc = include_str!("phoenix.md")]
 }
 
 // The code on the pages below consists of fragments, and cargo builds the examples itself. So
@@ -59,4 +68,5 @@ pub mod examples {
     #![doc = concat!("# client\n````\n", include_str!("../../examples/client.rs"), "````")]
     #![doc = concat!("# fleet\n````\n", include_str!("../../examples/fleet.rs"), "````")]
     #![doc = concat!("# bridge\n````\n", include_str!("../../examples/bridge.rs"), "````")]
+    #![doc = concat!("# push\n````\n", include_str!("../../examples/push.rs"), "````")]
 }

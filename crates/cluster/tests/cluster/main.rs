@@ -9,6 +9,7 @@ mod node;
 mod planned;
 mod port_mappers;
 mod pretend;
+mod pubsub;
 mod rust_nodes;
 mod shared_polls;
 mod stopping;

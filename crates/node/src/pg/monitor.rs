@@ -1,10 +1,11 @@
 //! Following the changes of groups.
 
 use std::collections::VecDeque;
-use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, Weak};
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Waker};
 
+use futures_util::{Stream, StreamExt};
 use trunkline_etf::{Pid, Term};
 
 use super::groups::{GROUP_BYTES, MEMBER_BYTES};
@@ -53,7 +54,7 @@ impl Event {
     }
 }
 
-/// The changes of a group or a scope, in order. Drop it to stop monitoring.
+/// The changes of a group or a scope, in order, as a [`Stream`]. Drop it to stop monitoring.
 #[derive(Debug)]
 pub struct Monitor(Arc<Mutex<Queue>>);
 
@@ -75,17 +76,22 @@ impl Monitor {
     /// `None`: the scope has stopped, or about a million events (512 MiB) were left unread. A new monitor starts from
     /// the current members.
     pub async fn next(&mut self) -> Option<Event> {
-        poll_fn(|cx| {
-            let mut queue = lock(&self.0);
-            let event = queue.events.pop_front();
-            if event.is_none() && queue.open {
-                queue.waker = Some(cx.waker().clone());
-                return Poll::Pending;
-            }
-            queue.bytes -= event.as_ref().map_or(0, Event::bytes);
-            Poll::Ready(event)
-        })
-        .await
+        StreamExt::next(self).await
+    }
+}
+
+impl Stream for Monitor {
+    type Item = Event;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
+        let mut queue = lock(&self.0);
+        let event = queue.events.pop_front();
+        if event.is_none() && queue.open {
+            queue.waker = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        queue.bytes -= event.as_ref().map_or(0, Event::bytes);
+        Poll::Ready(event)
     }
 }
 

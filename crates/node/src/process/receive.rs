@@ -96,6 +96,15 @@ impl Process {
         self.recv_matching(|_| true).await
     }
 
+    /// [`recv`](Self::recv) for the streams of the crate `trunkline`. No part of the stable API.
+    #[doc(hidden)]
+    pub fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<Message>> {
+        match self.unskip(Mark(0), |_| true) {
+            None => self.poll_wanted(cx, Mark(0), &mut |_| true),
+            skipped => Poll::Ready(skipped),
+        }
+    }
+
     /// As [`recv`](Self::recv), but waits at most this long: `receive … after Limit`. Zero looks at
     /// what is there already.
     ///

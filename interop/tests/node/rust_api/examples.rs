@@ -86,6 +86,32 @@ fn bridge_turns_orders_into_invoices() {
     bridge.prints("(ArgumentError) no price for pears");
 }
 
+/// Phoenix 1.8 sends these terms for `Endpoint.broadcast/3`, with phoenix_pubsub 2.1 and 2.2.
+#[test]
+fn push_sends_what_an_endpoint_sends() {
+    let app = App::start(Release::Otp27);
+    let push = Example::start(&app, "push", app.name.as_str());
+    app.until("Pool.members(Shop.PubSub.Adapter) != []");
+    app.run(
+        r#"[worker] = Pool.members(Shop.PubSub.Adapter)
+        for {event, item, count} <- [{"placed", "apples", 3}, {"placed", nil, 1}, {"viewed", "apples", 9}, {"placed", "apples", 2}] do
+          message = %{__struct__: Phoenix.Socket.Broadcast, topic: "orders", event: event, payload: %{item: item, count: count}}
+          send(worker, {:forward_to_local, "orders", message, Phoenix.Channel.Server})
+        end"#,
+    );
+    app.until("length(Pool.received(Shop.PubSub.Adapter)) >= 2");
+    app.run(
+        r#"sent = for total <- [3, 5] do
+          message = %{__struct__: Phoenix.Socket.Broadcast, topic: "shop:sales", event: "sold", payload: %{item: "apples", total: total}}
+          {:forward_to_local, "shop:sales", message, Phoenix.Channel.Server}
+        end
+        ^sent = Pool.received(Shop.PubSub.Adapter)"#,
+    );
+    push.prints("payload.item: expected a binary, got nil");
+    push.process.signal(Signal::TERM);
+    push.succeeds();
+}
+
 #[test]
 fn examples_are_short_and_the_readme_shows_hello() {
     let folder = workspace::root().join("crates/cluster");
@@ -96,6 +122,7 @@ fn examples_are_short_and_the_readme_shows_hello() {
             "{name}"
         );
     }
+    assert!(read("examples/push.rs").lines().count() < 80);
     let hello = read("examples/hello.rs");
     assert!(read("README.md").contains(hello.split_once("\n\n").unwrap().1));
 }

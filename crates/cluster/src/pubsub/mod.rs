@@ -4,11 +4,16 @@
 //! is registered under its name, and is a member of the `pg` group of that name. A sender picks one
 //! group, so a subscribing node needs a worker in each.
 
+mod payload;
+
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::marker::PhantomData;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
 
+use futures_util::{Stream, StreamExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use trunkline_etf::{Atom, Pid, Term, term};
@@ -68,6 +73,9 @@ impl Node {
     /// `Phoenix.PubSub.broadcast/3`: sends to the subscribers on this node and on all visible nodes
     /// that are connected.
     ///
+    /// For the topic of a channel use [`endpoint_broadcast`](Self::endpoint_broadcast). A
+    /// `%Phoenix.Socket.Broadcast{}` that is sent from here crashes the topic's channels.
+    ///
     /// # Errors
     /// If the message can't be encoded.
     pub async fn broadcast(
@@ -77,12 +85,49 @@ impl Node {
         message: impl Serialize,
     ) -> Result<(), Error> {
         let (adapter, message) = (adapter(pubsub)?, encode(message)?);
-        let message = term!({forward_to_local, (topic), (message), (Term::atom(PHOENIX_PUBSUB))});
+        self.forward(&adapter, topic, message, PHOENIX_PUBSUB).await
+    }
+
+    /// `MyAppWeb.Endpoint.broadcast/3`, where `pubsub` is the endpoint's `:pubsub_server`. The
+    /// clients of the topic's channels get the event, after `handle_out/3` if the channel intercepts
+    /// it. Other subscribers, such as LiveViews, get a `%Phoenix.Socket.Broadcast{}`.
+    ///
+    /// The payload is a struct or a map that has a JSON form, or `{:binary, data}`. Two mistakes
+    /// can't be seen from here, and crash the PubSub's worker on each node with a client on the
+    /// topic: an Elixir struct without a JSON encoder, and `{:binary, data}` for a client of protocol
+    /// version 1. The guide's page on Phoenix has the details.
+    ///
+    /// # Errors
+    /// [`Error::Encode`] if the payload is not a map, or holds what JSON lacks, such as a tuple, a
+    /// pid or a binary that is not UTF-8.
+    pub async fn endpoint_broadcast(
+        &self,
+        pubsub: &str,
+        topic: &str,
+        event: &str,
+        payload: impl Serialize,
+    ) -> Result<(), Error> {
+        let (adapter, payload) = (adapter(pubsub)?, encode(payload)?);
+        payload::check(topic, event, &payload).map_err(Error::Encode)?;
+        let module = Term::atom("Elixir.Phoenix.Socket.Broadcast");
+        let message = term!(#{__struct__ => (module), topic => (topic), event => (event), payload => (payload)});
+        self.forward(&adapter, topic, message, CHANNEL_SERVER).await
+    }
+
+    /// Each node passes the message and the topic's subscribers to `dispatcher.dispatch/3`.
+    async fn forward(
+        &self,
+        adapter: &Atom,
+        topic: &str,
+        message: Term,
+        dispatcher: &'static str,
+    ) -> Result<(), Error> {
+        let message = term!({forward_to_local, (topic), (message), (Term::atom(dispatcher))});
         // Every pool has a first worker. Its name works at once, while `pg` needs a moment after a
         // connection. A node without the PubSub drops the message.
         for node in self.list().iter().chain([self.name()]) {
             if let Err(why @ SendError::TooLarge) =
-                self.client().send((&adapter, node), &message).await
+                self.client().send((adapter, node), &message).await
             {
                 return Err(Error::Encode(why.to_string()));
             }
@@ -91,8 +136,8 @@ impl Node {
     }
 }
 
-/// The messages of one topic. Dropping it unsubscribes. Unread messages wait without a limit, as in
-/// an Elixir mailbox.
+/// The messages of one topic, as a [`Stream`]. Dropping it unsubscribes. Unread messages wait without
+/// a limit, as in an Elixir mailbox.
 pub struct Subscription<M> {
     process: Process,
     topic: String,
@@ -104,8 +149,16 @@ impl<M: DeserializeOwned> Subscription<M> {
     /// The next message, or `None` when the node has stopped. A message that does not fit `M` gives
     /// [`Error::Decode`], and the subscription goes on. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<M, Error>> {
-        let message = self.process.recv().await?.into_term();
-        Some(decode(&self.process, &message))
+        StreamExt::next(self).await
+    }
+}
+
+impl<M: DeserializeOwned> Stream for Subscription<M> {
+    type Item = Result<M, Error>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let message = self.process.poll_recv(cx);
+        message.map(|message| Some(decode(&self.process, &message?.into_term())))
     }
 }
 
@@ -199,3 +252,6 @@ fn adapter(pubsub: &str) -> Result<Atom, Error> {
 
 /// The `pg` scope, and the default dispatcher.
 const PHOENIX_PUBSUB: &str = "Elixir.Phoenix.PubSub";
+
+/// The dispatcher that encodes an event once and sends it straight to the channels' sockets.
+const CHANNEL_SERVER: &str = "Elixir.Phoenix.Channel.Server";
