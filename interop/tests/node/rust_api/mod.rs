@@ -1,5 +1,6 @@
 //! The crate `trunkline` as Rust programs use it, against Elixir on every OTP release.
 
+mod elixir_types;
 mod errors;
 mod examples;
 mod joining;
@@ -45,6 +46,7 @@ async fn check(release: Release) {
     order::large_reply_precedes_the_exit(&app, &node).await;
     errors::exceptions_are_text(&app, &node).await;
     errors::exports_check_their_arguments(&app, &node);
+    elixir_types::values_survive_a_round_trip(&app).await;
     errors::wrong_cookie_is_named(&app).await;
     pubsub::every_pool_group_delivers_once(&app, &node).await;
 }
