@@ -11,6 +11,7 @@ use trunkline_proto::{Cookie, Creation, Flags, NodeName};
 
 use crate::establish::handshake::initiator::OnAlive;
 use crate::establish::route::Route;
+use crate::message_limits::MessageLimits;
 use crate::router::Settings;
 use crate::{Family, Resolve, SystemResolver, Tls, epmd};
 
@@ -78,6 +79,8 @@ impl Default for Options {
             auto_connect: true,
             strict: false,
             mailboxes: 1 << 30,
+            messages: MessageLimits::default(),
+            calls: 10_000,
         };
         Self {
             settings,
@@ -327,6 +330,24 @@ impl<C, N> NodeBuilder<C, N> {
     #[must_use]
     pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
         self.options.settings.mailboxes = bytes;
+        self
+    }
+
+    /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
+    ///
+    /// A larger one is dropped and logged, and its call fails with `system_limit`. The decoded lists, tuples and maps
+    /// of a message may take half of this size, and at least 64 MiB.
+    #[must_use]
+    pub fn max_message_size(mut self, bytes: usize) -> Self {
+        self.options.settings.messages = MessageLimits::new(bytes);
+        self
+    }
+
+    /// How many calls of exported functions may run at once. Default: 10,000.
+    /// [`Node::set_max_calls`](crate::Node::set_max_calls) changes it later.
+    #[must_use]
+    pub const fn max_calls(mut self, calls: usize) -> Self {
+        self.options.settings.calls = calls;
         self
     }
 }

@@ -81,6 +81,7 @@ mod lifetime;
 mod lock;
 mod mailbox;
 mod membership;
+mod message_limits;
 mod node;
 mod peers;
 mod pending;

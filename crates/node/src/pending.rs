@@ -81,8 +81,11 @@ impl<'a> Pending<'a> {
     pub(crate) async fn next(&mut self) -> Result<Message, DecodeError> {
         let next = poll_fn(|cx| {
             loop {
-                if let Some((message, _)) = self.queue.pop() {
-                    return Poll::Ready(message);
+                if let Some((message, _)) = self.queue.pop(&self.router.settings.messages.term) {
+                    return Poll::Ready(message.map_err(|dropped| {
+                        self.queue.warn_dropped(&dropped);
+                        dropped.why
+                    }));
                 }
                 ready!(self.inner.mailbox.poll_take(cx, &mut self.queue));
             }

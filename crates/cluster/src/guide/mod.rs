@@ -32,6 +32,12 @@ pub mod phoenix {
     #![doc = include_str!("phoenix.md")]
 }
 
+pub mod operating {
+    //! [served call]: super::serving
+    //!
+    #![doc = include_str!("operating.md")]
+}
+
 // The code on the pages below consists of fragments, and cargo builds the examples itself. So
 // they have no doctests.
 #[cfg(not(doctest))]
@@ -44,13 +50,6 @@ pub mod serving {
     //! [guide]: super#export-a-function
     //!
     #![doc = include_str!("serving.md")]
-}
-
-#[cfg(not(doctest))]
-pub mod operating {
-    //! [served call]: super::serving
-    //!
-    #![doc = include_str!("operating.md")]
 }
 
 #[cfg(not(doctest))]

@@ -2,18 +2,19 @@
 
 use std::marker::PhantomData;
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use trunkline_discovery::config::BuildCx;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::conn::Sending;
 use trunkline_proto::{Cookie, NodeName};
 
-use super::{Node, Options, port_mapper};
+use super::port_mapper::{self, PortMapper};
+use super::{Node, Options};
 use crate::Error;
 
 /// The settings of a node. They apply to connections, probes and discovery alike.
@@ -53,7 +54,7 @@ struct Settings {
     shutdown_limit: Duration,
     atom_cache: bool,
     addresses: Option<Vec<IpAddr>>,
-    port: u16,
+    ports: RangeInclusive<u16>,
     epmd_port: u16,
     start_epmd: bool,
     /// Set in a cluster without EPMD.
@@ -62,6 +63,9 @@ struct Settings {
     resolver: Arc<dyn Resolve>,
     tick_time: Option<Duration>,
     connect_timeout: Option<Duration>,
+    max_message_size: Option<usize>,
+    max_mailboxes: Option<usize>,
+    max_calls: Option<usize>,
 }
 
 impl NodeBuilder {
@@ -74,7 +78,7 @@ impl NodeBuilder {
             shutdown_limit: SHUTDOWN_LIMIT,
             atom_cache: true,
             addresses: None,
-            port: 0,
+            ports: 0..=0,
             epmd_port: BuildCx::from_process().epmd_port,
             start_epmd: true,
             peer_port: None,
@@ -82,6 +86,9 @@ impl NodeBuilder {
             resolver: Arc::new(SystemResolver),
             tick_time: None,
             connect_timeout: None,
+            max_message_size: None,
+            max_mailboxes: None,
+            max_calls: None,
         };
         Self {
             settings,
@@ -133,8 +140,14 @@ impl<C> NodeBuilder<C> {
     }
 
     /// The port to listen on. Default: a free one.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.settings.port = port;
+    pub const fn port(self, port: u16) -> Self {
+        self.port_range(port..=port)
+    }
+
+    /// Listens on the first free port of a range: OTP's `inet_dist_listen_min` and
+    /// `inet_dist_listen_max`.
+    pub const fn port_range(mut self, ports: RangeInclusive<u16>) -> Self {
+        self.settings.ports = ports;
         self
     }
 
@@ -145,6 +158,9 @@ impl<C> NodeBuilder<C> {
     }
 
     /// Whether the node runs a port mapper itself whenever the host has none. Default: yes.
+    ///
+    /// That port mapper ends with the node, also for other nodes that have registered with it: see
+    /// [a shared host](crate::guide::operating#the-port-mapper-on-a-shared-host).
     pub const fn start_epmd(mut self, start: bool) -> Self {
         self.settings.start_epmd = start;
         self
@@ -154,8 +170,7 @@ impl<C> NodeBuilder<C> {
     /// `-start_epmd false -erl_epmd_port PORT`.
     pub const fn without_epmd(mut self, port: u16) -> Self {
         self.settings.peer_port = Some(port);
-        self.settings.port = port;
-        self
+        self.port(port)
     }
 
     /// Uses TLS for all connections, as `-proto_dist inet_tls`. Default: plain TCP.
@@ -189,6 +204,29 @@ impl<C> NodeBuilder<C> {
         self
     }
 
+    /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
+    ///
+    /// A larger one is dropped and logged, and its call fails with `system_limit`. Other
+    /// [limits](crate::guide::operating#limits) grow with this one.
+    pub const fn max_message_size(mut self, bytes: usize) -> Self {
+        self.settings.max_message_size = Some(bytes);
+        self
+    }
+
+    /// How many bytes of messages from other nodes may wait in all mailboxes together. Above it,
+    /// the peers that send the most are throttled. Default: 1 GiB.
+    pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
+        self.settings.max_mailboxes = Some(bytes);
+        self
+    }
+
+    /// How many calls of exported functions may run at once. Further ones fail with
+    /// `system_limit`, and casts are dropped. Default: 10,000.
+    pub const fn max_calls(mut self, calls: usize) -> Self {
+        self.settings.max_calls = Some(calls);
+        self
+    }
+
     /// Starts the node.
     ///
     /// # Errors
@@ -217,7 +255,7 @@ impl Settings {
             ..ProbeConfig::new(format!("rem-trunkline-probe-{name}").parse()?)
         };
         let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
-        let core = trunkline_node::Node::builder(name).cookie(cookie);
+        let core = trunkline_node::Node::builder(name.clone()).cookie(cookie);
         let mut core = core.epmd_port(self.epmd_port).resolver(self.resolver);
         core = core.sending(Sending::default().with_atom_cache(self.atom_cache));
         if !self.hidden {
@@ -239,12 +277,20 @@ impl Settings {
         if let Some(port) = self.peer_port {
             core = core.epmd(None).peer_port(port);
         }
-        let stopped = CancellationToken::new();
-        let guard = stopped.clone().drop_guard();
+        if let Some(bytes) = self.max_message_size {
+            core = core.max_message_size(bytes);
+        }
+        if let Some(bytes) = self.max_mailboxes {
+            core = core.max_mailboxes(bytes);
+        }
+        if let Some(calls) = self.max_calls {
+            core = core.max_calls(calls);
+        }
+        let port_mapper = PortMapper::new(self.epmd_port, &name);
         if !addresses.is_empty() {
-            core = core.listen(addresses, self.port);
+            core = core.listen_range(addresses, self.ports);
             if self.start_epmd && self.peer_port.is_none() {
-                port_mapper::ensure(self.epmd_port, stopped).await;
+                port_mapper.ensure().await;
             }
         }
         let core = core.start().await?;
@@ -253,7 +299,7 @@ impl Settings {
             strict: self.strict,
             shutdown_limit: self.shutdown_limit,
         };
-        Ok(Node::new(core, probing, options, guard.disarm()))
+        Ok(Node::new(core, probing, options, port_mapper))
     }
 }
 

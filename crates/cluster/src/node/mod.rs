@@ -51,6 +51,7 @@ pub(crate) struct Shared {
     /// The name of a server whose supervisor reached its restart limit.
     pub(crate) given_up: watch::Sender<Option<Atom>>,
     stopped: CancellationToken,
+    port_mapper: port_mapper::PortMapper,
 }
 
 /// The settings of the builder that a running node reads.
@@ -70,7 +71,7 @@ impl Node {
         core: trunkline_node::Node,
         probing: ProbeConfig,
         options: Options,
-        stopped: CancellationToken,
+        port_mapper: port_mapper::PortMapper,
     ) -> Self {
         core.serve_calls();
         exports::export_server_call(&core);
@@ -85,7 +86,8 @@ impl Node {
             exports: exports::Exports::default(),
             pubsubs: PubSubs::default(),
             given_up: watch::Sender::new(None),
-            stopped,
+            stopped: CancellationToken::new(),
+            port_mapper,
         });
         Self { shared }
     }

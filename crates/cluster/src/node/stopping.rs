@@ -78,6 +78,7 @@ impl Node {
             node.shared.servers.stop_all(node.process(), left / 2).await;
             let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
             let report = node.core().shutdown(rest).await;
+            node.shared.port_mapper.stop();
             node.shared.stopped.cancel();
             report
         });

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -34,6 +35,18 @@ impl Logs {
             .filter(|it| it.contains(part))
             .map(str::to_owned)
             .collect()
+    }
+
+    /// Waits for a line that contains `part`.
+    pub(crate) async fn wait_for(&self, part: &str) -> String {
+        let begun = Instant::now();
+        loop {
+            if let Some(line) = self.with(part).pop() {
+                return line;
+            }
+            assert!(begun.elapsed().as_secs() < 60, "no line has {part:?}");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
     }
 }
 

@@ -4,8 +4,10 @@
 mod calls;
 mod elixir_types;
 mod exports;
+mod limits;
 mod logs;
 mod node;
+mod own_port_mapper;
 mod planned;
 mod port_mappers;
 mod pretend;

@@ -164,6 +164,11 @@ impl Drop for Account {
 }
 
 impl Charge {
+    /// The node that sent the bytes.
+    pub(crate) fn node(&self) -> &Atom {
+        &self.account.node
+    }
+
     /// Splits off a charge for at most `bytes`.
     pub(crate) fn split(&mut self, bytes: usize) -> Self {
         let bytes = bytes.min(self.bytes);

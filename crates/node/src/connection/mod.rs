@@ -31,6 +31,7 @@ use self::queue::Queue;
 pub(crate) use self::run::Receive;
 use crate::budget::{Account, Budget};
 use crate::events::DownReason;
+use crate::message_limits::MessageLimits;
 use crate::transport::Transport;
 use crate::wakers::Wakers;
 
@@ -63,10 +64,10 @@ pub(crate) struct Connection {
     /// The peer's `net_ticktime` in nanoseconds.
     tick_time: AtomicU64,
     tick_intensity: u32,
+    messages: MessageLimits,
     /// When the writer last noticed that the peer reads, in nanoseconds since `begun`.
     peer_read: AtomicU64,
     warned_slow: AtomicBool,
-    warned_large: AtomicBool,
     /// Why the connection ended. Only the first reason is stored.
     why: OnceLock<DownReason>,
     /// How many bytes were unsent when the connection ended.
@@ -81,6 +82,7 @@ pub(crate) struct Settings {
     /// `net_tickintensity`.
     pub(crate) tick_intensity: u32,
     pub(crate) sending: Sending,
+    pub(crate) messages: MessageLimits,
 }
 
 impl Connection {
@@ -112,9 +114,9 @@ impl Connection {
             expects_answer: AtomicBool::new(false),
             tick_time: AtomicU64::new(nanos(settings.tick_time)),
             tick_intensity: settings.tick_intensity,
+            messages: settings.messages,
             peer_read: AtomicU64::new(0),
             warned_slow: AtomicBool::new(false),
-            warned_large: AtomicBool::new(false),
             why: OnceLock::new(),
             unsent: OnceLock::new(),
             info,
@@ -249,17 +251,6 @@ impl Connection {
                 self.info.peer,
                 self.account.held(),
                 self.account.limit()
-            );
-        }
-    }
-
-    /// Logs that a message of the peer was dropped because it is longer than `limit`.
-    pub(crate) fn warn_large(&self, len: usize, limit: usize) {
-        if !self.warned_large.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                "a message of {len} bytes is dropped · from {} · the limit is {limit}: send it in \
-                 parts · logged once per connection",
-                self.info.peer
             );
         }
     }

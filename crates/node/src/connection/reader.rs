@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use tokio::time::timeout;
-use trunkline_proto::conn::{Inbound, Limits};
+use trunkline_proto::conn::Inbound;
 
 use super::timer::Timer;
 use super::{Connection, Receive};
@@ -36,7 +36,7 @@ pub(super) async fn run<R: Receive>(
 ) -> DownReason {
     let names = [connection.node.clone(), receiver.node().clone()];
     let now = connection.now();
-    let (flags, limits) = (connection.info.flags, Limits::default());
+    let (flags, limits) = (connection.info.flags, connection.messages.inbound());
     let mut inbound = Inbound::new(now, flags, connection.tick_time(), limits)
         .with_tick_intensity(connection.tick_intensity)
         .with_names(names)

@@ -10,7 +10,7 @@ use super::{Connection, SendError};
 use crate::events::DownReason;
 
 /// Signals and answers to the peer's own requests don't wait for room. The connection ends when more than 256 MiB of
-/// them are queued.
+/// them are queued, or twice `max_message_size` if that is more.
 const MAX_FORCED: usize = 256 << 20;
 
 /// A sender writes its answer itself only if at most 16 KiB are queued, the answer included. Otherwise the connection's
@@ -83,7 +83,7 @@ impl Connection {
         if was_empty && !has_left {
             self.wake_writer();
         }
-        if !origin.waited && queued.forced > MAX_FORCED {
+        if !origin.waited && queued.forced > MAX_FORCED.max(self.messages.bytes.saturating_mul(2)) {
             self.stop(DownReason::Overflow);
         }
         Ok(())

@@ -132,6 +132,7 @@ async fn what_waits_is_not_shown() {
         tick_time: SOON,
         tick_intensity: 4,
         sending: Sending::default(),
+        messages: MessageLimits::default(),
     };
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await

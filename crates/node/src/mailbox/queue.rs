@@ -7,13 +7,14 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::mem;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use trunkline_etf::{Atom, DecodeError, Limits, RawTerm, Reference, Term};
 
 use super::Message;
 use crate::budget::{Account, Charge};
+use crate::message_limits::warn_undecodable;
 
 /// Payloads below this size are copied into the buffer that the queue's small messages share.
 pub(crate) const SMALL: usize = 4 << 10;
@@ -30,9 +31,6 @@ const APART: usize = 128;
 
 /// An empty queue keeps at most this much capacity in each of `small` and `places`.
 const KEPT: usize = 16 << 10;
-
-/// The decoder's limits for one message.
-static LIMITS: LazyLock<Limits> = LazyLock::new(Limits::default);
 
 /// Queued messages and signals.
 #[derive(Default)]
@@ -68,6 +66,26 @@ enum Place {
 pub(crate) struct Taken {
     pub(crate) number: u64,
     pub(crate) size: usize,
+}
+
+/// A message that was popped and can't be decoded.
+pub(crate) struct Undecodable {
+    pub(crate) why: DecodeError,
+    pub(crate) raw: RawTerm,
+}
+
+impl Undecodable {
+    #[cold]
+    pub(crate) fn new(why: DecodeError, raw: RawTerm) -> Box<Self> {
+        Box::new(Self { why, raw })
+    }
+}
+
+/// Shows the error, never the message.
+impl fmt::Debug for Undecodable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.why, f)
+    }
 }
 
 impl Queue {
@@ -163,7 +181,10 @@ impl Queue {
 
     /// Removes the first message and decodes it.
     #[inline]
-    pub(crate) fn pop(&mut self) -> Option<(Result<Message, DecodeError>, Taken)> {
+    pub(crate) fn pop(
+        &mut self,
+        limits: &Limits,
+    ) -> Option<(Result<Message, Box<Undecodable>>, Taken)> {
         loop {
             let place = self.places.pop_front()?;
             let (number, size) = (self.first, place.size());
@@ -177,9 +198,20 @@ impl Queue {
                 Place::Gone => continue,
                 Place::Small(length, atoms) => {
                     let atoms = atoms.as_deref().unwrap_or_default();
-                    Term::decode_lent(self.next_small(length), atoms, &LIMITS).map(Message::Term)
+                    let bytes = self.next_small(length);
+                    match Term::decode_lent(bytes, atoms, limits) {
+                        Ok(term) => Ok(Message::Term(term)),
+                        Err(why) => {
+                            let raw =
+                                RawTerm::with_atoms(Bytes::copy_from_slice(bytes), atoms.into());
+                            Err(Undecodable::new(why, raw))
+                        }
+                    }
                 }
-                Place::Large(raw) => raw.decode(&LIMITS).map(Message::Term),
+                Place::Large(raw) => match raw.decode(limits) {
+                    Ok(term) => Ok(Message::Term(term)),
+                    Err(why) => Err(Undecodable::new(why, *raw)),
+                },
                 Place::Local(term) => Ok(Message::Term(term)),
                 Place::Signal(signal) => Ok(*signal),
             };
@@ -214,6 +246,13 @@ impl Queue {
             return Some(raw);
         }
         None
+    }
+
+    /// Logs that the encoded message that was popped last is dropped.
+    pub(crate) fn warn_dropped(&self, Undecodable { why, raw }: &Undecodable) {
+        if let Some(charge) = &self.charge {
+            warn_undecodable(charge.node(), raw.bytes().len(), *why);
+        }
     }
 
     /// Takes the charge of the message that was popped last. A process that skips a message calls this: the message is

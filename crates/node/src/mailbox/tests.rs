@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use trunkline_etf::{Atom, RawTerm, atom, term};
+use trunkline_etf::{Atom, Limits, RawTerm, atom, term};
 
 use super::*;
 use crate::budget::{Account, Budget};
@@ -16,7 +16,7 @@ fn account(budget: &Arc<Budget>, node: &str) -> Arc<Account> {
 /// Pops all messages. Returns the length of each binary, 0 for any other term, and 1 for a signal.
 fn lengths(queue: &mut Queue) -> Vec<usize> {
     let mut lengths = Vec::new();
-    while let Some((message, _)) = queue.pop() {
+    while let Some((message, _)) = queue.pop(&Limits::default()) {
         lengths.push(match message.unwrap() {
             Message::Term(term) => term.as_binary().map_or(0, <[u8]>::len),
             _ => 1,
@@ -63,7 +63,7 @@ fn a_message_that_is_skipped_stays_charged() {
     let mut queue = Queue::default();
     fill(&mut queue, [&a, &b]);
     let mut kept = Vec::new();
-    while let Some((_, taken)) = queue.pop() {
+    while let Some((_, taken)) = queue.pop(&Limits::default()) {
         // The process skips the larger messages.
         if taken.size > 5000 {
             kept.extend(queue.keep_charge(&taken));
@@ -90,7 +90,8 @@ fn numbers_go_on_where_a_signal_was_taken_out() {
     queue.append(&mut Queue::from(Term::nil()));
     queue.forget_down(&reference);
     assert_eq!((queue.len(), queue.end()), (2, 3));
-    let numbers = std::iter::from_fn(|| queue.pop().map(|(_, taken)| taken.number));
+    let numbers =
+        std::iter::from_fn(|| queue.pop(&Limits::default()).map(|(_, taken)| taken.number));
     assert_eq!(numbers.collect::<Vec<_>>(), [0, 2]);
     assert_eq!(queue.end(), 3);
 }

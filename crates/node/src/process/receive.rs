@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use thiserror::Error;
 use tokio::time::sleep;
-use trunkline_etf::DecodeError;
 
 use super::Process;
 use crate::Message;
 use crate::budget::Charge;
-use crate::mailbox::{Queue, Taken};
+use crate::mailbox::{Queue, Taken, Undecodable};
+use crate::router::Work;
 
 /// How many messages are taken before the other tasks of the thread have a turn.
 const TURN: usize = 4096;
@@ -209,7 +209,8 @@ impl Process {
         wanted: &mut impl FnMut(&Message) -> bool,
     ) -> Poll<Option<Message>> {
         while ready!(self.poll_next(cx)).is_some()
-            && let Some((message, taken)) = self.received.queue.pop()
+            && let Some((message, taken)) =
+                self.received.queue.pop(&self.router.settings.messages.term)
         {
             match message {
                 Ok(message) if taken.number >= mark.0 && wanted(&message) => {
@@ -217,7 +218,7 @@ impl Process {
                     return Poll::Ready(Some(message));
                 }
                 Ok(message) => self.received.skip(&taken, message),
-                Err(why) => self.warn_undecodable(why),
+                Err(dropped) => self.drop_undecodable(&dropped),
             }
         }
         Poll::Ready(None)
@@ -265,11 +266,16 @@ impl Process {
         self.count();
     }
 
-    pub(super) fn warn_undecodable(&self, why: DecodeError) {
-        tracing::warn!(
-            "a message is dropped: {why} · to {} · check what the sender sends",
-            self.inner.pid
-        );
+    /// Logs the message that was popped last, and fails its call if it is one that exceeds a limit.
+    #[cold]
+    pub(super) fn drop_undecodable(&self, dropped: &Undecodable) {
+        self.received.queue.warn_dropped(dropped);
+        if dropped.why.is_limit() {
+            let mut work = Work::new(&self.router.processes);
+            self.router
+                .fail_call(self.inner.number, &dropped.raw, &mut work);
+            self.router.finish(work);
+        }
     }
 
     /// Publishes what waits here, for metrics and for the mailbox's limit.

@@ -7,6 +7,7 @@ use trunkline_etf::{ConvertError, Limits, RawTerm, Strict, Term, from_raw, from_
 
 use super::{Mark, Process};
 use crate::Message;
+use crate::mailbox::Undecodable;
 
 /// What [`Process::recv_as`] has received.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,20 +28,23 @@ impl Process {
         if let Some(skipped) = self.unskip(Mark(0), |_| true) {
             return Some(self.typed(skipped));
         }
-        let limits = Limits::default();
+        let limits = self.router.settings.messages.term;
         loop {
             poll_fn(|cx| self.poll_next(cx)).await?;
             let typed = match self.received.queue.pop_encoded() {
                 Some(raw) => self
                     .convert_raw(&raw, &limits)
                     .map(Typed::Value)
-                    .or_else(|error| Ok(Typed::Mismatch(raw.decode(&limits)?, error))),
-                None => self.received.queue.pop()?.0.map(|it| self.typed(it)),
+                    .or_else(|error| match raw.decode(&limits) {
+                        Ok(term) => Ok(Typed::Mismatch(term, error)),
+                        Err(why) => Err(Undecodable::new(why, raw)),
+                    }),
+                None => self.received.queue.pop(&limits)?.0.map(|it| self.typed(it)),
             };
+            let typed = typed.inspect_err(|dropped| self.drop_undecodable(dropped));
             self.release();
-            match typed {
-                Ok(typed) => return Some(typed),
-                Err(why) => self.warn_undecodable(why),
+            if let Ok(typed) = typed {
+                return Some(typed);
             }
         }
     }

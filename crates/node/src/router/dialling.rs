@@ -95,6 +95,7 @@ impl Router {
             tick_time: self.settings.tick_time,
             tick_intensity: self.settings.tick_intensity,
             sending: self.settings.sending,
+            messages: self.settings.messages,
         };
         let socket = framed.into_parts();
         Connection::new(connected, number, socket, settings, &self.budget)

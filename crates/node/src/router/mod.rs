@@ -10,6 +10,7 @@
 mod accepting;
 mod dest;
 mod dialling;
+mod dropped;
 mod failures;
 mod metrics;
 mod peer_effects;
@@ -44,6 +45,7 @@ use crate::events::Subscribers;
 use crate::ids::{Identity, atom_of};
 use crate::lifetime::Lifetime;
 use crate::lock::{lock, read, write};
+use crate::message_limits::MessageLimits;
 use crate::peers::{Peers, closed};
 use crate::process_table::{Inner, Processes};
 use crate::signals::Signals;
@@ -71,6 +73,9 @@ pub(crate) struct Settings {
     pub(crate) strict: bool,
     /// The budget for waiting bytes from other nodes. Above it, peers above their fair share are throttled.
     pub(crate) mailboxes: usize,
+    pub(crate) messages: MessageLimits,
+    /// How many served calls may run at once, at the start.
+    pub(crate) calls: usize,
 }
 
 /// The running node. Its handles and tasks share it.
@@ -122,7 +127,7 @@ impl Router {
             signals: Mutex::new(Signals::new(id.clone(), settings.auto_connect)),
             processes: Arc::new(Processes::new(id.clone())),
             budget: Budget::new(settings.mailboxes),
-            exports: system::Exports::new(),
+            exports: system::Exports::new(settings.calls),
             metrics: metrics::Metrics::new(&id.node),
             settings,
             id,

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use trunkline_etf::{Atom, Limits, RawTerm, Term, atom};
+use trunkline_etf::{Atom, DecodeError, Limits, RawTerm, Term, atom};
 use trunkline_proto::Flags;
-use trunkline_proto::conn::{ConnectionError, Inbound, Signal};
+use trunkline_proto::conn::{ConnectionError, Inbound, Lost, Signal};
 use trunkline_proto::control::Control;
 
 use super::{Dest, Router, Work};
 use crate::connection::{Connection, Receive};
 use crate::mailbox::{Queue, SMALL};
+use crate::message_limits::warn_undecodable;
 use crate::process_table::Inner;
 use crate::{DownReason, system};
 
@@ -48,22 +49,37 @@ impl Receive for Router {
         };
         let (mut messages, mut large) = (0, 0);
         let mut end = None;
+        let limit = self.settings.messages.bytes;
+        let small = SMALL.min(limit);
         while end.is_none() {
-            if batch.repeats && inbound.next_alike(SMALL, |payload| batch.repeat(payload)) {
+            if batch.repeats && inbound.next_alike(small, |payload| batch.repeat(payload)) {
                 messages += 1;
                 continue;
             }
             match inbound.next() {
                 None => break,
-                Some(Ok(signal)) => {
+                Some(Ok(mut signal)) => {
                     if let Some(payload) = &signal.payload {
+                        let len = payload.bytes().len();
                         messages += 1;
-                        large += u32::from(payload.bytes().len() > LARGE);
+                        large += u32::from(len > LARGE);
+                        // `inbound` checks only messages in fragments.
+                        if len > limit {
+                            let start = signal.payload.take();
+                            batch.lost(&signal.control, Lost { len, limit }, start);
+                        }
+                    } else if let Some(lost) = signal.lost {
+                        batch.lost(&signal.control, lost, inbound.take_lost_start());
                     }
                     end = batch.signal(signal).err();
                 }
                 Some(Err(ConnectionError::TickTimeout)) => end = Some(DownReason::TickTimeout),
-                Some(Err(why)) => end = Some(DownReason::Protocol(why.to_string())),
+                Some(Err(why)) => {
+                    if let ConnectionError::FrameTooLarge { len } = why {
+                        self.settings.messages.warn_frame(&connection.node, len);
+                    }
+                    end = Some(DownReason::Protocol(why.to_string()));
+                }
             }
         }
         batch.flush();
@@ -100,15 +116,10 @@ struct Batch<'a> {
 impl Batch<'_> {
     fn signal(&mut self, signal: Signal) -> Result<(), DownReason> {
         let Signal {
-            control,
-            payload,
-            lost,
+            control, payload, ..
         } = signal;
         tracing::trace!(peer = %self.connection.info.peer, ?control, "in");
         self.repeats = false;
-        if let Some(lost) = lost {
-            self.connection.warn_large(lost.len, lost.limit);
-        }
         match (control, payload) {
             (Control::Send { to, .. } | Control::SendSender { to, .. }, Some(payload)) => {
                 if self.reading.to.as_ref().is_none_or(|last| last.pid != to) {
@@ -149,17 +160,46 @@ impl Batch<'_> {
                     let why = "a signal of another node's process";
                     return Err(DownReason::Protocol(why.to_owned()));
                 }
+                let limits = self.router.settings.messages.term;
                 if matches!(control, Control::SpawnRequest { .. })
                     && self.router.processes.is_serving()
                 {
-                    system::spawn_request(self.router, control, payload);
+                    // Iodata can have a level for each of its items. The limit on size still bounds the depth.
+                    let limits = limits.with_depth(usize::MAX);
+                    let args = payload.map(|args| self.decode(&args, &limits));
+                    system::spawn_request(self.router, control, args);
                     return Ok(());
                 }
-                let signal = with_reason(control, payload);
+                let signal = with_reason(control, || payload.map(|it| self.decode(&it, &limits)));
                 self.router.lock_signals().arrives(signal, &mut self.work);
             }
         }
         Ok(())
+    }
+
+    /// Logs a message that is too large, and fails its call if it is one. `start` has its first bytes.
+    #[cold]
+    fn lost(&mut self, control: &Control, lost: Lost, start: Option<RawTerm>) {
+        let router = self.router;
+        router
+            .settings
+            .messages
+            .warn_lost(&self.connection.node, lost);
+        let server = match control.clone().fit(Flags::SEND_SENDER).control {
+            Control::Send { to, .. } | Control::SendSender { to, .. } => router.processes.find(&to),
+            Control::RegSend { to, .. } => router.processes.find_name(&to),
+            _ => None,
+        };
+        if let (Some(server), Some(start)) = (server, start) {
+            router.fail_call(server.number, &start, &mut self.work);
+        }
+    }
+
+    /// Decodes a payload that goes to no mailbox, and logs a failure.
+    fn decode(&self, payload: &RawTerm, limits: &Limits) -> Result<Term, DecodeError> {
+        let (peer, len) = (&self.connection.node, payload.bytes().len());
+        let term = payload.decode(limits);
+        term.inspect_err(|why| warn_undecodable(peer, len, *why))
     }
 
     /// Adds a small message for the receiver of the last one.
@@ -177,7 +217,7 @@ impl Batch<'_> {
                 // The limit holds for each message.
                 self.flush();
             }
-        } else if let Ok(message) = payload.decode(&Limits::default()) {
+        } else if let Ok(message) = self.decode(&payload, &self.router.settings.messages.term) {
             system::receive(self.router, to, message);
         }
     }
@@ -202,8 +242,11 @@ impl Batch<'_> {
 
 /// Moves an exit reason from the payload into the control message, where older nodes have it. One that was too long is
 /// replaced by `system_limit`, and one that can't be decoded by `{undecodable, Why}`, because the signal still has to arrive.
-fn with_reason(control: Control, payload: Option<RawTerm>) -> Control {
-    let reason = || match payload.map(|payload| payload.decode(&Limits::default())) {
+fn with_reason(
+    control: Control,
+    payload: impl FnOnce() -> Option<Result<Term, DecodeError>>,
+) -> Control {
+    let reason = || match payload() {
         None => atom!("system_limit").into(),
         Some(Ok(reason)) => reason,
         Some(Err(why)) => Term::tuple([atom!("undecodable").into(), Term::from(&*why.to_string())]),

@@ -169,7 +169,7 @@ impl Connection {
 }
 
 /// The alias in the tag of a `gen` call: `[alias|Ref]`, or `[[alias|Ref]|Other]` from OTP 26 on.
-fn alias_in(tag: &Term) -> Option<&Reference> {
+pub(super) fn alias_in(tag: &Term) -> Option<&Reference> {
     let View::Improper([head], tail) = tag.view() else {
         return None;
     };

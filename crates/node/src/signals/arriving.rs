@@ -116,6 +116,15 @@ impl<E: Effects> Signals<E> {
         }
     }
 
+    /// Fires the monitor of a call whose request was dropped. The server goes on, and its other monitors stay.
+    pub(crate) fn fail_call(&mut self, server: u64, monitor: Reference, fx: &mut E) {
+        let server = self.processes.get_mut(&server);
+        if let Some(caller) = server.and_then(|server| server.watchers.remove(&monitor)) {
+            self.tell_down(caller, monitor, atom!("system_limit").into(), fx);
+            self.settle(fx);
+        }
+    }
+
     fn link_arrives(&mut self, from: Pid, to: Pid, fx: &mut E) {
         let number = self.id.process(&to);
         match self.process(&to) {

@@ -125,10 +125,10 @@ impl Drop for Permit {
 }
 
 impl Exports {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(limit: usize) -> Self {
         Self {
             handlers: RwLock::default(),
-            limit: AtomicUsize::new(10_000),
+            limit: AtomicUsize::new(limit),
             running: Arc::default(),
             warned: AtomicBool::new(false),
             of_program: TaskTracker::new(),
@@ -144,7 +144,7 @@ impl Exports {
         let permit = Permit(Arc::clone(&self.running));
         if others >= limit && !self.warned.swap(true, Relaxed) {
             tracing::warn!(
-                "refusing calls with system_limit · {limit} calls are already running · raise the limit with set_max_calls · logged once"
+                "refusing calls with system_limit · {limit} calls are already running · raise max_calls · logged once"
             );
         }
         (others < limit).then_some(permit)

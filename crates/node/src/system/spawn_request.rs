@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
-use trunkline_etf::{Atom, Limits, RawTerm, Term, atom, term};
+use trunkline_etf::{Atom, DecodeError, Term, atom, term};
 use trunkline_proto::control::{Control, PidOrName};
 
 use super::apply::{Call, NO_FUNS, SYSTEM_LIMIT, exit_reason};
 use super::exports::Exception;
 use crate::router::Router;
 
-/// Starts the process, or refuses. `args` is `None` if they were too long.
-pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option<RawTerm>) {
+/// The arguments of a request. `None`: they were too long.
+type Args = Option<Result<Term, DecodeError>>;
+
+/// Starts the process, or refuses.
+pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Args) {
     let Control::SpawnRequest {
         request,
         from,
@@ -43,11 +46,9 @@ pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Option
 }
 
 /// The function to run, and the tag of the result if `erpc` waits for one.
-fn parse(name: [Atom; 2], args: Option<RawTerm>) -> Result<(Call, Option<Term>), Atom> {
+fn parse(name: [Atom; 2], args: Args) -> Result<(Call, Option<Term>), Atom> {
     const BADARG: Atom = atom!("badarg");
-    // Iodata can have a level for each of its items. The limit on size still bounds the depth.
-    let limits = Limits::default().with_depth(usize::MAX);
-    let args = args.ok_or(SYSTEM_LIMIT)?.decode(&limits);
+    let args = args.ok_or(SYSTEM_LIMIT)?;
     let args = args.map_err(|why| if why.is_limit() { SYSTEM_LIMIT } else { BADARG })?;
     let args = args.as_list().ok_or(BADARG)?.to_vec();
     let call = Call { name, args };

@@ -1,6 +1,7 @@
 //! Messages that come in fragments (`erl_dist_protocol`, "Distribution Header for fragmented
 //! messages").
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use core::fmt;
@@ -36,6 +37,8 @@ pub(super) struct Fragments {
     lent: usize,
     /// How many completed messages were ever kept in `spare`.
     remembered: u64,
+    /// The first bytes of the last lost message that was completed.
+    pub(super) lost_start: Option<Box<RawTerm>>,
 }
 
 /// A completed message whose memory can be reused.
@@ -74,8 +77,8 @@ struct Unfinished {
 #[derive(Clone)]
 enum Payload {
     Kept(BytesMut),
-    /// The payload exceeded a limit. Its rest is received and dropped.
-    Lost(Lost),
+    /// The payload exceeded a limit. Its first bytes are kept, and the rest is received and dropped.
+    Lost(Lost, Box<[u8]>),
 }
 
 /// Messages of this size leave their memory to the next one. The allocator has smaller pieces at
@@ -87,6 +90,9 @@ const REUSED_TO: usize = 128 << 20;
 
 /// From this size on a message is worth separate reads for the heads of its fragments.
 const LARGE: usize = 64 << 10;
+
+/// How much of a lost payload is kept: enough for the caller and the tag of a call.
+const LOST_START: usize = 1 << 10;
 
 /// The most memory that one byte of a header or control message needs when it is decoded.
 const GROWTH: usize = 24;
@@ -139,6 +145,10 @@ impl Fragments {
         self.hold(id, part.len(), limits);
         if let Some(payload) = self.room(id, part.len()) {
             payload.extend_from_slice(part);
+        } else if let Some(unfinished) = self.open.get_mut(&id.sequence)
+            && let Payload::Lost(_, start) = &mut unfinished.payload
+        {
+            *start = start_of(part);
         }
         Ok(())
     }
@@ -183,7 +193,7 @@ impl Fragments {
     pub(super) fn payload(&mut self, id: FragmentId) -> Option<&mut BytesMut> {
         match &mut self.open.get_mut(&id.sequence)?.payload {
             Payload::Kept(payload) => Some(payload),
-            Payload::Lost(_) => None,
+            Payload::Lost(..) => None,
         }
     }
 
@@ -299,7 +309,10 @@ impl Fragments {
                 };
                 (Some(RawTerm::with_atoms(bytes, atoms)), None)
             }
-            Payload::Lost(lost) => (None, Some(lost)),
+            Payload::Lost(lost, start) => {
+                self.lost_start = Some(Box::new(RawTerm::with_atoms(start.into(), atoms)));
+                (None, Some(lost))
+            }
         };
         Some(Signal {
             control,
@@ -312,7 +325,7 @@ impl Fragments {
     fn forget(&mut self, message: &Unfinished) {
         let payload = match &message.payload {
             Payload::Kept(payload) => payload.len(),
-            Payload::Lost(_) => 0,
+            Payload::Lost(..) => 0,
         };
         self.lent = self.lent.saturating_sub(usize::from(message.lent));
         self.held = self.held.saturating_sub(payload);
@@ -333,13 +346,13 @@ impl Fragments {
                 for (bytes, limit) in [(len, limits.message), (all, limits.unfinished)] {
                     if bytes > limit {
                         self.held = self.held.saturating_sub(there);
-                        unfinished.payload = Payload::Lost(Lost { len, limit });
+                        unfinished.payload = Payload::Lost(Lost { len, limit }, start_of(payload));
                         return;
                     }
                 }
                 self.held = held;
             }
-            Payload::Lost(lost) => lost.len = lost.len.saturating_add(more),
+            Payload::Lost(lost, _) => lost.len = lost.len.saturating_add(more),
         }
     }
 }
@@ -355,6 +368,10 @@ fn reuse(spare: &mut [Spare], wanted: usize, expected: usize) -> Option<BytesMut
     memory.clear();
     // Memory that is too small is released.
     (memory.capacity() >= wanted).then_some(memory)
+}
+
+fn start_of(payload: &[u8]) -> Box<[u8]> {
+    payload.get(..LOST_START).unwrap_or(payload).into()
 }
 
 /// Whether far more memory is held than needed.

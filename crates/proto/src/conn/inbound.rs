@@ -5,7 +5,7 @@ use core::fmt;
 use core::time::Duration;
 
 use bytes::BytesMut;
-use trunkline_etf::Atom;
+use trunkline_etf::{Atom, RawTerm};
 
 use super::buffer::{Buffer, MAX_READ};
 use super::frame::next_fragment;
@@ -242,6 +242,13 @@ impl Inbound {
         let len = body.len();
         self.buffer.drop_front(len);
         true
+    }
+
+    /// Takes the first bytes of the payload of the last signal that was [lost](Signal::lost).
+    // For `trunkline-node`, which fails a lost call. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn take_lost_start(&mut self) -> Option<RawTerm> {
+        self.decoder.fragments.lost_start.take().map(|start| *start)
     }
 
     /// Takes nothing and returns false: [`next`](Iterator::next) gives every signal.

@@ -1,0 +1,183 @@
+//! The limits of [`Node::builder`].
+
+use std::net::{Ipv4Addr, TcpListener};
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use trunkline::{
+    Context, Error, GenServer, Message, Node, NodeBuilder, Reply, Term, Topology, atom, term,
+};
+use trunkline_node::epmd::server::Server;
+use trunkline_proto::Cookie;
+
+use crate::logs::Logs;
+use crate::own_port_mapper::free_port;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// `NAME-limited`, which has the limits, and `NAME-peer`. Both have an [`Echo`].
+async fn pair(
+    name: &str,
+    limits: impl FnOnce(NodeBuilder<Cookie>) -> NodeBuilder<Cookie>,
+) -> (Node, Node, Server) {
+    let epmd = Server::bind(&[(Ipv4Addr::LOCALHOST, 0).into()]).unwrap();
+    let builder = |role: &str| {
+        let node = Node::builder(format!("{name}-{role}@127.0.0.1")).cookie("secret");
+        node.epmd_port(epmd.port()).connect_timeout(LIMIT)
+    };
+    let limited = limits(builder("limited")).start().await.unwrap();
+    let peer = builder("peer").start().await.unwrap();
+    for node in [&limited, &peer] {
+        node.start_server("echo", Echo).await.unwrap();
+        node.export("test", "echo", async |term: Term| term);
+    }
+    (limited, peer, epmd)
+}
+
+struct Echo;
+
+impl GenServer for Echo {
+    type Call = Term;
+    type Cast = ();
+
+    async fn call(&mut self, request: Term, _: &mut Context) -> Reply {
+        request.into()
+    }
+}
+
+/// The results of a call and of an `erpc` that send `term` to `to` and back.
+async fn echoes(from: &Node, to: &Node, term: &Term) -> [Result<Term, Error>; 2] {
+    [
+        from.call((atom!("echo"), to.name()), term, LIMIT).await,
+        from.erpc(to.name(), "test", "echo", (term,), LIMIT).await,
+    ]
+}
+
+fn is_system_limit(result: &Result<Term, Error>) -> bool {
+    match result {
+        Err(Error::Exit(reason)) => reason.is_atom("system_limit"),
+        Err(Error::Refused(text)) => text.contains("system_limit"),
+        _ => false,
+    }
+}
+
+fn binary(bytes: usize) -> Term {
+    Term::binary(vec![7; bytes])
+}
+
+#[tokio::test]
+async fn max_message_size_fails_larger_requests_and_replies_at_once() {
+    let logs = Logs::start();
+    // In one frame, above the limit in the first fragment, and above it in a later one.
+    for (max, size) in [(1000, 2000), (1000, 600_000), (1 << 20, 2 << 20)] {
+        let name = format!("size{size}");
+        let (limited, peer, _epmd) = pair(&name, |node| node.max_message_size(max)).await;
+        for (from, to) in [(&peer, &limited), (&limited, &peer)] {
+            for result in echoes(from, to, &binary(size)).await {
+                assert!(is_system_limit(&result), "{size}: {:?}", result.err());
+            }
+            let fits = binary(max - 300);
+            for result in echoes(from, to, &fits).await {
+                assert!(result.unwrap() == fits);
+            }
+        }
+        let lines = logs.with(&format!("the limit is {max} bytes · from {name}-peer@"));
+        assert_eq!(lines.len(), 4, "{lines:?}");
+        for line in lines {
+            let logged = line.split("a message of ").nth(1).unwrap();
+            let logged: usize = logged.split(' ').next().unwrap().parse().unwrap();
+            assert!((size..size + 300).contains(&logged), "{line}");
+            assert!(line.contains("max_message_size"), "{line}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn dropped_message_that_is_no_call_fires_no_monitor() {
+    let (limited, peer, _epmd) = pair("send", |node| node.max_message_size(1000)).await;
+    let (mut sender, mut receiver) = (peer.process(), limited.process());
+    peer.connect(limited.name()).await.unwrap();
+    let (me, to) = (sender.pid(), receiver.pid());
+    let monitor = sender.monitor(&to);
+    let large = term!({other, {(&me), (&monitor)}, (binary(2000))});
+    // The first two have the same control message, which the reader does not decode again.
+    for message in [binary(1), binary(2000), large, binary(2)] {
+        sender.send(&to, message).await.unwrap();
+    }
+    for size in [1, 2] {
+        let next = receiver.recv_timeout(LIMIT).await;
+        assert_eq!(next, Ok(Message::Term(binary(size))));
+    }
+    receiver.send(&me, term!(alive)).await.unwrap();
+    let next = sender.recv_timeout(LIMIT).await;
+    assert_eq!(next, Ok(Message::Term(term!(alive))));
+}
+
+#[tokio::test]
+async fn higher_max_message_size_lets_larger_decoded_terms_through() {
+    let logs = Logs::start();
+    let (limited, peer, _epmd) = pair("decoded", |node| node.max_message_size(256 << 20)).await;
+    // 3 MB on the wire, and 75 MB as lists of characters.
+    let text = Term::string(&"x".repeat(60_000));
+    let large = Term::list(vec![text; 50]);
+    let (from, to) = (limited.core(), peer.core());
+    let refused = from.call((atom!("echo"), to.name()), &large, LIMIT).await;
+    let system_limit = trunkline_node::CallError::Exit(term!(system_limit));
+    assert!(refused == Err(system_limit));
+    let line = logs.wait_for("from decoded-limited@").await;
+    assert!(line.contains("max_message_size above 134217728"), "{line}");
+
+    let mut receiver = limited.process();
+    to.send(&receiver.pid(), &large).await.unwrap();
+    assert!(receiver.recv_timeout(LIMIT).await.is_ok());
+    from.export("test", "arity", async |args, _| Ok(args.len().into()));
+    let arity = to.erpc(from.name(), "test", "arity", vec![large], LIMIT);
+    assert_eq!(arity.await, Ok(term!(1)));
+}
+
+#[tokio::test]
+async fn max_calls_refuses_further_calls() {
+    let logs = Logs::start();
+    let (limited, peer, _epmd) = pair("calls", |node| node.max_calls(1)).await;
+    let (sender, mut running) = mpsc::unbounded_channel();
+    limited.export("test", "wait", move |(): ()| {
+        sender.send(()).ok();
+        std::future::pending::<()>()
+    });
+    let wait = || peer.erpc::<Term>(limited.name(), "test", "wait", (), LIMIT);
+    // The peer's question for the tick time is a call too, and may hold the only place.
+    let first = async { while is_system_limit(&wait().await) {} };
+    tokio::select! {
+        () = first => panic!("the first call has ended"),
+        started = timeout(LIMIT, running.recv()) => started.unwrap(),
+    };
+    assert!(is_system_limit(&wait().await));
+    logs.wait_for("1 calls are already running · raise max_calls")
+        .await;
+}
+
+#[tokio::test]
+async fn max_mailboxes_throttles_a_peer_whose_messages_wait() {
+    let logs = Logs::start();
+    let (limited, peer, _epmd) = pair("flood", |node| node.max_mailboxes(100_000)).await;
+    let idle = limited.process();
+    for _ in 0..12 {
+        peer.send(&idle.pid(), binary(10_000)).await.unwrap();
+    }
+    let line = logs
+        .wait_for("throttling incoming messages · from flood-peer@")
+        .await;
+    assert!(line.contains("is 100000"), "{line}");
+}
+
+#[tokio::test]
+async fn port_range_skips_a_taken_port_and_peers_join_the_node() {
+    let first = free_port(15_000);
+    let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, first)).unwrap();
+    let (limited, peer, _epmd) = pair("range", |node| node.port_range(first..=first + 50)).await;
+    let port = limited.core().port().unwrap();
+    assert!((first + 1..=first + 50).contains(&port), "{port}");
+    peer.join(Topology::nodes([limited.name()])).await.unwrap();
+    peer.wait_for_nodes(1, LIMIT).await.unwrap();
+}
