@@ -47,10 +47,10 @@ impl CookiePair {
     }
 
     /// Runs `handshake` with one cookie, and after a refusal with the other.
-    pub(crate) async fn try_each<T>(
+    pub(crate) async fn try_each<T, F: Future<Output = Result<T, Reason>>>(
         &self,
         node: &NodeName,
-        mut handshake: impl AsyncFnMut(Cookie) -> Result<T, Reason>,
+        mut handshake: impl FnMut(Cookie) -> F,
     ) -> Result<T, Reason> {
         for secret_cookie in self.order_for(node) {
             // Noted first, because the caller may give up waiting.
@@ -68,7 +68,7 @@ impl CookiePair {
 
     /// Connects `me` to `target` with the cookie that it accepts.
     pub(crate) async fn dial(&self, me: &Node, target: &Target) -> Result<(), Reason> {
-        let connect = async |secret_cookie| {
+        let connect = |secret_cookie| async move {
             me.set_cookie(target.name.clone(), secret_cookie);
             let connected = me.connect(target).await;
             connected.map(drop).map_err(|error| error.into_reason())
@@ -119,13 +119,13 @@ mod tests {
     /// The cookies that are offered to a node that has `has`, or that is `down`.
     async fn offered(pair: &CookiePair, node: &str, has: &str) -> String {
         let mut offered = Vec::new();
-        let handshake = async |cookie: Cookie| {
+        let handshake = |cookie: Cookie| {
             offered.push(String::from_utf8_lossy(cookie.expose()).into_owned());
-            match has {
+            std::future::ready(match has {
                 "down" => Err(Reason::LostRace),
                 _ if cookie.expose() == has.as_bytes() => Ok(()),
                 _ => Err(Reason::CookieMismatch),
-            }
+            })
         };
         let result = pair.try_each(&node.parse().unwrap(), handshake).await;
         assert_eq!(result.is_ok(), offered.last().unwrap() == has);

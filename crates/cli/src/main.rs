@@ -35,6 +35,7 @@ mod release;
 mod remote;
 mod rpc;
 mod runtime;
+mod rust_node;
 mod stderr;
 mod tls;
 mod top;

@@ -14,6 +14,7 @@ mod nodes;
 mod on_call;
 mod ping;
 mod release;
+mod rust_member;
 mod terminal;
 mod tls;
 mod two_cookies;

@@ -37,9 +37,12 @@ pub(crate) struct Tunnel {
 impl Tunnel {
     pub(crate) async fn open(peer: &Peer) -> Result<Self, Failure> {
         let caller = peer.open().await?;
+        let me = caller.node.clone();
         let started = timeout(peer.timeout, Self::start(caller, peer)).await;
-        let started = started.unwrap_or(Err(RpcError::Timeout));
-        started.map_err(|why| peer.unanswered(&why))
+        match started.unwrap_or(Err(RpcError::Timeout)) {
+            Ok(tunnel) => Ok(tunnel),
+            Err(why) => Err(peer.did_not_run(&me, &why).await),
+        }
     }
 
     async fn start(caller: Caller, peer: &Peer) -> Result<Self, RpcError> {

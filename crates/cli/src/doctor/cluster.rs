@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt as _, stream};
-use trunkline::eval::{Program, Route, millis};
+use trunkline::eval::{Program, Route, member_names, millis};
 use trunkline::health::{LinkHealth, LinkState, Links, Reading};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
 use super::facts::{Facts, HUGE_MAILBOX, MAX_SCANNED};
 use super::links::verdict::Silence;
+use super::member::{Member, RustNode, missing};
 use super::way::{Session, Way, first_answer};
 
 /// Locks, syncs and missing connections are normal while nodes join. They are reported when they last this long.
@@ -40,15 +41,6 @@ pub(super) struct Cluster {
     ways: RefCell<BTreeMap<NodeName, Way>>,
     /// Each member hashes its cookie with this number.
     pub(super) challenge: u32,
-}
-
-pub(super) struct Member {
-    /// The index of the first session that reaches it.
-    pub(super) partition: usize,
-    pub(super) facts: Result<Facts, RpcError>,
-    /// Why it has given no facts, if the cause is not the member.
-    pub(super) excuse: Option<Silence>,
-    links: Links,
 }
 
 /// The members that have answered.
@@ -77,10 +69,8 @@ impl Cluster {
                 self.add_partition(session, partition).await;
             }
         }
-        self.missing = self
-            .partitions()
-            .iter()
-            .flat_map(|answers| missing(answers))
+        self.missing = missing(&self.members)
+            .into_iter()
             .filter(|pair| !pair.iter().any(|node| self.is_draining(node)))
             .collect();
     }
@@ -165,6 +155,16 @@ impl Cluster {
             let member = self.members.entry(node);
             member.and_modify(|it| it.excuse = Some(Silence::Unasked));
         }
+        for (node, tried) in &tried {
+            let is_near_beam = self.answers().any(|(_, it)| it.nodes.contains(node));
+            if let Some(member) = self.members.get_mut(node)
+                && tried.has_sent_nothing(&member.facts)
+                && !is_near_beam
+                && *node != session.peer.node
+            {
+                member.excuse = Some(Silence::BehindRust);
+            }
+        }
     }
 
     /// The nodes that have got no request, because we can't dial them and the links to them are full.
@@ -201,7 +201,7 @@ impl Cluster {
         tried: &mut BTreeMap<NodeName, Tried>,
     ) {
         loop {
-            let listed = self.answers().flat_map(|(_, facts)| &facts.nodes);
+            let listed = self.members.values().filter_map(Member::nodes).flatten();
             let mut nodes: BTreeSet<_> = listed.chain([&session.peer.node]).collect();
             nodes.retain(|node| match self.members.get(*node) {
                 Some(member) => {
@@ -263,7 +263,14 @@ impl Cluster {
     }
 
     fn add(&mut self, node: NodeName, partition: usize, answer: Result<(Way, Answer), RpcError>) {
+        let mut rust = None;
         let (facts, links, excuse) = match answer {
+            Ok((way, Answer::Rust(nodes))) => {
+                let is_hidden = way.ends_hidden();
+                rust = Some(RustNode { nodes, is_hidden });
+                self.ways.get_mut().insert(node.clone(), way);
+                (Err(RpcError::NotSupported), Links::new(), None)
+            }
             Ok((way, Answer::Full(facts, links))) => {
                 self.ways.get_mut().insert(node.clone(), way);
                 let facts = facts.map(|it| *it).ok_or(RpcError::NotSupported);
@@ -277,6 +284,7 @@ impl Cluster {
         let member = Member {
             partition,
             facts,
+            rust,
             excuse,
             links,
         };
@@ -304,13 +312,6 @@ impl Cluster {
     }
 }
 
-impl Member {
-    /// Whether it gave no answer, not even that it can't evaluate Erlang.
-    pub(super) const fn is_silent(&self) -> bool {
-        !matches!(self.facts, Ok(_) | Err(RpcError::NotSupported))
-    }
-}
-
 /// What has been tried to reach one node.
 #[derive(Default)]
 struct Tried {
@@ -335,7 +336,9 @@ struct Plan {
 }
 
 enum Answer {
-    /// A node that can't evaluate Erlang has neither facts nor links.
+    /// A Rust node, and its visible connections.
+    Rust(BTreeSet<NodeName>),
+    /// A BEAM node that can't evaluate Erlang has neither facts nor links.
     Full(Option<Box<Facts>>, Links),
     /// It has answered a request that fits into one packet.
     Alive,
@@ -347,18 +350,6 @@ fn is_full(link: &LinkHealth) -> bool {
     link.state == LinkState::Saturated || queue.is_some_and(|(queued, limit)| queued >= limit / 2)
 }
 
-fn missing(answers: &Answers<'_>) -> Vec<[NodeName; 2]> {
-    let mut pairs = Vec::new();
-    for (n, &(a, of_a)) in answers.iter().enumerate() {
-        for &(b, of_b) in answers.iter().skip(n + 1) {
-            if !of_a.nodes.contains(b) || !of_b.nodes.contains(a) {
-                pairs.push([a.clone(), b.clone()]);
-            }
-        }
-    }
-    pairs
-}
-
 /// Asks the last node on `way`.
 async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, RpcError> {
     way.open(plan.dial).await?;
@@ -367,6 +358,10 @@ async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, RpcError
         return Reading::read(route).await.map(|_| Answer::Alive);
     }
     let facts = match read_facts(route, way.limit / 2, challenge).await {
+        Err(RpcError::NotSupported) if route.is_rust().await? => {
+            let nodes = route.call("erlang", "nodes", vec![]).await?;
+            return Ok(Answer::Rust(member_names(&nodes)));
+        }
         Err(RpcError::NotSupported) => return Ok(Answer::Full(None, Links::new())),
         facts => facts?,
     };

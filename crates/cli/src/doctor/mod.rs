@@ -7,6 +7,7 @@ mod facts;
 pub(crate) mod finding;
 mod links;
 mod local_nodes;
+mod member;
 mod process;
 pub(crate) mod report;
 mod route;

@@ -23,11 +23,13 @@ pub(super) fn read(args: &PeerArgs, cx: &Context) -> Result<Found, Failure> {
         let asked = peer
             .under_free_name(async |name| {
                 let me = peer.connect(name, cookies).await?;
-                Ok::<_, Reason>(ask(&me, &peer).await)
+                Ok::<_, Reason>(match ask(&me, &peer).await {
+                    Ok(answer) => Ok(answer),
+                    Err(why) => Err(peer.did_not_run(&me, &without_terms(why)).await),
+                })
             })
             .await;
-        let answer = asked.map_err(|why| peer.unreachable(&why))?;
-        let answer = answer.map_err(|why| peer.unanswered(&without_terms(why)))?;
+        let answer = asked.map_err(|why| peer.unreachable(&why))??;
         Ok(found(&answer, peer.node.to_string()))
     })
 }

@@ -30,6 +30,9 @@ pub(crate) struct Matrix {
     absent: Option<Vec<String>>,
     /// The links of each node that answered, as that node sees them.
     health: BTreeMap<String, Links>,
+    /// The Rust nodes. They have no figures of their links.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rust: Vec<String>,
 }
 
 impl Matrix {
@@ -44,6 +47,7 @@ impl Matrix {
             unasked: Vec::new(),
             absent: None,
             health: BTreeMap::new(),
+            rust: Vec::new(),
         };
         let sees = |of: &Option<BTreeSet<NodeName>>, other| of.as_ref().map(|v| v.contains(other));
         for (n, (a, seen_by_a)) in views.iter().enumerate() {
@@ -98,7 +102,8 @@ impl Matrix {
             for b in &self.nodes {
                 write!(out, " {:>width$}", self.mark(a, b)).expect("a String takes everything");
             }
-            writeln!(out, "  {}", name(a)).expect("a String takes everything");
+            let kind = if self.rust.contains(a) { " (Rust)" } else { "" };
+            writeln!(out, "  {}{kind}", name(a)).expect("a String takes everything");
         }
         out.push_str(&legend());
         for (from, links) in &self.health {

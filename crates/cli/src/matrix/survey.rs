@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use trunkline::eval::{Route, WalkLimits, walk};
-use trunkline::health::Reading;
-use trunkline_node::{Node, RpcError};
+use trunkline::health::{LinkHealth, Reading};
+use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
 use super::Matrix;
@@ -25,13 +25,17 @@ struct Answer {
 
 type Answers = BTreeMap<NodeName, Answer>;
 
-/// Reads all nodes through `entry`, which `me` is connected to. It fails only if `entry` doesn't answer.
+/// Reads all nodes through `entry`, which `first` leads to. It fails only if `entry` doesn't answer.
 pub(crate) async fn survey(
-    me: &Node,
+    first: Route<'_>,
     entry: &NodeName,
     limit: Duration,
 ) -> Result<Matrix, RpcError> {
-    let survey = Survey { me, entry, limit };
+    let survey = Survey {
+        first,
+        entry,
+        limit,
+    };
     let over_good_links = survey.walk(&Answers::new()).await;
     if let Some(Err(why)) = over_good_links.get(entry).map(|it| &it.reading) {
         return Err(why.clone());
@@ -46,22 +50,31 @@ pub(crate) async fn survey(
             Ok(second) => (second, Some(first)),
             Err(_) => (first.clone(), None),
         };
-        Some((node, last.peers().clone(), last.links(earlier)))
+        let links = last.links(earlier);
+        let has_figures = links.values().any(|link| *link != LinkHealth::default());
+        let is_rust = !links.is_empty()
+            && !has_figures
+            && survey.first.over(&answer.hops).is_rust().await == Ok(true);
+        Some((node, last.peers().clone(), links, is_rust))
     });
     let mut views: BTreeMap<_, _> = answers.keys().map(|node| (node.clone(), None)).collect();
-    let mut health = BTreeMap::new();
-    for (node, peers, links) in join_all(again).await.into_iter().flatten() {
+    let (mut health, mut rust) = (BTreeMap::new(), Vec::new());
+    for (node, peers, links, is_rust) in join_all(again).await.into_iter().flatten() {
+        rust.extend(is_rust.then(|| node.to_string()));
         for peer in &peers {
             views.entry(peer.clone()).or_default();
         }
         views.insert(node.clone(), Some(peers));
         health.insert(node.to_string(), links);
     }
-    Ok(Matrix::new(&views).with_health(health))
+    Ok(Matrix {
+        rust,
+        ..Matrix::new(&views).with_health(health)
+    })
 }
 
 struct Survey<'a> {
-    me: &'a Node,
+    first: Route<'a>,
     entry: &'a NodeName,
     limit: Duration,
 }
@@ -103,6 +116,6 @@ impl Survey<'_> {
     }
 
     async fn read(&self, hops: &[NodeName], limit: Duration) -> Result<Reading, RpcError> {
-        Reading::read(Route::new(self.me, self.entry, limit).over(hops)).await
+        Reading::read(self.first.within(limit).over(hops)).await
     }
 }

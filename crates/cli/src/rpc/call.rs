@@ -37,8 +37,13 @@ impl Call {
         })
     }
 
-    /// `me` is connected to `peer`.
-    pub(crate) async fn run(&self, me: &Node, peer: &Peer) -> Result<Evaluated, Failure> {
+    /// `me` is connected to `peer`. With `may_skip` it is no failure that a Rust node lacks the function.
+    pub(crate) async fn run(
+        &self,
+        me: &Node,
+        peer: &Peer,
+        may_skip: bool,
+    ) -> Result<Evaluated, Failure> {
         let (module, function) = (self.module.as_str(), self.function.as_str());
         let answer = me.erpc(
             &peer.node,
@@ -47,7 +52,17 @@ impl Call {
             self.args.clone(),
             peer.timeout,
         );
-        let outcome = match answer.await {
+        let answer = answer.await;
+        let is_undefined =
+            matches!(&answer, Err(RpcError::Error { reason, .. }) if reason.is_atom("undef"));
+        if may_skip && is_undefined && peer.route(me).is_rust().await == Ok(true) {
+            let (module, function) = (Term::from(&self.module), Term::from(&self.function));
+            let arity = self.args.len();
+            return Ok(Evaluated::skipped(format!(
+                "this Rust node doesn't export {module}:{function}/{arity}"
+            )));
+        }
+        let outcome = match answer {
             Ok(value) => Outcome::Value(value.clone(), value.to_string()),
             Err(RpcError::Error { reason, stack }) => {
                 let frames = stack.as_list().unwrap_or_default().iter();

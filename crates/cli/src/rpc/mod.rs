@@ -12,6 +12,7 @@ use trunkline_node::{Node, RpcError};
 use self::call::Call;
 use crate::failure::Failure;
 use crate::peer::Peer;
+use crate::rust_node::NO_RELAY;
 
 static SUPERVISE: Program = Program::new(include_str!("supervise.erl"));
 static ERLANG: Program = Program::new(include_str!("erlang.erl"));
@@ -22,6 +23,9 @@ const LARGEST_FORMATTED: u32 = 64 << 10;
 
 /// How long the node has to report that the time-out ended the evaluation.
 const GRACE: Duration = Duration::from_secs(1);
+
+const RUST_HAS_NO_EVALUATOR: &str = "a Rust node cannot evaluate code";
+const USE_DIRECT: &str = "call a function that it exports: --direct 'module:function(1, 2)'";
 
 /// What a node evaluates.
 pub(crate) enum Expression<'a> {
@@ -48,36 +52,58 @@ pub(crate) enum Outcome {
     Value(Term, String),
     /// A mistake in the expression, or an exception with its stack trace.
     Failed(String),
+    /// Why a Rust node can't run it.
+    Skipped(String),
 }
 
 impl Expression<'_> {
-    /// Connects to `peer` and evaluates it there.
-    pub(crate) async fn on(&self, peer: &Peer) -> Result<Evaluated, Failure> {
-        self.through(&peer.open().await?.node, peer, peer).await
-    }
-
-    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`.
+    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`. With `may_skip` it is no failure
+    /// that a Rust node can't run it.
     pub(crate) async fn through(
         &self,
         me: &Node,
         first: &Peer,
         peer: &Peer,
+        may_skip: bool,
     ) -> Result<Evaluated, Failure> {
         let code = match self {
-            Self::Call(call) => return call.run(me, peer).await,
+            Self::Call(call) => return call.run(me, peer, may_skip).await,
             Self::Code(code) => code,
         };
         let route = Route::new(me, &first.node, peer.timeout.saturating_add(GRACE)).to(&peer.node);
-        let args = match code
-            .load(route, peer.timeout, peer.node != first.node)
-            .await
-        {
-            Ok(args) => args,
-            Err(RpcError::NotSupported) => return Err(cannot_evaluate(peer)),
+        let is_relayed = peer.node != first.node;
+        let answer = match code.load(route, peer.timeout, is_relayed).await {
+            Ok(args) => route.eval(args).await,
+            Err(why @ RpcError::NotSupported) => Err(why),
             // The code was not sent.
             Err(why) => return Err(peer.unanswered(&why)),
         };
-        code.read(route.eval(args).await, peer)
+        if answer != Err(RpcError::NotSupported) {
+            return code.read(answer, peer);
+        }
+        let what = match route.is_rust().await.map_err(|why| peer.unanswered(&why))? {
+            true if may_skip => {
+                return Ok(Evaluated::skipped(format!(
+                    "{RUST_HAS_NO_EVALUATOR} · {USE_DIRECT}"
+                )));
+            }
+            true => RUST_HAS_NO_EVALUATOR,
+            false if is_relayed && route.call("erlang", "node", vec![]).await.is_err() => {
+                let cure = "open the tunnel to a BEAM node";
+                return Err(Failure::operation(NO_RELAY, peer.node.as_str(), cure));
+            }
+            false => "the node cannot evaluate code",
+        };
+        Err(Failure::operation(what, peer.node.as_str(), USE_DIRECT))
+    }
+}
+
+impl Evaluated {
+    const fn skipped(why: String) -> Self {
+        Self {
+            printed: String::new(),
+            outcome: Outcome::Skipped(why),
+        }
     }
 }
 
@@ -106,19 +132,10 @@ impl Code<'_> {
     fn read(&self, answer: Result<Term, RpcError>, peer: &Peer) -> Result<Evaluated, Failure> {
         match answer {
             Ok(answer) => read(answer, peer, self),
-            Err(RpcError::NotSupported) => Err(cannot_evaluate(peer)),
             Err(RpcError::Exit(reason)) if is_above_limit(&reason) => Err(too_large(peer)),
             Err(why) => Err(unanswered(peer, &why)),
         }
     }
-}
-
-fn cannot_evaluate(peer: &Peer) -> Failure {
-    Failure::operation(
-        "the node cannot evaluate code",
-        peer.node.to_string(),
-        "call a function that it exports: --direct 'module:function(1, 2)'",
-    )
 }
 
 /// The failure when no value came. It warns that the code may have run, because a second try could repeat its effects.

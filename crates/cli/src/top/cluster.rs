@@ -53,9 +53,19 @@ pub(crate) struct Change {
 }
 
 impl Member {
-    /// Its figures, unless they are stale.
+    /// Its last answer, unless that is stale.
     pub(crate) fn sample(&self) -> Option<&Sample> {
         self.last.as_ref().filter(|_| self.state == State::Up)
+    }
+
+    /// Its sample, if that has the figures of a BEAM node.
+    pub(crate) fn figures(&self) -> Option<&Sample> {
+        self.sample().filter(|sample| !sample.is_rust)
+    }
+
+    /// Whether it is a Rust node that answers.
+    pub(crate) fn is_rust(&self) -> bool {
+        self.sample().is_some_and(|sample| sample.is_rust)
     }
 
     /// Its links as it sees them, unless that is unknown or stale.
@@ -89,9 +99,17 @@ impl Cluster {
         }
     }
 
-    /// The shortest route from the first node to each member, over links of members that answer.
+    /// The shortest route from the first node to each member, over links of members that answer. Most Rust nodes relay no
+    /// calls, so no route passes one.
     pub(crate) fn routes(&self) -> BTreeMap<String, Vec<String>> {
-        trunkline::eval::routes(&self.first, self.members.len(), |node| self.links(node))
+        trunkline::eval::routes(&self.first, self.members.len(), |node| {
+            self.links(node)
+                .filter(|_| *node == self.first || !self.is_rust(node))
+        })
+    }
+
+    pub(crate) fn is_rust(&self, node: &str) -> bool {
+        self.members.get(node).is_some_and(Member::is_rust)
     }
 
     pub(crate) fn is_up(&self, node: &str) -> bool {
@@ -204,11 +222,11 @@ impl Cluster {
 
     fn update_membership(&mut self) {
         let routes = self.routes();
-        // A member without a route may still be connected to one that doesn't answer.
+        // A member without a route may still be connected to one that doesn't answer, or to a Rust node.
         let unread = routes
             .keys()
             .filter_map(|name| self.members.get(name))
-            .filter(|it| it.state != State::Up);
+            .filter(|it| it.state != State::Up || it.is_rust());
         let hidden: BTreeSet<_> = unread
             .filter_map(|it| it.last.as_ref())
             .flat_map(|last| last.links.clone())

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use trunkline::eval::Route;
+use trunkline::eval::{Dial as _, Route};
 use trunkline_etf::Pid;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
@@ -68,18 +68,36 @@ impl Poller<'_> {
         let (Focus::Processes(node) | Focus::Tables(node)) = focus else {
             return std::future::pending().await;
         };
-        let first = Route::new(me, &self.peer.node, self.peer.timeout.max(SCAN_TIMEOUT));
         loop {
             let Some(hops) = self.hops_if_up(node) else {
                 sleep(TICK).await;
                 continue;
             };
-            let result = match focus {
-                Focus::Tables(_) => self.read_tables(first.over(&hops)).await,
-                _ => self.read_processes(me, first, &hops, node).await,
-            };
+            let result = self.read(me, focus, &hops, node).await;
             self.found.borrow_mut().error = result.err().map(|why| why.to_string());
             sleep(SCAN_GAP).await;
+        }
+    }
+
+    async fn read(
+        &self,
+        me: &Node,
+        focus: &Focus,
+        hops: &[NodeName],
+        node: &str,
+    ) -> Result<(), RpcError> {
+        let (first, hops) = match hops.split_first() {
+            // A scan needs a process on each node of its route, and a Rust node can't run that one.
+            Some((second, rest)) if self.is_first_rust() && self.peer.via.is_none() => {
+                self.peer.dial(me, second).await?;
+                (second, rest)
+            }
+            _ => (&self.peer.node, hops),
+        };
+        let first = Route::new(me, first, self.peer.timeout.max(SCAN_TIMEOUT));
+        match focus {
+            Focus::Tables(_) => self.read_tables(first.over(hops)).await,
+            _ => self.read_processes(me, first, hops, node).await,
         }
     }
 
@@ -133,11 +151,10 @@ impl Poller<'_> {
         }
     }
 
-    /// A member that doesn't answer gets no further request.
+    /// A member that doesn't answer gets no further request, and a Rust node has nothing to read.
     fn hops_if_up(&self, node: &str) -> Option<Vec<NodeName>> {
         let cluster = self.cluster.borrow();
-        let route = cluster
-            .is_up(node)
+        let route = (cluster.is_up(node) && !cluster.is_rust(node))
             .then(|| cluster.routes().remove(node))??;
         hop_names(&route).ok()
     }

@@ -19,6 +19,7 @@ use super::focus::{Focus, Found};
 use super::sample::Sample;
 use crate::failure::Failure;
 use crate::peer::Peer;
+use crate::rust_node::NO_RELAY;
 
 /// The least time between two passes over the processes of a member.
 pub(super) const SCAN_GAP: Duration = Duration::from_secs(5);
@@ -109,7 +110,7 @@ impl<'a> Poller<'a> {
 
     /// Fails when the first node does.
     async fn poll(&self, me: &Node, interval: Option<Duration>) -> Result<(), RpcError> {
-        let first = Route::new(me, &self.peer.node, self.peer.timeout);
+        let first = self.peer.route(me);
         let mut reads = FuturesUnordered::new();
         let (mut running, mut asked) = (BTreeSet::new(), BTreeSet::new());
         let (mut round, mut links_round) = (Instant::now(), Instant::now());
@@ -120,7 +121,7 @@ impl<'a> Poller<'a> {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
                     let (node, hops, limit) =
                         (node.clone(), hop_names(route), self.scan_limit(node));
-                    let sample = async move { Sample::read(first.over(&hops?), limit).await };
+                    let sample = async move { self.sample(first.over(&hops?), limit).await };
                     reads.push(sample.map(|it| (node, Answer::Sample(it))).boxed_local());
                 }
             }
@@ -143,10 +144,12 @@ impl<'a> Poller<'a> {
                     if sample.mailboxes.is_some() {
                         self.note_scan(&node);
                     }
+                    let has_figures = !sample.is_rust;
                     self.cluster.send_modify(|it| it.answered(&node, sample));
                     let is_shown = matches!(&*self.focus.borrow(), Focus::Links(it) if *it == node);
                     // Only a member that has just answered gets this second request.
                     if let Some(Ok(hops)) = routes.get(&node).map(|route| hop_names(route))
+                        && has_figures
                         && (has_links.insert(node.clone()) || is_shown)
                     {
                         running.insert(node.clone());
@@ -157,14 +160,44 @@ impl<'a> Poller<'a> {
                 Answer::Links(links) => self.cluster.send_modify(|it| it.read_links(&node, links)),
                 Answer::Sample(Err(why)) if node == self.peer.node.as_str() => return Err(why),
                 // The route is stale. The next samples show whether the member has left.
-                Answer::Sample(Err(RpcError::Disconnected)) if interval.is_some() => {}
+                Answer::Sample(Err(RpcError::Disconnected))
+                    if interval.is_some()
+                        && (!self.is_first_rust() || self.cluster.borrow().is_up(&node)) => {}
                 Answer::Sample(Err(why)) => {
                     has_links.remove(&node);
-                    self.cluster
-                        .send_modify(|it| it.failed(&node, why.to_string()));
+                    let why = self.describe(&why);
+                    self.cluster.send_modify(|it| it.failed(&node, why));
                 }
             }
         }
+    }
+
+    async fn sample(&self, route: Route<'_>, scan_limit: u64) -> Result<Sample, RpcError> {
+        let start = Instant::now();
+        match Sample::read(route, scan_limit).await {
+            // A Rust node that relays reports a timeout as a missing link.
+            Err(RpcError::Disconnected)
+                if self.is_first_rust() && start.elapsed() >= self.peer.timeout =>
+            {
+                Err(RpcError::Timeout)
+            }
+            sample => sample,
+        }
+    }
+
+    /// Why another member than the first gave no sample.
+    fn describe(&self, why: &RpcError) -> String {
+        match (why, self.is_first_rust(), self.peer.via) {
+            (RpcError::NotSupported, true, Some(_)) => NO_RELAY.to_owned(),
+            (RpcError::Disconnected, true, None) => {
+                "the Rust node relays no call to it, and this command can't dial it".to_owned()
+            }
+            _ => why.to_string(),
+        }
+    }
+
+    pub(super) fn is_first_rust(&self) -> bool {
+        self.cluster.borrow().is_rust(self.peer.node.as_str())
     }
 
     /// The number of processes up to which the next sample of `node` reads mailboxes.

@@ -11,10 +11,13 @@ use super::answer;
 
 static SAMPLE: Program = Program::new(include_str!("sample.erl"));
 
-/// What a member says about itself.
+/// What a member says about itself. A Rust node tells only its links.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Sample {
+    #[serde(skip)]
+    pub(crate) is_rust: bool,
     /// The visible nodes that it is connected to.
+    #[serde(skip)]
     pub(crate) links: BTreeSet<String>,
     pub(crate) otp: String,
     pub(crate) uptime_s: u64,
@@ -48,8 +51,14 @@ pub(crate) struct Mailbox {
 impl Sample {
     /// Reads the member at the end of `route`, with its mailboxes if it has at most `scan_limit` processes.
     pub(super) async fn read(route: Route<'_>, scan_limit: u64) -> Result<Self, RpcError> {
-        let answer = SAMPLE.run(route, &[("Limit", scan_limit.into())]).await?;
-        Self::from_term(&answer).ok_or_else(answer::malformed)
+        match SAMPLE.run(route, &[("Limit", scan_limit.into())]).await {
+            Err(RpcError::NotSupported) if route.is_rust().await? => Ok(Self {
+                is_rust: true,
+                links: names(&route.call("erlang", "nodes", vec![]).await?),
+                ..Self::default()
+            }),
+            answer => Self::from_term(&answer?).ok_or_else(answer::malformed),
+        }
     }
 
     pub(crate) fn total_memory(&self) -> Option<u64> {
@@ -94,10 +103,8 @@ impl Sample {
             _ => None,
         };
         Some(Self {
-            links: member_names(links)
-                .iter()
-                .map(ToString::to_string)
-                .collect(),
+            is_rust: false,
+            links: names(links),
             otp: otp.to_text()?,
             uptime_s: uptime.as_u64()?,
             memory: memory.as_list()?.iter().filter_map(kind).collect(),
@@ -111,6 +118,13 @@ impl Sample {
                 .map(|all| all.iter().filter_map(Mailbox::from_term).collect()),
         })
     }
+}
+
+fn names(nodes: &Term) -> BTreeSet<String> {
+    member_names(nodes)
+        .iter()
+        .map(ToString::to_string)
+        .collect()
 }
 
 impl Mailbox {

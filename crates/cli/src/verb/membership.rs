@@ -78,7 +78,11 @@ async fn order(
     };
     let peers = tokio::time::timeout(peer.timeout, ordering)
         .await
-        .map_err(late)??;
+        .map_err(late)?;
+    let peers = match peers {
+        Ok(peers) => peers,
+        Err(failure) => return Err(peer.needs_beam(&me.node).await.unwrap_or(failure)),
+    };
     if args.output.json {
         output::json(&Out {
             node,

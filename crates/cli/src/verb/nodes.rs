@@ -113,7 +113,11 @@ impl<'a> Connection<'a> {
 
     /// The connections of all nodes in the cluster.
     async fn matrix(&self) -> Result<Matrix, RpcError> {
-        let matrix = survey(&self.me, &self.peer.node, self.peer.timeout);
+        let matrix = survey(
+            self.peer.route(&self.me),
+            &self.peer.node,
+            self.peer.timeout,
+        );
         let matrix = matrix.await?.with_broken(self.broken().await);
         Ok(match &self.peer.agent {
             Some(agent) => {

@@ -34,6 +34,9 @@ pub struct Sample {
     pub uptime: Option<Duration>,
     /// Its major release of OTP, such as `27`.
     pub otp_release: Option<String>,
+    /// Whether it is a Rust node. For the agent's page, and no part of the stable API.
+    #[doc(hidden)]
+    pub is_rust: bool,
 }
 
 impl Sample {
@@ -60,6 +63,7 @@ impl Sample {
             schedulers: schedulers.as_u64(),
             uptime: uptime.as_u64().map(Duration::from_millis),
             otp_release: (release.as_binary()).map(|it| String::from_utf8_lossy(it).into_owned()),
+            is_rust: false,
         })
     }
 }
@@ -105,6 +109,7 @@ impl Sampler {
             (Own::Rust(me), [first, rest @ ..]) => self.read_via(me, first, rest).await,
             (Own::Rust(me), []) => Some(Sample {
                 links: me.nodes(&[NodeKind::Visible]).into_iter().collect(),
+                is_rust: true,
                 ..Sample::default()
             }),
         }
@@ -139,6 +144,7 @@ impl Sampler {
             Err(RpcError::Timeout | RpcError::Disconnected) => None,
             _ => Some(Sample {
                 links: node_names(&route.call("erlang", "nodes", vec![]).await.ok()?),
+                is_rust: route.is_rust().await.ok()?,
                 ..Sample::default()
             }),
         }

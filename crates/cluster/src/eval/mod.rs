@@ -5,11 +5,12 @@
 //! | item | what it does |
 //! |---|---|
 //! | [`Program`] | Erlang source, which a node parses once |
-//! | [`Route`] | calls a function or runs a program on a node, directly or relayed over existing links |
+//! | [`Route`] | calls a function or runs a program on a node, directly or relayed over existing links, and recognises a Rust node |
 //! | [`walk()`], [`routes`] | reach every node of a mesh |
 
 mod program;
 mod route;
+mod rust_node;
 pub(crate) mod tree;
 mod walk;
 
@@ -21,7 +22,7 @@ use trunkline_proto::NodeName;
 
 pub use self::program::Program;
 pub(crate) use self::route::NATIVE_MODULE;
-pub use self::route::Route;
+pub use self::route::{Dial, Route};
 pub use self::walk::{WalkLimits, routes, walk};
 
 /// A timeout argument for Erlang functions. They take at most 32 bits.

@@ -1,6 +1,7 @@
 //! Calls a function on a node, directly or through other nodes. Every link on the way is checked
 //! first, because a call over a missing link would dial it.
 
+use std::fmt::Debug;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
@@ -16,6 +17,16 @@ pub(crate) const NATIVE_MODULE: &str = "trunkline";
 
 type Answer = Result<Term, RpcError>;
 
+/// Connects a node of ours to another node.
+pub trait Dial: Debug + Sync {
+    /// Returns when `caller` is connected to `node`.
+    fn dial<'a>(
+        &'a self,
+        caller: &'a Node,
+        node: &'a NodeName,
+    ) -> BoxFuture<'a, Result<(), RpcError>>;
+}
+
 /// The way from a node of ours to the node that runs a call.
 #[derive(Clone, Copy, Debug)]
 pub struct Route<'a> {
@@ -23,6 +34,7 @@ pub struct Route<'a> {
     first: &'a NodeName,
     hops: &'a [NodeName],
     limit: Duration,
+    dial: Option<&'a dyn Dial>,
 }
 
 impl<'a> Route<'a> {
@@ -33,7 +45,21 @@ impl<'a> Route<'a> {
             first: node,
             hops: &[],
             limit,
+            dial: None,
         }
+    }
+
+    /// Leaves out a first node that has no function to relay with: the caller then connects to the second one.
+    pub const fn or_dial(self, dial: &'a dyn Dial) -> Self {
+        Self {
+            dial: Some(dial),
+            ..self
+        }
+    }
+
+    /// The same route, on which each call may take `limit`.
+    pub const fn within(self, limit: Duration) -> Self {
+        Self { limit, ..self }
     }
 
     /// Continues from the first node over `hops`. Each node calls the next one.
@@ -58,7 +84,19 @@ impl<'a> Route<'a> {
     ) -> BoxFuture<'a, Answer> {
         async move {
             if let Some((last, hops)) = self.hops.split_last() {
-                return self.over(hops).relay(last, module, function, args).await?;
+                let before = self.over(hops);
+                let Some(dial) = self.dial.filter(|_| hops.is_empty()) else {
+                    return before.relay(last, module, function, args).await?;
+                };
+                if self.caller.connection(last).is_none() {
+                    match before.relay(last, module, function, args.clone()).await {
+                        // This error is the first node's, so the function has not run.
+                        Err(why) if is_undef(&why) => dial.dial(self.caller, last).await?,
+                        answer => return answer?,
+                    }
+                }
+                let direct = Self::new(self.caller, last, self.limit);
+                return direct.call(module, function, args).await;
             }
             let Self {
                 caller,
@@ -110,8 +148,7 @@ impl<'a> Route<'a> {
             millis(self.limit),
         ];
         // The relaying node needs time to report that `peer` is silent.
-        let limit = self.limit.saturating_add(self.limit / 4);
-        let relay = Self { limit, ..self };
+        let relay = self.within(self.limit.saturating_add(self.limit / 4));
 
         let answer = relay
             .call("erl_eval", "expr", call_if_linked(&erpc_args))
@@ -153,7 +190,11 @@ fn call_if_linked(erpc_args: &[Term; 5]) -> Vec<Term> {
 }
 
 fn is_undefined(answer: &Answer) -> bool {
-    matches!(answer, Err(RpcError::Error { reason, .. }) if reason.is_atom("undef"))
+    answer.as_ref().is_err_and(is_undef)
+}
+
+fn is_undef(why: &RpcError) -> bool {
+    matches!(why, RpcError::Error { reason, .. } if reason.is_atom("undef"))
 }
 
 /// Separates the errors that `erpc:call/5` raises for its peer from those of the node that ran it.

@@ -89,6 +89,7 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     browser.shows("#nodes tr:nth-child(4)", "MiB")?;
     browser.shows(&cell(d, "sees", b), "✓")?;
     browser.shows(&cell(e, "sees", b), "○")?;
+    browser.shows("#nodes", "Rust")?;
     assert_ne!(reads()?, "0");
 
     victim.signal(Signal::KILL);

@@ -35,7 +35,7 @@ fn agent_in_member_mode_is_a_visible_node() -> Result<()> {
     );
     let checks = say(&["doctor", A, B])?.out;
     assert!(
-        checks.contains("cannot evaluate Erlang: a@") && !checks.contains("✗ paths"),
+        checks.contains("only connections are checked: a@") && !checks.contains("✗ paths"),
         "{checks}"
     );
 

@@ -34,6 +34,8 @@ function rank({ sample, tone, badLinks }, key) {
 function nodeRow(node) {
   const { sample, links, badLinks } = node;
   const cell = (label, ...content) => html("td", { "data-label": label }, ...content);
+  // A Rust node has none of these figures, so they aren't unknown.
+  const text = (key, format) => (sample?.rust ? (key === "otp_release" ? "Rust" : "–") : format(sample?.[key]));
   const owner = toneOf(sample, "mailbox") && html("small", { class: "clip", title: sample.mailbox_owner }, sample.mailbox_owner);
   return html("tr", {},
     html("th", { scope: "row" }, html("span", { class: "number" }, node.number),
@@ -41,5 +43,5 @@ function nodeRow(node) {
     html("td", {}, html("span", { class: `badge ${node.tone}` }, node.state), " ",
       html("small", {}, node.reason?.code ?? (node.up && node.peer?.health === "failing" && "health check fails"))),
     cell("Links", figure(number(links?.size)), badLinks > 0 && html("div", {}, figure(`${badLinks} bad`, "bad"))),
-    COLUMNS.map(([label, key, format]) => cell(label, figure(format(sample?.[key]), toneOf(sample, key)), key === "mailbox" && owner)));
+    COLUMNS.map(([label, key, format]) => cell(label, figure(text(key, format), toneOf(sample, key)), key === "mailbox" && owner)));
 }

@@ -59,9 +59,11 @@ function totals({ nodes, links, broken, bad, isBlind }) {
   };
   const sum = (key, format) =>
     total(up.reduce((all, node) => all + (node.sample?.[key] ?? 0), 0), (node) => node.sample?.[key], format);
+  // The other end measures the links of a Rust node, unless it is one too.
+  const isMeasured = (node) => node.isHealthKnown || (node.sample?.rust && ![...node.links].some((peer) => peer.sample?.rust));
   return [
     ["Links", total(links.length, (node) => node.links, number)],
-    ["Bad links", total(bad.length, (node) => node.isHealthKnown, number, "bad")],
+    ["Bad links", total(bad.length, isMeasured, number, "bad")],
     ["Broken", isBlind ? figure(UNKNOWN) : figure(number(broken.length), broken.length && "bad")],
     ["Memory", sum("memory", bytes)],
     ["Processes", sum("processes", number)],

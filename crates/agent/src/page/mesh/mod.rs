@@ -44,6 +44,7 @@ pub(super) struct Member {
     process_limit: Option<u64>,
     uptime_ms: Option<u64>,
     otp_release: Option<String>,
+    rust: bool,
     mailbox: Option<u64>,
     mailbox_owner: Option<String>,
     health: Option<row::Shown>,
@@ -246,6 +247,7 @@ impl State {
             process_limit: sample.process_limit,
             uptime_ms: sample.uptime.map(millis),
             otp_release: sample.otp_release,
+            rust: sample.is_rust,
             mailbox: mailbox.as_ref().map(|it| it.length),
             mailbox_owner: mailbox.map(|it| it.owner),
             ..Member::default()

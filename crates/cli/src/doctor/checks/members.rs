@@ -11,8 +11,13 @@ const MEMBERS: Check = Check("members");
 
 pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     let (mut answered, mut draining, mut unable) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rust = Vec::new();
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
+        if member.rust.is_some() {
+            rust.push(node);
+            continue;
+        }
         let Err(why) = &member.facts else {
             answered.push(node);
             continue;
@@ -28,6 +33,10 @@ pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     if !answered.is_empty() {
         findings.push(MEMBERS.ok(list(answered)));
     }
+    if !rust.is_empty() {
+        let text = format!("Rust, so only connections are checked: {}", list(rust));
+        findings.push(MEMBERS.ok(text));
+    }
     for (silence, nodes) in silent {
         findings.push(of_silence(silence, &list(nodes)));
     }
@@ -40,7 +49,7 @@ pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
         findings.push(MEMBERS.warn(
             "not_checked",
             text,
-            "no action needed, unless it is a BEAM node",
+            "if it is a BEAM node, keep stdlib's erl_eval, erl_scan and erl_parse in its release",
         ));
     }
     findings
@@ -78,6 +87,16 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
             let cure = "look for an MTU black hole or loss between this host and that one, or give a longer --timeout";
             return MEMBERS.warn("not_checked", text, cure);
         }
+        Silence::BehindRust => {
+            let text = format!(
+                "cannot ask {nodes}: this command can't dial it, and only Rust nodes lead there"
+            );
+            return MEMBERS.warn(
+                "not_checked",
+                text,
+                "name a BEAM node, or open the tunnel to one",
+            );
+        }
         Silence::BadLinks => {
             let text = format!("cannot ask {nodes}: only bad links lead there");
             return MEMBERS.warn("not_checked", text, "see the check links");
@@ -89,13 +108,38 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+    use crate::doctor::member::Member;
+
+    #[test]
+    fn rust_node_passes_and_another_node_without_an_evaluator_warns() {
+        let mut cluster = Cluster::new(BTreeSet::new());
+        let beam = Member {
+            rust: None,
+            ..Member::of_rust(0, &[])
+        };
+        cluster.members.insert("beam@h".parse().unwrap(), beam);
+        cluster
+            .members
+            .insert("rust@h".parse().unwrap(), Member::of_rust(0, &[]));
+        let found = check(&cluster, &Survey::default());
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|it| (it.code, it.text.as_str()))),
+            [
+                (None, "Rust, so only connections are checked: rust@h"),
+                (Some("not_checked"), "cannot evaluate Erlang: beam@h"),
+            ]
+        );
+    }
 
     #[test]
     fn member_is_not_blamed_for_the_way_to_it() {
         let code = |silence| of_silence(silence, "b@h").code;
         assert_eq!(code(Silence::Unasked), Some("not_checked"));
         assert_eq!(code(Silence::OwnPath), Some("not_checked"));
+        assert_eq!(code(Silence::BehindRust), Some("not_checked"));
         assert_eq!(code(Silence::Frozen), Some("no_answer"));
     }
 }

@@ -48,6 +48,9 @@ pub(super) fn of_cluster(
     let partitions = cluster.partitions();
     let all = partitions.concat();
     if all.is_empty() {
+        if cluster.members.values().any(|it| it.rust.is_some()) {
+            findings.extend(paths::check(cluster, is_one_cluster));
+        }
         return findings;
     }
     let compared = if is_one_cluster {

@@ -7,6 +7,7 @@ use trunkline_proto::NodeName;
 
 use crate::doctor::cluster::Cluster;
 use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::member::Member;
 
 const PATHS: Check = Check("paths");
 
@@ -35,6 +36,7 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
             partitions.push(format!("[{nodes}]"));
         }
     }
+    partitions.extend(of_rust_nodes(cluster));
     if partitions.len() > 1 {
         let text = format!("no connection between {}", list(partitions));
         let cure = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
@@ -46,11 +48,13 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     }
     if let Some([from, to]) = cluster.missing.first() {
         let opts_out = |node: &NodeName| {
-            let facts = cluster
+            // A Rust node doesn't tell its setting, so that of the other members is used.
+            let is_rust = cluster
                 .members
                 .get(node)
-                .and_then(|member| member.facts.as_ref().ok());
-            facts.is_some_and(|facts| facts.connect_all == Some(false))
+                .is_some_and(|it| it.rust.is_some());
+            let mut answers = cluster.answers();
+            answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
         };
         let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
         let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
@@ -64,7 +68,10 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
                 .warning_if(may_be_intended),
         );
     }
-    if findings.is_empty() && cluster.members.len() == 1 {
+    // A Rust node that only calls others is hidden on purpose.
+    let is_client = |member: &Member| member.rust.as_ref().is_some_and(|it| it.is_hidden);
+    if findings.is_empty() && cluster.members.len() == 1 && !cluster.members.values().any(is_client)
+    {
         let cure = "if it should have one, name both: trunkline doctor NODE PEER";
         findings.push(PATHS.warn("alone", "the node has no peer", cure));
     }
@@ -72,6 +79,22 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
         findings,
         "all members that answer are connected with each other",
     )
+}
+
+/// The partitions in which only Rust nodes have answered.
+fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = String> {
+    let mut partitions = BTreeMap::<_, Vec<_>>::new();
+    for (node, member) in &cluster.members {
+        if member.rust.as_ref().is_some_and(|it| !it.is_hidden) {
+            partitions.entry(member.partition).or_default().push(node);
+        }
+    }
+    for member in cluster.members.values().filter(|it| it.facts.is_ok()) {
+        partitions.remove(&member.partition);
+    }
+    partitions
+        .into_values()
+        .map(|nodes| format!("[{}]", list(nodes)))
 }
 
 /// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is no failure.
@@ -102,4 +125,25 @@ pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec
         findings.push(finding.warning_if(is_told || !why.lasting));
     }
     findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rust_node_that_is_apart_is_a_partition_unless_it_is_hidden() {
+        let codes = |is_hidden| {
+            let mut apart = Member::of_rust(1, &[]);
+            apart.rust.as_mut().unwrap().is_hidden = is_hidden;
+            let mut cluster = Cluster::new(BTreeSet::new());
+            cluster
+                .members
+                .insert("a@h".parse().unwrap(), Member::of_rust(0, &[]));
+            cluster.members.insert("b@h".parse().unwrap(), apart);
+            Vec::from_iter(check(&cluster, true).iter().map(|it| it.code))
+        };
+        assert_eq!(codes(false), [Some("partitioned")]);
+        assert_eq!(codes(true), [None]);
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use trunkline::eval::Route;
 use trunkline_agent::events::{self, Merged, Unasked};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
@@ -69,7 +68,7 @@ impl Reader {
             None => self.entry.open().await?,
         };
         let (entry, limit) = (&self.entry.node, self.entry.timeout);
-        let route = Route::new(&caller.node, entry, limit);
+        let route = self.entry.route(&caller.node);
         let ask = |hops: Vec<NodeName>, query| async move {
             events::ask(route.over(&hops), query, limit).await
         };

@@ -60,27 +60,31 @@ async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitC
     let colours = is_terminal
         && cx.env.get("NO_COLOR").is_none_or(|value| value.is_empty())
         && cx.env.get("TERM").is_none_or(|name| name != "dumb");
-    let unanswered = |why| match why {
+    let unanswered = async |why| match why {
         RpcError::Timeout if !args.erlang => {
             let cure =
                 "try --erlang, whose shell needs neither global nor the application controller";
             Failure::operation("the shell did not start in time", peer.node.as_str(), cure)
         }
-        why => peer.unanswered(&why),
+        why => peer.did_not_run(me, &why).await,
     };
-    let language = if args.erlang {
-        Language::Erlang
-    } else {
-        Language::of(me, peer).await.map_err(unanswered)?
+    let started = async {
+        let language = if args.erlang {
+            Language::Erlang
+        } else {
+            Language::of(me, peer).await?
+        };
+        Shell::start(me, peer, language, colours).await
     };
-    let shell = Shell::start(me, peer, language, colours)
-        .await
-        .map_err(unanswered)?;
+    let shell = match started.await {
+        Ok(shell) => shell,
+        Err(why) => return Err(unanswered(why).await),
+    };
     log::follow(&shell).await;
     if !is_terminal {
         return in_pipe(shell).await;
     }
-    let history = history::path(&cx.env, language).filter(|_| !args.no_history);
+    let history = history::path(&cx.env, shell.language).filter(|_| !args.no_history);
     let editor = Editor::start(Completion::new(&shell), history, colours).map_err(no_terminal)?;
     on_terminal(shell, editor).await
 }

@@ -33,7 +33,7 @@ pub(crate) struct Args {
     /// Rust nodes. What it prints is dropped, and a timeout doesn't end it
     #[arg(long, conflicts_with = "elixir")]
     direct: bool,
-    /// Run it on all nodes that the first one sees, too
+    /// Run it on all nodes that the first one sees, too. Rust nodes that can't run it are skipped
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -46,10 +46,13 @@ pub(crate) struct Args {
 #[derive(Serialize)]
 struct Line<'a> {
     node: &'a str,
-    /// Null after an error.
+    /// Null after an error, and for a node that was skipped.
     result: Option<Written>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
+    /// Why a Rust node was skipped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    skipped: Option<&'a str>,
     /// What the expression printed.
     #[serde(skip_serializing_if = "str::is_empty")]
     printed: &'a str,
@@ -82,10 +85,14 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         let peers = args.peers(nodes, cx).await?;
         let answers = if args.connection.via.is_some() {
             let (first, me) = (&peers[0], peers[0].open().await?);
-            let through = |peer| expression.through(&me.node, first, peer);
+            let through = |peer| expression.through(&me.node, first, peer, args.all);
             join_all(peers.iter().map(through)).await
         } else {
-            join_all(peers.iter().map(|peer| expression.on(peer))).await
+            let direct = async |peer: &Peer| {
+                let me = peer.open().await?;
+                expression.through(&me.node, peer, peer, args.all).await
+            };
+            join_all(peers.iter().map(direct)).await
         };
         print(&peers, answers, args.json)
     })
@@ -101,6 +108,11 @@ fn print(
         [_] => None,
         several => several.iter().map(|peer| peer.node.as_str().len()).max(),
     };
+    let are_all_skipped = answers.iter().all(|answer| {
+        answer
+            .as_ref()
+            .is_ok_and(|it| matches!(it.outcome, Outcome::Skipped(_)))
+    });
     let mut is_good = true;
     for (peer, answer) in peers.iter().zip(answers) {
         is_good &= match (answer, width) {
@@ -118,6 +130,13 @@ fn print(
                 false
             }
         };
+    }
+    if are_all_skipped {
+        return Err(Failure::operation(
+            "no node could run it, all are Rust nodes",
+            "--all",
+            "name a BEAM node, or call an exported function with --direct",
+        ));
     }
     Ok(if is_good {
         ExitCode::SUCCESS
@@ -187,38 +206,45 @@ impl Args {
     }
 }
 
-/// Returns whether there is a value.
+/// Returns false for a failure.
 fn json_line(peer: &Peer, answer: &Evaluated) -> Result<bool, Failure> {
-    let (result, error) = match &answer.outcome {
+    let (result, error, skipped) = match &answer.outcome {
         Outcome::Value(term, _) => {
             let written = Written {
                 erlang: term.to_string(),
                 elixir: term.elixir().to_string(),
                 json: json::json(term),
             };
-            (Some(written), None)
+            (Some(written), None, None)
         }
-        Outcome::Failed(why) => (None, Some(why.as_str())),
+        Outcome::Failed(why) => (None, Some(why.as_str()), None),
+        Outcome::Skipped(why) => (None, None, Some(why.as_str())),
     };
     output::json(&Line {
         node: peer.node.as_str(),
         result,
         error,
+        skipped,
         printed: &answer.printed,
     })?;
     Ok(error.is_none())
 }
 
 /// Prints the value, after the node's name in a column of this width if there are several. Returns
-/// whether there is a value.
+/// false for a failure.
 fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<bool, Failure> {
     output::text(&output::on_terminal(&answer.printed))?;
     if !answer.printed.is_empty() && !answer.printed.ends_with('\n') {
         output::text("\n")?;
     }
+    let skipped;
     let (text, is_good) = match &answer.outcome {
         Outcome::Value(_, text) => (text, true),
         Outcome::Failed(why) => (why, false),
+        Outcome::Skipped(why) => {
+            skipped = format!("skipped: {why}");
+            (&skipped, true)
+        }
     };
     let text = match width {
         None => format!("{}\n", text.trim_end()),
@@ -235,7 +261,7 @@ fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<b
             )
         }
     };
-    if is_good {
+    if matches!(answer.outcome, Outcome::Value(..)) {
         output::text(&output::on_terminal(&text))?;
     } else {
         write!(stderr(), "{}", output::on_terminal(&text)).ok();

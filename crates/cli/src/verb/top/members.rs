@@ -54,8 +54,12 @@ pub(super) fn detail(cluster: &Cluster, node: &str, width: u16) -> Lines {
         let state = member.error().unwrap_or_else(|| table::state(member));
         lines.push(field("state", "") + table::tone(member).span(state));
         if let Some(sample) = member.sample() {
-            lines.extend(figures(sample));
-            lines.extend(mailboxes(&[(name, member)], width));
+            if sample.is_rust {
+                lines.push(field("kind", "a Rust node, which reports only its links"));
+            } else {
+                lines.extend(figures(sample));
+                lines.extend(mailboxes(&[(name, member)], width));
+            }
             let missing = cluster
                 .missing_links(node)
                 .into_iter()
@@ -109,7 +113,7 @@ fn mailboxes(members: &Members<'_>, width: u16) -> Lines {
     let mut notes = Vec::new();
     let mut unread = 0;
     for (name, member) in members {
-        match (member.sample(), member.age_of_mailboxes()) {
+        match (member.figures(), member.age_of_mailboxes()) {
             (Some(_), Some(age)) => notes.push(format!("{name}: read {} ago", span(age.as_secs()))),
             (Some(sample), _) if sample.mailboxes.is_some() => {}
             (Some(sample), _) if sample.processes.count > SCAN_LIMIT => {
@@ -122,7 +126,7 @@ fn mailboxes(members: &Members<'_>, width: u16) -> Lines {
         }
     }
     if unread > 0 {
-        let all = members.len();
+        let all = members.iter().filter(|(_, it)| !it.is_rust()).count();
         notes.push(format!(
             "not read on {unread} of {all}; press m to read a member's once, or p for its processes"
         ));

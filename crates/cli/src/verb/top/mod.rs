@@ -63,8 +63,12 @@ struct Entry<'a> {
     state: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    rust: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    links: Option<&'a BTreeSet<String>>,
     #[serde(flatten)]
-    sample: Option<&'a Sample>,
+    figures: Option<&'a Sample>,
     link_health: Option<&'a Links>,
 }
 
@@ -115,7 +119,9 @@ fn snapshot<'a>(cluster: &'a Cluster, members: &Members<'a>) -> Snapshot<'a> {
         node,
         state: table::state(member),
         error: member.error(),
-        sample: member.sample(),
+        rust: member.is_rust(),
+        links: member.sample().map(|sample| &sample.links),
+        figures: member.figures(),
         link_health: member.health(),
     });
     Snapshot {

@@ -81,7 +81,7 @@ impl Selection {
         let mut members: Vec<_> = cluster.members.iter().collect();
         members.retain(|(name, _)| name.to_lowercase().contains(&filter));
         members
-            .sort_by_key(|(_, member)| Reverse(member.sample().and_then(|it| self.sort.key(it))));
+            .sort_by_key(|(_, member)| Reverse(member.figures().and_then(|it| self.sort.key(it))));
         if self.is_reversed {
             members.reverse();
         }
@@ -106,6 +106,11 @@ pub(super) fn members(cluster: &Cluster, members: &Members<'_>, has_health: bool
         let (links, missing) = (sample.links.len(), cluster.missing_links(name).len());
         let tone = Tone::warning_if(missing > 0);
         row.push(Cell::toned(format!("{links}/{}", links + missing), tone));
+        if sample.is_rust {
+            row.resize_with(heading.len() - 1, || Cell::toned('-', Tone::Unknown));
+            row.push(Cell::new("Rust"));
+            return row;
+        }
         row.extend(has_health.then(|| health(member.health())));
         let stale = member.age_of_mailboxes().map_or("", |_| "~");
         let mailbox = |count| Cell::figure(format!("{stale}{count}"), mailbox_tone(count));

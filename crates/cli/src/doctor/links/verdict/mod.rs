@@ -86,6 +86,8 @@ pub(crate) enum Silence {
     Unasked,
     /// It answers over another member, and not over our own connection.
     OwnPath,
+    /// We can't dial it, and only Rust nodes are connected to it.
+    BehindRust,
     Unknown,
 }
 

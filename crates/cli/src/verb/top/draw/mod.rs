@@ -48,6 +48,13 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
                 rows.chain([Line::default(), links::legend()]).collect(),
             )
         }
+        Page::Tables | Page::Processes | Page::Process(_) if cluster.is_rust(node) => {
+            let lines = vec![
+                rule(node, width),
+                line("a Rust node has no BEAM processes and no ETS tables"),
+            ];
+            return scrolled(frame, body, lines, scroll);
+        }
         Page::Tables => {
             let order = if view.is_by_size { "size" } else { "memory" };
             let mut head = head(format!("ETS tables of {node} by {order}"));

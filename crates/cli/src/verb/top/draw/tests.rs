@@ -191,3 +191,42 @@ fn every_view_is_drawn_in_a_tiny_terminal() {
         assert_eq!(desk.lines(14, 5)[4], "q quit ? keys");
     }
 }
+
+#[test]
+fn rust_node_is_up_has_no_figures_and_is_on_no_route() {
+    let mut desk = Desk::new();
+    let sample = |is_rust, links: &[&str]| Sample {
+        is_rust,
+        links: links.iter().map(ToString::to_string).collect(),
+        ..Sample::default()
+    };
+    desk.cluster.answered(NODE, sample(false, &["rust@host"]));
+    desk.cluster.answered("rust@host", sample(true, &[NODE]));
+    let lines = desk.lines(80, 24);
+    assert!(lines[0].starts_with("2 of 2 members up · no link missing"));
+    assert_eq!(lines[5], "rust@host up 1/1 - - - - - - Rust");
+    desk.press("j\r");
+    assert_eq!(
+        desk.lines(80, 24)[4],
+        "kind a Rust node, which reports only its links"
+    );
+    for key in ["p", "e"] {
+        desk.press(key);
+        assert_eq!(
+            desk.lines(80, 24)[3],
+            "a Rust node has no BEAM processes and no ETS tables"
+        );
+    }
+
+    desk.cluster
+        .answered("rust@host", sample(true, &[NODE, "far@host"]));
+    assert!(!desk.cluster.routes().contains_key("far@host"));
+    assert_eq!(table::state(&desk.cluster.members["far@host"]), "unknown");
+
+    desk.cluster
+        .failed("rust@host", "no answer in time".to_owned());
+    assert_eq!(
+        desk.lines(80, 24)[3],
+        "the member is silent: no answer in time"
+    );
+}

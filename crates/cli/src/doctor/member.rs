@@ -1,0 +1,94 @@
+//! What is known about one member, and which members lack a connection.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use trunkline::health::Links;
+use trunkline_node::RpcError;
+use trunkline_proto::NodeName;
+
+use super::facts::Facts;
+use super::links::verdict::Silence;
+
+pub(super) struct Member {
+    /// The index of the first session that reaches it.
+    pub(super) partition: usize,
+    pub(super) facts: Result<Facts, RpcError>,
+    /// What a Rust node tells in place of the facts.
+    pub(super) rust: Option<RustNode>,
+    /// Why it has given no facts, if the cause is not the member.
+    pub(super) excuse: Option<Silence>,
+    pub(super) links: Links,
+}
+
+pub(super) struct RustNode {
+    /// Its visible connections.
+    pub(super) nodes: BTreeSet<NodeName>,
+    pub(super) is_hidden: bool,
+}
+
+impl Member {
+    /// Whether it gave no answer, not even that it can't evaluate Erlang.
+    pub(super) const fn is_silent(&self) -> bool {
+        !matches!(self.facts, Ok(_) | Err(RpcError::NotSupported))
+    }
+
+    /// Its visible connections, if it has told them.
+    pub(super) fn nodes(&self) -> Option<&BTreeSet<NodeName>> {
+        match &self.facts {
+            Ok(facts) => Some(&facts.nodes),
+            Err(_) => self.rust.as_ref().map(|rust| &rust.nodes),
+        }
+    }
+}
+
+/// The pairs in one partition that have both answered, and are not connected with each other.
+pub(super) fn missing(members: &BTreeMap<NodeName, Member>) -> Vec<[NodeName; 2]> {
+    let told = members.iter();
+    let told =
+        Vec::from_iter(told.filter_map(|(node, it)| Some((node, it.partition, it.nodes()?))));
+    let mut pairs = Vec::new();
+    for (n, &(a, partition, of_a)) in told.iter().enumerate() {
+        for &(b, _, of_b) in told.iter().skip(n + 1).filter(|it| it.1 == partition) {
+            if !of_a.contains(b) || !of_b.contains(a) {
+                pairs.push([a.clone(), b.clone()]);
+            }
+        }
+    }
+    pairs
+}
+
+#[cfg(test)]
+impl Member {
+    /// A visible Rust node that is connected to `nodes`.
+    pub(super) fn of_rust(partition: usize, nodes: &[&str]) -> Self {
+        let rust = RustNode {
+            nodes: nodes.iter().map(|node| node.parse().unwrap()).collect(),
+            is_hidden: false,
+        };
+        Self {
+            partition,
+            facts: Err(RpcError::NotSupported),
+            rust: Some(rust),
+            excuse: None,
+            links: Links::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_between_rust_nodes_is_missing_only_within_a_partition() {
+        let members = [
+            ("a@h", Member::of_rust(0, &["b@h", "c@h"])),
+            ("b@h", Member::of_rust(0, &["a@h"])),
+            ("c@h", Member::of_rust(0, &["a@h"])),
+            ("d@h", Member::of_rust(1, &[])),
+        ];
+        let members = members.map(|(node, member)| (node.parse().unwrap(), member));
+        let expected = ["b@h", "c@h"].map(|node| node.parse::<NodeName>().unwrap());
+        assert_eq!(missing(&members.into()), [expected]);
+    }
+}

@@ -1,0 +1,72 @@
+//! What the verbs do when NODE is a Rust node. It runs no Erlang code, and relays calls only if it has joined a topology.
+
+use futures_util::future::{BoxFuture, FutureExt as _};
+use trunkline::eval::{Dial, Route};
+use trunkline_node::{Node, RpcError, Target};
+use trunkline_proto::{NodeName, Reason};
+
+use crate::failure::Failure;
+use crate::peer::Peer;
+
+/// Why the other members can't be asked through a tunnel to such a node.
+pub(crate) const NO_RELAY: &str = "the tunnel ends at a Rust node that relays no calls";
+
+impl Peer {
+    /// The route from `me` to this node. If that relays no calls, `me` connects to the next node of a longer route itself.
+    pub(crate) fn route<'a>(&'a self, me: &'a Node) -> Route<'a> {
+        let route = Route::new(me, &self.node, self.timeout);
+        match self.via {
+            Some(_) => route,
+            None => route.or_dial(self),
+        }
+    }
+
+    /// Where to dial another member. A tunnel reaches no other one.
+    pub(crate) fn other(&self, node: &NodeName) -> Option<Target> {
+        self.via.is_none().then(|| Target {
+            name: node.clone(),
+            address: None,
+            // On the same host the port belongs to this node.
+            port: self.port.filter(|_| node.host() != self.node.host()),
+        })
+    }
+
+    /// The failure of a verb that needs a BEAM node, if this is a Rust node.
+    pub(crate) async fn needs_beam(&self, me: &Node) -> Option<Failure> {
+        (self.route(me).is_rust().await == Ok(true)).then(|| {
+            Failure::operation(
+                "it is a Rust node, and this command needs a BEAM node",
+                self.node.as_str(),
+                "name another member, or call an exported function with trunkline rpc --direct",
+            )
+        })
+    }
+
+    /// The failure when this node has not run a program.
+    pub(crate) async fn did_not_run(&self, me: &Node, why: &RpcError) -> Failure {
+        let of_rust = match why {
+            RpcError::NotSupported => self.needs_beam(me).await,
+            _ => None,
+        };
+        of_rust.unwrap_or_else(|| self.unanswered(why))
+    }
+}
+
+impl Dial for Peer {
+    fn dial<'a>(&'a self, me: &'a Node, node: &'a NodeName) -> BoxFuture<'a, Result<(), RpcError>> {
+        async move {
+            let (Some(cookies), Some(target)) = (&self.cookies, self.other(node)) else {
+                return Err(RpcError::Disconnected);
+            };
+            cookies.dial(me, &target).await.map_err(|why| {
+                tracing::debug!("no connection of our own to {node}: {why}");
+                match why {
+                    // A frozen node doesn't finish the handshake.
+                    Reason::Timeout { .. } => RpcError::Timeout,
+                    _ => RpcError::Disconnected,
+                }
+            })
+        }
+        .boxed()
+    }
+}

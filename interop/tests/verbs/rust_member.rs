@@ -1,0 +1,200 @@
+//! The verbs in a cluster with a Rust node, as a member and as the node that they connect to.
+
+use std::sync::mpsc;
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+use trunkline::Node;
+use trunkline_interop::member::PATIENCE;
+use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release};
+use trunkline_interop::pty::Pty;
+use trunkline_interop::verb::{Desk, Said};
+use trunkline_interop::wait;
+
+const COOKIE: &str = "Zx81hQpLm20dkKs93jfUUw7aPq0Rt5Yb6Nc4Ve";
+const A: &str = "a@127.0.0.1";
+const B: &str = "b@127.0.0.1";
+const BARE: &str = "bare@127.0.0.1";
+const RUST: &str = "rust@127.0.0.1";
+
+/// For a machine that is overloaded.
+const SLOW: &str = "--timeout=120s";
+
+#[test]
+fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let desk = Desk::new(&epmd, COOKIE)?;
+    // The frozen node must stay connected.
+    let flags = &["-kernel", "net_ticktime", "600"];
+    let beams = [
+        Otp::start(&epmd, A, COOKIE, flags)?,
+        Otp::start(&epmd, B, COOKIE, flags)?,
+    ];
+    // It has one thread, so one blocking task freezes the node.
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()?;
+    let builder = Node::builder(RUST).cookie(COOKIE).epmd_port(epmd.port);
+    let rust = runtime.block_on(builder.start())?;
+    rust.export("lists", "sum", async |(all,): (Vec<i64>,)| {
+        all.iter().sum::<i64>()
+    });
+    let none_ran = desk.say(&["rpc", RUST, "--all", "node()", SLOW])?;
+    assert_eq!(none_ran.code, 1, "{none_ran:?}");
+    assert!(
+        none_ran.err.contains("no node could run it"),
+        "{none_ran:?}"
+    );
+
+    for (from, to) in [(0, B), (0, RUST), (1, RUST)] {
+        beams[from].eval(&format!("true = net_kernel:connect_node('{to}')"))?;
+    }
+    for beam in &beams {
+        beam.eval("ok = global:sync()")?;
+    }
+    wait::until("a full mesh", PATIENCE, || {
+        (rust.list().len() == 2).then_some(())
+    });
+    for entry in [A, RUST] {
+        top_shows_it_up(&desk, entry)?;
+        doctor_passes(&desk, entry)?;
+        rpc_skips_only_what_it_cannot_run(&desk, entry)?;
+    }
+    others_are_read_although_it_relays_no_calls(&desk)?;
+    verbs_for_a_beam_name_the_cause(&desk)?;
+    beam_without_an_evaluator_is_no_rust_node(&desk, &epmd)?;
+
+    let (_thaw, thawed) = mpsc::channel::<()>();
+    let (freezes, frozen) = mpsc::channel();
+    runtime.spawn(async move {
+        freezes.send(()).ok();
+        thawed.recv().ok();
+    });
+    frozen.recv()?;
+    silence_is_a_failure(&desk)
+}
+
+fn member<'a>(snapshot: &'a Value, node: &str) -> &'a Value {
+    let mut members = snapshot["members"].as_array().into_iter().flatten();
+    let found = members.find(|member| member["node"] == node);
+    found.unwrap_or(&Value::Null)
+}
+
+fn top_shows_it_up(desk: &Desk, entry: &str) -> Result<()> {
+    let (_, snapshot) = desk.json(&["top", entry, "--json", SLOW])?;
+    assert_eq!(
+        *member(&snapshot, RUST),
+        json!({"node": RUST, "state": "up", "rust": true, "links": [A, B], "link_health": null})
+    );
+    assert_eq!(member(&snapshot, B)["links"], json!([A, RUST]));
+    assert_eq!(member(&snapshot, B)["otp"], "25");
+
+    let pty = Pty::start(&desk.command(&["top", entry, SLOW]))?;
+    pty.shows("3 of 3 members up · no link missing")?;
+    pty.shows("Rust")?;
+    pty.screenshot("top-rust")?;
+    pty.press("/b@\rp")?;
+    pty.shows("processes · scanned")?;
+    Ok(())
+}
+
+fn doctor_passes(desk: &Desk, entry: &str) -> Result<()> {
+    let said = desk.say(&["doctor", entry, SLOW])?;
+    let members = said.out.lines().filter(|line| line.contains(" members   "));
+    assert_eq!(
+        Vec::from_iter(members.map(str::trim)),
+        [
+            format!("✓ members   {A}, {B}"),
+            format!("✓ members   Rust, so only connections are checked: {RUST}"),
+        ],
+        "{said:?}"
+    );
+    assert!(said.code == 0 && said.out.contains("✓ paths"), "{said:?}");
+    Ok(())
+}
+
+fn rpc_skips_only_what_it_cannot_run(desk: &Desk, entry: &str) -> Result<()> {
+    let all = |words: &[&str]| desk.say(&[&["rpc", entry, "--all", SLOW], words].concat());
+    let result = |said: &Said| (said.code, said.out.lines().count());
+    for (words, why) in [
+        (&["node()"][..], "a Rust node cannot evaluate code"),
+        (
+            &["--direct", "lists:max([1])"],
+            "this Rust node doesn't export lists:max/1",
+        ),
+    ] {
+        let said = all(words)?;
+        assert_eq!(result(&said), (0, 2), "{said:?}");
+        let line = format!("{RUST}  skipped: {why}");
+        assert!(said.err.starts_with(&line), "{said:?}");
+    }
+    let said = all(&["--direct", "lists:sum([1, 2])"])?;
+    assert_eq!(result(&said), (0, 3), "{said:?}");
+    assert!(said.out.contains(&format!("{RUST}  3\n")), "{said:?}");
+
+    let said = all(&["--json", "node()"])?;
+    let mut lines = said.out.lines().flat_map(serde_json::from_str::<Value>);
+    let line = lines.find(|line| line["node"] == RUST).context("no line")?;
+    assert!(
+        line["skipped"].is_string() && line["error"].is_null(),
+        "{line}"
+    );
+    Ok(())
+}
+
+fn others_are_read_although_it_relays_no_calls(desk: &Desk) -> Result<()> {
+    let (_, matrix) = desk.json(&["nodes", RUST, "--matrix", "--json", SLOW])?;
+    assert_eq!(
+        [&matrix["rust"], &matrix["unasked"]],
+        [&json!([RUST]), &json!([])]
+    );
+    Ok(())
+}
+
+fn verbs_for_a_beam_name_the_cause(desk: &Desk) -> Result<()> {
+    for words in [
+        &["rpc", RUST, "node()"][..],
+        &["remote", RUST],
+        &["leave", RUST],
+        &["config", "import", RUST],
+    ] {
+        let said = desk.say(&[words, &[SLOW]].concat())?;
+        assert!(
+            said.code == 1 && said.err.contains("a Rust node"),
+            "{said:?}"
+        );
+    }
+    Ok(())
+}
+
+fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result<()> {
+    let _bare = Otp::of_calls(Release::Otp25, Evaluator::Absent, epmd, BARE, COOKIE, &[])?;
+    let said = desk.say(&["rpc", BARE, "--all", "node()", SLOW])?;
+    assert!(
+        said.code == 1 && said.err.contains("the node cannot evaluate code"),
+        "{said:?}"
+    );
+    let said = desk.say(&["doctor", BARE, SLOW])?;
+    assert!(
+        said.out.contains("! members   cannot evaluate Erlang"),
+        "{said:?}"
+    );
+    Ok(())
+}
+
+/// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it too.
+fn silence_is_a_failure(desk: &Desk) -> Result<()> {
+    let until = |words: &[&str], code, wanted: &str| {
+        let mut last = None;
+        let found = wait::within(PATIENCE, || {
+            let said = last.insert(desk.say(&[words, &["--timeout=2s"]].concat()).ok()?);
+            let text = format!("{}{}", said.out, said.err);
+            (said.code == code && text.contains(wanted)).then_some(())
+        });
+        found.with_context(|| format!("{words:?} lacks {wanted:?}: {last:?}"))
+    };
+    until(&["top", A], 0, &format!("{RUST}  silent"))?;
+    until(&["doctor", A], 1, &format!("no answer from {RUST}"))?;
+    until(&["rpc", A, "--all", "node()"], 1, &format!(" · {RUST} · "))
+}
