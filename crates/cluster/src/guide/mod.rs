@@ -7,14 +7,18 @@
 //! [bridge]: examples#bridge
 //! [client]: examples#client
 //! [fleet]: examples#fleet
+//! [interest]: examples#interest
 //! [joins]: crate::low_level::Joins
+//! [libraries]: libraries
 //! [operating]: operating
 //! [phoenix]: phoenix
 //! [push]: examples#push
 //! [reasons]: crate::Reason
+//! [serving]: serving
 //! [strategy]: crate#features
 //! [terms]: terms
 //! [tls]: crate::Tls
+//! [types]: elixir_types
 //! [worker]: examples#worker
 //!
 #![doc = include_str!("rust.md")]
@@ -32,37 +36,34 @@ pub mod phoenix {
     #![doc = include_str!("phoenix.md")]
 }
 
-pub mod operating {
-    //! [served call]: super::serving
-    //!
-    #![doc = include_str!("operating.md")]
-}
-
-// The code on the pages below consists of fragments, and cargo builds the examples itself. So
-// they have no doctests.
-#[cfg(not(doctest))]
 pub mod terms {
     #![doc = include_str!("terms.md")]
 }
 
-#[cfg(not(doctest))]
 pub mod serving {
     //! [guide]: super#export-a-function
     //!
     #![doc = include_str!("serving.md")]
 }
 
-#[cfg(not(doctest))]
+pub mod operating {
+    //! [served call]: super::serving
+    //!
+    #![doc = include_str!("operating.md")]
+}
+
 pub mod libraries {
     //! [rem]: crate::NodeBuilder::hidden
     //!
     #![doc = include_str!("libraries.md")]
 }
 
+// Cargo builds the examples itself.
 #[cfg(not(doctest))]
 pub mod examples {
     //! Whole programs.
     //!
+    #![doc = concat!("# interest\n````\n", include_str!("../../examples/interest.rs"), "````")]
     #![doc = concat!("# worker\n````\n", include_str!("../../examples/worker.rs"), "````")]
     #![doc = concat!("# client\n````\n", include_str!("../../examples/client.rs"), "````")]
     #![doc = concat!("# fleet\n````\n", include_str!("../../examples/fleet.rs"), "````")]

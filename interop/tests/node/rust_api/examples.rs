@@ -10,13 +10,13 @@ use trunkline_interop::{wait, workspace};
 
 use crate::rust_api::{App, COOKIE, LIMIT};
 
-struct Example {
-    process: Process,
+pub(crate) struct Example {
+    pub(crate) process: Process,
     _dir: TempDir,
 }
 
 impl Example {
-    fn start(app: &App, name: &str, argument: &str) -> Self {
+    pub(crate) fn start(app: &App, name: &str, argument: &str) -> Self {
         let mut command = Command::new(workspace::example(name));
         command.arg(argument).env("RELEASE_COOKIE", COOKIE);
         command.env("ERL_EPMD_PORT", app.epmd.port.to_string());
@@ -30,7 +30,7 @@ impl Example {
         assert!(printed.is_some(), "{text}: {}", self.process.output());
     }
 
-    fn succeeds(mut self) {
+    pub(crate) fn succeeds(mut self) {
         let status = self.process.wait(LIMIT);
         assert!(status.success(), "{status}: {}", self.process.output());
     }
@@ -116,13 +116,11 @@ fn push_sends_what_an_endpoint_sends() {
 fn examples_are_short_and_the_readme_shows_hello() {
     let folder = workspace::root().join("crates/cluster");
     let read = |path: &str| std::fs::read_to_string(folder.join(path)).unwrap();
+    let lines = |name| read(&format!("examples/{name}.rs")).lines().count();
     for name in ["worker", "client", "fleet", "bridge"] {
-        assert!(
-            read(&format!("examples/{name}.rs")).lines().count() < 60,
-            "{name}"
-        );
+        assert!(lines(name) < 60, "{name}");
     }
-    assert!(read("examples/push.rs").lines().count() < 80);
+    assert!(lines("interest") < 80 && lines("push") < 80);
     let hello = read("examples/hello.rs");
     assert!(read("README.md").contains(hello.split_once("\n\n").unwrap().1));
 }

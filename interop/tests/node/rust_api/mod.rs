@@ -7,6 +7,7 @@ mod joining;
 mod order;
 mod pubsub;
 mod servers;
+mod service;
 
 use std::time::Duration;
 
