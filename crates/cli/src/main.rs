@@ -15,6 +15,7 @@ mod demo;
 mod doctor;
 mod exec_agent;
 mod exec_follow;
+mod failed_dials;
 mod failure;
 mod fingerprint;
 mod firewall;

@@ -18,6 +18,7 @@ use trunkline_reconcile::bridge;
 use crate::context::Context;
 use crate::cookie_pair::CookiePair;
 use crate::cookies::{self, CookieFiles};
+use crate::failed_dials::FailedDials;
 use crate::failure::Failure;
 use crate::flags::duration;
 use crate::node_arg;
@@ -67,6 +68,8 @@ pub(crate) struct Peer {
     pub(crate) tls: Option<Tls>,
     /// The agent of this node, else the only agent on this host, which may be in the same cluster.
     pub(crate) agent: Option<LocalAgent>,
+    /// The other members that this command could not dial.
+    pub(crate) failed_dials: FailedDials,
 }
 
 /// The node of this command. No other command on this host takes its name while it lives.
@@ -125,6 +128,7 @@ impl Peer {
             resolver,
             tls,
             agent,
+            failed_dials: FailedDials::default(),
         })
     }
 

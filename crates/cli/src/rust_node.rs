@@ -1,5 +1,7 @@
 //! What the verbs do when NODE is a Rust node. It runs no Erlang code, and relays calls only if it has joined a topology.
 
+use std::time::Instant;
+
 use futures_util::future::{BoxFuture, FutureExt as _};
 use trunkline::eval::{Dial, Route};
 use trunkline_node::{Node, RpcError, Target};
@@ -8,11 +10,11 @@ use trunkline_proto::{NodeName, Reason};
 use crate::failure::Failure;
 use crate::peer::Peer;
 
-/// Why the other members can't be asked through a tunnel to such a node.
+/// Why the other members can't be asked through a tunnel to a Rust node.
 pub(crate) const NO_RELAY: &str = "the tunnel ends at a Rust node that relays no calls";
 
 impl Peer {
-    /// The route from `me` to this node. If that relays no calls, `me` connects to the next node of a longer route itself.
+    /// The route from `me` to this node. If this node can't relay, `me` dials the next hop.
     pub(crate) fn route<'a>(&'a self, me: &'a Node) -> Route<'a> {
         let route = Route::new(me, &self.node, self.timeout);
         match self.via {
@@ -21,7 +23,7 @@ impl Peer {
         }
     }
 
-    /// Where to dial another member. A tunnel reaches no other one.
+    /// Where to dial another member. `None` with a tunnel, which reaches only this node.
     pub(crate) fn other(&self, node: &NodeName) -> Option<Target> {
         self.via.is_none().then(|| Target {
             name: node.clone(),
@@ -35,14 +37,14 @@ impl Peer {
     pub(crate) async fn needs_beam(&self, me: &Node) -> Option<Failure> {
         (self.route(me).is_rust().await == Ok(true)).then(|| {
             Failure::operation(
-                "it is a Rust node, and this command needs a BEAM node",
+                "this command needs a BEAM node, not a Rust node",
                 self.node.as_str(),
                 "name another member, or call an exported function with trunkline rpc --direct",
             )
         })
     }
 
-    /// The failure when this node has not run a program.
+    /// The failure to report when a program did not run on this node.
     pub(crate) async fn did_not_run(&self, me: &Node, why: &RpcError) -> Failure {
         let of_rust = match why {
             RpcError::NotSupported => self.needs_beam(me).await,
@@ -58,8 +60,19 @@ impl Dial for Peer {
             let (Some(cookies), Some(target)) = (&self.cookies, self.other(node)) else {
                 return Err(RpcError::Disconnected);
             };
-            cookies.dial(me, &target).await.map_err(|why| {
-                tracing::debug!("no connection of our own to {node}: {why}");
+            if me.connection(node).is_some() {
+                return Ok(());
+            }
+            let failed = &self.failed_dials;
+            let result = if let Some(why) = failed.pending(node.as_str(), Instant::now()) {
+                Err(why)
+            } else {
+                let result = cookies.dial(me, &target).await;
+                failed.record(node.as_str(), &result, Instant::now());
+                result
+            };
+            result.map_err(|why| {
+                tracing::debug!("cannot dial {node}: {why}");
                 match why {
                     // A frozen node doesn't finish the handshake.
                     Reason::Timeout { .. } => RpcError::Timeout,

@@ -4,6 +4,7 @@ use std::sync::mpsc;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 use trunkline::Node;
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release};
@@ -15,6 +16,7 @@ const COOKIE: &str = "Zx81hQpLm20dkKs93jfUUw7aPq0Rt5Yb6Nc4Ve";
 const A: &str = "a@127.0.0.1";
 const B: &str = "b@127.0.0.1";
 const BARE: &str = "bare@127.0.0.1";
+const HIDDEN: &str = "hidden@127.0.0.1";
 const RUST: &str = "rust@127.0.0.1";
 
 /// For a machine that is overloaded.
@@ -43,9 +45,10 @@ fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
     let none_ran = desk.say(&["rpc", RUST, "--all", "node()", SLOW])?;
     assert_eq!(none_ran.code, 1, "{none_ran:?}");
     assert!(
-        none_ran.err.contains("no node could run it"),
+        none_ran.err.contains("no node could run the expression"),
         "{none_ran:?}"
     );
+    lone_node_is_marked_in_the_matrix(&desk)?;
 
     for (from, to) in [(0, B), (0, RUST), (1, RUST)] {
         beams[from].eval(&format!("true = net_kernel:connect_node('{to}')"))?;
@@ -62,6 +65,8 @@ fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
         rpc_skips_only_what_it_cannot_run(&desk, entry)?;
     }
     others_are_read_although_it_relays_no_calls(&desk)?;
+    hidden_node_has_no_missing_link(&desk, &epmd, &runtime)?;
+    top_shows_a_failed_dial_and_does_not_retry_a_wrong_cookie(&desk, &beams[1])?;
     verbs_for_a_beam_name_the_cause(&desk)?;
     beam_without_an_evaluator_is_no_rust_node(&desk, &epmd)?;
 
@@ -149,6 +154,55 @@ fn others_are_read_although_it_relays_no_calls(desk: &Desk) -> Result<()> {
         [&matrix["rust"], &matrix["unasked"]],
         [&json!([RUST]), &json!([])]
     );
+    Ok(())
+}
+
+fn lone_node_is_marked_in_the_matrix(desk: &Desk) -> Result<()> {
+    let (_, matrix) = desk.json(&["nodes", RUST, "--matrix", "--json", SLOW])?;
+    assert_eq!(matrix["rust"], json!([RUST]));
+    Ok(())
+}
+
+fn hidden_node_has_no_missing_link(desk: &Desk, epmd: &Epmd, runtime: &Runtime) -> Result<()> {
+    let builder = Node::builder(HIDDEN).cookie(COOKIE).epmd_port(epmd.port);
+    let hidden = runtime.block_on(builder.hidden().start())?;
+    runtime.block_on(hidden.connect(&A.parse()?))?;
+
+    let said = desk.say(&["doctor", HIDDEN, SLOW])?;
+    assert!(said.code == 0 && said.out.contains("✓ paths"), "{said:?}");
+    assert!(
+        said.out.contains(&format!("✓ members   {A}, {B}")),
+        "{said:?}"
+    );
+
+    let (_, snapshot) = desk.json(&["top", HIDDEN, "--json", SLOW])?;
+    assert_eq!(snapshot["missing"], json!([]));
+    assert_eq!(member(&snapshot, HIDDEN)["links"], json!([A]));
+    assert_eq!(member(&snapshot, B)["state"], "up");
+
+    let (_, matrix) = desk.json(&["nodes", HIDDEN, "--matrix", "--json", SLOW])?;
+    assert_eq!(matrix["missing"], json!([]));
+    let edges = json!([[A, B], [A, HIDDEN], [A, RUST], [B, RUST]]);
+    assert_eq!(matrix["edges"], edges);
+    let said = desk.say(&["nodes", HIDDEN, "--matrix", SLOW])?;
+    let row = format!("○ – · –  {HIDDEN} (Rust, hidden)");
+    assert!(said.out.contains(&row), "{said:?}");
+    Ok(())
+}
+
+fn top_shows_a_failed_dial_and_does_not_retry_a_wrong_cookie(desk: &Desk, b: &Otp) -> Result<()> {
+    let pty = Pty::start(&desk.command(&["top", RUST, "--interval=200ms", SLOW]))?;
+    pty.shows("3 of 3 members up")?;
+    b.eval("erlang:set_cookie(other), [erlang:disconnect_node(N) || N <- nodes(hidden)]")?;
+    // This takes two rounds without a connection.
+    pty.shows("2 of 3 members up")?;
+    pty.shows("can't dial it: the cookies differ")?;
+    b.eval(r#"logger:error("end of the dials")"#)?;
+    let log = wait::until("the node's log", PATIENCE, || {
+        Some(b.output()).filter(|it| it.contains("end of the dials") && it.contains("rejected"))
+    });
+    assert_eq!(log.matches("rejected").count(), 1, "{log}");
+    b.eval(&format!("erlang:set_cookie('{COOKIE}')"))?;
     Ok(())
 }
 

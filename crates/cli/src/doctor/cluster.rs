@@ -266,7 +266,7 @@ impl Cluster {
         let mut rust = None;
         let (facts, links, excuse) = match answer {
             Ok((way, Answer::Rust(nodes))) => {
-                let is_hidden = way.ends_hidden();
+                let is_hidden = way.route(Duration::ZERO).ends_hidden();
                 rust = Some(RustNode { nodes, is_hidden });
                 self.ways.get_mut().insert(node.clone(), way);
                 (Err(RpcError::NotSupported), Links::new(), None)
@@ -336,7 +336,7 @@ struct Plan {
 }
 
 enum Answer {
-    /// A Rust node, and its visible connections.
+    /// The visible peers of a Rust node.
     Rust(BTreeSet<NodeName>),
     /// A BEAM node that can't evaluate Erlang has neither facts nor links.
     Full(Option<Box<Facts>>, Links),

@@ -13,26 +13,30 @@ pub(super) struct Member {
     /// The index of the first session that reaches it.
     pub(super) partition: usize,
     pub(super) facts: Result<Facts, RpcError>,
-    /// What a Rust node tells in place of the facts.
+    /// Set for a Rust node, which reports no facts.
     pub(super) rust: Option<RustNode>,
-    /// Why it has given no facts, if the cause is not the member.
+    /// Why the facts are missing, if the member is not the cause.
     pub(super) excuse: Option<Silence>,
     pub(super) links: Links,
 }
 
 pub(super) struct RustNode {
-    /// Its visible connections.
+    /// Its visible peers. A hidden Rust node lists them too, although they don't list it.
     pub(super) nodes: BTreeSet<NodeName>,
     pub(super) is_hidden: bool,
 }
 
 impl Member {
-    /// Whether it gave no answer, not even that it can't evaluate Erlang.
+    /// Whether the member gave no answer. "Can't evaluate Erlang" is an answer.
     pub(super) const fn is_silent(&self) -> bool {
         !matches!(self.facts, Ok(_) | Err(RpcError::NotSupported))
     }
 
-    /// Its visible connections, if it has told them.
+    pub(super) fn is_hidden_rust(&self) -> bool {
+        self.rust.as_ref().is_some_and(|it| it.is_hidden)
+    }
+
+    /// The visible peers that the member reported.
     pub(super) fn nodes(&self) -> Option<&BTreeSet<NodeName>> {
         match &self.facts {
             Ok(facts) => Some(&facts.nodes),
@@ -41,14 +45,14 @@ impl Member {
     }
 }
 
-/// The pairs in one partition that have both answered, and are not connected with each other.
+/// The pairs in one partition that have both answered, and are not connected with each other. A hidden node needs no link.
 pub(super) fn missing(members: &BTreeMap<NodeName, Member>) -> Vec<[NodeName; 2]> {
-    let told = members.iter();
-    let told =
-        Vec::from_iter(told.filter_map(|(node, it)| Some((node, it.partition, it.nodes()?))));
+    let visible = members.iter().filter(|(_, it)| !it.is_hidden_rust());
+    let views =
+        Vec::from_iter(visible.filter_map(|(node, it)| Some((node, it.partition, it.nodes()?))));
     let mut pairs = Vec::new();
-    for (n, &(a, partition, of_a)) in told.iter().enumerate() {
-        for &(b, _, of_b) in told.iter().skip(n + 1).filter(|it| it.1 == partition) {
+    for (n, &(a, partition, of_a)) in views.iter().enumerate() {
+        for &(b, _, of_b) in views.iter().skip(n + 1).filter(|it| it.1 == partition) {
             if !of_a.contains(b) || !of_b.contains(a) {
                 pairs.push([a.clone(), b.clone()]);
             }

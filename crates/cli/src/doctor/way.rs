@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 use trunkline::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
-use trunkline_proto::{Flags, NodeName};
+use trunkline_proto::NodeName;
 
 use crate::cookie_pair::CookiePair;
 use crate::peer::Peer;
@@ -82,13 +82,6 @@ impl Way {
     /// Whether it is a connection of our own, and open.
     pub(super) fn is_open_and_direct(&self) -> bool {
         self.hops.is_empty() && self.me.connection(&self.first.name).is_some()
-    }
-
-    /// Whether it is a connection of our own to a hidden node.
-    pub(super) fn ends_hidden(&self) -> bool {
-        let connection = self.me.connection(&self.first.name);
-        self.hops.is_empty()
-            && connection.is_some_and(|it| !it.peer_flags.contains(Flags::PUBLISHED))
     }
 
     /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.

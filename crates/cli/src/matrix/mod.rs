@@ -30,9 +30,12 @@ pub(crate) struct Matrix {
     absent: Option<Vec<String>>,
     /// The links of each node that answered, as that node sees them.
     health: BTreeMap<String, Links>,
-    /// The Rust nodes. They have no figures of their links.
+    /// The Rust nodes. They report no figures for their links.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rust: Vec<String>,
+    /// The node that the command connected to, if it is hidden.
+    #[serde(skip)]
+    hidden: Option<String>,
 }
 
 impl Matrix {
@@ -48,6 +51,7 @@ impl Matrix {
             absent: None,
             health: BTreeMap::new(),
             rust: Vec::new(),
+            hidden: None,
         };
         let sees = |of: &Option<BTreeSet<NodeName>>, other| of.as_ref().map(|v| v.contains(other));
         for (n, (a, seen_by_a)) in views.iter().enumerate() {
@@ -69,6 +73,21 @@ impl Matrix {
     /// Adds the links of each node that answered.
     pub(crate) fn with_health(mut self, health: BTreeMap<String, Links>) -> Self {
         self.health = health;
+        self
+    }
+
+    /// Marks `node` as hidden. Its peers don't list it, so only its own view is used, and none of its links is missing.
+    fn with_hidden(mut self, node: &str) -> Self {
+        let has_node = |pair: &[String; 2]| pair.iter().any(|end| end == node);
+        let peers = self.health.get(node);
+        let is_linked = |pair: &&[String; 2]| {
+            has_node(pair) && peers.is_some_and(|it| pair.iter().any(|end| it.contains_key(end)))
+        };
+        self.edges
+            .extend(self.missing.iter().filter(is_linked).cloned());
+        self.edges.sort();
+        self.missing.retain(|pair| !has_node(pair));
+        self.hidden = Some(node.to_owned());
         self
     }
 
@@ -102,7 +121,11 @@ impl Matrix {
             for b in &self.nodes {
                 write!(out, " {:>width$}", self.mark(a, b)).expect("a String takes everything");
             }
-            let kind = if self.rust.contains(a) { " (Rust)" } else { "" };
+            let kind = match (self.rust.contains(a), self.hidden.as_ref() == Some(a)) {
+                (true, true) => " (Rust, hidden)",
+                (true, false) => " (Rust)",
+                (false, _) => "",
+            };
             writeln!(out, "  {}{kind}", name(a)).expect("a String takes everything");
         }
         out.push_str(&legend());
@@ -133,13 +156,16 @@ impl Matrix {
         let pair = [a.min(b), a.max(b)];
         let holds = |pairs: &[[String; 2]]| pairs.iter().any(|[x, y]| [x.min(y), x.max(y)] == pair);
         let link = self.health.get(a).and_then(|links| links.get(b));
+        let has_hidden = self.hidden.as_deref().is_some_and(|it| pair.contains(&it));
         if a == b {
             '·'
+        } else if has_hidden && holds(&self.edges) {
+            LinkState::Unknown.sign()
         } else if holds(&self.edges) {
             link.map_or(UNASKED, |link| link.state.sign())
         } else if holds(&self.broken) {
             BROKEN
-        } else if holds(&self.missing) {
+        } else if has_hidden || holds(&self.missing) {
             APART
         } else {
             UNASKED

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use trunkline::eval::{Route, WalkLimits, walk};
-use trunkline::health::{LinkHealth, Reading};
+use trunkline::health::Reading;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
@@ -25,7 +25,7 @@ struct Answer {
 
 type Answers = BTreeMap<NodeName, Answer>;
 
-/// Reads all nodes through `entry`, which `first` leads to. It fails only if `entry` doesn't answer.
+/// Reads all nodes through `entry`. `first` is the route to `entry`. Fails only if `entry` doesn't answer.
 pub(crate) async fn survey(
     first: Route<'_>,
     entry: &NodeName,
@@ -51,10 +51,8 @@ pub(crate) async fn survey(
             Err(_) => (first.clone(), None),
         };
         let links = last.links(earlier);
-        let has_figures = links.values().any(|link| *link != LinkHealth::default());
-        let is_rust = !links.is_empty()
-            && !has_figures
-            && survey.first.over(&answer.hops).is_rust().await == Ok(true);
+        let is_rust =
+            !last.has_figures() && survey.first.over(&answer.hops).is_rust().await == Ok(true);
         Some((node, last.peers().clone(), links, is_rust))
     });
     let mut views: BTreeMap<_, _> = answers.keys().map(|node| (node.clone(), None)).collect();
@@ -67,9 +65,13 @@ pub(crate) async fn survey(
         views.insert(node.clone(), Some(peers));
         health.insert(node.to_string(), links);
     }
-    Ok(Matrix {
+    let matrix = Matrix {
         rust,
         ..Matrix::new(&views).with_health(health)
+    };
+    Ok(match first.ends_hidden() {
+        true => matrix.with_hidden(entry.as_str()),
+        false => matrix,
     })
 }
 

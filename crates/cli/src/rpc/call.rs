@@ -37,7 +37,7 @@ impl Call {
         })
     }
 
-    /// `me` is connected to `peer`. With `may_skip` it is no failure that a Rust node lacks the function.
+    /// `me` is connected to `peer`. With `may_skip`, a Rust node that lacks the function is skipped.
     pub(crate) async fn run(
         &self,
         me: &Node,

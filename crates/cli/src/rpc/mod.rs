@@ -52,13 +52,13 @@ pub(crate) enum Outcome {
     Value(Term, String),
     /// A mistake in the expression, or an exception with its stack trace.
     Failed(String),
-    /// Why a Rust node can't run it.
+    /// Why a Rust node can't run the expression.
     Skipped(String),
 }
 
 impl Expression<'_> {
-    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`. With `may_skip` it is no failure
-    /// that a Rust node can't run it.
+    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`. With `may_skip`, a Rust node
+    /// that can't run the expression is skipped.
     pub(crate) async fn through(
         &self,
         me: &Node,

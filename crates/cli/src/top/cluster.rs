@@ -100,7 +100,7 @@ impl Cluster {
     }
 
     /// The shortest route from the first node to each member, over links of members that answer. Most Rust nodes relay no
-    /// calls, so no route passes one.
+    /// calls, so routes avoid them.
     pub(crate) fn routes(&self) -> BTreeMap<String, Vec<String>> {
         trunkline::eval::routes(&self.first, self.members.len(), |node| {
             self.links(node)
@@ -116,15 +116,19 @@ impl Cluster {
         self.links(node).is_some()
     }
 
-    /// The members that `node` says it is not connected to.
+    /// The members that `node` says it is not connected to. A hidden node needs no link.
     pub(crate) fn missing_links(&self, node: &str) -> Vec<&str> {
-        let Some(links) = self.links(node) else {
+        let is_visible = |name: &str| {
+            let sample = self.members.get(name).and_then(Member::sample);
+            !sample.is_some_and(|it| it.is_hidden)
+        };
+        let Some(links) = self.links(node).filter(|_| is_visible(node)) else {
             return Vec::new();
         };
         let present = self.members.iter().filter(|(_, member)| !member.is_gone());
         let names = present.map(|(name, _)| name.as_str());
         names
-            .filter(|name| *name != node && !links.contains(*name))
+            .filter(|name| *name != node && !links.contains(*name) && is_visible(name))
             .collect()
     }
 

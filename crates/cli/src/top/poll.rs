@@ -114,9 +114,11 @@ impl<'a> Poller<'a> {
         let mut reads = FuturesUnordered::new();
         let (mut running, mut asked) = (BTreeSet::new(), BTreeSet::new());
         let (mut round, mut links_round) = (Instant::now(), Instant::now());
-        let mut has_links = BTreeSet::new();
+        let (mut has_links, mut disconnected) = (BTreeSet::new(), BTreeSet::new());
         loop {
             let routes = self.cluster.borrow().routes();
+            (self.peer.failed_dials).retain(|node| routes.contains_key(node));
+            disconnected.retain(|node| routes.contains_key(node));
             for (node, route) in &routes {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
                     let (node, hops, limit) =
@@ -144,6 +146,7 @@ impl<'a> Poller<'a> {
                     if sample.mailboxes.is_some() {
                         self.note_scan(&node);
                     }
+                    disconnected.remove(&node);
                     let has_figures = !sample.is_rust;
                     self.cluster.send_modify(|it| it.answered(&node, sample));
                     let is_shown = matches!(&*self.focus.borrow(), Focus::Links(it) if *it == node);
@@ -159,13 +162,16 @@ impl<'a> Poller<'a> {
                 }
                 Answer::Links(links) => self.cluster.send_modify(|it| it.read_links(&node, links)),
                 Answer::Sample(Err(why)) if node == self.peer.node.as_str() => return Err(why),
-                // The route is stale. The next samples show whether the member has left.
+                // The route is stale. The next samples show whether the member has left. Behind a Rust node the cause
+                // can be a failed dial, which no sample shows, so the second error in a row is reported.
                 Answer::Sample(Err(RpcError::Disconnected))
                     if interval.is_some()
-                        && (!self.is_first_rust() || self.cluster.borrow().is_up(&node)) => {}
+                        && (!self.is_first_rust()
+                            || (self.cluster.borrow().is_up(&node)
+                                && disconnected.insert(node.clone()))) => {}
                 Answer::Sample(Err(why)) => {
                     has_links.remove(&node);
-                    let why = self.describe(&why);
+                    let why = self.describe(&node, &why);
                     self.cluster.send_modify(|it| it.failed(&node, why));
                 }
             }
@@ -185,13 +191,14 @@ impl<'a> Poller<'a> {
         }
     }
 
-    /// Why another member than the first gave no sample.
-    fn describe(&self, why: &RpcError) -> String {
+    /// Why `node` gave no sample. It is not the first node.
+    fn describe(&self, node: &str, why: &RpcError) -> String {
         match (why, self.is_first_rust(), self.peer.via) {
             (RpcError::NotSupported, true, Some(_)) => NO_RELAY.to_owned(),
-            (RpcError::Disconnected, true, None) => {
-                "the Rust node relays no call to it, and this command can't dial it".to_owned()
-            }
+            (RpcError::Disconnected, true, None) => match self.peer.failed_dials.reason(node) {
+                Some(why) => format!("this command can't dial it: {}", self.peer.describe(&why)),
+                None => why.to_string(),
+            },
             _ => why.to_string(),
         }
     }

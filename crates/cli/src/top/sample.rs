@@ -11,11 +11,14 @@ use super::answer;
 
 static SAMPLE: Program = Program::new(include_str!("sample.erl"));
 
-/// What a member says about itself. A Rust node tells only its links.
+/// What a member says about itself. A Rust node reports only its links.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Sample {
     #[serde(skip)]
     pub(crate) is_rust: bool,
+    /// Set for a hidden Rust node. It lists its peers, but they don't list it.
+    #[serde(skip)]
+    pub(crate) is_hidden: bool,
     /// The visible nodes that it is connected to.
     #[serde(skip)]
     pub(crate) links: BTreeSet<String>,
@@ -54,6 +57,7 @@ impl Sample {
         match SAMPLE.run(route, &[("Limit", scan_limit.into())]).await {
             Err(RpcError::NotSupported) if route.is_rust().await? => Ok(Self {
                 is_rust: true,
+                is_hidden: route.ends_hidden(),
                 links: names(&route.call("erlang", "nodes", vec![]).await?),
                 ..Self::default()
             }),
@@ -104,6 +108,7 @@ impl Sample {
         };
         Some(Self {
             is_rust: false,
+            is_hidden: false,
             links: names(links),
             otp: otp.to_text()?,
             uptime_s: uptime.as_u64()?,

@@ -34,7 +34,7 @@ pub struct Sample {
     pub uptime: Option<Duration>,
     /// Its major release of OTP, such as `27`.
     pub otp_release: Option<String>,
-    /// Whether it is a Rust node. For the agent's page, and no part of the stable API.
+    /// Whether it is a Rust node. The agent's page uses it. It is not part of the stable API.
     #[doc(hidden)]
     pub is_rust: bool,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError, SendError};
-use trunkline_proto::NodeName;
+use trunkline_proto::{Flags, NodeName};
 
 use super::tree::{atom, call, expr_args, operator, tuple, variable};
 use super::{millis, node_atom, node_names};
@@ -49,7 +49,7 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// Leaves out a first node that has no function to relay with: the caller then connects to the second one.
+    /// If the first node can't relay, the caller dials the second.
     pub const fn or_dial(self, dial: &'a dyn Dial) -> Self {
         Self {
             dial: Some(dial),
@@ -57,7 +57,7 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// The same route, on which each call may take `limit`.
+    /// Sets the timeout of each call.
     pub const fn within(self, limit: Duration) -> Self {
         Self { limit, ..self }
     }
@@ -75,6 +75,13 @@ impl<'a> Route<'a> {
         }
     }
 
+    /// Whether the route is a direct connection to a hidden node.
+    pub fn ends_hidden(self) -> bool {
+        let connection = self.caller.connection(self.first);
+        self.hops.is_empty()
+            && connection.is_some_and(|it| !it.peer_flags.contains(Flags::PUBLISHED))
+    }
+
     /// Calls a function on the last node. A missing link gives [`RpcError::Disconnected`].
     pub fn call(
         self,
@@ -90,7 +97,7 @@ impl<'a> Route<'a> {
                 };
                 if self.caller.connection(last).is_none() {
                     match before.relay(last, module, function, args.clone()).await {
-                        // This error is the first node's, so the function has not run.
+                        // The first node has no relay function, so the call has not run.
                         Err(why) if is_undef(&why) => dial.dial(self.caller, last).await?,
                         answer => return answer?,
                     }

@@ -55,6 +55,11 @@ impl Reading {
         &self.peers
     }
 
+    /// Whether the node ran the program that reads the figures. A Rust node can't.
+    pub const fn has_figures(&self) -> bool {
+        self.limits.queue_bytes.is_some()
+    }
+
     /// The health of each link. An earlier reading of the same node adds the rates, and makes the state surer.
     pub fn links(&self, earlier: Option<&Self>) -> Links {
         let limits = self.limits_after(earlier);

@@ -34,7 +34,7 @@ function rank({ sample, tone, badLinks }, key) {
 function nodeRow(node) {
   const { sample, links, badLinks } = node;
   const cell = (label, ...content) => html("td", { "data-label": label }, ...content);
-  // A Rust node has none of these figures, so they aren't unknown.
+  // These figures don't exist on a Rust node, so the cell shows a dash instead of "unknown".
   const text = (key, format) => (sample?.rust ? (key === "otp_release" ? "Rust" : "–") : format(sample?.[key]));
   const owner = toneOf(sample, "mailbox") && html("small", { class: "clip", title: sample.mailbox_owner }, sample.mailbox_owner);
   return html("tr", {},

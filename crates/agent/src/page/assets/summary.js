@@ -59,7 +59,7 @@ function totals({ nodes, links, broken, bad, isBlind }) {
   };
   const sum = (key, format) =>
     total(up.reduce((all, node) => all + (node.sample?.[key] ?? 0), 0), (node) => node.sample?.[key], format);
-  // The other end measures the links of a Rust node, unless it is one too.
+  // A Rust node measures no links. Its BEAM peers measure theirs to it.
   const isMeasured = (node) => node.isHealthKnown || (node.sample?.rust && ![...node.links].some((peer) => peer.sample?.rust));
   return [
     ["Links", total(links.length, (node) => node.links, number)],

@@ -48,7 +48,7 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     }
     if let Some([from, to]) = cluster.missing.first() {
         let opts_out = |node: &NodeName| {
-            // A Rust node doesn't tell its setting, so that of the other members is used.
+            // A Rust node doesn't report `connect_all`, so the other members' setting is used.
             let is_rust = cluster
                 .members
                 .get(node)
@@ -69,9 +69,8 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
         );
     }
     // A Rust node that only calls others is hidden on purpose.
-    let is_client = |member: &Member| member.rust.as_ref().is_some_and(|it| it.is_hidden);
-    if findings.is_empty() && cluster.members.len() == 1 && !cluster.members.values().any(is_client)
-    {
+    let is_client = cluster.members.values().any(Member::is_hidden_rust);
+    if findings.is_empty() && cluster.members.len() == 1 && !is_client {
         let cure = "if it should have one, name both: trunkline doctor NODE PEER";
         findings.push(PATHS.warn("alone", "the node has no peer", cure));
     }

@@ -133,7 +133,7 @@ fn print(
     }
     if are_all_skipped {
         return Err(Failure::operation(
-            "no node could run it, all are Rust nodes",
+            "no node could run the expression: all are Rust nodes",
             "--all",
             "name a BEAM node, or call an exported function with --direct",
         ));
