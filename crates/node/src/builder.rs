@@ -312,7 +312,7 @@ impl<C, N> NodeBuilder<C, N> {
     }
 
     /// Makes [`recv_as`](crate::Process::recv_as) and [`convert`](crate::Process::convert) read in
-    /// [strict mode](trunkline_etf::Strict), where `nil` is no string. Default: off.
+    /// [strict mode](trunkline_etf::Strict), where `nil` is not a string. Default: off.
     #[must_use]
     pub const fn strict(mut self) -> Self {
         self.options.settings.strict = true;
@@ -336,7 +336,8 @@ impl<C, N> NodeBuilder<C, N> {
     /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
     ///
     /// A larger one is dropped and logged, and its call fails with `system_limit`. The decoded lists, tuples and maps
-    /// of a message may take half of this size, and at least 64 MiB.
+    /// of a message may take half of this size, and at least 64 MiB. Unless this is set, a message above 64 MiB for which
+    /// OTP had to connect first ends the connection.
     #[must_use]
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.options.settings.messages = MessageLimits::new(bytes);

@@ -3,6 +3,8 @@
 use trunkline_etf::{Atom, DecodeError, Limits};
 use trunkline_proto::conn::{self, Lost};
 
+use crate::budget::Account;
+
 /// Room in a frame for the header and the control message.
 const FRAME_HEAD: usize = 1 << 20;
 
@@ -52,7 +54,7 @@ impl MessageLimits {
     /// Logs a frame that ends its connection.
     pub(crate) fn warn_frame(&self, peer: &Atom, len: usize) {
         tracing::warn!(
-            "closing the connection: a message of {len} bytes comes in one piece, and the limit for that is {} \
+            "closing the connection: a message of {len} bytes is not fragmented, and the limit for that is {} \
              bytes · from {} · send less at once, or set max_message_size to {len} or more",
             self.frame,
             peer.as_str()
@@ -60,7 +62,7 @@ impl MessageLimits {
     }
 
     /// Logs a message that was dropped while it arrived.
-    pub(crate) fn warn_lost(&self, peer: &Atom, Lost { len, limit }: Lost) {
+    pub(crate) fn warn_lost(&self, peer: &Account, Lost { len, limit }: Lost) {
         if len > self.bytes {
             let why = format!("the limit is {} bytes", self.bytes);
             warn(peer, len, &why, &raise_above(self.bytes));
@@ -72,7 +74,7 @@ impl MessageLimits {
 }
 
 /// Logs a message of `len` bytes that can't be decoded.
-pub(crate) fn warn_undecodable(peer: &Atom, len: usize, why: DecodeError) {
+pub(crate) fn warn_undecodable(peer: &Account, len: usize, why: DecodeError) {
     let fix = match why {
         DecodeError::TooLarge(limit) => raise_above(limit.saturating_mul(2)),
         _ => "check what the sender sends".to_owned(),
@@ -84,9 +86,14 @@ fn raise_above(bytes: usize) -> String {
     format!("send less at once, or raise max_message_size above {bytes}")
 }
 
-fn warn(peer: &Atom, len: usize, why: &str, fix: &str) {
-    let peer = peer.as_str();
-    tracing::warn!("a message of {len} bytes is dropped: {why} · from {peer} · {fix}");
+/// Logs a peer's first 4 dropped messages, then the 8th, the 16th and so on.
+fn warn(peer: &Account, len: usize, why: &str, fix: &str) {
+    let (count, peer) = (peer.count_dropped(), peer.node().as_str());
+    if count < 4 || count.is_power_of_two() {
+        tracing::warn!(
+            "a message of {len} bytes is dropped: {why} · from {peer} · {count} dropped so far · {fix}"
+        );
+    }
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ impl<C> NodeBuilder<C> {
 
     /// Turns on two corrections that change what a program sees. Use it in every new program.
     ///
-    /// - `nil`, `undefined`, `true` and `false` are no strings. `%User{name: nil}` is then an error
+    /// - `nil`, `undefined`, `true` and `false` are not read as strings. `%User{name: nil}` is then an error
     ///   that names the field. By default it gives the name `"nil"`.
     /// - A time-out is [`Error::NoAnswer`], which names the callee. By default it is `Error::Timeout`.
     pub const fn strict(mut self) -> Self {
@@ -207,7 +207,8 @@ impl<C> NodeBuilder<C> {
     /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
     ///
     /// A larger one is dropped and logged, and its call fails with `system_limit`. Other
-    /// [limits](crate::guide::operating#limits) grow with this one.
+    /// [limits](crate::guide::operating#limits) grow with this one. Unless it is set, a message
+    /// above 64 MiB for which OTP had to connect first ends the connection.
     pub const fn max_message_size(mut self, bytes: usize) -> Self {
         self.settings.max_message_size = Some(bytes);
         self

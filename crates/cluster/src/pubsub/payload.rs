@@ -46,7 +46,10 @@ fn check_json(payload: &Term) -> Result<(), String> {
                 continue;
             }
             _ if is_scalar(value) => continue,
-            View::Map(_) => ("a key that is no text or number", "use strings as keys"),
+            View::Map(_) => (
+                "a key that is not a string or a number",
+                "use strings as keys",
+            ),
             View::Tuple(_) => (
                 "a tuple",
                 "use a Vec or a struct, and #[serde(tag = \"type\")] on an enum with data",

@@ -2,9 +2,11 @@
 
 use std::io;
 use std::sync::{Mutex, mpsc};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::timeout;
 use trunkline::{Error, Node, Term, atom, term};
 
 use crate::logs::Logs;
@@ -62,7 +64,8 @@ async fn blocking_exports_keep_to_their_limit_and_leave_global_working() {
         .register(atom!("leader"), &process.pid())
         .await
         .unwrap();
-    assert!(starts.is_empty());
+    let third = timeout(Duration::from_millis(200), starts.recv()).await;
+    assert!(third.is_err());
 
     release.send(true).unwrap();
     assert_eq!(starts.recv().await, Some(3));

@@ -115,6 +115,20 @@ async fn dropped_message_that_is_no_call_fires_no_monitor() {
 }
 
 #[tokio::test]
+async fn stream_of_dropped_messages_does_not_flood_the_log() {
+    let logs = Logs::start();
+    let (limited, peer, _epmd) = pair("stream", |node| node.max_message_size(1000)).await;
+    let echo = || (atom!("echo"), limited.name());
+    for _ in 0..100 {
+        peer.cast(echo(), binary(2000)).await.unwrap();
+    }
+    peer.call::<u8>(echo(), 1, LIMIT).await.unwrap();
+    let lines = logs.with("is dropped");
+    assert_eq!(lines.len(), 8, "{lines:?}");
+    assert!(lines[7].contains("64 dropped so far"), "{lines:?}");
+}
+
+#[tokio::test]
 async fn higher_max_message_size_lets_larger_decoded_terms_through() {
     let logs = Logs::start();
     let (limited, peer, _epmd) = pair("decoded", |node| node.max_message_size(256 << 20)).await;
@@ -153,6 +167,8 @@ async fn max_calls_refuses_further_calls() {
         started = timeout(LIMIT, running.recv()) => started.unwrap(),
     };
     assert!(is_system_limit(&wait().await));
+    let built_in = peer.erpc::<bool>(limited.name(), "erlang", "is_alive", (), LIMIT);
+    assert!(built_in.await.unwrap());
     logs.wait_for("1 calls are already running · raise max_calls")
         .await;
 }

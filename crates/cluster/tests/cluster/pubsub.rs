@@ -29,7 +29,10 @@ async fn endpoint_broadcast_sends_only_what_phoenix_can_encode() {
         (term!(#{"by" => (pid)}), "a pid under \"by\","),
         (term!(#{a => b"\xff"}), "not UTF-8 under :a,"),
         (term!(#{a => (improper)}), "an improper list under :a,"),
-        (term!(#{{1, 2} => 3}), "a key that is no text or number,"),
+        (
+            term!(#{{1, 2} => 3}),
+            "a key that is not a string or a number,",
+        ),
         (term!(#{a => #{b"\xff" => 3}}), "or number under :a,"),
     ] {
         let result = send("new", &payload).await;

@@ -6,7 +6,7 @@ use serde_core::{Deserialize, Deserializer, de::Visitor};
 
 pub(super) const STRICT: &str = "$trunkline::Strict";
 
-/// Reads a `T` in strict mode: `nil`, `undefined`, `true` and `false` are no strings. Without it,
+/// Reads a `T` in strict mode: `nil`, `undefined`, `true` and `false` are not read as strings. Without it,
 /// `%User{name: nil}` gives the name `"nil"`.
 ///
 /// ```

@@ -51,6 +51,8 @@ pub(crate) struct Account {
     budget: Arc<Budget>,
     node: Atom,
     held: AtomicUsize,
+    /// How many of its messages exceeded a limit or could not be decoded.
+    dropped: AtomicUsize,
 }
 
 /// Counts queued bytes on an account until it is dropped.
@@ -87,6 +89,7 @@ impl Budget {
             budget: Arc::clone(self),
             node: node.clone(),
             held: AtomicUsize::new(0),
+            dropped: AtomicUsize::new(0),
         });
         accounts.insert(node.clone(), Arc::downgrade(&account));
         account
@@ -102,6 +105,17 @@ impl Budget {
 }
 
 impl Account {
+    pub(crate) const fn node(&self) -> &Atom {
+        &self.node
+    }
+
+    /// Counts a dropped message, and returns the new count.
+    pub(crate) fn count_dropped(&self) -> usize {
+        self.dropped
+            .fetch_add(1, Ordering::Relaxed)
+            .saturating_add(1)
+    }
+
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
         self.held.fetch_add(bytes, Ordering::Relaxed);
         self.budget.used.fetch_add(bytes, Ordering::Relaxed);
@@ -117,6 +131,7 @@ impl Account {
             budget: Arc::clone(&self.budget),
             node: self.node.clone(),
             held: AtomicUsize::new(0),
+            dropped: AtomicUsize::new(0),
         };
         Arc::new(apart).charge(0)
     }
@@ -164,9 +179,9 @@ impl Drop for Account {
 }
 
 impl Charge {
-    /// The node that sent the bytes.
-    pub(crate) fn node(&self) -> &Atom {
-        &self.account.node
+    /// The account of the node that sent the bytes.
+    pub(crate) fn account(&self) -> &Account {
+        &self.account
     }
 
     /// Splits off a charge for at most `bytes`.

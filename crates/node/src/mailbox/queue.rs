@@ -251,7 +251,7 @@ impl Queue {
     /// Logs that the encoded message that was popped last is dropped.
     pub(crate) fn warn_dropped(&self, Undecodable { why, raw }: &Undecodable) {
         if let Some(charge) = &self.charge {
-            warn_undecodable(charge.node(), raw.bytes().len(), *why);
+            warn_undecodable(charge.account(), raw.bytes().len(), *why);
         }
     }
 

@@ -184,7 +184,7 @@ impl Batch<'_> {
         router
             .settings
             .messages
-            .warn_lost(&self.connection.node, lost);
+            .warn_lost(&self.connection.account, lost);
         let server = match control.clone().fit(Flags::SEND_SENDER).control {
             Control::Send { to, .. } | Control::SendSender { to, .. } => router.processes.find(&to),
             Control::RegSend { to, .. } => router.processes.find_name(&to),
@@ -197,7 +197,7 @@ impl Batch<'_> {
 
     /// Decodes a payload that goes to no mailbox, and logs a failure.
     fn decode(&self, payload: &RawTerm, limits: &Limits) -> Result<Term, DecodeError> {
-        let (peer, len) = (&self.connection.node, payload.bytes().len());
+        let (peer, len) = (&self.connection.account, payload.bytes().len());
         let term = payload.decode(limits);
         term.inspect_err(|why| warn_undecodable(peer, len, *why))
     }

@@ -59,21 +59,17 @@ impl Call {
 
     /// Creates the process for a call from the node `caller`, or returns why it is refused.
     pub(crate) fn admit(self, router: &Arc<Router>, caller: &Atom) -> Result<Admitted, Atom> {
-        let refuse = |why| {
-            router.metrics.refused_calls.increment(1);
-            why
-        };
         // The token comes before the check, so that a stop either waits for the call or refuses it.
         let calls = &router.exports.of_program;
         let token = self.is_of_program(router).then(|| calls.token());
         // A running call may need another function of this node.
         if token.is_some() && calls.is_closed() && *caller != router.id.node {
-            return Err(refuse(atom!("shutdown")));
+            return Err(atom!("shutdown"));
         }
-        let permit = router
-            .exports
-            .permit()
-            .ok_or_else(|| refuse(SYSTEM_LIMIT))?;
+        let Some(permit) = router.exports.permit(token.is_some()) else {
+            router.metrics.refused_calls.increment(1);
+            return Err(SYSTEM_LIMIT);
+        };
         router.metrics.calls.increment(1);
         let size = self.args.iter().map(Term::encoded_len).sum();
         let charge = router

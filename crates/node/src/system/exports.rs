@@ -139,8 +139,10 @@ impl Exports {
         read(&self.handlers).get(name).cloned()
     }
 
-    pub(super) fn permit(&self) -> Option<Permit> {
+    /// Other calls than those of the program's functions may exceed the limit by [`RESERVE`].
+    pub(super) fn permit(&self, is_of_program: bool) -> Option<Permit> {
         let (others, limit) = (self.running.fetch_add(1, Relaxed), self.limit.load(Relaxed));
+        let limit = limit.saturating_add(if is_of_program { 0 } else { RESERVE });
         let permit = Permit(Arc::clone(&self.running));
         if others >= limit && !self.warned.swap(true, Relaxed) {
             tracing::warn!(
@@ -159,3 +161,6 @@ impl Exports {
         let _handlers = mem::take(&mut *write(&self.handlers));
     }
 }
+
+/// Keeps a busy node answering `top`, `doctor` and the joins of its peers.
+const RESERVE: usize = 1000;

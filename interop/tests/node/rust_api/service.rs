@@ -32,17 +32,33 @@ defmodule Bank do
   # Returns when the node has accepted three long calls.
   def start_long_calls(node) do
     parent = self()
-
-    spawn(fn ->
-      Process.register(self(), :long_calls)
-      deposit = deposit(basis_points: 1, days: 100_000)
-      requests = for _ <- 1..3, do: :erpc.send_request(node, Interest, :payout, [deposit])
-      send(parent, :erpc.call(node, :erlang, :node, []))
-      results = for request <- requests, do: Counter.failure(fn -> :erpc.receive_response(request) end)
-      receive do: ({:results, from} -> Process.unregister(:long_calls) && send(from, {:results, results}))
-    end)
-
+    Process.register(spawn(fn -> long_calls(node, parent) end), :"long #{node}")
     receive do: (^node -> :ok)
+  end
+
+  # How many of the long calls were unanswered when the node began to stop, and their results.
+  def results(node) do
+    send(:"long #{node}", {:results, self()})
+    receive do: ({:results, running, results} -> {running, results})
+  end
+
+  defp long_calls(node, parent) do
+    deposit = deposit(basis_points: 1, days: 400_000)
+    requests = for _ <- 1..3, do: :erpc.send_request(node, Interest, :payout, [deposit])
+    send(parent, :erpc.call(node, :erlang, :node, []))
+    wait_for_refusal(node)
+    {:messages, messages} = Process.info(self(), :messages)
+    running = 3 - Enum.count(messages, &(elem(&1, 0) == :DOWN))
+    results = for request <- requests, do: Counter.failure(fn -> :erpc.receive_response(request) end)
+    receive do: ({:results, from} -> send(from, {:results, running, results}))
+  end
+
+  # A call with another arity doesn't wait for a thread.
+  defp wait_for_refusal(node) do
+    with {:exception, :undef, _} <- Counter.failure(fn -> :erpc.call(node, Interest, :payout, []) end) do
+      Process.sleep(2)
+      wait_for_refusal(node)
+    end
   end
 end
 "#;
@@ -87,17 +103,17 @@ fn rolling_restart_of_two_services_fails_no_running_call() {
         r#"nodes = [:"one@127.0.0.1", :"two@127.0.0.1"]
         Process.register(spawn(Bank, :load, [nodes, 0]), :load)"#,
     );
-    let mut restarted = Vec::new();
+    let (mut restarted, mut running) = (Vec::new(), Vec::new());
     for (name, service) in names.into_iter().zip(services) {
         app.run(&format!(r#"Bank.start_long_calls(:"{name}")"#));
         service.process.signal(Signal::TERM);
-        app.run(
-            "send(:long_calls, {:results, self()})
-            results = receive do: ({:results, results} -> results)
-            [{:no_failure, {:ok, %Payout{}}} = same, same, same] = results",
-        );
+        running.push(app.run(&format!(
+            r#"{{running, [{{:no_failure, {{:ok, %Payout{{}}}}}} = same, same, same]}} = Bank.results(:"{name}")
+            running"#
+        )));
         service.succeeds();
         restarted.push(start_service(&app, name));
     }
+    assert_ne!(running, ["0", "0"], "no call was running at a stop");
     app.run("send(:load, {:stop, self()}); true = receive do: ({:calls, count} -> count > 1)");
 }
