@@ -33,7 +33,7 @@ async fn endpoint_broadcast_sends_only_what_phoenix_can_encode() {
             term!(#{{1, 2} => 3}),
             "a key that is not a string or a number,",
         ),
-        (term!(#{a => #{b"\xff" => 3}}), "or number under :a,"),
+        (term!(#{a => #{b"\xff" => 3}}), "or a number under :a,"),
     ] {
         let result = send("new", &payload).await;
         let is_named = matches!(&result, Err(Error::Encode(why)) if why.contains(text));
