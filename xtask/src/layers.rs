@@ -20,6 +20,7 @@ const LAYERS: &[&str] = &[
     "transport",
     "epmd",
     "budget",
+    "message_limits",
     "mailbox",
     "connection",
     "establish",
