@@ -204,6 +204,8 @@ impl Healing {
             .chain(unread.iter().copied())
             .collect::<BTreeSet<_>>();
         let best = others.iter().find(|it| self.is_open(&mine, it));
+        // Without claims only the best mesh may act, and one unread peer can be a member of it.
+        let best = best.filter(|_| self.claims.is_some());
         let is_enough = best.is_some_and(|best| {
             let is_followed = best.size() > 1 && self.batches_ahead(&mine) > 0;
             let is_sampled = (is_followed || self.views.len() > SAMPLE) && self.is_unhindered(best);

@@ -457,6 +457,19 @@ fn node_outside_of_global_does_not_keep_meshes_apart() {
     assert_eq!(world.sizes(), [3]);
 }
 
+#[test]
+fn mesh_is_not_joined_twice_at_once_when_its_leader_reaches_one_member_of_the_largest() {
+    let mut world = World::new(9, &[]);
+    world.cut_one_way(1, 8);
+    world.cut_one_way(1, 9);
+    world.cut(5, 8);
+    for group in [&[1, 3][..], &[2, 5], &[4, 7], &[6, 8, 9]] {
+        world.group(group);
+    }
+    world.run(MS(20_000));
+    assert_eq!(world.mesh(&name(8)).len(), 7);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
 
