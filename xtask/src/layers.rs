@@ -1,134 +1,216 @@
-//! The layers of `crates/node`: a module uses only those before it.
+//! The layers of a crate: a top module uses only those before it, so the modules form no circle.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 
 use crate::run::root;
 
-/// The modules, from the bottom up.
-const LAYERS: &[&str] = &[
-    "ids",
-    "lock",
-    "wakers",
-    "target",
-    "lifetime",
-    "events",
-    "socket",
-    "transport",
-    "epmd",
-    "budget",
-    "message_limits",
-    "mailbox",
-    "connection",
-    "establish",
-    "peers",
-    "signals",
-    "process_table",
-    "router",
-    "pending",
-    "builder",
-    "node",
-    "process",
-    "call",
-    "system",
-    "rpc",
-    "registration",
-    "membership",
-    "service",
-    "global",
-    "pg",
-    "start",
-    "shutdown",
-    "probe",
-];
+const CRATES: &[Layers] = &[NODE];
 
-/// Uses that go up. This list only gets shorter.
-const EXCEPTIONS: &[(&str, &str)] = &[
-    // A message to a process that the node itself implements.
-    ("router", "system"),
-    // The call that asks a new peer for its tick time.
-    ("router", "rpc"),
-];
+const NODE: Layers = Layers {
+    root: "crates/node/src/lib.rs",
+    modules: &[
+        // Plain types and tools.
+        "ids",
+        "lock",
+        "wakers",
+        "target",
+        "lifetime",
+        "events",
+        // Sockets, and what a connection needs.
+        "socket",
+        "transport",
+        "epmd",
+        "budget",
+        "message_limits",
+        "mailbox",
+        // One connection.
+        "connection",
+        "establish",
+        // The state machines, and the router that drives them.
+        "peers",
+        "signals",
+        "process_table",
+        "router",
+        "pending",
+        // The node and its processes.
+        "builder",
+        "node",
+        "process",
+        "call",
+        "system",
+        "rpc",
+        // Services on top of processes.
+        "registration",
+        "membership",
+        "service",
+        "global",
+        "pg",
+        // The life of a node.
+        "start",
+        "shutdown",
+        "probe",
+    ],
+    exceptions: &[
+        // A message to a process that the node itself implements.
+        ("router", "system"),
+        // The call that asks a new peer for its tick time.
+        ("router", "rpc"),
+    ],
+    machines: &["peers", "signals"],
+};
 
-/// Pure state machines, and what they may not touch.
-const MACHINES: [&str; 2] = ["peers", "signals"];
+/// What a pure state machine may not touch.
 const IMPURE: [&str; 4] = ["tokio", "std::sync", "std::time::Instant", "tracing"];
 
+struct Layers {
+    /// The crate's `lib.rs` or `main.rs`. It lies above every layer.
+    root: &'static str,
+    /// The top modules, from the bottom up.
+    modules: &'static [&'static str],
+    /// Uses that go up. This list only gets shorter.
+    exceptions: &'static [(&'static str, &'static str)],
+    /// The modules that are pure state machines.
+    machines: &'static [&'static str],
+}
+
 pub(crate) fn run() -> Result<()> {
-    let source = root().join("crates/node/src");
-    let exports = exports(&fs::read_to_string(source.join("lib.rs"))?);
-    for file in files(&source)? {
-        let path = file.strip_prefix(&source)?;
-        let first = path.components().next().context("a path has a part")?;
-        let module = first.as_os_str().to_string_lossy();
-        let module = module.trim_end_matches(".rs");
-        if module == "lib" || path.ends_with("tests.rs") {
-            continue;
-        }
-        let text = code(&fs::read_to_string(&file)?);
-        let fault = fault(module, &text, &exports);
-        if let Some(fault) = fault {
-            bail!("crates/node/src/{}: {fault}", path.display());
+    for layers in CRATES {
+        let faults = layers.faults(&root())?;
+        if !faults.is_empty() {
+            bail!("see xtask/src/layers.rs:\n{}", faults.join("\n"));
         }
     }
-    eprintln!("xtask: the layers of crates/node hold");
+    eprintln!("xtask: the layers within the crates hold");
     Ok(())
 }
 
-/// The violations in a module's source.
-fn fault(module: &str, text: &str, exports: &BTreeMap<String, String>) -> Option<String> {
-    let Some(layer) = LAYERS.iter().position(|it| *it == module) else {
-        return Some("the module has no layer in xtask/src/layers.rs".to_owned());
-    };
-    for used in uses(text) {
-        let used = exports.get(&used).unwrap_or(&used).as_str();
-        let is_below = LAYERS.iter().position(|it| *it == used) <= Some(layer);
-        if !is_below && !EXCEPTIONS.contains(&(module, used)) {
-            return Some(format!("{module} uses {used}, which is a layer above it"));
+impl Layers {
+    fn faults(&self, workspace: &Path) -> Result<Vec<String>> {
+        let root = workspace.join(self.root);
+        let source = root.parent().expect("the root is in a folder");
+        let imports = imports(&code(&fs::read_to_string(&root)?));
+        let mut faults = Vec::new();
+        let mut missing = self.modules.to_vec();
+        for file in files(source)? {
+            let path = file.strip_prefix(source)?.with_extension("");
+            let path = path.to_string_lossy();
+            let path = Vec::from_iter(path.split('/').filter(|it| *it != "mod"));
+            if file == root || path.contains(&"tests") {
+                continue;
+            }
+            missing.retain(|it| *it != path[0]);
+            let found = self.faults_in(&path, &code(&fs::read_to_string(&file)?), &imports);
+            let file = file.strip_prefix(workspace)?.display();
+            faults.extend(found.iter().map(|fault| format!("{file}: {fault}")));
         }
+        let missing = missing.iter();
+        faults.extend(missing.map(|it| format!("{}: the layer {it} has no module", self.root)));
+        Ok(faults)
     }
-    let impure = IMPURE.iter().find(|it| text.contains(**it));
-    let impure = impure.filter(|_| MACHINES.contains(&module));
-    impure.map(|it| format!("{module} is a pure state machine and uses {it}"))
+
+    /// The violations in the code of the module at `path`.
+    fn faults_in(&self, path: &[&str], code: &str, imports: &Imports) -> Vec<String> {
+        let module = path[0];
+        let layer = |name: &str| self.modules.iter().position(|it| *it == name);
+        let Some(own) = layer(module) else {
+            return vec![format!("{module} has no layer")];
+        };
+        let mut faults = Vec::new();
+        for name in uses(code, path.len()) {
+            let import = imports.get(name).filter(|_| layer(name).is_none());
+            let used = import.map_or(name, String::as_str);
+            // An import without a layer comes from another crate. Other names are the root's own.
+            let is_above = layer(used).map_or_else(|| import.is_none(), |it| it > own);
+            if is_above && !self.exceptions.contains(&(module, used)) {
+                faults.push(format!("{module} uses {used}, which lies above it"));
+            }
+        }
+        if self.machines.contains(&module) {
+            let impure = IMPURE.iter().filter(|it| code.contains(**it));
+            faults
+                .extend(impure.map(|it| format!("{module} is a pure state machine and uses {it}")));
+        }
+        faults
+    }
 }
 
-/// The source without comments and unit tests.
+/// The source without comment lines and without the outermost `#[cfg(test)]` items.
 fn code(text: &str) -> String {
-    let text = text.split("#[cfg(test)]\nmod tests {").next();
-    let lines = text.unwrap_or_default().lines();
-    let lines = lines.filter(|line| !line.trim_start().starts_with("//"));
+    let mut in_test = false;
+    let lines = text.lines().filter(|line| {
+        let is_test = in_test || *line == "#[cfg(test)]";
+        // rustfmt indents everything inside an item.
+        let ends_item = !line.starts_with([' ', '/']) && line.ends_with([';', '}']);
+        in_test = is_test && !ends_item;
+        !is_test && !line.trim_start().starts_with("//")
+    });
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The first names after each `crate::`.
-fn uses(text: &str) -> impl Iterator<Item = String> {
-    text.split("crate::").skip(1).flat_map(|rest| {
-        let list = rest
-            .strip_prefix('{')
-            .and_then(|list| list.split('}').next());
-        let names = list.unwrap_or_else(|| first_name(rest)).split(',');
-        let names = names.map(|name| first_name(name.trim()).to_owned());
-        names.filter(|name| !name.is_empty()).collect::<Vec<_>>()
-    })
+/// The names that a module takes from the crate's root. `depth` times `super::` leads there too.
+fn uses(code: &str, depth: usize) -> Vec<&str> {
+    let mut names = Vec::new();
+    for to_root in ["crate::", &"super::".repeat(depth)] {
+        for (at, _) in code.match_indices(to_root) {
+            if !code[..at].ends_with(is_in_name) {
+                names.extend(first_names(&code[at + to_root.len()..]));
+            }
+        }
+    }
+    names
+}
+
+/// The first name of a path, or of each path in a group: `a` and `d` in `{a::{b, c}, d}`.
+fn first_names(tree: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    let mut depth = 0;
+    for (at, letter) in tree.char_indices() {
+        match letter {
+            '{' => depth += 1,
+            _ if depth == 0 => return vec![first_name(tree)],
+            '}' if depth == 1 => break,
+            '}' => depth -= 1,
+            _ => {}
+        }
+        if depth == 1 && matches!(letter, '{' | ',') {
+            names.push(first_name(tree[at + 1..].trim_start()));
+        }
+    }
+    names.retain(|name| !name.is_empty());
+    names
 }
 
 fn first_name(text: &str) -> &str {
-    let end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
-    text.get(..end.unwrap_or(text.len())).unwrap_or_default()
+    text.split(|it| !is_in_name(it)).next().unwrap_or_default()
 }
 
-/// The module of each name that `lib.rs` exports.
-fn exports(lib: &str) -> BTreeMap<String, String> {
-    let uses = lib.split("\npub use ").skip(1);
-    let uses = uses.filter_map(|it| it.split(';').next()?.rsplit_once("::"));
-    uses.flat_map(|(module, names)| {
-        let names = names.trim_matches(['{', '}']).split(',').map(str::trim);
-        names.map(|name| (name.to_owned(), first_name(module).to_owned()))
-    })
-    .collect()
+fn is_in_name(letter: char) -> bool {
+    letter.is_alphanumeric() || matches!(letter, '_' | '*')
+}
+
+/// The top module or the crate that each name comes from.
+type Imports = BTreeMap<String, String>;
+
+/// The names that a crate's root imports. Its modules can use the private ones too.
+fn imports(root: &str) -> Imports {
+    let starts = ["\nuse ", "\npub use ", "\npub(crate) use "];
+    let trees = starts.iter().flat_map(|start| root.split(start).skip(1));
+    let mut imports = Imports::new();
+    for tree in trees.filter_map(|it| it.split(';').next()) {
+        let tree = tree
+            .trim_start_matches("crate::")
+            .trim_start_matches("self::");
+        let module = first_name(tree);
+        for path in tree.split([',', '}']).filter(|_| !module.is_empty()) {
+            let name = path.rsplit(|it| !is_in_name(it)).next().unwrap_or_default();
+            imports.insert(name.to_owned(), module.to_owned());
+        }
+    }
+    imports
 }
 
 fn files(folder: &Path) -> Result<Vec<PathBuf>> {
@@ -148,14 +230,78 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>> {
 mod tests {
     use super::*;
 
+    const ROOT: &str = "mod low;\npub use high::{Error, deep::{Deep, Old as New}};\n\
+                        use crate::high::Private;\npub use low::Plain;\npub use other::Foreign;";
+    const LAYERS: Layers = Layers {
+        root: "main.rs",
+        modules: &["low", "middle", "high"],
+        exceptions: &[("low", "middle")],
+        machines: &["low"],
+    };
+
+    fn faults(path: &[&str], text: &str) -> usize {
+        LAYERS.faults_in(path, &code(text), &imports(ROOT)).len()
+    }
+
     #[test]
-    fn a_use_of_a_layer_above_is_a_fault() {
-        let exports = exports("\npub use node::{ConnectError, Node};\npub use router::Dest;\n");
-        let fault = |module, text| fault(module, text, &exports);
-        assert_eq!(fault("router", "use crate::peers::Peers;"), None);
-        assert_eq!(fault("router", "use crate::{\n    rpc, Dest,\n};"), None);
-        assert!(fault("signals", "use crate::{AliasMode, Node};").is_some());
-        assert!(fault("peers", "use tokio::time::sleep;").is_some());
-        assert!(fault("unknown", "").is_some());
+    fn layers_of_the_workspace_hold() {
+        run().unwrap();
+    }
+
+    #[test]
+    fn use_of_a_layer_above_is_a_fault() {
+        for text in [
+            "use crate::high::Error;",
+            "fn f() { crate::high::f() }",
+            "use crate::{\n    low::{a, b::{c, d}},\n    high,\n};",
+            "use crate::{Error, Plain};",
+            "use crate::Deep;",
+            "use crate::New;",
+            "use crate::Private;",
+            "use crate::DefinedInTheRoot;",
+            "use crate::*;",
+            "use super::high;",
+            "#[cfg(test)]\nmod tests;\nuse crate::high;",
+            "#[cfg(test)]\nmod tests {\n}\nuse crate::high;",
+        ] {
+            assert_eq!(faults(&["middle"], text), 1, "{text}");
+        }
+        assert_eq!(faults(&["middle", "inner"], "use super::super::high;"), 1);
+    }
+
+    #[test]
+    fn other_uses_are_no_fault() {
+        for text in [
+            "use crate::{Foreign, Plain, low::{a, high}, middle};",
+            "use other_crate::high;",
+            "/// See [`crate::high`].",
+            "#[cfg(test)]\nmod tests {\n    use super::*;\n    use crate::high;\n}",
+        ] {
+            assert_eq!(faults(&["middle"], text), 0, "{text}");
+        }
+        assert_eq!(faults(&["middle", "inner"], "use super::high;"), 0);
+        assert_eq!(faults(&["low"], "use crate::middle;"), 0);
+    }
+
+    #[test]
+    fn state_machine_with_a_task_is_a_fault() {
+        assert_eq!(faults(&["low"], "use tokio::time::sleep;"), 1);
+    }
+
+    #[test]
+    fn list_must_match_the_modules() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("low")).unwrap();
+        for file in ["main.rs", "low/mod.rs", "high.rs", "extra.rs"] {
+            fs::write(folder.path().join(file), "use super::high;").unwrap();
+        }
+        let mut faults = LAYERS.faults(folder.path()).unwrap();
+        faults.sort();
+        let expected = [
+            "extra.rs: extra has no layer",
+            "low/mod.rs: low uses high, which lies above it",
+            "main.rs: the layer middle has no module",
+        ];
+        assert_eq!(faults, expected);
     }
 }
