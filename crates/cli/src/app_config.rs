@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Fails when `text`, the content of `file`, is such a configuration. A file in TOML may have any name.
 pub(crate) fn refuse(file: &Path, text: &str) -> Result<(), Failure> {

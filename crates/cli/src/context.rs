@@ -11,8 +11,8 @@ use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, NameOptions};
 
 use crate::app_config;
-use crate::failure::Failure;
-use crate::logging::LogFormat;
+use crate::console::failure::Failure;
+use crate::console::logging::LogFormat;
 
 /// The file in the working directory, or in a release.
 const HERE: &str = "trunkline.toml";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use crate::doctor::finding::list;
+use crate::console::output::list;
 
 /// The key `cookies` in the JSON of `doctor`. The keys are those of `health.cookies` in the status.
 #[derive(Default, Serialize)]

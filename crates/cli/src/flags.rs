@@ -1,11 +1,11 @@
-//! Values that several verbs take.
+//! Parsers for the values of flags that several verbs take.
 
 use std::time::Duration;
 
 use clap::ArgMatches;
 use trunkline_discovery::config::Millis;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// A duration above zero: `5s`, `500ms`, or a bare number of milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {

@@ -2,9 +2,9 @@
 
 use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
 
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::node_arg;
+use crate::reach::node_arg;
 
 // The argument of these verbs.
 #[derive(clap::Args)]

@@ -1,8 +1,10 @@
 //! What differs between Linux and macOS.
+//!
+//! A call that only Linux has goes here, behind `cfg`. `docs/platforms.md` says what macOS loses.
 
 pub(crate) use imp::*;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Fails on other systems than Linux. `place` is the flag that needs it.
 pub(crate) fn require_linux(what: &str, place: &str, cure: &'static str) -> Result<(), Failure> {

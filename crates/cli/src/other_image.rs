@@ -2,7 +2,7 @@
 
 use trunkline_reconcile::other_image::{FIX, TEXT};
 
-use crate::doctor::finding::list;
+use crate::console::output::list;
 
 /// `fdaa::2 runs another image and is kept apart · …`. `None` without such a peer.
 pub(crate) fn line<'a>(peers: impl IntoIterator<Item = &'a str>) -> Option<String> {

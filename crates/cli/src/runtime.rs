@@ -5,7 +5,7 @@ use std::mem::ManuallyDrop;
 
 use tokio::runtime::{Builder, Runtime};
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Two workers, so that a long computation in one task doesn't delay signals and ticks.
 const WORKERS: usize = 2;

@@ -20,7 +20,7 @@ use trunkline_proto::{Cookie, NodeName};
 
 use super::notices::{Unreached, say};
 use super::ports::Numbers;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// The longest packet from the node, in bytes.
 const MAX_PACKET: u32 = 4096;

@@ -1,4 +1,6 @@
 //! The local node: its name, its flags, and the private folder with its port mapper module.
+//!
+//! `trunkline_connect.erl` finds flags of the user that contradict ours, and `control.rs` has the message for them.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -17,8 +19,8 @@ use trunkline_agent::caller::short_host_name;
 use trunkline_discovery::Env;
 use trunkline_proto::{NameForm, NodeName};
 
-use crate::failure::Failure;
-use crate::peer::Peer;
+use crate::console::failure::Failure;
+use crate::reach::peer::Peer;
 
 const MODULE: &str = "trunkline_connect";
 const SOURCE: &str = include_str!("trunkline_connect.erl");

@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use trunkline_proto::NodeName;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Writes a line to stderr. A terminal may be in raw mode, with the cursor behind a prompt.
 pub(crate) fn say(text: impl Display) {
-    crate::stderr::write(match stderr().is_terminal() {
+    crate::console::stderr::write(match stderr().is_terminal() {
         true => format!("\r\ntrunkline: {text}\r\n"),
         false => format!("trunkline: {text}\n"),
     });

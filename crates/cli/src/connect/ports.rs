@@ -16,7 +16,7 @@ use trunkline_proto::NodeName;
 use super::notices::Unreached;
 use super::relay::Relay;
 use super::tunnel::Tunnel;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// The most connections to one member, which bounds the relays that other local users can start.
 const MAX_CONNECTIONS: usize = 4;

@@ -15,7 +15,7 @@ use trunkline_node::{Message, Process, RpcError};
 use trunkline_proto::NodeName;
 
 use super::tunnel::Tunnel;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 static RELAY: Program = Program::new(include_str!("relay.erl"));
 

@@ -10,8 +10,8 @@ use trunkline_node::RpcError;
 use super::notices::say;
 use super::ports::{Numbers, Ports};
 use super::tunnel::{STEP, Tunnel};
-use crate::failure::Failure;
-use crate::peer::Peer;
+use crate::console::failure::Failure;
+use crate::reach::peer::Peer;
 
 /// The pause after a node has refused the command. It logs each refusal.
 const AFTER_REFUSAL: Duration = Duration::from_secs(60);

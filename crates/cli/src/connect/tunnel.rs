@@ -10,8 +10,8 @@ use trunkline_etf::{Pid, Term};
 use trunkline_node::{Node, Process, RpcError};
 use trunkline_proto::NodeName;
 
-use crate::failure::Failure;
-use crate::peer::{Caller, Peer};
+use crate::console::failure::Failure;
+use crate::reach::peer::{Caller, Peer};
 
 static WATCHDOG: Program = Program::new(include_str!("watchdog.erl"));
 

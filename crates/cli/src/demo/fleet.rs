@@ -14,7 +14,7 @@ use trunkline_node::epmd::server::Server;
 use super::mesh::Index;
 use super::name_server::{NameServer, QUERY};
 use super::protocol::{NodeSetup, Report};
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// How long a node may take to end before it is killed.
 const END_LIMIT: Duration = Duration::from_secs(2);

@@ -17,7 +17,7 @@ use trunkline_proto::{Cookie, NodeName};
 use trunkline_reconcile::{Config, Event};
 
 use super::protocol::{NodeSetup, Report};
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 use crate::runtime::block_on;
 
 /// After a restart the name stays taken until EPMD notices the end of the old process.

@@ -5,9 +5,6 @@ use std::fmt::Display;
 use serde::Serialize;
 use trunkline_proto::Reason;
 
-/// A line names at most this many nodes, pairs or addresses.
-const LISTED: usize = 10;
-
 /// One line of the output. No field holds a secret.
 #[derive(Debug, Serialize)]
 pub(crate) struct Finding {
@@ -87,21 +84,4 @@ impl Finding {
         }
         self
     }
-}
-
-/// `a, b, c`, `a, b and 7 more`, or `none`.
-pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
-    let mut items = items.into_iter().fuse();
-    let first = items.by_ref().take(LISTED).map(|item| item.to_string());
-    let first = first.collect::<Vec<_>>().join(", ");
-    match items.count() {
-        0 if first.is_empty() => "none".to_owned(),
-        0 => first,
-        more => format!("{first} and {more} more"),
-    }
-}
-
-/// `1 node`, `2 nodes`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

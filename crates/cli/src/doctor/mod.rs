@@ -1,4 +1,7 @@
 //! Checks this host, the route to each node, and the cluster. It changes nothing.
+//!
+//! Each check has a file in `checks/`. `links/verdict/` judges a link or a silent member. A question to a member goes through `ask`
+//! in `cluster.rs`, which avoids bad links.
 
 pub(crate) mod checks;
 mod cluster;
@@ -29,9 +32,9 @@ use self::process::Processes;
 use self::report::{Report, Subject};
 use self::targets::Targets;
 use self::way::Session;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::peer::{ConnectionArgs, Peer};
+use crate::reach::peer::{ConnectionArgs, Peer};
 
 /// What to examine.
 pub(crate) struct Request<'a> {

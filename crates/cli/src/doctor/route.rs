@@ -9,8 +9,8 @@ use trunkline_reconcile::other_image;
 use super::checks::cookie::{self, Fingerprints};
 use super::checks::{epmd, family, handshake, name, port, resolver, tls};
 use super::finding::{Finding, Status};
-use crate::peer::Peer;
-use crate::probing::{prefer_name_form, probe_config};
+use crate::reach::peer::Peer;
+use crate::reach::probing::{prefer_name_form, probe_config};
 
 /// The findings, and a hidden node that is connected to `peer` if all went well. `Err` is the reason of the last finding.
 pub(super) async fn check(

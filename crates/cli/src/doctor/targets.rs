@@ -11,13 +11,14 @@ use trunkline_proto::{NodeName, Reason};
 use super::checks::name::NAME;
 use super::checks::sources::Listed;
 use super::cluster::Cluster;
-use super::finding::{Finding, list};
+use super::finding::Finding;
 use super::{Request, local_nodes};
+use crate::console::failure::Failure;
+use crate::console::output::list;
 use crate::context::Context;
-use crate::cookies;
-use crate::failure::Failure;
-use crate::node_arg;
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::cookies;
+use crate::reach::node_arg;
+use crate::reach::peer::{Peer, PeerArgs};
 
 /// At most this many absent peers are dialled. More of them usually have the same cause.
 const MAX_ABSENT: usize = 10;

@@ -10,8 +10,8 @@ use trunkline::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::NodeName;
 
-use crate::cookie_pair::CookiePair;
-use crate::peer::Peer;
+use crate::reach::cookie_pair::CookiePair;
+use crate::reach::peer::Peer;
 
 /// A hidden node of this command, connected to `peer`.
 pub(super) struct Session {

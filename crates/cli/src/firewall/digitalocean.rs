@@ -7,8 +7,8 @@ use trunkline_agent::identity::build_cx;
 use trunkline_discovery::strategies::provider::DropletScope;
 
 use super::{PortRange, Report, Request, items, join, ports, topology};
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
 
 /// The lists of rules, each with its key for the other end.
 const DIRECTIONS: [(&str, &str); 2] = [

@@ -5,8 +5,8 @@ use trunkline_agent::identity::build_cx;
 use trunkline_discovery::strategies::provider::{Api, PodScope};
 
 use super::{PortRange, Report, Request, items, join, ports, selector, topology};
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
 
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 

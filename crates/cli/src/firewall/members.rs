@@ -12,8 +12,8 @@ use trunkline_discovery::Env;
 use trunkline_discovery::dns::Resolver;
 
 use super::Request;
-use crate::failure::Failure;
-use crate::output::visible;
+use crate::console::failure::Failure;
+use crate::console::output::visible;
 
 /// An address, or a network in CIDR notation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

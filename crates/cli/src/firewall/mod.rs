@@ -18,8 +18,8 @@ use serde_json::Value;
 
 pub(crate) use self::members::Network;
 pub(crate) use self::ports::PortRange;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
 
 /// Which rules to plan or apply. The fields are the verb's flags.
 pub(crate) struct Request<'a> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Network, PortRange, Report, join, tool};
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 const TABLE: &str = "table inet trunkline";
 

@@ -10,7 +10,7 @@ use trunkline_agent::{AgentConfig, identity};
 use trunkline_discovery::Env;
 use trunkline_node::epmd::client;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 const EPMD_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 use std::process::{Command, Output, Stdio};
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Runs a command without a shell and returns its output. Spaces separate its words.
 pub(super) fn run(program: &str, words: &str, input: &str) -> Result<String, Failure> {

@@ -4,9 +4,9 @@ use toml::{Table, Value};
 use trunkline_discovery::config::references;
 use trunkline_discovery::strategies::{self, provider::ApiError};
 
+use crate::console::failure::Failure;
+use crate::console::output::visible;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::visible;
 
 /// Its place in the configuration, and its keys. Without topologies the strategy's defaults are used.
 pub(super) fn find(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Network, PortRange, Report, join, tool};
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// The rules as `ufw show added` prints them. Each is prepended, so the denial comes first and ends up last.
 pub(super) fn rules(ports: &[PortRange], members: &BTreeSet<Network>) -> Vec<String> {

@@ -18,9 +18,9 @@ use std::path::Path;
 
 use self::topology::{Note, Topology};
 use self::variables::Variables;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::peer::PeerArgs;
+use crate::reach::peer::PeerArgs;
 
 /// The topologies of one node or file.
 pub(crate) struct Imported {

@@ -8,9 +8,9 @@ use trunkline_proto::Reason;
 use super::data::Data;
 use super::original::{Found, Original};
 use super::topology::Note;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
 static TOPOLOGIES: Program = Program::new(include_str!("node.erl"));

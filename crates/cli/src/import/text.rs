@@ -6,7 +6,7 @@ use serde::Serialize;
 use toml::{Table, Value};
 
 use super::topology::{Note, Topology};
-use crate::output::visible;
+use crate::console::output::visible;
 
 /// The whole file.
 pub(super) fn toml(source: &str, topologies: &[Topology], notes: &[Note]) -> String {

@@ -10,8 +10,8 @@ use trunkline_agent::{ConfigError, Identity};
 use trunkline_discovery::platform::{self, CloudHost, Env, NameOptions, Network, Platform};
 use trunkline_proto::{Basename, NodeName};
 
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
 
 // Flags that name the node.
 #[derive(clap::Args, Debug, Clone)]

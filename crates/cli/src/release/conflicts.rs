@@ -8,7 +8,7 @@ use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 use trunkline_proto::{NameForm, NodeName};
 
 use super::Tool;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Refuses a name with which OTP doesn't boot. `place` is its source.
 pub(crate) fn refuse_unbootable(name: &str, place: &str) -> Result<(), Failure> {

@@ -11,7 +11,7 @@ use trunkline_proto::{Cookie, NameForm, NodeName};
 use super::alone::is_undistributed;
 use super::args::{ReleaseArgs, Tool};
 use super::flags;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// The input for the exports.
 pub(crate) struct Plan<'a> {

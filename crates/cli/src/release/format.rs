@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::exports::Exports;
 use super::shell;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// An output format.
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use super::args::{ReleaseArgs, Tool};
 use super::conflicts::refuse_unbootable;
 use super::exports::{Exports, Plan};
 use super::format::no_fixed_port;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// The variables for a Dockerfile. `name` is set only when a flag gives it. Then all machines have that name.
 pub(crate) fn exports(

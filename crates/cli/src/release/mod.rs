@@ -9,7 +9,6 @@ mod file;
 mod flags;
 mod format;
 pub(crate) mod image;
-mod naming;
 pub(crate) mod relx;
 mod shell;
 
@@ -18,5 +17,3 @@ pub(crate) use env_sh_line::env_sh_line;
 pub(crate) use exports::{Exports, Plan};
 pub(crate) use file::ExportsFile;
 pub(crate) use format::Format;
-pub(crate) use naming::{Naming, is_off};
-pub(crate) use shell::GUARD;

@@ -18,11 +18,6 @@ pub(super) fn exports(exports: &Exports) -> Vec<u8> {
     script
 }
 
-/// Stops the shell that evaluates it. With an empty output the release would start alone. The reason is already on
-/// stderr.
-pub(crate) const GUARD: &str =
-    "echo 'trunkline: nothing is started, because trunkline env failed' >&2; exit 1\n";
-
 /// Exports a variable only for commands that start a node. An entry script, which has no `RELEASE_COMMAND`, starts one, too.
 fn push_case(script: &mut Vec<u8>, on_start: &OnStart) {
     let commands = on_start.commands.join("|");

@@ -8,7 +8,7 @@ use trunkline_etf::{Pid, Term};
 use trunkline_node::Node;
 
 use super::shell::{Language, Shell};
-use crate::output::visible;
+use crate::console::output::visible;
 
 pub(crate) struct Completion {
     me: Node,

@@ -7,8 +7,8 @@ use trunkline_etf::{Atom, Term};
 use trunkline_node::RpcError;
 
 use super::shell::{Language, Shell};
-use crate::failure::Failure;
-use crate::output::visible;
+use crate::console::failure::Failure;
+use crate::console::output::visible;
 
 static LOG: Program = Program::new(include_str!("log.erl"));
 static ELIXIR: Program = Program::new(include_str!("log_elixir.erl"));

@@ -4,9 +4,9 @@ use trunkline::eval::{Program, Route};
 use trunkline_etf::{Pid, Term};
 use trunkline_node::{Message, Node, Process, RpcError};
 
-use crate::failure::Failure;
-use crate::output::visible;
-use crate::peer::Peer;
+use crate::console::failure::Failure;
+use crate::console::output::visible;
+use crate::reach::peer::Peer;
 
 static SHELL: Program = Program::new(include_str!("shell.erl"));
 

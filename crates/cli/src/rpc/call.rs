@@ -4,8 +4,8 @@ use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
 
 use super::{Evaluated, Outcome, is_above_limit, too_large, unanswered};
-use crate::failure::Failure;
-use crate::peer::Peer;
+use crate::console::failure::Failure;
+use crate::reach::peer::Peer;
 
 /// A call whose arguments are literals.
 pub(crate) struct Call {

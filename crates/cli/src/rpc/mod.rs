@@ -10,9 +10,9 @@ use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 
 use self::call::Call;
-use crate::failure::Failure;
-use crate::peer::Peer;
-use crate::rust_node::NO_RELAY;
+use crate::console::failure::Failure;
+use crate::reach::peer::Peer;
+use crate::reach::rust_node::NO_RELAY;
 
 static SUPERVISE: Program = Program::new(include_str!("supervise.erl"));
 static ERLANG: Program = Program::new(include_str!("erlang.erl"));

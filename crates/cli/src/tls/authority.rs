@@ -10,7 +10,7 @@ use rcgen::{
 use trunkline_tls::Names;
 
 use super::files;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Certificates begin an hour early, for hosts whose clock is behind.

@@ -7,12 +7,12 @@ use std::path::Path;
 use trunkline_node::probe::{Depth, certificate};
 use trunkline_tls::{Names, Tls};
 
+use crate::console::failure::Failure;
 use crate::context::Context;
 use crate::doctor::checks::tls::expiry;
 use crate::doctor::finding::{Check, Finding};
-use crate::failure::Failure;
-use crate::peer::{Peer, PeerArgs};
-use crate::probing::probe_config;
+use crate::reach::peer::{Peer, PeerArgs};
+use crate::reach::probing::probe_config;
 
 pub(crate) const FILES: Check = Check("files");
 const CHAIN: Check = Check("chain");

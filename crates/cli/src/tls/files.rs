@@ -8,7 +8,7 @@ use std::path::Path;
 
 use rcgen::KeyPair;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 pub(crate) const PRIVATE: u32 = 0o600;
 pub(crate) const PUBLIC: u32 = 0o644;

@@ -17,9 +17,9 @@ use trunkline_proto::NodeName;
 use super::cluster::Cluster;
 use super::focus::{Focus, Found};
 use super::sample::Sample;
-use crate::failure::Failure;
-use crate::peer::Peer;
-use crate::rust_node::NO_RELAY;
+use crate::console::failure::Failure;
+use crate::reach::peer::Peer;
+use crate::reach::rust_node::NO_RELAY;
 
 /// The least time between two passes over the processes of a member.
 pub(super) const SCAN_GAP: Duration = Duration::from_secs(5);

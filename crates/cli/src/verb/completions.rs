@@ -5,8 +5,9 @@ use std::process::ExitCode;
 use clap::{Command, CommandFactory as _};
 use clap_complete::Shell;
 
-use crate::failure::Failure;
-use crate::{Cli, output};
+use super::Cli;
+use crate::console::failure::Failure;
+use crate::console::output;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

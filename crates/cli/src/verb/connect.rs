@@ -11,7 +11,6 @@ use tokio::sync::watch;
 use trunkline_discovery::Env;
 use trunkline_proto::NodeName;
 
-use crate::child::{Action, Child, Ended, Program, Signals, StopSignal};
 use crate::connect::control::Control;
 use crate::connect::local::{self, Folder};
 use crate::connect::notices::Unreached;
@@ -19,12 +18,14 @@ use crate::connect::ports::Ports;
 use crate::connect::relay::Relay;
 use crate::connect::session::Session;
 use crate::connect::tunnel::Tunnel;
+use crate::console::failure::Failure;
+use crate::console::output::visible;
+use crate::console::stderr;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::visible;
-use crate::peer::{Peer, PeerArgs};
+use crate::exec::child::{Action, Child, Ended, Program, Signals, StopSignal};
+use crate::open_files;
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
-use crate::{open_files, stderr};
 
 /// How many members are tested at once.
 const AT_ONCE: usize = 32;

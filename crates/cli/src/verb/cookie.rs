@@ -7,12 +7,13 @@ use serde::Serialize;
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::cookies::CookieFiles;
-use crate::failure::Failure;
 use crate::fingerprint::fingerprint;
-use crate::output::JsonFlag;
-use crate::{cookies, output, runtime};
+use crate::reach::cookies;
+use crate::reach::cookies::CookieFiles;
+use crate::runtime;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::demo::fleet::{Fleet, random_cookie};
 use crate::demo::mesh::{Edges, Index, Mesh};
 use crate::demo::name_server::QUERY;
 use crate::demo::protocol::Report;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
 use crate::runtime::block_on;
 
 const NEXT_STEP: &str = "\

@@ -15,10 +15,10 @@ use trunkline_discovery::Env;
 use trunkline_discovery::health::Verdict;
 use trunkline_proto::NodeName;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::flags::duration;
-use crate::output::{self, JsonFlag, SyntaxFlag};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

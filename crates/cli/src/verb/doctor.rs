@@ -6,14 +6,14 @@ use std::time::SystemTime;
 
 use serde::Serialize;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, counted, visible};
 use crate::context::Context;
 use crate::cookie_change::CookieChange;
-use crate::doctor::finding::{Finding, Status, counted};
+use crate::doctor::finding::{Finding, Status};
 use crate::doctor::report::Report;
 use crate::doctor::{Request, examine};
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag, visible};
-use crate::peer::ConnectionArgs;
+use crate::reach::peer::ConnectionArgs;
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

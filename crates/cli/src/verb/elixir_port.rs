@@ -22,11 +22,13 @@ use trunkline_agent::{Agent, Identity};
 use trunkline_reconcile::Event;
 
 use super::run::listen;
+use crate::console::failure::Failure;
+use crate::console::{output, stderr};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::node_arg;
+use crate::open_files;
+use crate::reach::cookies;
+use crate::reach::node_arg;
 use crate::runtime::block_on;
-use crate::{cookies, open_files, output, stderr};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

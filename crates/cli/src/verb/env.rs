@@ -12,10 +12,12 @@ use trunkline_discovery::platform::{self, CookieSource, Env, Platform, Weakness}
 use trunkline_node::epmd::DEFAULT_PORT;
 use trunkline_proto::Cookie;
 
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::release::{Format, GUARD, NameArgs, Plan, ReleaseArgs, alone, conflicts, image};
-use crate::{cookies, output, runtime};
+use crate::reach::cookies;
+use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, image};
+use crate::runtime;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -86,7 +88,7 @@ impl Args {
     /// Prints the command that stops the evaluating shell, in the `sh` format.
     pub(super) fn stop_shell(&self) -> Result<(), Failure> {
         match self.format() {
-            Format::Sh => output::text(GUARD),
+            Format::Sh => output::text(output::GUARD),
             _ => Ok(()),
         }
     }

@@ -15,15 +15,17 @@ use trunkline_agent::events::without_our_state_folder;
 use trunkline_agent::identity::{cookie, name};
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
-use crate::child::{Action, Child, Ended, Program, RepeatedStop, Signals, StopSignal};
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::exec_agent::{self, ExecAgent, Target};
-use crate::exec_follow::Follower;
-use crate::failure::Failure;
+use crate::exec::agent::{self, ExecAgent, Target};
+use crate::exec::child::{Action, Child, Ended, Program, RepeatedStop, Signals, StopSignal};
+use crate::exec::follow::Follower;
+use crate::exec::naming::{Naming, is_off};
+use crate::reach::cookies;
 use crate::release::{
-    Exports, NameArgs, Naming, Plan, ReleaseArgs, Tool, alone, conflicts, env_sh_line, is_off, relx,
+    Exports, NameArgs, Plan, ReleaseArgs, Tool, alone, conflicts, env_sh_line, relx,
 };
-use crate::{cookies, open_files, runtime};
+use crate::{open_files, runtime};
 
 /// How long the agent may take to end after CMD. The documentation promises two seconds for the whole exit.
 const AGENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -284,7 +286,7 @@ async fn forward_signals(
     mut stop: StopSignal,
 ) -> Ended {
     let mut repeated_stop = RepeatedStop::new();
-    let mut node_is_up = pin!(exec_agent::node_is_up(agent));
+    let mut node_is_up = pin!(agent::node_is_up(agent));
     loop {
         let action = tokio::select! {
             biased;

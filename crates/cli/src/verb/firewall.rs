@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::firewall::{self, Backend, Network, PortRange, Report, Request};
 use crate::flags::duration;
-use crate::output::{self, JsonFlag};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

@@ -4,7 +4,8 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 
-use crate::{Cli, output, usage};
+use super::Cli;
+use crate::console::{output, usage};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -24,7 +25,7 @@ pub(crate) fn run(args: &Args) -> ExitCode {
 }
 
 /// `trunkline version`: the same as `trunkline --version`.
-pub(crate) fn version() -> Result<ExitCode, crate::failure::Failure> {
+pub(crate) fn version() -> Result<ExitCode, crate::console::failure::Failure> {
     output::text(concat!("trunkline ", env!("CARGO_PKG_VERSION"), "\n"))?;
     output::done()
 }

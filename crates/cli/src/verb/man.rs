@@ -8,8 +8,9 @@ use std::process::ExitCode;
 use clap::{Command, CommandFactory as _};
 use clap_mangen::Man;
 
-use crate::failure::Failure;
-use crate::{Cli, output};
+use super::Cli;
+use crate::console::failure::Failure;
+use crate::console::output;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

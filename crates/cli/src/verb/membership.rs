@@ -7,10 +7,10 @@ use trunkline::MemberError;
 use trunkline::attached::membership;
 use trunkline_reconcile::Membership;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

@@ -1,4 +1,6 @@
-//! The flags and the output of the verbs. Each has a file with `Args` and `run`, and a variant of [`Verb`].
+//! The command line, and the flags and the output of the verbs. Each verb has a file with `Args` and `run`, and a variant of [`Verb`].
+//!
+//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/` and a row in `docs/README.md`.
 
 mod completions;
 mod config;
@@ -30,8 +32,24 @@ mod wait;
 
 use std::process::ExitCode;
 
-use crate::context::Context;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
+use crate::context::{Context, Globals};
+
+/// Makes the machines of a fleet one distributed-Erlang cluster, without a change to the
+/// application: they find each other, check each other, connect, stay connected, and say why when
+/// they can't.
+#[derive(clap::Parser)]
+#[command(name = "trunkline", version, propagate_version = false)]
+#[command(disable_help_subcommand = true, arg_required_else_help = true)]
+#[command(
+    after_help = "Exit codes: 0 done, 1 the operation failed, 2 usage or configuration error."
+)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+    #[command(flatten)]
+    pub(crate) globals: Globals,
+}
 
 /// All verbs.
 #[derive(clap::Subcommand)]
@@ -187,5 +205,28 @@ impl Verb {
             Self::Join(args) => membership::join(&args, cx),
             Self::Strategies(args) => strategies::run(&args),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    /// The flags of a verb are defined when it is used. A doc comment on one of their structs would then replace its description.
+    #[test]
+    fn verbs_keep_their_descriptions_when_they_are_built() {
+        let descriptions = |command: &clap::Command| {
+            let verbs = command.get_subcommands();
+            Vec::from_iter(verbs.map(|verb| verb.get_about().map(ToString::to_string)))
+        };
+        let mut command = super::Cli::command();
+        let before = descriptions(&command);
+        command.build();
+        assert_eq!(descriptions(&command), before);
+    }
+
+    #[test]
+    fn definitions_of_the_verbs_are_consistent() {
+        super::Cli::command().debug_assert();
     }
 }

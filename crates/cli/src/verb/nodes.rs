@@ -9,12 +9,12 @@ use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::{NodeName, Reason};
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
-use crate::cookie_pair::CookiePair;
-use crate::failure::Failure;
 use crate::matrix::{Matrix, survey};
-use crate::output::{self, JsonFlag, SyntaxFlag};
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::cookie_pair::CookiePair;
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

@@ -6,14 +6,14 @@ use serde::Serialize;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig, probe};
 use trunkline_proto::{NodeName, Reason, Step};
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
-use crate::cookie_pair::CookiePair;
-use crate::failure::Failure;
 use crate::fingerprint::fingerprint;
-use crate::node_arg::{self, NoNode};
-use crate::output::{self, JsonFlag, SyntaxFlag};
-use crate::peer::{Peer, PeerArgs};
-use crate::probing::{prefer_name_form, probe_config};
+use crate::reach::cookie_pair::CookiePair;
+use crate::reach::node_arg::{self, NoNode};
+use crate::reach::peer::{Peer, PeerArgs};
+use crate::reach::probing::{prefer_name_form, probe_config};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

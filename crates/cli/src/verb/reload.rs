@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use serde::Deserialize;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, visible};
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::local_agent::AgentArgs;
-use crate::output::{self, JsonFlag, visible};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

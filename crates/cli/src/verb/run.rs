@@ -7,10 +7,11 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::context::Context;
-use crate::failure::Failure;
+use crate::open_files;
 use crate::runtime::block_on;
-use crate::{open_files, output};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {}

@@ -8,8 +8,8 @@ use trunkline_agent::config::nearest_strategy;
 use trunkline_discovery::config::Field;
 use trunkline_discovery::strategies::{COMMON, Strategy, TABLE, find, instead};
 
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

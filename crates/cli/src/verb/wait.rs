@@ -10,11 +10,11 @@ use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::node_arg;
-use crate::output::{self, JsonFlag};
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::node_arg;
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

@@ -4,10 +4,10 @@ use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_node::Node;
 use trunkline_proto::{Cookie, Reason};
 
-use crate::cookie_pair::CookiePair;
 use crate::doctor::finding::{Check, Finding};
 use crate::fingerprint::fingerprint;
-use crate::peer::Peer;
+use crate::reach::cookie_pair::CookiePair;
+use crate::reach::peer::Peer;
 
 pub(super) const COOKIE: Check = Check("cookie");
 

@@ -10,8 +10,9 @@ use tokio::time::timeout;
 use trunkline_node::epmd::client;
 use trunkline_proto::epmd::NameEntry;
 
-use crate::doctor::finding::{Check, Finding, list};
-use crate::peer::Peer;
+use crate::console::output::list;
+use crate::doctor::finding::{Check, Finding};
+use crate::reach::peer::Peer;
 
 pub(crate) const EPMD: Check = Check("epmd");
 

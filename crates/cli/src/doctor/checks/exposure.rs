@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::console::output::list;
 use crate::doctor::cluster::Answers;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 
 const EXPOSURE: Check = Check("exposure");
 

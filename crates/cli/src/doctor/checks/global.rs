@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::console::output::list;
 use crate::doctor::cluster::{Answers, SECOND_LOOK};
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::process::Processes;
 
 const GLOBAL: Check = Check("global");

@@ -9,7 +9,7 @@ use trunkline_proto::epmd::Registration;
 use trunkline_proto::{Flags, NameError, NameForm, NodeName, Reason};
 
 use crate::doctor::finding::{Check, Finding};
-use crate::peer::Peer;
+use crate::reach::peer::Peer;
 
 pub(crate) const HANDSHAKE: Check = Check("handshake");
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Term;
 
-use crate::doctor::finding::{Check, Finding, counted, list};
+use crate::console::output::{counted, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::senders::{Senders, TRACE, Trace};
 use crate::doctor::links::verdict::{Fault, Kind};

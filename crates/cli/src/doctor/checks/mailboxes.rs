@@ -1,8 +1,9 @@
 //! Whether a process falls behind its messages.
 
+use crate::console::output::list;
 use crate::doctor::cluster::Answers;
 use crate::doctor::facts::MAX_SCANNED;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::process::Processes;
 
 const MAILBOXES: Check = Check("mailboxes");

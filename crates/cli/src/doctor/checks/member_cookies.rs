@@ -6,11 +6,12 @@ use trunkline_discovery::platform::FoundCookie;
 use trunkline_proto::NodeName;
 
 use super::cookie::{COOKIE, Fingerprints};
+use crate::console::output::list;
 use crate::cookie_change::CookieChange;
-use crate::cookie_pair::CookiePair;
 use crate::doctor::cluster::{Answers, Cluster};
 use crate::doctor::facts::Digests;
-use crate::doctor::finding::{Finding, list};
+use crate::doctor::finding::Finding;
+use crate::reach::cookie_pair::CookiePair;
 
 const SAME_FOR_ALL: &str = "give all nodes the same cookie, and look for a call of set_cookie";
 

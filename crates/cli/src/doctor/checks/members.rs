@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::Silence;
 

@@ -7,9 +7,10 @@ use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, re
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
+use crate::console::output::list;
 use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::each_member::ask_each;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::way::Session;
 
 const MNESIA: Check = Check("mnesia");

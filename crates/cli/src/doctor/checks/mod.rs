@@ -1,4 +1,4 @@
-//! The checks, one in each file.
+//! The checks, one in each file. Each has a fault in `interop/tests/verbs/doctor/`.
 
 pub(super) mod alarms;
 pub(super) mod certificates;
@@ -31,10 +31,11 @@ use trunkline_proto::NodeName;
 
 use super::cluster::{Answers, Cluster};
 use super::facts::Facts;
-use super::finding::{Finding, list};
+use super::finding::Finding;
 use super::links::Survey;
 use super::process::Processes;
 use super::way::Session;
+use crate::console::output::list;
 
 /// The checks over all members. Partitions are compared with each other only if they should be one cluster.
 pub(super) fn of_cluster(

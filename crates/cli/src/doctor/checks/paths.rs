@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
+use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::member::Member;
 
 const PATHS: Check = Check("paths");

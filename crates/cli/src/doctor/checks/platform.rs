@@ -6,7 +6,8 @@ use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::socket::LocalAgent;
 use trunkline_discovery::platform::{Detected, Env, detect};
 
-use crate::doctor::finding::{Check, Finding, counted};
+use crate::console::output::counted;
+use crate::doctor::finding::{Check, Finding};
 
 const PLATFORM: Check = Check("platform");
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use trunkline_proto::Reason;
 
 use crate::doctor::finding::{Check, Finding};
-use crate::peer::Peer;
+use crate::reach::peer::Peer;
 
 const PORT: Check = Check("port");
 

@@ -7,8 +7,9 @@ use trunkline_discovery::dns::{Family, Resolver};
 use trunkline_discovery::error::DnsFailure;
 use trunkline_proto::Reason;
 
-use crate::doctor::finding::{Check, Finding, list};
-use crate::peer::Peer;
+use crate::console::output::list;
+use crate::doctor::finding::{Check, Finding};
+use crate::reach::peer::Peer;
 
 pub(crate) const RESOLVER: Check = Check("resolver");
 

@@ -3,9 +3,10 @@
 use trunkline_proto::NodeName;
 
 use super::{describe, group_by, name};
+use crate::console::output::list;
 use crate::doctor::cluster::Answers;
 use crate::doctor::facts::Facts;
-use crate::doctor::finding::{Check, Finding, list};
+use crate::doctor::finding::{Check, Finding};
 
 const SETTINGS: Check = Check("settings");
 

@@ -19,9 +19,10 @@ use trunkline_reconcile::evidence::Answer;
 
 use super::name::NAME;
 use super::paths;
+use crate::console::failure::Failure;
+use crate::console::output::{counted, list};
 use crate::context::Context;
-use crate::doctor::finding::{Check, Finding, counted, list};
-use crate::failure::Failure;
+use crate::doctor::finding::{Check, Finding};
 use crate::other_image;
 
 const SOURCE: Check = Check("source");

@@ -26,7 +26,7 @@ use super::data::Data;
 use super::original::{Found, MAX_TOPOLOGIES, Original, UNREADABLE, Use};
 use super::other_files;
 use super::topology::Note;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Reads the topologies of a file.
 pub(super) fn read(file: &Path) -> Result<Found, Failure> {

@@ -9,9 +9,9 @@ use trunkline_discovery::Env;
 
 use super::report::{Report, sources};
 use crate::app_config;
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -5,11 +5,11 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::import;
-use crate::output::{self, JsonFlag};
-use crate::peer::PeerArgs;
+use crate::reach::peer::PeerArgs;
 
 #[derive(clap::Args)]
 #[command(mut_arg("node", |node| node.value_name("NODE|FILE").help(SOURCE)))]

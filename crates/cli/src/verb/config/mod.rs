@@ -11,9 +11,9 @@ use trunkline_agent::config::example;
 use trunkline_discovery::strategies::Strategy;
 
 use super::strategies::named;
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -17,8 +17,8 @@ use trunkline_proto::NodeName;
 
 use super::super::run::listen;
 use super::{PeerOut, ReasonOut, own_node, shown, word};
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag, SyntaxFlag};
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, SyntaxFlag};
 
 /// Prints each change. Errors of sources are changes, too, and don't end it.
 pub(super) async fn run(

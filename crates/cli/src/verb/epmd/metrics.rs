@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use trunkline_node::epmd::server::{Server, Stats};
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// A further connection closes the oldest.
 const MAX_CONNECTIONS: usize = 32;

@@ -9,9 +9,10 @@ mod systemd;
 use std::process::ExitCode;
 
 pub(super) use self::serve::serve_in_background;
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::{output, runtime};
+use crate::runtime;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -11,9 +11,9 @@ use trunkline_node::epmd::client::{self, QueryError};
 use trunkline_proto::epmd::MAX_NAME;
 
 use super::settings::PortFlag;
-use crate::failure::Failure;
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::flags;
-use crate::output::{self, JsonFlag};
 
 const THIS_HOST: &str = "127.0.0.1";
 const CHECK_ALLOW: &str = "check that its --allow includes this host";

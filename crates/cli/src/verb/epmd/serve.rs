@@ -11,9 +11,10 @@ use trunkline_node::epmd::server::Server;
 
 use super::settings::{Flags, Settings};
 use super::{metrics, systemd};
-use crate::child::Signals;
-use crate::failure::Failure;
-use crate::{open_files, output, runtime};
+use crate::console::failure::Failure;
+use crate::console::output;
+use crate::exec::child::Signals;
+use crate::{open_files, runtime};
 
 /// Set for the process that `--daemon` starts.
 const IS_DAEMON: &str = "TRUNKLINE_EPMD_IS_DAEMON";
@@ -125,7 +126,7 @@ fn start_daemon() -> io::Result<()> {
         .spawn()?;
     if reader.read_exact(&mut [0]).is_err() {
         // The daemon has printed its failure.
-        crate::stderr::flush();
+        crate::console::stderr::flush();
         std::process::exit(daemon.wait()?.code().unwrap_or(1));
     }
     Ok(())
@@ -134,7 +135,7 @@ fn start_daemon() -> io::Result<()> {
 fn detach() -> io::Result<()> {
     rustix::process::setsid()?;
     let null = std::fs::File::options().write(true).open("/dev/null")?;
-    crate::stderr::flush();
+    crate::console::stderr::flush();
     Ok(rustix::stdio::dup2_stderr(null)?)
 }
 

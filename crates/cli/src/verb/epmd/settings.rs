@@ -9,7 +9,7 @@ use trunkline_discovery::Env;
 use trunkline_node::epmd::DEFAULT_PORT;
 use trunkline_node::epmd::server::{IpNet, Options};
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 #[derive(clap::Args)]
 pub(super) struct Args {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use trunkline_discovery::Env;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// `SD_LISTEN_FDS_START`.
 const FIRST: RawFd = 3;

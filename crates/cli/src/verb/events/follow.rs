@@ -10,8 +10,8 @@ use trunkline_agent::status::duration;
 
 use super::reader::Reader;
 use super::{Args, Clock, MAX_EVENTS, date_and_time, unasked};
-use crate::failure::Failure;
-use crate::output;
+use crate::console::failure::Failure;
+use crate::console::output;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Large clusters are asked less often: 200 nodes every 5 s.

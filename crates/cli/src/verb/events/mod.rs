@@ -13,10 +13,10 @@ use trunkline_agent::status::{duration, millis};
 use trunkline_proto::NodeName;
 
 use self::reader::Reader;
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

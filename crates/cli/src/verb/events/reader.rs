@@ -6,8 +6,8 @@ use trunkline_agent::events::{self, Merged, Unasked};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use crate::failure::Failure;
-use crate::peer::{Caller, Peer};
+use crate::console::failure::Failure;
+use crate::reach::peer::{Caller, Peer};
 
 /// The memory for the records of all nodes.
 const MAX_BYTES: usize = 32 << 20;

@@ -13,8 +13,8 @@ use tokio::sync::mpsc;
 
 use super::history::History;
 use super::{text, window};
-use crate::failure::Failure;
-use crate::output;
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::remote::completion::Completion;
 use crate::remote::shell::{Input, Prompt};
 

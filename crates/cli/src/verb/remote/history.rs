@@ -9,7 +9,7 @@ use rustyline::history::{FileHistory, History as _};
 use trunkline_agent::events::xdg_state_folder;
 use trunkline_discovery::Env;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 use crate::remote::shell::Language;
 
 /// The history with one entry for each expression, however many lines it has.

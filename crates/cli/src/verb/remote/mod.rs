@@ -16,10 +16,10 @@ use trunkline_node::{Node, RpcError};
 
 use self::editor::Editor;
 use self::pipe::Pipe;
+use crate::console::failure::Failure;
+use crate::console::output;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output;
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::remote::completion::Completion;
 use crate::remote::log;
 use crate::remote::shell::{Input, Language, Prompt, Request, Shell};

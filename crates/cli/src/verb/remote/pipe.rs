@@ -4,7 +4,7 @@ use std::io::{self, BufRead as _, Read as _};
 
 use tokio::sync::mpsc;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 use crate::remote::shell::{Input, Language, Prompt};
 
 /// A line is a list on the node, where each character takes 16 bytes.

@@ -11,10 +11,10 @@ use serde_json::Value;
 use trunkline::eval::member_names;
 use trunkline_proto::NodeName;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
-use crate::peer::{ConnectionArgs, Peer, PeerArgs};
+use crate::reach::peer::{ConnectionArgs, Peer, PeerArgs};
 use crate::rpc::call::Call;
 use crate::rpc::{Code, Evaluated, Expression, Outcome};
 use crate::runtime::block_on_this_thread;

@@ -10,14 +10,14 @@ use std::process::ExitCode;
 
 use trunkline_agent::socket::LocalAgent;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
 use crate::cookie_change::CookieChange;
-use crate::cookie_pair::CookiePair;
-use crate::cookies;
-use crate::failure::Failure;
 use crate::fingerprint::fingerprint;
 use crate::local_agent::AgentArgs;
-use crate::output::{self, JsonFlag, SyntaxFlag};
+use crate::reach::cookie_pair::CookiePair;
+use crate::reach::cookies;
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use trunkline_agent::health::Health;
 use trunkline_agent::status::{AgentStatus, duration};
 
-use crate::output::SyntaxFlag;
+use crate::console::output::SyntaxFlag;
 
 const PLAIN: SyntaxFlag = SyntaxFlag { elixir: false };
 

@@ -8,9 +8,9 @@ use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologySta
 
 use super::away::{urgency, why_not};
 use super::link;
+use crate::console::output::{SyntaxFlag, visible};
 use crate::cookie_change::CookieChange;
 use crate::other_image;
-use crate::output::{SyntaxFlag, visible};
 
 /// The most lines in a section. The others are counted.
 const MAX_LINES: usize = 20;

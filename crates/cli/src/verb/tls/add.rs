@@ -9,8 +9,8 @@ use rcgen::KeyPair;
 use rustls::pki_types::ServerName;
 use serde_json::json;
 
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::tls::authority::Authority;
 use crate::tls::files::{self, PRIVATE, PUBLIC};
 

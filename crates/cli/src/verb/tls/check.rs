@@ -6,11 +6,11 @@ use std::process::ExitCode;
 use serde_json::json;
 use trunkline_tls::Tls;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::doctor::finding::{Finding, Status};
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
-use crate::peer::{ConnectionArgs, PeerArgs};
+use crate::reach::peer::{ConnectionArgs, PeerArgs};
 use crate::runtime::block_on;
 use crate::tls::check::{self, FILES};
 

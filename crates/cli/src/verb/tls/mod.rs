@@ -8,9 +8,9 @@ use std::process::ExitCode;
 
 use serde_json::json;
 
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::output::{self, JsonFlag};
 use crate::tls::authority;
 
 #[derive(clap::Args)]

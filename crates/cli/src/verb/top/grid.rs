@@ -6,7 +6,7 @@ use ratatui::style::Stylize as _;
 use ratatui::text::{Line, Span};
 
 use super::text::{Lines, Tone};
-use crate::output::visible;
+use crate::console::output::visible;
 
 /// A column that may shrink keeps at least this width.
 const NARROWEST: usize = 16;

@@ -1,4 +1,6 @@
 //! `trunkline top`: the cluster live in the terminal, or one snapshot of it.
+//!
+//! A view has a file here and a `Page` in `view.rs`. `crates/cli/src/top/focus.rs` reads what only one view needs.
 
 mod cursor;
 mod draw;
@@ -23,11 +25,11 @@ use trunkline::health::Links;
 
 use self::table::{Members, Selection};
 use self::view::View;
+use crate::console::failure::Failure;
+use crate::console::output::{self, JsonFlag, visible};
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::flags::duration;
-use crate::output::{self, JsonFlag, visible};
-use crate::peer::{Peer, PeerArgs};
+use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 use crate::top::cluster::Cluster;
 use crate::top::poll::Poller;

@@ -4,7 +4,7 @@ use ratatui::style::{Style, Stylize as _};
 use ratatui::text::{Line, Span};
 use trunkline::health::LinkState;
 
-use crate::output::visible;
+use crate::console::output::visible;
 
 pub(super) type Lines = Vec<Line<'static>>;
 

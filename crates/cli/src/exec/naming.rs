@@ -4,7 +4,8 @@ use trunkline_agent::Identity;
 use trunkline_agent::identity::release::Launch;
 use trunkline_discovery::platform::{Env, Platform};
 
-use crate::child::Program;
+use super::child::Program;
+use crate::release::alone;
 
 /// What is known of the node's name before CMD starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +54,7 @@ impl Naming {
 /// Whether `RELEASE_DISTRIBUTION=none` holds: neither `env.sh` nor a flag for `erl` switches distribution on again.
 pub(crate) fn is_off(launch: Launch<'_>, env: &Env) -> bool {
     let env_sh = launch.env_sh(env);
-    super::alone::is_undistributed(env)
+    alone::is_undistributed(env)
         && !env_sh.is_some_and(|it| it.sets("RELEASE_DISTRIBUTION"))
         && !launch.has_name_flag(env)
 }

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
 
-use crate::failure::Failure;
-use crate::{output, release};
+use super::failure::Failure;
+use super::output;
 
 /// Prints help or version (exit code 0), help for a missing verb (2), or the failure in one line (2).
 pub(crate) fn report(error: &Error, command: &Command) -> ExitCode {
@@ -28,7 +28,7 @@ pub(crate) fn report(error: &Error, command: &Command) -> ExitCode {
 fn fail(failure: &Failure) -> ExitCode {
     if failure.place() == "trunkline env" {
         // If stdout is closed, the exit code still reports the failure.
-        output::text(release::GUARD).ok();
+        output::text(output::GUARD).ok();
     }
     failure.report()
 }

@@ -1,6 +1,7 @@
 //! Output on stdout: text for people, `--json` for scripts.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::io::{self, ErrorKind, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
@@ -10,7 +11,15 @@ use serde::Serialize;
 use trunkline_etf::Atom;
 use trunkline_proto::control_chars::{escape, is_control};
 
-use crate::failure::Failure;
+use super::failure::Failure;
+
+/// What `env` prints when it fails. It stops the shell that evaluates it. With an empty output the release would start alone.
+/// The reason is already on stderr.
+pub(crate) const GUARD: &str =
+    "echo 'trunkline: nothing is started, because trunkline env failed' >&2; exit 1\n";
+
+/// A line names at most this many nodes, pairs or addresses.
+const LISTED: usize = 10;
 
 // The flag of every verb that prints data.
 #[derive(clap::Args, Debug, Clone, Copy)]
@@ -92,6 +101,23 @@ pub(crate) fn json_line(json: &str) -> String {
 pub(crate) fn escaped_lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let lines = lines.into_iter();
     lines.map(|line| escape(line.as_ref()) + "\n").collect()
+}
+
+/// `a, b, c`, `a, b and 7 more`, or `none`.
+pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+    let mut items = items.into_iter().fuse();
+    let first = items.by_ref().take(LISTED).map(|item| item.to_string());
+    let first = first.collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 if first.is_empty() => "none".to_owned(),
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+/// `1 node`, `2 nodes`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Prints a string that ends with its own newline.

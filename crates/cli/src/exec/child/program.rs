@@ -10,7 +10,7 @@ use trunkline_agent::identity::release::{Launch, Release, STARTING, relx};
 use trunkline_discovery::platform::Env;
 
 use super::calls::{Call, calls, text_of};
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Commands of releases (mix, relx) that don't start the application's node. They may run while it runs.
 const WITHOUT_NODE: [&str; 22] = [

@@ -1,4 +1,4 @@
-//! The argument NODE: `name@host`, or the short name of a node on this host.
+//! The argument NODE: `name@host`, or the short name of a node on this host. All its forms are read here.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use trunkline_node::epmd::client::{QueryError, names};
 use trunkline_proto::epmd::NameEntry;
 use trunkline_proto::{Basename, NodeName};
 
+use super::peer::ConnectionArgs;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
-use crate::peer::ConnectionArgs;
 
 /// How long a verb without `--timeout` waits for EPMD and the node. Both are on this host.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ async fn on_this_host(
         }),
         None => {
             let only = agents.first().filter(|_| agents.len() == 1);
-            let port = crate::peer::epmd_port(cx, only).map_err(|failure| failure.to_string())?;
+            let port = super::peer::epmd_port(cx, only).map_err(|failure| failure.to_string())?;
             registered(alive, port, timeout).await?
         }
     };
@@ -109,7 +109,7 @@ async fn registered(
 impl From<NoNode> for Failure {
     fn from(NoNode { text, why, .. }: NoNode) -> Self {
         Self::usage(
-            crate::output::visible(&format!("{text:?} is not a node name: {why}")),
+            crate::console::output::visible(&format!("{text:?} is not a node name: {why}")),
             "NODE",
             "write it as name@host, for example app@10.0.0.5",
         )

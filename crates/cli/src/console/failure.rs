@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use tracing::Level;
 use trunkline_proto::control_chars::escape;
 
-use crate::logging::prefix;
-use crate::stderr;
+use super::logging::prefix;
+use super::stderr;
 
 /// Why a verb failed: what happened, where, and what to do. No field holds a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use trunkline_node::Resolve;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// `HOST:PORT`, with an IPv6 address in brackets.
 #[derive(Clone, Debug, PartialEq, Eq)]

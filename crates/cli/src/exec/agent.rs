@@ -12,8 +12,8 @@ use trunkline_agent::{Agent, AgentConfig};
 use trunkline_discovery::platform::{Env, FoundCookie};
 use trunkline_proto::NodeName;
 
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::release::{Exports, ExportsFile};
 
 /// The agent, which may start later than the child, and again for another node.

@@ -7,9 +7,9 @@ use trunkline_agent::identity::cookie::{self, Asker};
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
+use super::cookie_pair::CookiePair;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::cookie_pair::CookiePair;
-use crate::failure::Failure;
 
 // The flags that name the cookies.
 #[derive(clap::Args, Clone, Debug)]

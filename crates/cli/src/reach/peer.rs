@@ -15,14 +15,14 @@ use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
 use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::bridge;
 
+use super::cookie_pair::CookiePair;
+use super::cookies::{self, CookieFiles};
+use super::failed_dials::FailedDials;
+use super::node_arg;
+use super::via::Via;
+use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::cookie_pair::CookiePair;
-use crate::cookies::{self, CookieFiles};
-use crate::failed_dials::FailedDials;
-use crate::failure::Failure;
 use crate::flags::duration;
-use crate::node_arg;
-use crate::via::Via;
 
 // The flags of every verb that connects to a node.
 #[derive(clap::Args, Debug)]

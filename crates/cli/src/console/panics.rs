@@ -3,7 +3,7 @@
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::panic::PanicHookInfo;
 
-use crate::stderr;
+use super::stderr;
 
 /// Replaces the default hook, which prints the whole message.
 pub(crate) fn install() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_proto::{NodeName, Reason};
 
-use crate::peer::Peer;
+use super::peer::Peer;
 
 /// It has no cookie.
 pub(crate) fn probe_config(peer: &Peer, me: NodeName, depth: Depth) -> ProbeConfig {

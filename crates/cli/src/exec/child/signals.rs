@@ -8,7 +8,7 @@ use rustix::termios::{isatty, tcgetpgrp};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::failure::Failure;
+use crate::console::failure::Failure;
 
 /// Signals that are forwarded unchanged. systemd's watchdog sends SIGABRT.
 const PASSED_ON: [Signal; 6] = [

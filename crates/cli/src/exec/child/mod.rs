@@ -21,8 +21,9 @@ use std::process::{Command, ExitCode};
 use rustix::process::{Pid, Signal, WaitStatus, kill_process};
 use trunkline_discovery::platform::Env;
 
-use crate::failure::Failure;
-use crate::{os, stderr};
+use crate::console::failure::Failure;
+use crate::console::stderr;
+use crate::os;
 
 /// The running child. Dropping this doesn't end it.
 #[derive(Debug)]

@@ -7,8 +7,8 @@ use trunkline::eval::{Dial, Route};
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::{NodeName, Reason};
 
-use crate::failure::Failure;
-use crate::peer::Peer;
+use super::peer::Peer;
+use crate::console::failure::Failure;
 
 /// Why the other members can't be asked through a tunnel to a Rust node.
 pub(crate) const NO_RELAY: &str = "the tunnel ends at a Rust node that relays no calls";

@@ -14,9 +14,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use trunkline_proto::control_chars::is_control;
 
-use crate::context::Globals;
-use crate::failure::Failure;
-use crate::output::json_line;
+use super::failure::Failure;
+use super::output::json_line;
 
 /// The variable that `--log-level` overrides.
 const VARIABLE: &str = "TRUNKLINE_LOG";
@@ -34,16 +33,19 @@ pub(crate) enum LogFormat {
     Json,
 }
 
-/// Starts logging. `default` is the level without a flag or variable. A wrong variable is only a warning, because it must not keep
-/// an application from starting.
-pub(crate) fn init(globals: &Globals, default: &str) -> Result<(), Failure> {
+/// Starts logging. `level` and `format` are the flags, and `default` is the level without a flag or variable. A wrong variable is
+/// only a warning, because it must not keep an application from starting.
+pub(crate) fn init(
+    level: Option<&str>,
+    format: Option<LogFormat>,
+    default: &str,
+) -> Result<(), Failure> {
     let mut ignored = Vec::new();
-    let level = match &globals.log_level {
+    let level = match level {
         Some(flag) => Some(filter(flag, "--log-level")?),
         None => from_env(VARIABLE, filter, &mut ignored),
     };
     let level = level.map_or_else(|| filter(default, ""), Ok)?;
-    let format = globals.log_format;
     let format = format.or_else(|| from_env(FORMAT_VARIABLE, parse_format, &mut ignored));
     let (format, journal) = (format.unwrap_or_default(), goes_to_journal());
     Log { format, journal }.with(level).init();
@@ -144,7 +146,7 @@ impl Subscriber for Log {
     fn event(&self, event: &Event<'_>) {
         let mut line = String::new();
         if self.write(Writer::new(&mut line), event).is_ok() {
-            crate::stderr::write(line);
+            super::stderr::write(line);
         }
     }
 

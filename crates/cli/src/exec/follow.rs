@@ -1,6 +1,7 @@
 //! Finds the node that the child of `exec` has become, and has the agent serve it.
 //!
 //! The arguments of the child's BEAM have the name, whatever computed it. So this needs no EPMD, and other nodes of the host don't matter.
+//! `crates/agent/src/identity/release/beam.rs` reads the arguments.
 
 use std::time::Duration;
 
@@ -12,10 +13,11 @@ use trunkline_agent::registered::visible_nodes;
 use trunkline_discovery::platform::FoundCookie;
 use trunkline_proto::{NameForm, NodeName};
 
-use crate::child::Child;
-use crate::exec_agent::{ExecAgent, Target};
+use super::agent::{ExecAgent, Target};
+use super::child::Child;
+use super::naming::Naming;
 use crate::os;
-use crate::release::{Naming, Tool};
+use crate::release::Tool;
 
 /// How long a BEAM without a name has to start distribution itself, as RabbitMQ does.
 const NAMELESS: Duration = Duration::from_secs(5);
