@@ -1,4 +1,6 @@
 //! The reasons why two nodes are not connected.
+//!
+//! Each has a code, a text and a fix (`cure`), and is lasting or not.
 
 use alloc::string::String;
 use core::fmt;

@@ -2,7 +2,7 @@
 //!
 //! [`JOINS`] and [`FAULTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an
 //! [`Outcome`]. A [`Comparison`] holds the outcomes of both players against each other. `cargo xtask reliability` runs every trial and
-//! writes `docs/reliability.md`.
+//! writes `docs/reliability.md`, which has a row for each fault. A fault around a join goes to `joins.rs`, any other to `faults.rs`.
 
 mod arrivals;
 mod comparison;

@@ -1,5 +1,7 @@
 //! The health of a node's links. For Trunkline's own crates, and no part of the stable API.
 
+// `links.erl` reads the figures of a link, and `counters.rs` decides its state. `docs/links.md` describes both.
+
 mod ages;
 mod counters;
 mod link;

@@ -10,6 +10,8 @@
 //! | `native` | these functions of a Rust node |
 //! | `terms` | what agents write for each other |
 //! | `log` | the machine's events as log lines |
+//!
+//! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes in `native.rs`.
 
 mod joiner;
 mod log;

@@ -1,4 +1,4 @@
-//! Typed functions that other nodes call.
+//! Typed functions that other nodes call. `crates/node/src/system/apply.rs` admits and runs each call.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -1,5 +1,7 @@
 //! Holds back a warning of the engine while a plan explains it. The warning is dropped when its
 //! cause ends, and reported when the plan no longer explains it.
+//!
+//! Each rule has a test in `crates/cluster/tests/cluster/planned.rs`.
 
 use std::cell::LazyCell;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! Both nodes may dial at the same time, dial again while an old connection is still there, or die in the middle of a
 //! handshake. [`Peers`] decides what becomes of each attempt. It is a state machine without tasks, locks or a clock: the
-//! router calls it under one lock, and carries out its [`Step`]s. It never sees a message.
+//! router calls it under one lock, and carries out its [`Step`]s. It never sees a message. Each rule has a test in `tests.rs`.
 
 mod incoming;
 mod outgoing;

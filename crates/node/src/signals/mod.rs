@@ -2,7 +2,7 @@
 //!
 //! [`Signals`] decides what they do, for processes of this node and of others. It is a state machine without tasks, locks or a
 //! clock: the router calls it under one lock, and carries out its [`Effects`] there, in order. It never sees a handshake or an
-//! ordinary message.
+//! ordinary message. Each rule has a test in `tests.rs`.
 //!
 //! Processes of this node send each other the same control messages that go to other nodes. The reason of an exit is in the
 //! control message, never in a payload.

@@ -1,7 +1,7 @@
 //! Built-in processes that every node has. They have no mailbox: `net_kernel`, the group leader, and the callers, whose
 //! pids stand for calls that no process makes. A node that serves calls also has `rex`, `init` and exported functions.
 //!
-//! To add a registered process, add a file here and a row to [`REGISTERED`].
+//! To add a registered process, add a file here and a row to [`REGISTERED`]. No other process can then register that name.
 
 mod apply;
 mod builtins;

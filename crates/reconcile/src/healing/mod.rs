@@ -18,6 +18,8 @@
 //! The machine does no I/O, and time is an argument. [`Healing::poll_ask`] says what to find out or
 //! to do, and the driver reports each result.
 
+// Each rule has a test in `crates/reconcile/tests/rules/healing.rs` and a fault in `crates/sim`.
+
 mod choice;
 mod findings;
 mod hold;

@@ -4,6 +4,9 @@
 //! need nothing. One process on the node owns the entries (`keep.erl`). Before a join, the agent reads the cookies of both
 //! meshes and has all members correct their entries, because one refused dial would make `global` cut other links.
 //! Only names and digests travel between nodes.
+//!
+//! `pairs.rs` says which node takes the other's cookie, and `keep.erl` for how long. Each rule has a step in
+//! `interop/tests/fleet/new_cookie.rs`.
 
 mod calls;
 mod pairs;
