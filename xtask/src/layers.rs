@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::run::root;
 
-const CRATES: &[Layers] = &[NODE];
+const CRATES: &[Layers] = &[NODE, CLI];
 
 const NODE: Layers = Layers {
     root: "crates/node/src/lib.rs",
@@ -61,6 +61,44 @@ const NODE: Layers = Layers {
         ("router", "rpc"),
     ],
     machines: &["peers", "signals"],
+};
+
+const CLI: Layers = Layers {
+    root: "crates/cli/src/main.rs",
+    modules: &[
+        // The console, and tools that need nothing else.
+        "console",
+        "os",
+        "open_files",
+        "runtime",
+        "flags",
+        "fingerprint",
+        "cookie_change",
+        "other_image",
+        // The input of a verb.
+        "app_config",
+        "context",
+        // Reaching members and the agent.
+        "reach",
+        "local_agent",
+        // The work of the large verbs.
+        "release",
+        "exec",
+        "connect",
+        "demo",
+        "firewall",
+        "import",
+        "matrix",
+        "remote",
+        "rpc",
+        "top",
+        "doctor",
+        "tls",
+        // The flags and the output of each verb.
+        "verb",
+    ],
+    exceptions: &[],
+    machines: &[],
 };
 
 /// What a pure state machine may not touch.
