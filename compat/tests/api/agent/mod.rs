@@ -3,6 +3,7 @@
 mod admin;
 mod config;
 mod identity;
+mod joining;
 mod reexports;
 mod service;
 
