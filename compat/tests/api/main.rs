@@ -1,8 +1,8 @@
-//! A program written against the public API of commit 3619b98, which is released.
+//! A program written against the public API of commits 3619b98 and 151bda70, which are released.
 //!
 //! Programs written against that API must keep compiling and working. So this one uses every public function, type,
 //! trait, constant, variant and path of the library crates. Each crate has a folder with a file for each topic. Its
-//! `mod.rs` has the tests that run a small program.
+//! `mod.rs` has the tests that run a small program. `Cargo.toml` names the released Cargo features.
 //!
 //! When a line here stops compiling, a user's program does too. Change the crate, not the line. These changes are
 //! allowed, and need no change here:

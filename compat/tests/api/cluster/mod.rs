@@ -1,7 +1,11 @@
 //! `trunkline`
 
 mod attached;
+mod calls;
 mod driver;
+mod elixir;
+mod guide;
+mod low_level;
 mod node;
 mod reexports;
 mod server;

@@ -3,6 +3,7 @@
 mod config;
 mod dns;
 mod http;
+mod own_node;
 mod platform;
 mod reexports;
 mod source;

@@ -3,6 +3,7 @@
 mod codec;
 mod convert;
 mod reexports;
+mod strict;
 mod tag;
 mod term;
 

@@ -6,6 +6,7 @@ mod epmd;
 mod groups;
 mod probe;
 mod process;
+mod receiving;
 mod reexports;
 
 use std::io;

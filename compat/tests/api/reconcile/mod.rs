@@ -3,6 +3,7 @@
 mod engine;
 mod evidence;
 mod healing;
+mod joining;
 mod status;
 
 use trunkline_proto::Instant;
