@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::run::root;
 
-const CRATES: &[Layers] = &[NODE, CLI];
+const CRATES: &[Layers] = &[NODE, AGENT, CLI];
 
 const NODE: Layers = Layers {
     root: "crates/node/src/lib.rs",
@@ -61,6 +61,46 @@ const NODE: Layers = Layers {
         ("router", "rpc"),
     ],
     machines: &["peers", "signals"],
+};
+
+const AGENT: Layers = Layers {
+    root: "crates/agent/src/lib.rs",
+    modules: &[
+        // Plain types and tools.
+        "error",
+        "status",
+        "dropped_lines",
+        "misses",
+        "http",
+        "os",
+        "systemd",
+        "names",
+        // Configuration.
+        "release",
+        "configuration",
+        "discover",
+        // Identity. A command may get the cookie and the TLS files from an agent on its host.
+        "local_agent",
+        "tls",
+        "identity",
+        "check",
+        // The node's state.
+        "state",
+        // Health, then events.
+        "health",
+        "events",
+        // The outputs.
+        "metrics",
+        "view",
+        "page",
+        "admin",
+        "socket",
+        "hooks",
+        // The service, which starts all of them.
+        "service",
+    ],
+    exceptions: &[],
+    machines: &[],
 };
 
 const CLI: Layers = Layers {
@@ -117,7 +157,7 @@ struct Layers {
 
 pub(crate) fn run() -> Result<()> {
     for layers in CRATES {
-        let faults = layers.faults(&root())?;
+        let faults = layers.faults(root())?;
         if !faults.is_empty() {
             bail!("see xtask/src/layers.rs:\n{}", faults.join("\n"));
         }
@@ -190,6 +230,7 @@ fn code(text: &str) -> String {
 }
 
 /// The names that a module takes from the crate's root. `depth` times `super::` leads there too.
+/// Inline modules don't add to the depth, so they name their parent by `crate::`.
 fn uses(code: &str, depth: usize) -> Vec<&str> {
     let mut names = Vec::new();
     for to_root in ["crate::", &"super::".repeat(depth)] {

@@ -1,10 +1,6 @@
-//! Why the agent doesn't start.
+//! Why the agent doesn't start. A module converts its own error into [`AgentError`].
 
 use std::fmt;
-
-use crate::admin::AdminError;
-use crate::config::ConfigError;
-use crate::socket::ClaimError;
 
 /// Why the agent doesn't start. `Display` is one line, `what · where · cure`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,26 +38,3 @@ impl fmt::Display for AgentError {
 }
 
 impl std::error::Error for AgentError {}
-
-impl From<ConfigError> for AgentError {
-    fn from(error: ConfigError) -> Self {
-        Self {
-            what: error.what,
-            place: error.place,
-            cure: error.cure,
-            usage: true,
-        }
-    }
-}
-
-impl From<AdminError> for AgentError {
-    fn from(error: AdminError) -> Self {
-        Self::operation(error.to_string(), "[admin] listen", error.cure())
-    }
-}
-
-impl From<ClaimError> for AgentError {
-    fn from(error: ClaimError) -> Self {
-        Self::operation(error.to_string(), error.place(), error.cure())
-    }
-}

@@ -22,48 +22,52 @@
 //! | [`registered`] | the nodes that the EPMD of this host knows |
 //! | [`caller`] | the node name that a command uses when it talks to a node |
 
+// A module uses only those before it in `xtask/src/layers.rs`.
 pub mod admin;
-pub mod caller;
-pub mod config;
+mod check;
+mod configuration;
+mod discover;
 #[doc(hidden)]
 pub mod dropped_lines;
 mod error;
 #[doc(hidden)]
 pub mod events;
-mod first_round;
 #[doc(hidden)]
 pub mod health;
-mod held_back;
 mod hooks;
-pub mod hosts;
 mod http;
 pub mod identity;
-mod live_status;
-pub mod look;
+mod local_agent;
 mod metrics;
-/// Names of nodes as people write them.
-pub mod name {
-    pub use crate::identity::name::{bad_address, parse};
-}
 mod misses;
-mod optional;
+mod names;
 mod os;
-mod own_node;
 mod page;
-pub mod registered;
-mod reload;
+#[doc(hidden)]
+pub mod release;
 pub mod service;
 pub mod socket;
-mod start_log;
+mod state;
 pub mod status;
 pub mod systemd;
 pub mod tls;
-pub mod watch;
+mod view;
 
-pub use config::{AgentConfig, ConfigError};
+/// The agent's configuration: `trunkline.toml`, else the environment.
+///
+/// Each section documents its keys in `FIELDS`. The error for an unknown key names the line and the
+/// nearest known key. The error for a bad value names the key, the value and what is allowed.
+pub mod config {
+    pub use crate::check::*;
+    pub use crate::configuration::*;
+}
+
+pub use configuration::{AgentConfig, ConfigError};
+pub use discover::{look, watch};
 pub use error::AgentError;
 pub use identity::Identity;
+pub use names::{caller, hosts, name, registered};
 #[doc(inline)]
-pub use identity::release::erl_flags;
-pub use reload::Reloaded;
+pub use release::erl_flags;
+pub use service::reload::Reloaded;
 pub use service::{Agent, run};

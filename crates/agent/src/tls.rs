@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use trunkline_discovery::platform::Env;
 use trunkline_node::{Tls, TlsError};
 
-use crate::config::{ConfigError, NodeOptions, TlsOptions};
-use crate::erl_flags::ErlFlags;
-use crate::socket::LocalAgent;
+use crate::configuration::{ConfigError, NodeOptions, TlsOptions};
+use crate::local_agent::LocalAgent;
+use crate::release::erl_flags::ErlFlags;
 
 /// The files for TLS connections to the node. The agent also gives them to commands on its host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,7 +122,10 @@ pub(crate) fn of_node(
 /// # Errors
 /// When this user can't use the agent's files.
 pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
-    let files = agent.tls_files().await.ok().flatten();
+    let files: Option<TlsFiles> = match agent.request("/api/v1/tls").await {
+        Ok((200, body)) => serde_json::from_slice(&body).unwrap_or_default(),
+        _ => None,
+    };
     let place = format!("the agent of {} speaks TLS with these files", agent.node);
     let tls = files.map(|files| files.build()).transpose();
     tls.map_err(|error| unusable(&error, &place))

@@ -6,6 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use thiserror::Error;
 use tokio::net::TcpListener;
 
+use crate::error::AgentError;
+
 /// The admin address when nothing is configured.
 pub const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4370);
 
@@ -33,6 +35,12 @@ impl AdminError {
             }
             Self::Refused(..) => "use an address of this host and a port above 1023",
         }
+    }
+}
+
+impl From<AdminError> for AgentError {
+    fn from(error: AdminError) -> Self {
+        Self::operation(error.to_string(), "[admin] listen", error.cure())
     }
 }
 

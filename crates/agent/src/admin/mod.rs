@@ -24,39 +24,9 @@ pub use guard::Guard;
 
 use crate::health::{Health, NODE_SILENT};
 use crate::http;
-use crate::metrics::{self, LinkCounts};
+use crate::metrics;
 use crate::status::{AgentStatus, FullStatus, duration};
-
-/// The state that the routes report.
-pub trait View: Send + Sync + 'static {
-    /// The agent as it is now.
-    fn status(&self) -> AgentStatus;
-    /// Whether the first round of connects has ended. The status has it as `first_round_ended`, unless it is `None`.
-    fn first_round_ended(&self) -> Option<bool> {
-        None
-    }
-    /// The key `health` of the status.
-    #[doc(hidden)]
-    fn health(&self) -> Option<Health> {
-        None
-    }
-    /// How many nodes `/readyz` requires, including this one.
-    fn min_nodes(&self) -> usize;
-    /// Whether `/readyz` fails during the alarm `node_silent`.
-    #[doc(hidden)]
-    fn unready_when_silent(&self) -> bool {
-        false
-    }
-    /// The answer to `/metrics`, in Prometheus' text format.
-    fn metrics(&self) -> String {
-        metrics::page(
-            self.status(),
-            LinkCounts::default(),
-            self.health().unwrap_or_default(),
-            false,
-        )
-    }
-}
+pub use crate::view::View;
 
 /// The routes that only read.
 pub fn routes(view: Arc<dyn View>) -> Router {

@@ -24,10 +24,11 @@ use trunkline::{ClusterEvent, NodeEnvironment, Term, atom};
 use trunkline_node::{Exception, Message, Process, RpcError};
 use trunkline_proto::NodeName;
 
+use super::LiveEvents;
 use super::record::{Record, newest};
 use super::{Store, now_ms};
-use crate::live_status::LiveStatus;
-use crate::own_node::OwnNode;
+use crate::local_agent::LocalAgent;
+use crate::state::OwnNode;
 
 /// No answer has more bytes of records.
 pub(super) const MAX_BYTES: usize = 512 << 10;
@@ -107,49 +108,49 @@ impl Answer {
 }
 
 /// The JSON for this query.
-pub(crate) fn answer(status: &LiveStatus, query: &[u8]) -> Vec<u8> {
+pub(crate) fn answer(live: &LiveEvents, query: &[u8]) -> Vec<u8> {
     let request = Request::parse(&String::from_utf8_lossy(query));
-    let listed = request.listed.then(|| status.cluster.listed()).flatten();
+    let listed = request.listed.then(|| live.cluster.listed()).flatten();
     let listed = listed.iter().flatten().take(MAX_LISTED);
     let answer = Answer {
         listed: listed.map(ToString::to_string).collect(),
-        ..Answer::of(&status.events.borrow(), request, now_ms())
+        ..Answer::of(&live.store.borrow(), request, now_ms())
     };
     serde_json::to_vec(&answer).expect("all keys are strings")
 }
 
 /// Answers nodes until `stop`, and returns the route for the unix socket.
 pub(super) fn serve(
-    status: &Arc<LiveStatus>,
+    live: &Arc<LiveEvents>,
     node: &OwnNode,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
     match node {
         OwnNode::Attached(node) => {
-            let serving = serve_attached(Arc::clone(status), node.clone());
+            let serving = serve_attached(Arc::clone(live), node.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(serving).map(drop));
         }
         OwnNode::Member(node) => {
-            let status = Arc::downgrade(status);
+            let live = Arc::downgrade(live);
             node.core().export("trunkline", "events", move |args, _| {
                 let query = args.first().and_then(Term::as_binary);
-                let both = status.upgrade().zip(query);
-                let json = both.map(|(status, query)| Term::binary(answer(&status, query)));
+                let both = live.upgrade().zip(query);
+                let json = both.map(|(live, query)| Term::binary(answer(&live, query)));
                 std::future::ready(json.ok_or_else(|| Exception::Error(Term::atom("badarg"))))
             });
         }
     }
-    let status = Arc::clone(status);
+    let live = Arc::clone(live);
     let records = move |uri: Uri| {
-        std::future::ready(answer(&status, uri.query().unwrap_or_default().as_bytes()))
+        std::future::ready(answer(&live, uri.query().unwrap_or_default().as_bytes()))
     };
     Router::new().route("/api/v1/records", get(records))
 }
 
 /// The hidden node serves no calls, so a process answers. The agent may attach with another hidden node each time.
-async fn serve_attached(status: Arc<LiveStatus>, node: NodeEnvironment) {
-    let mut events = status.cluster.events();
+async fn serve_attached(live: Arc<LiveEvents>, node: NodeEnvironment) {
+    let mut events = live.cluster.events();
     loop {
         let mut process = node.agent_process();
         if let Some(process) = &process {
@@ -167,7 +168,7 @@ async fn serve_attached(status: Arc<LiveStatus>, node: NodeEnvironment) {
                         && let Some([from, query]) = message.as_tuple()
                         && let (Some(from), Some(query)) = (from.as_pid(), query.as_binary())
                     {
-                        let json = Term::binary(answer(&status, query));
+                        let json = Term::binary(answer(&live, query));
                         let reply = Term::tuple([Term::atom("trunkline_events"), json]);
                         process.send(from, reply).await.ok();
                     }
@@ -240,6 +241,18 @@ impl From<Unasked> for Reply {
             links: None,
             answer: Err(why),
             between: [0; 2],
+        }
+    }
+}
+
+impl LocalAgent {
+    /// Its records for this query of [`Merged`](super::Merged).
+    #[doc(hidden)]
+    pub async fn records(&self, query: &str) -> Reply {
+        let (path, sent_ms) = (format!("/api/v1/records?{query}"), now_ms());
+        match self.request(&path).await {
+            Ok((_, json)) => Reply::of_json(&json, sent_ms),
+            Err(_) => Unasked::Silent.into(),
         }
     }
 }

@@ -23,8 +23,10 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::Router;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use trunkline::Cluster;
 use trunkline_discovery::Env;
 
 pub(crate) use self::exchange::answer;
@@ -33,23 +35,42 @@ pub use self::file::{without_our_state_folder, xdg_state_folder};
 pub use self::fold::{Deploys, Event, Incident};
 pub use self::merge::Merged;
 pub(crate) use self::store::Store;
-use crate::live_status::LiveStatus;
-use crate::own_node::OwnNode;
+use crate::state::OwnNode;
 use crate::status::millis;
+
+/// The records of this agent, and the cluster that they are about.
+#[derive(Debug)]
+pub(crate) struct LiveEvents {
+    cluster: Cluster,
+    node: String,
+    pub(crate) store: watch::Sender<Store>,
+}
+
+impl LiveEvents {
+    pub(crate) fn new(cluster: Cluster, node: String) -> Self {
+        let store = watch::Sender::default();
+        Self {
+            cluster,
+            node,
+            store,
+        }
+    }
+}
 
 /// Records events until `stop`, and answers other agents. Returns the route for the unix socket.
 pub(crate) fn start(
-    status: &Arc<LiveStatus>,
+    live: &Arc<LiveEvents>,
     node: &OwnNode,
+    epmd_port: u16,
     env: &Env,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
-    let path = file::path(env, &status.node, status.epmd_port);
-    let writer = file::Writer::start(path, status.events.clone());
-    let recorder = recorder::Recorder::new(Arc::clone(status), node.sampler(), writer);
+    let path = file::path(env, &live.node, epmd_port);
+    let writer = file::Writer::start(path, live.store.clone());
+    let recorder = recorder::Recorder::new(Arc::clone(live), node.sampler(), writer);
     tasks.spawn(recorder.run(stop.clone()));
-    exchange::serve(status, node, tasks, stop)
+    exchange::serve(live, node, tasks, stop)
 }
 
 /// Unix time in milliseconds.

@@ -15,11 +15,11 @@ use trunkline_node::DownReason;
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::Event;
 
+use super::LiveEvents;
 use super::file::Writer;
 use super::now_ms;
 use super::record::{CLOSED, DISCONNECT, Kind, Record, TIMEOUT};
 use super::store::Readers;
-use crate::live_status::LiveStatus;
 use crate::status::millis;
 
 /// Events wait this long, because the notice of a planned stop may come just after the end of its link.
@@ -92,7 +92,7 @@ pub(super) struct Recorder {
 }
 
 struct Records {
-    status: Arc<LiveStatus>,
+    live: Arc<LiveEvents>,
     writer: Writer,
     linked: BTreeSet<NodeName>,
     /// When the watcher last reported on each peer, for [`ECHO_MS`].
@@ -102,14 +102,14 @@ struct Records {
 }
 
 impl Recorder {
-    pub(super) fn new(status: Arc<LiveStatus>, sampler: Sampler, writer: Writer) -> Self {
+    pub(super) fn new(live: Arc<LiveEvents>, sampler: Sampler, writer: Writer) -> Self {
         let inbox = Inbox {
-            links: status.cluster.visible_links(),
-            events: status.cluster.events(),
+            links: live.cluster.visible_links(),
+            events: live.cluster.events(),
             waiting: Vec::new(),
         };
         let records = Records {
-            status,
+            live,
             writer,
             linked: BTreeSet::new(),
             watched: BTreeMap::new(),
@@ -175,7 +175,7 @@ fn needs_facts(input: &Input) -> bool {
 
 impl Records {
     fn push(&self, record: Record, readers: Readers) {
-        let store = &self.status.events;
+        let store = &self.live.store;
         store.send_modify(|store| store.push(record, readers));
         self.writer.wake();
     }
@@ -186,7 +186,7 @@ impl Records {
             self.tick_ms = facts.tick_ms;
         }
         let code: Box<str> = facts.creation?.to_string().into();
-        let store = self.status.events.borrow();
+        let store = self.live.store.borrow();
         let is_about_node = |it: &&Record| matches!(it.event, Kind::Node | Kind::Restarted);
         let event = match store.shared(0).rfind(is_about_node) {
             Some(last) if last.code != code => Kind::Restarted,
@@ -215,13 +215,13 @@ impl Records {
                 }
                 Input::Link(_) => None,
                 Input::Cluster(event) => {
-                    let (record, readers) = line(at_ms, &event, &self.status.cluster);
+                    let (record, readers) = line(at_ms, &event, &self.live.cluster);
                     self.push(record, readers);
                     self.unwatched_change(event)
                 }
             };
             if let Some((peer, event, why)) = change {
-                let listed = listed.get_or_insert_with(|| self.status.cluster.listed());
+                let listed = listed.get_or_insert_with(|| self.live.cluster.listed());
                 let has =
                     |all: &BTreeSet<_>| all.contains(&peer) || all.contains(&peer.canonical());
                 let record = Record {
@@ -261,14 +261,14 @@ impl Records {
             let is_planned = |peer| {
                 let why = why.to_owned();
                 let lost = ClusterEvent::Engine(Event::Lost { peer, why });
-                self.status.cluster.is_planned_end(&lost)
+                self.live.cluster.is_planned_end(&lost)
             };
             record.text = cut(otp_reason(why));
             if *record.text == *TIMEOUT {
                 record.ms = self.tick_ms;
             } else {
                 record.planned = is_planned(peer);
-                record.leaving = self.status.node.parse().is_ok_and(is_planned);
+                record.leaving = self.live.node.parse().is_ok_and(is_planned);
             }
         }
         self.push(record, Readers::SHARED);

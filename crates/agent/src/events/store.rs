@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::now_ms;
 use super::record::{Kind, Record, fitting};
-use crate::health::Loss;
+use crate::status::health::Loss;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// Above this size the oldest records are dropped.

@@ -1,4 +1,5 @@
-//! How the node and its links are doing. For Trunkline's own crates: the JSON is stable, these types are not.
+//! How the node and its links are doing. An alarm is a task here that calls `Alarms::set` with a code of `CODES`.
+//! For Trunkline's own crates: the JSON is stable, these types are not.
 
 mod alarms;
 mod bad_links;
@@ -9,32 +10,65 @@ pub mod mnesia;
 mod questions;
 mod readings;
 mod silence;
-mod status;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use trunkline::Cluster;
+use trunkline::health::Links;
 use trunkline_node::Tls;
 use trunkline_proto::NodeName;
 
-pub(crate) use self::alarms::{Alarms, CODES, NODE_SILENT};
-pub(crate) use self::readings::LatestLinks;
-pub(crate) use self::silence::Silence;
-pub use self::status::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
-use crate::live_status::LiveStatus;
-use crate::own_node::OwnNode;
+use self::alarms::Alarms;
+pub(crate) use self::alarms::{CODES, NODE_SILENT};
+use self::readings::LatestLinks;
+use self::silence::Silence;
+use crate::state::OwnNode;
+pub use crate::status::health::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
 
 /// The limit of a request to the own node. The end of the connection ends it sooner. With a short limit, requests would pile up in a
 /// frozen node.
 const UNTIL_ANSWERED: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// What the tasks of this module have found.
+#[derive(Debug)]
+pub(crate) struct LiveHealth {
+    cluster: Cluster,
+    node: String,
+    pub(crate) alarms: Alarms,
+    silence: Silence,
+    latest_links: LatestLinks,
+    pub(crate) certificates: watch::Sender<Option<CertificateEnds>>,
+}
+
+impl LiveHealth {
+    pub(crate) fn new(cluster: Cluster, node: String) -> Self {
+        Self {
+            alarms: Alarms::new(node.clone(), cluster.clone()),
+            cluster,
+            node,
+            silence: Silence::default(),
+            latest_links: LatestLinks::default(),
+            certificates: watch::Sender::new(None),
+        }
+    }
+
+    /// How long the node has been silent in milliseconds, and its links. A silent node has none, because their figures are stale.
+    pub(crate) fn silence_and_links(&self) -> (Option<u64>, Links) {
+        let silent_ms = self.silence.ms();
+        let links = silent_ms.is_none().then(|| self.latest_links.current());
+        (silent_ms, links.unwrap_or_default())
+    }
+}
+
 /// Starts the tasks that watch the node. They end at `stop`.
 pub(crate) fn start(
-    status: &Arc<LiveStatus>,
+    health: &Arc<LiveHealth>,
     node: &OwnNode,
     name: &NodeName,
     tls: Option<Tls>,
@@ -44,14 +78,14 @@ pub(crate) fn start(
     let mut spawn = |task: BoxFuture<'static, ()>| {
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(drop));
     };
-    spawn(readings::watch(Arc::clone(status), node.sampler()).boxed());
+    spawn(readings::watch(Arc::clone(health), node.sampler()).boxed());
     // A member runs in this process, so it can't be silent while the agent runs.
     if let OwnNode::Attached(_) = node {
-        spawn(link_ages::watch(status.cluster.clone(), node.sampler()).boxed());
-        spawn(silence::watch(Arc::clone(status), node.sampler()).boxed());
-        spawn(mnesia::watch(Arc::clone(status), node.sampler(), name.clone()).boxed());
+        spawn(link_ages::watch(health.cluster.clone(), node.sampler()).boxed());
+        spawn(silence::watch(Arc::clone(health), node.sampler()).boxed());
+        spawn(mnesia::watch(Arc::clone(health), node.sampler(), name.clone()).boxed());
     }
     if let Some(tls) = tls {
-        spawn(certificates::watch(Arc::clone(status), node.sampler(), name.clone(), tls).boxed());
+        spawn(certificates::watch(Arc::clone(health), node.sampler(), name.clone(), tls).boxed());
     }
 }

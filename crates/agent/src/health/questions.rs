@@ -7,13 +7,11 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use trunkline::attached::Sampler;
 use trunkline::eval::Route;
-use trunkline::health::{LinkHealth, LinkState};
+use trunkline::health::{LinkHealth, LinkState, Links};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use super::Health;
-use crate::admin::View as _;
-use crate::live_status::LiveStatus;
+use super::LiveHealth;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -39,33 +37,36 @@ pub(super) enum Answer<T> {
 
 /// One round of questions.
 pub(super) struct Questions<'a> {
-    status: &'a LiveStatus,
+    health: &'a LiveHealth,
     sampler: &'a Sampler,
-    health: Health,
+    is_silent: bool,
+    links: Links,
 }
 
 impl<'a> Questions<'a> {
-    pub(super) fn new(status: &'a LiveStatus, sampler: &'a Sampler) -> Self {
+    pub(super) fn new(health: &'a LiveHealth, sampler: &'a Sampler) -> Self {
+        let (silent_ms, links) = health.silence_and_links();
         Self {
-            status,
+            health,
             sampler,
-            health: status.health().unwrap_or_default(),
+            is_silent: silent_ms.is_some(),
+            links,
         }
     }
 
     /// The visible links, without those to shells and other tools.
     pub(super) fn links(&self) -> impl Iterator<Item = (NodeName, &LinkHealth)> {
-        let links = self.health.links.iter();
+        let links = self.links.iter();
         let links = links.filter_map(|(peer, link)| Some((peer.parse().ok()?, link)));
         links.filter(|(peer, _)| !trunkline_reconcile::is_helper(peer))
     }
 
     /// False when a request would get stuck, and for a node that leaves or stops as planned.
     pub(super) fn may_ask(&self, node: &NodeName) -> bool {
-        let link = self.health.links.get(node.as_str());
-        self.health.silent_ms.is_none()
+        let link = self.links.get(node.as_str());
+        !self.is_silent
             && link.is_none_or(|link| link.state < LinkState::Saturated)
-            && !self.status.cluster.is_planned(node)
+            && !self.health.cluster.is_planned(node)
     }
 
     /// `node` is the own one or a peer.
@@ -74,7 +75,7 @@ impl<'a> Questions<'a> {
         node: &NodeName,
         question: impl for<'r> FnOnce(Route<'r>) -> BoxFuture<'r, Result<T, RpcError>> + Send,
     ) -> Answer<T> {
-        let hops = match node.as_str() == self.status.node {
+        let hops = match node.as_str() == self.health.node {
             true => &[],
             false => std::slice::from_ref(node),
         };

@@ -11,9 +11,9 @@ use trunkline::health::{Links, Reading};
 use trunkline_node::RpcError;
 use trunkline_reconcile::Event;
 
+use super::LiveHealth;
 use super::UNTIL_ANSWERED;
 use super::bad_links::BadLinks;
-use crate::live_status::LiveStatus;
 use crate::status::millis;
 
 /// The time between two readings.
@@ -65,12 +65,12 @@ impl LatestLinks {
 }
 
 /// Reads until it is dropped, with at most one request under way.
-pub(super) async fn watch(status: Arc<LiveStatus>, sampler: Sampler) {
-    let ends = status.latest_links.forget_ended(status.cluster.events());
-    tokio::join!(ends, read(&status, &sampler));
+pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
+    let ends = health.latest_links.forget_ended(health.cluster.events());
+    tokio::join!(ends, read(&health, &sampler));
 }
 
-async fn read(status: &LiveStatus, sampler: &Sampler) {
+async fn read(health: &LiveHealth, sampler: &Sampler) {
     let mut earlier = None;
     let mut bad = BadLinks::default();
     loop {
@@ -81,7 +81,7 @@ async fn read(status: &LiveStatus, sampler: &Sampler) {
             Some(Ok(reading)) => {
                 let mut links = reading.links(earlier.as_ref());
                 // The node has no note of a link that is new, and a Rust node has none at all.
-                for (peer, age) in status.cluster.link_ages() {
+                for (peer, age) in health.cluster.link_ages() {
                     if let Some(link) = links.get_mut(peer.as_str()) {
                         link.age_ms = Some(millis(age));
                     }
@@ -95,18 +95,18 @@ async fn read(status: &LiveStatus, sampler: &Sampler) {
             }
             // The figures become stale. A failure is no sign that an alarm's cause has ended.
             Some(Err(why)) => {
-                tracing::debug!("cannot read the links: {why} · {}", status.node);
+                tracing::debug!("cannot read the links: {why} · {}", health.node);
                 sleep(INTERVAL).await;
                 continue;
             }
         };
         bad.observe(&links, |peer| {
-            (peer.parse()).is_ok_and(|peer| status.cluster.is_planned(&peer))
+            (peer.parse()).is_ok_and(|peer| health.cluster.is_planned(&peer))
         });
         for (code, causes) in bad.alarms() {
-            status.alarms.set(code, causes);
+            health.alarms.set(code, causes);
         }
-        status.latest_links.set(links);
+        health.latest_links.set(links);
         sleep(pause).await;
     }
 }

@@ -11,9 +11,9 @@ use trunkline::attached::Sampler;
 use trunkline_node::RpcError;
 use trunkline_proto::{Reason, Step};
 
+use super::LiveHealth;
 use super::alarms::NODE_SILENT;
 use super::{ActiveAlarm, UNTIL_ANSWERED};
-use crate::live_status::LiveStatus;
 use crate::status::{duration, millis};
 
 /// The time between an answer and the next request. A pause is measured up to this much too short.
@@ -48,7 +48,7 @@ impl Silence {
 }
 
 /// Asks the node every second, with at most one request under way.
-pub(super) async fn watch(status: Arc<LiveStatus>, sampler: Sampler) {
+pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
     let mut count = Count::default();
     loop {
         let mut request = pin!(sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
@@ -60,37 +60,37 @@ pub(super) async fn watch(status: Arc<LiveStatus>, sampler: Sampler) {
                 Ok(answer) => break answer,
                 Err(_) => count.waited(before.elapsed()),
             }
-            show(&status, count.silent);
+            show(&health, count.silent);
         };
         let before = Instant::now();
         if let None | Some(Err(RpcError::Disconnected | RpcError::Timeout)) = answer {
             sleep(STEP).await;
-            count.detached(before.elapsed(), status.cluster.detached().as_ref());
-            show(&status, count.silent);
+            count.detached(before.elapsed(), health.cluster.detached().as_ref());
+            show(&health, count.silent);
             continue;
         }
         let lasted = std::mem::take(&mut count).silent;
-        show(&status, Duration::ZERO);
+        show(&health, Duration::ZERO);
         if lasted >= PAUSE {
-            let (time, node) = (duration(millis(lasted)), &status.node);
+            let (time, node) = (duration(millis(lasted)), &health.node);
             let line = format!("the node did not answer for {time}, and answers again · {node}");
             tracing::info!("{line}");
             let event = ClusterEvent::NodePaused { lasted, line };
-            status.cluster.publish(&event);
+            health.cluster.publish(&event);
         }
         sleep(INTERVAL).await;
     }
 }
 
-fn show(status: &LiveStatus, silent: Duration) {
-    status.silence.0.store(millis(silent), Ordering::Relaxed);
+fn show(health: &LiveHealth, silent: Duration) {
+    health.silence.0.store(millis(silent), Ordering::Relaxed);
     let alarm = (silent >= ALARM).then(|| ActiveAlarm {
         text: "the node does not answer".to_owned(),
         cure: CURE.to_owned(),
         lasted_ms: millis(silent),
         ..ActiveAlarm::default()
     });
-    status.alarms.set(NODE_SILENT, Vec::from_iter(alarm));
+    health.alarms.set(NODE_SILENT, Vec::from_iter(alarm));
 }
 
 /// The time for which the agent ran and got no answer.

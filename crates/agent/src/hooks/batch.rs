@@ -2,11 +2,13 @@
 
 use std::time::SystemTime;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 use trunkline::ClusterEvent;
 use trunkline_proto::control_chars::is_control;
 use trunkline_reconcile::Event;
+
+use crate::configuration::Kind;
 
 /// At most this many events of each kind are kept, so that many joins can't displace an alarm. Further ones are counted.
 const MAX_OF_A_KIND: usize = 100;
@@ -15,19 +17,7 @@ const MAX_OF_A_KIND: usize = 100;
 const MAX_LINES: usize = 20;
 const MAX_CHARS: usize = 500;
 
-/// What happened, the most urgent first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Kind {
-    Alarm,
-    Loss,
-    Recovery,
-    Join,
-}
-
 impl Kind {
-    pub(crate) const ALL: [Self; 4] = [Self::Join, Self::Loss, Self::Alarm, Self::Recovery];
-
     fn of(event: &ClusterEvent) -> Option<Self> {
         match event {
             ClusterEvent::Engine(Event::Connected { .. }) => Some(Self::Join),

@@ -1,4 +1,4 @@
-//! Tells a command and a webhook of joins, losses and alarms.
+//! Tells a command and a webhook of joins, losses and alarms. `batch.rs` decides which events they get, and in what form.
 
 mod batch;
 mod command;
@@ -15,9 +15,8 @@ use trunkline::{Cluster, ClusterEvent};
 use trunkline_discovery::config::SecretText;
 
 use self::batch::Batch;
-pub(crate) use self::batch::Kind;
-use crate::config::HookOptions;
-use crate::live_status::LiveStatus;
+use crate::configuration::HookOptions;
+use crate::state::LiveStatus;
 
 /// Events within this time are delivered together: one fault often ends many links. Slack takes one message a second.
 const GATHERING: Duration = Duration::from_secs(1);

@@ -10,11 +10,12 @@ use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{self, CookieFileError, CookieSource, Env, FoundCookie};
 use trunkline_proto::Cookie;
 
-use super::release::erl_flags::ErlFlags;
-use super::release::gleam::Shipment;
-use super::release::{self, Launch};
-use crate::config::ConfigError;
-use crate::socket::{Folders, LocalAgent};
+use crate::configuration::ConfigError;
+use crate::local_agent::LocalAgent;
+use crate::os::Folders;
+use crate::release::erl_flags::ErlFlags;
+use crate::release::gleam::Shipment;
+use crate::release::{self, Launch};
 
 /// The verb that needs the cookie.
 #[derive(Clone, Copy)]

@@ -1,11 +1,9 @@
-//! The name and the cookie of the node that the agent serves.
+//! The name and the cookie of the node that the agent serves. `order` in `name.rs` and in `cookie.rs` lists their sources.
 
 #[doc(hidden)]
 pub mod cookie;
 #[doc(hidden)]
 pub mod name;
-#[doc(hidden)]
-pub mod release;
 pub(crate) mod rotation;
 
 use std::net::SocketAddr;
@@ -20,8 +18,10 @@ use trunkline_node::epmd;
 use trunkline_proto::NodeName;
 
 use self::name::{Asker, Unnamed};
-use crate::config::{AgentConfig, ConfigError, Mode, NodeOptions};
-use crate::registered::visible_nodes;
+use crate::configuration::{AgentConfig, ConfigError, Mode, NodeOptions};
+use crate::names::registered::visible_nodes;
+#[doc(hidden)]
+pub use crate::release;
 
 /// The node's name and its source.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,10 +6,11 @@ use trunkline_discovery::platform::{self, Env, NameOptions, NameSource, Named, P
 use trunkline_discovery::strategies::depends_on_release;
 use trunkline_proto::NodeName;
 
-use super::release::Launch;
 use super::{Identity, epmd_port};
-use crate::config::{AgentConfig, ConfigError};
-use crate::registered::visible_nodes;
+use crate::configuration::{AgentConfig, ConfigError};
+pub use crate::names::name::{bad_address, parse};
+use crate::names::registered::visible_nodes;
+use crate::release::{Launch, release_node};
 
 /// The verb that needs the name.
 #[derive(Clone, Copy)]
@@ -110,11 +111,13 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
             }
             Source::Config => named(options.config.clone(), NameSource::Config),
             Source::Variable if options.ignore_release_node => None,
-            Source::Variable => variable(env).map_err(Unnamed::Platform)?.map(Into::into),
+            Source::Variable => release_node(env)
+                .map_err(Unnamed::Platform)?
+                .map(Into::into),
             Source::Served(node) => named(node.cloned(), NameSource::Flag),
             // `--force` replaces a `RELEASE_NODE` by the derived name.
             Source::Command(_) if env.get("RELEASE_NODE").is_some() => None,
-            Source::Command(launch) => launch.name(env),
+            Source::Command(launch) => of_command(launch, env),
             Source::ListedInEpmd(config) => {
                 in_epmd = Identity::registered(epmd_port(env).map_err(Unnamed::Epmd)?).await;
                 let only = in_epmd.clone().ok().flatten();
@@ -138,6 +141,18 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
     Err(Unnamed::Platform(why))
 }
 
+/// The name in `env.sh`, else the first one in the flags if it has a host.
+fn of_command(launch: Launch<'_>, env: &Env) -> Option<Identity> {
+    if let Some(named) = launch.env_sh(env).and_then(|script| script.name()) {
+        return Some(named.into());
+    }
+    let flag = launch.name_flags(env).into_iter().next()?;
+    Some(Identity {
+        node: flag.name.parse().ok()?,
+        source: flag.place,
+    })
+}
+
 async fn first_registered(epmd_port: u16) -> Option<Identity> {
     let node = visible_nodes(epmd_port).await.ok()?.into_iter().next()?;
     let source = "the local epmd, as the first of its nodes".to_owned();
@@ -157,13 +172,8 @@ fn is_undecided(asker: Asker<'_>, options: &NameOptions, env: &Env) -> bool {
 pub fn given(config: Option<&NodeName>, env: &Env) -> Result<Option<NodeName>, PlatformError> {
     match config {
         Some(node) => Ok(Some(node.clone())),
-        None => Ok(variable(env)?.map(|named| named.node)),
+        None => Ok(release_node(env)?.map(|named| named.node)),
     }
-}
-
-/// The name in `RELEASE_NODE`.
-pub(super) fn variable(env: &Env) -> Result<Option<Named>, PlatformError> {
-    platform::given(env, &NameOptions::default())
 }
 
 /// Warns when `RELEASE_NODE` differs from `config`, which is `[node] name`. `used` is the name that won.
@@ -187,18 +197,6 @@ impl From<Unnamed> for ConfigError {
     }
 }
 
-/// The node that `text` names.
-///
-/// # Errors
-/// What is wrong with it, one clause. No node is reached under a mistyped address, and OTP accepts one as a host name.
-pub fn parse(text: &str) -> Result<NodeName, String> {
-    let node: NodeName = text.parse().map_err(|error| format!("{error}"))?;
-    match bad_address(&node) {
-        Some(why) => Err(why),
-        None => Ok(node),
-    }
-}
-
 /// Says why OTP refuses to boot with `name`, which may lack the host. [`NodeName`] allows more, because other implementations do.
 ///
 /// The rules are those of `valid_name_head/1` and `validate_hostname/1` in `net_kernel`. They are the same from OTP 22 to 29.
@@ -210,38 +208,4 @@ pub fn refused_by_otp(name: &str) -> Option<String> {
     }
     let bad = host.chars().find(|c| !('!'..='ÿ').contains(c))?;
     Some(format!("{bad:?} is not allowed after the @"))
-}
-
-/// Says that the host of `node` looks like an IP address but is not valid: four numbers with one above 255, or a colon.
-pub fn bad_address(node: &NodeName) -> Option<String> {
-    let host = node.host();
-    let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
-    let parts: Vec<&str> = host.split('.').collect();
-    let is_out_of_range = parts.len() == 4
-        && parts.iter().all(is_number)
-        && parts.iter().any(|part| part.parse::<u8>().is_err());
-    let is_bad = is_out_of_range || host.contains(':') && node.ip().is_none();
-    is_bad.then(|| format!("{host} is not a valid IP address"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mistyped_addresses_are_refused() {
-        for host in ["10.0.0.300", "10.0.0.5:4369", "fdaa::g"] {
-            let why = format!("{host} is not a valid IP address");
-            assert_eq!(parse(&format!("app@{host}")), Err(why));
-        }
-        for host in [
-            "10.0.0.5",
-            "fdaa::1",
-            "10.0.0.5.example.com",
-            "300.0",
-            "box",
-        ] {
-            assert!(parse(&format!("app@{host}")).is_ok(), "{host}");
-        }
-    }
 }

@@ -9,7 +9,7 @@ use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, FoundCookie, file_cookie};
 use trunkline_proto::Cookie;
 
-use crate::config::{AgentConfig, ConfigError, NodeOptions};
+use crate::configuration::{AgentConfig, ConfigError, NodeOptions};
 
 /// Where the new and the old cookie are.
 #[derive(Clone, Debug)]

@@ -12,7 +12,7 @@ use trunkline_proto::NodeName;
 
 use super::json_event;
 use crate::events::{self, Deploys, Incident, Merged, Reply, Unasked, now_ms};
-use crate::live_status::LiveStatus;
+use crate::view::LiveView;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// The memory for the records of all nodes.
@@ -34,8 +34,8 @@ struct Data<'a> {
 }
 
 /// Asks the agents until it is dropped, and puts each change into `event`.
-pub(super) async fn follow(status: &LiveStatus, sampler: &Sampler, event: &watch::Sender<Bytes>) {
-    let Ok(own) = status.node.parse::<NodeName>() else {
+pub(super) async fn follow(view: &LiveView, sampler: &Sampler, event: &watch::Sender<Bytes>) {
+    let Ok(own) = view.status.node.parse::<NodeName>() else {
         return std::future::pending().await;
     };
     let mut merged = Merged::new(DAY, MAX_BYTES);
@@ -43,7 +43,7 @@ pub(super) async fn follow(status: &LiveStatus, sampler: &Sampler, event: &watch
         merged.begin_round();
         // Our own records need no node.
         let (query, sent_ms) = (merged.query(&own), now_ms());
-        let json = events::answer(status, query.as_bytes());
+        let json = events::answer(&view.events, query.as_bytes());
         merged.take(&own, Reply::of_json(&json, sent_ms));
         drop(json);
         merged

@@ -1,4 +1,5 @@
-//! The page at `/`, and `/api/v1/events`, the stream that feeds it.
+//! The page at `/`, and `/api/v1/events`, the stream that feeds it. `assets/` runs in the browser. `mesh/` and `incidents.rs` read
+//! the cluster while a page is open.
 
 pub(crate) mod files;
 mod incidents;
@@ -21,10 +22,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use trunkline::attached::Sampler;
 
-use crate::admin::View as _;
 use crate::events::{Store, now_ms};
-use crate::live_status::LiveStatus;
 use crate::status::FullStatus;
+use crate::view::{LiveView, View as _};
 
 /// The pause between two events `status`, and the shortest one between two events `mesh`.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(25);
 
 /// What all open streams share.
 struct Feed {
-    status: Arc<LiveStatus>,
+    view: Arc<LiveView>,
     /// The latest event `mesh`. Empty while no stream is open.
     mesh: watch::Sender<Bytes>,
     /// The same for the event `incidents`.
@@ -45,13 +45,13 @@ struct Feed {
 
 /// Returns the routes of the page.
 pub(crate) fn start(
-    status: &Arc<LiveStatus>,
+    view: &Arc<LiveView>,
     sampler: Sampler,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
     let feed = Arc::new(Feed {
-        status: Arc::clone(status),
+        view: Arc::clone(view),
         mesh: watch::Sender::default(),
         incidents: watch::Sender::default(),
         opened: Notify::new(),
@@ -75,7 +75,7 @@ impl Feed {
             self.opened.notified().await;
             tokio::select! {
                 () = self.read_mesh(&mut reader, sampler) => {}
-                () = incidents::follow(&self.status, sampler, &self.incidents) => {}
+                () = incidents::follow(&self.view, sampler, &self.incidents) => {}
             }
             reader.rest();
             self.mesh.send_replace(Bytes::new());
@@ -85,8 +85,10 @@ impl Feed {
 
     async fn read_mesh(&self, reader: &mut mesh::Mesh, sampler: &Sampler) {
         while !self.mesh.is_closed() {
-            let is_silent = (self.status.health()).is_some_and(|it| it.silent_ms.is_some());
-            let mesh = reader.read(sampler, &self.status.node, is_silent).await;
+            let is_silent = (self.view.health()).is_some_and(|it| it.silent_ms.is_some());
+            let mesh = reader
+                .read(sampler, &self.view.status.node, is_silent)
+                .await;
             self.mesh.send_replace(json_event("mesh", &mesh));
             sleep(INTERVAL.max(PAUSE_PER_NODE * mesh.len() as u32)).await;
         }
@@ -117,7 +119,7 @@ impl Subscriber {
                 () = self.feed.stop.cancelled() => return None,
                 () = sleep_until(self.next_status) => {
                     self.next_status = Instant::now() + INTERVAL;
-                    return Some(json_event("status", &FullStatus::of(&*self.feed.status)));
+                    return Some(json_event("status", &FullStatus::of(&*self.feed.view)));
                 }
                 _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
                 _ = self.incidents.changed() => return Some(self.incidents.borrow_and_update().clone()),
@@ -137,7 +139,7 @@ async fn open(State(feed): State<Arc<Feed>>) -> impl IntoResponse {
     });
     feed.opened.notify_one();
     let subscriber = Subscriber {
-        store: feed.status.events.subscribe(),
+        store: feed.view.events.store.subscribe(),
         mesh,
         incidents,
         feed,

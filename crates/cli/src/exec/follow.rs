@@ -1,7 +1,7 @@
 //! Finds the node that the child of `exec` has become, and has the agent serve it.
 //!
 //! The arguments of the child's BEAM have the name, whatever computed it. So this needs no EPMD, and other nodes of the host don't matter.
-//! `crates/agent/src/identity/release/beam.rs` reads the arguments.
+//! `crates/agent/src/release/beam.rs` reads the arguments.
 
 use std::time::Duration;
 

@@ -13,9 +13,9 @@ use trunkline_node::chain::Held;
 use trunkline_proto::NodeName;
 
 use super::{Earliest, expiring, is_soon, read, time};
+use crate::health::LiveHealth;
 use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
 use crate::health::{ActiveAlarm, CertificateEnds};
-use crate::live_status::LiveStatus;
 
 const ROUND: Duration = Duration::from_secs(5);
 
@@ -31,14 +31,14 @@ const FOR_EACH_MEMBER: Duration = Duration::from_secs(3);
 const KEPT: Duration = Duration::from_secs(10 * 60);
 
 /// Runs until it is dropped.
-pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeName, tls: Tls) {
+pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeName, tls: Tls) {
     let mut known = Known::new(own);
     loop {
         // While a file is being replaced, the previous answer stays.
         if let Some(held) = tls.held() {
             known.files = Held::earliest(&held);
         }
-        let questions = Questions::new(&status, &sampler);
+        let questions = Questions::new(&health, &sampler);
         let ages = questions.links().map(|(peer, link)| {
             let age = link.age_ms.map(Duration::from_millis);
             (peer, age)
@@ -52,8 +52,8 @@ pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeNa
             known.learn(node, answer);
         }
         let alarms = known.alarms(SystemTime::now());
-        status.certificates.send_replace(Some(known.summary()));
-        status.alarms.set("certificate_expires", alarms);
+        health.certificates.send_replace(Some(known.summary()));
+        health.alarms.set("certificate_expires", alarms);
         sleep(ROUND).await;
     }
 }

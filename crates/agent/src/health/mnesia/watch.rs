@@ -14,8 +14,8 @@ use trunkline_proto::NodeName;
 
 use super::{Apart, Database, apart, describe, read};
 use crate::health::ActiveAlarm;
+use crate::health::LiveHealth;
 use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
-use crate::live_status::LiveStatus;
 
 const ROUND: Duration = Duration::from_secs(5);
 
@@ -28,13 +28,13 @@ const fn patience(why: Apart) -> Duration {
 }
 
 /// Runs until it is dropped.
-pub(crate) async fn watch(status: Arc<LiveStatus>, sampler: Sampler, own: NodeName) {
+pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeName) {
     let mut known = Known::new(own);
     loop {
-        let answered = look(&mut known, &Questions::new(&status, &sampler)).await;
-        known.end_round(&answered, status.silence.ms().is_some());
+        let answered = look(&mut known, &Questions::new(&health, &sampler)).await;
+        known.end_round(&answered, health.silence.ms().is_some());
         let alarms = Vec::from_iter(known.alarm());
-        status.alarms.set("mnesia_partitioned", alarms);
+        health.alarms.set("mnesia_partitioned", alarms);
         sleep(match answered {
             Answer::Silence => AFTER_SILENCE,
             _ => ROUND,

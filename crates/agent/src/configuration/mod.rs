@@ -1,0 +1,436 @@
+//! Reads `trunkline.toml`, else the environment. A key belongs in the file of its section, in the struct and in `FIELDS`.
+//! Nothing here acts on a key. The public path is [`config`](crate::config).
+
+mod admin;
+pub(crate) mod document;
+mod engine;
+mod environment;
+mod error;
+mod example;
+mod hooks;
+mod module_name;
+pub(crate) mod node;
+pub(crate) mod references;
+mod tls;
+
+use std::fs;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use toml::{Table, Value};
+use trunkline::Joins;
+use trunkline_discovery::Env;
+use trunkline_discovery::config::{self as options, BuildCx, Field, Secret, read};
+use trunkline_discovery::strategies::{self, Strategy, Topology};
+use trunkline_reconcile::Config;
+
+pub use admin::{AdminOptions, FIELDS as ADMIN_FIELDS};
+pub use engine::FIELDS as ENGINE_FIELDS;
+pub use error::ConfigError;
+pub use example::example;
+pub(crate) use hooks::{HookOptions, Kind};
+pub use module_name::nearest_strategy;
+pub use node::{FIELDS as NODE_FIELDS, Mode, NodeOptions};
+pub use tls::{FIELDS as TLS_FIELDS, TlsOptions};
+
+use document::Document;
+
+use crate::release::erl_flags::ErlFlags;
+
+/// The sections of the file.
+pub(crate) const SECTIONS: &[Field] = &[
+    Field::new("node", "a table", "the node that the agent serves"),
+    Field::new("engine", "a table", "when to connect, and when to forget"),
+    Field::new(
+        "topologies",
+        "a table of tables, [topologies.NAME]",
+        "how peers are discovered",
+    ),
+    Field::new(
+        "admin",
+        "a table",
+        "the agent's HTTP address, and who may use it",
+    ),
+    Field::new(
+        "hooks",
+        "a table",
+        "the command or webhook to notify of joins, losses and alarms",
+    ),
+];
+
+/// The agent's configuration.
+#[derive(Debug)]
+pub struct AgentConfig {
+    /// The node to serve.
+    pub node: NodeOptions,
+    /// When to connect, and when to forget.
+    pub engine: Config,
+    /// `[engine] joins`.
+    pub joins: Joins,
+    /// Where to look for peers, sorted by name. Never empty.
+    pub topologies: Vec<TopologyOptions>,
+    /// The admin address and who may use it.
+    pub admin: AdminOptions,
+    /// Why these topologies, one clause for the log.
+    pub chosen: String,
+    /// The file that was read.
+    pub file: Option<PathBuf>,
+    /// The node's flags, as far as the environment or its command shows them.
+    pub flags: ErlFlags,
+    pub(crate) unready_when_silent: bool,
+    pub(crate) peer_metrics: bool,
+    pub(crate) hooks: HookOptions,
+    document: Option<Document>,
+}
+
+/// One `[topologies.NAME]`.
+#[derive(Clone, PartialEq)]
+pub struct TopologyOptions {
+    /// NAME.
+    pub name: String,
+    /// Its keys, `strategy` included. `Debug` leaves them out, because they may hold a secret.
+    table: Table,
+}
+
+impl AgentConfig {
+    /// Reads `file`. Without a file, or without a topology in it, `env` chooses the topology. It sends
+    /// nothing.
+    ///
+    /// # Errors
+    /// The first mistake.
+    pub fn load(file: Option<&Path>, env: &Env) -> Result<Self, ConfigError> {
+        let document = file.map(open).transpose()?;
+        let empty = Table::new();
+        let root = document.as_ref().map_or(&empty, |document| &document.root);
+        let written =
+            FileConfig::read(root, env).map_err(|error| locate(document.as_ref(), error))?;
+        Self::complete(written, file, document, env)
+    }
+
+    /// Reads `file` without `[admin]`, for commands that need only the node's name: the admin token may be
+    /// readable only for the agent. A key whose variable or file is missing counts as not set.
+    ///
+    /// # Errors
+    /// The first mistake in the other sections.
+    pub fn load_for_name(file: &Path, env: &Env) -> Result<Self, ConfigError> {
+        let mut document = open(file)?;
+        document.root.remove("admin");
+        Self::of_available(file, document, env)
+    }
+
+    /// Reads `file` for commands that run no agent. A key whose variable or file is missing counts as not set.
+    ///
+    /// # Errors
+    /// The first mistake.
+    #[doc(hidden)]
+    pub fn load_available(file: &Path, env: &Env) -> Result<Self, ConfigError> {
+        Self::of_available(file, open(file)?, env)
+    }
+
+    fn of_available(file: &Path, document: Document, env: &Env) -> Result<Self, ConfigError> {
+        let written = FileConfig::read(&references::available(&document.root, env), env);
+        let written = written.map_err(|error| locate(Some(&document), error))?;
+        Self::complete(written, Some(file), Some(document), env)
+    }
+
+    /// The first variable or file that `[node]` or a topology names and this host lacks. The node's name may
+    /// depend on it.
+    #[doc(hidden)]
+    pub fn unresolved(&self, env: &Env) -> Option<ConfigError> {
+        let document = self.document.as_ref()?;
+        let first = references::missing_in_node(&document.root, env);
+        let first = first.or_else(|| references::missing_in_topologies(&document.root, env))?;
+        Some(locate(Some(document), first))
+    }
+
+    /// The consequence and the fix, when the environment has chosen a topology that is rarely intended.
+    pub fn unconfigured(&self) -> Option<(&'static str, &'static str)> {
+        let written = |document: &Document| document.root.contains_key("topologies");
+        if self.document.as_ref().is_some_and(written) {
+            return None;
+        }
+        let mut rows = self.topologies.iter().filter_map(TopologyOptions::row);
+        rows.find_map(|row| row.unconfigured)
+    }
+
+    /// Whether the file has a topology. Otherwise the environment has chosen one. No part of the promise of compatibility.
+    #[doc(hidden)]
+    pub fn has_written_topology(&self) -> bool {
+        let root = self.document.as_ref().map(|document| &document.root);
+        let written = root.and_then(|root| root.get("topologies")?.as_table());
+        written.is_some_and(|topologies| !topologies.is_empty())
+    }
+
+    /// The second place in `[node] cookie = [new, old]`. No part of the promise of compatibility.
+    #[doc(hidden)]
+    pub fn old_cookie(&self) -> Option<Secret> {
+        node::old_cookie(&self.document.as_ref()?.root)
+    }
+
+    /// Adds the topology of the environment when there is none.
+    pub(crate) fn complete(
+        written: FileConfig,
+        file: Option<&Path>,
+        document: Option<Document>,
+        env: &Env,
+    ) -> Result<Self, ConfigError> {
+        let mut topologies = written.topologies;
+        let mut chosen = match file {
+            Some(file) => format!("{} says so", file.display()),
+            None => String::new(),
+        };
+        if topologies.is_empty() {
+            let (topology, why) = environment::choose(env);
+            topologies.push(topology);
+            chosen = why;
+        }
+        Ok(Self {
+            node: written.node,
+            engine: written.engine,
+            joins: written.joins,
+            topologies,
+            admin: written.admin,
+            unready_when_silent: written.unready_when_silent,
+            peer_metrics: written.peer_metrics,
+            hooks: written.hooks,
+            chosen,
+            file: file.map(Path::to_owned),
+            flags: ErlFlags::of(env),
+            document,
+        })
+    }
+
+    /// Fails if an agent could not run the hooks.
+    pub(crate) fn check_hooks(&self) -> Result<(), ConfigError> {
+        self.hooks
+            .check()
+            .map_err(|error| locate(self.document.as_ref(), error))
+    }
+
+    /// Builds every topology, in order. It sends nothing.
+    ///
+    /// # Errors
+    /// The first wrong option, with its line.
+    pub fn build(&self, cx: &BuildCx) -> Result<Vec<Topology>, ConfigError> {
+        let each = self.topologies.iter();
+        each.map(|options| {
+            let built = options.build(cx);
+            built.map_err(|error| locate(self.document.as_ref(), error))
+        })
+        .collect()
+    }
+}
+
+impl TopologyOptions {
+    /// A topology that isn't in a file.
+    fn new(name: &str, strategy: &str, mut table: Table) -> Self {
+        table.insert("strategy".into(), strategy.into());
+        let name = name.into();
+        Self { name, table }
+    }
+}
+
+impl TopologyOptions {
+    /// Its strategy.
+    fn row(&self) -> Option<&'static Strategy> {
+        strategies::name_of(&self.table).and_then(strategies::find)
+    }
+
+    /// All its keys.
+    pub(crate) fn table(&self) -> &Table {
+        &self.table
+    }
+
+    /// Its keys with the values of their variables and files. Secrets stay as they are written.
+    pub(crate) fn resolved(&self, env: &Env) -> Table {
+        options::references::with_sources("", &self.table, env).table
+    }
+
+    /// Builds it. It sends nothing.
+    pub(crate) fn build(&self, cx: &BuildCx) -> Result<Topology, options::ConfigError> {
+        strategies::build(&self.name, &self.table, cx).map_err(|error| {
+            let written = self.table.get("strategy").and_then(Value::as_str);
+            let is_unknown = error.key.as_deref() == Some("strategy")
+                && written.is_some_and(|name| strategies::instead(name).is_none());
+            match written.and_then(nearest_strategy).filter(|_| is_unknown) {
+                Some(near) => {
+                    let cure = format!("did you mean \"{near}\"?");
+                    options::ConfigError::new(&error.place, Some("strategy"), error.what(), cure)
+                }
+                None => error,
+            }
+        })
+    }
+}
+
+impl std::fmt::Debug for TopologyOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("TopologyOptions")
+            .field("name", &self.name)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The parsed file.
+pub(crate) struct FileConfig {
+    pub(crate) node: NodeOptions,
+    engine: Config,
+    joins: Joins,
+    pub(crate) topologies: Vec<TopologyOptions>,
+    admin: AdminOptions,
+    unready_when_silent: bool,
+    peer_metrics: bool,
+    pub(crate) hooks: HookOptions,
+}
+
+impl FileConfig {
+    pub(crate) fn read(root: &Table, env: &Env) -> Result<Self, options::ConfigError> {
+        let sections: Sections = read("", root, SECTIONS)?;
+        let (joins, engine) = references::read("engine", &sections.engine, env, |table| {
+            let engine: engine::EngineOptions = read("engine", table, ENGINE_FIELDS)?;
+            Ok((engine.joins(), engine.config()?))
+        })?;
+        let admin = |table: &Table| AdminOptions::read(table, env);
+        let hooks = |table: &Table| HookOptions::read(table, env);
+        Ok(Self {
+            joins,
+            engine,
+            node: references::read("node", &sections.node, env, NodeOptions::read)?,
+            admin: references::read("admin", &sections.admin, env, admin)?,
+            unready_when_silent: references::read(
+                "admin",
+                &sections.admin,
+                env,
+                admin::unready_when_silent,
+            )?,
+            peer_metrics: references::read("admin", &sections.admin, env, admin::peer_metrics)?,
+            hooks: references::read("hooks", &sections.hooks, env, hooks)?,
+            topologies: topologies(sections.topologies)?,
+        })
+    }
+}
+
+#[derive(Default, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Sections {
+    node: Table,
+    engine: Table,
+    topologies: Table,
+    admin: Table,
+    hooks: Table,
+}
+
+/// The largest configuration, in bytes. A wrong path must not fill the memory.
+pub const MAX_FILE: u64 = 1 << 20;
+
+/// The second place in `[node] cookie = [new, old]` of `file`, for commands that read only [`NodeOptions`]. Reading those
+/// reports the file's mistakes. No part of the promise of compatibility.
+#[doc(hidden)]
+pub fn old_cookie(file: &Path) -> Option<Secret> {
+    node::old_cookie(&open(file).ok()?.root)
+}
+
+fn open(file: &Path) -> Result<Document, ConfigError> {
+    Document::parse(file, &text_of(file)?)
+}
+
+/// Reads the file `file`.
+///
+/// # Errors
+/// When it cannot be read, is above [`MAX_FILE`], or is neither UTF-8 nor UTF-16 with a byte order mark.
+pub fn text_of(file: &Path) -> Result<String, ConfigError> {
+    text_from(fs::File::open(file), file)
+}
+
+/// Reads `opened`. `file` is its name in errors.
+///
+/// # Errors
+/// As [`text_of`].
+pub fn text_from(opened: io::Result<impl Read>, file: &Path) -> Result<String, ConfigError> {
+    let mut bytes = Vec::new();
+    let read = opened.and_then(|file| file.take(MAX_FILE + 1).read_to_end(&mut bytes));
+    if bytes.len() as u64 > MAX_FILE {
+        return Err(ConfigError::new(
+            format!("the configuration is larger than {} KiB", MAX_FILE >> 10),
+            file.display().to_string(),
+            "check that this is the configuration file",
+        ));
+    }
+    read.map_err(|error| {
+        let what = format!("the configuration cannot be read: {error}");
+        ConfigError::new(
+            what,
+            file.display().to_string(),
+            "name a file that this user can read",
+        )
+    })?;
+    decode(bytes).map_err(|line| {
+        ConfigError::new(
+            "the configuration is not UTF-8",
+            format!("{}:{line}", file.display()),
+            "save it as UTF-8",
+        )
+    })
+}
+
+/// Decodes UTF-8, or UTF-16 as Windows writes it. The error is the first line that is neither.
+fn decode(bytes: Vec<u8>) -> Result<String, usize> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units = bytes.chunks(2).map(|pair| match *pair {
+            [a, b] => unit([a, b]),
+            // Half a unit at the end: a lone surrogate, so that decoding fails.
+            _ => 0xdc00,
+        });
+        let mut text = String::new();
+        for c in char::decode_utf16(units) {
+            text.push(c.map_err(|_| text.matches('\n').count() + 1)?);
+        }
+        Ok(text)
+    };
+    match bytes.as_slice() {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8(bytes).map_err(|error| {
+            let good = error
+                .as_bytes()
+                .iter()
+                .take(error.utf8_error().valid_up_to());
+            good.filter(|byte| **byte == b'\n').count() + 1
+        }),
+    }
+}
+
+fn topologies(tables: Table) -> Result<Vec<TopologyOptions>, options::ConfigError> {
+    let each = tables.into_iter();
+    each.map(|(name, value)| match value {
+        _ if name.trim().is_empty() || name.contains(char::is_control) => {
+            Err(options::ConfigError::new(
+                "topologies",
+                Some(&name),
+                format!("{name:?} is not a valid topology name"),
+                "use a name like [topologies.web]",
+            ))
+        }
+        Value::Table(table) => Ok(TopologyOptions { name, table }),
+        _ => Err(options::ConfigError::new(
+            "topologies",
+            None,
+            "a topology needs a name",
+            "write [topologies.NAME] above its keys, like [topologies.web]",
+        )),
+    })
+    .collect()
+}
+
+/// Adds the file and the line to an error.
+fn locate(document: Option<&Document>, error: options::ConfigError) -> ConfigError {
+    let key = error.key.as_deref().unwrap_or_default();
+    let place = match document {
+        Some(document) => document.place(&error.place, key),
+        None => error.place.clone(),
+    };
+    ConfigError::new(error.what(), place, error.cure())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,187 @@
+//! `[node]`: the node that the agent serves.
+
+use std::num::NonZeroU16;
+use std::path::Path;
+
+use serde::{Deserialize, Deserializer, de};
+use toml::{Table, Value};
+use trunkline_discovery::Env;
+use trunkline_discovery::config::{ConfigError, Field, Secret, read};
+use trunkline_proto::NodeName;
+
+use super::{TlsOptions, references};
+use crate::names::name::bad_address;
+
+const COOKIE_FORMS: &str = "{ env = \"NAME\" } or { file = \"/path\" }, or two of them: [new, old]";
+
+/// The keys of `[node]`.
+pub const FIELDS: &[Field] = &[
+    Field::new(
+        "name",
+        "a node name, \"name@host\"",
+        "the node to serve; by default taken from the release's environment, the platform or the local EPMD",
+    )
+    .example("\"my_app@10.0.0.5\""),
+    Field::new("mode", "\"attach\" or \"member\"", "run beside a BEAM node, or be a visible node").default("\"attach\""),
+    Field::new(
+        "cookie",
+        COOKIE_FORMS,
+        "where the cookie is, or the new and the old one while a deploy changes it; by default as documented in \"Cookies\"",
+    )
+    .secret()
+    .example("{ env = \"RELEASE_COOKIE\" }"),
+    Field::new(
+        "port",
+        "a port, 1 to 65535",
+        "where the node listens, for a node that no EPMD knows (-start_epmd false -erl_epmd_port N); by default taken from its flags, else from the EPMD on its host",
+    )
+    .example("9100"),
+    Field::new(
+        "tls",
+        "{ optfile = \"/path\" }, or { cacertfile = \"/path\" } with certfile and keyfile",
+        "distribution over TLS; by default taken from the node's flags -proto_dist, -ssl_dist_optfile and -ssl_dist_opt",
+    )
+    .example("{ optfile = \"/etc/my_app/ssl_dist.conf\" }"),
+];
+
+/// `[node]`.
+#[derive(Clone, Debug, Default)]
+pub struct NodeOptions {
+    /// Its name. `None`: the environment, the platform or the local EPMD names it.
+    pub name: Option<NodeName>,
+    /// Whether the agent is that node itself.
+    pub mode: Mode,
+    /// Where its cookie is; of two, the new one. `None`: in the usual places of OTP and releases.
+    pub cookie: Option<Secret>,
+    /// The TLS files for connections to it. `None`: those in the node's flags, else plain TCP.
+    pub tls: Option<TlsOptions>,
+    /// The port that it listens on. `None`: the EPMD on its host knows it.
+    pub port: Option<u16>,
+}
+
+impl NodeOptions {
+    /// Reads only the section `[node]`, for commands that connect to a node and run no agent. The
+    /// variables are those of this process.
+    ///
+    /// # Errors
+    /// A mistake in the file or the section.
+    pub fn load(file: Option<&Path>) -> Result<Self, super::ConfigError> {
+        let (options, missing) = Self::load_available(file, &Env::from_process())?;
+        missing.map_or(Ok(options), Err)
+    }
+
+    /// Reads `[node]` without the keys whose variable or file is missing, and names the first of those.
+    ///
+    /// # Errors
+    /// A mistake in the file or the section.
+    #[doc(hidden)]
+    pub fn load_available(
+        file: Option<&Path>,
+        env: &Env,
+    ) -> Result<(Self, Option<super::ConfigError>), super::ConfigError> {
+        let Some(file) = file else {
+            return Ok(Default::default());
+        };
+        let mut document = super::open(file)?;
+        document.root.retain(|section, _| section == "node");
+        let locate = |error| super::locate(Some(&document), error);
+        let available = references::available(&document.root, env);
+        let Some(Value::Table(table)) = available.get("node") else {
+            return Ok(Default::default());
+        };
+        let options = references::read("node", table, env, Self::read).map_err(locate)?;
+        let missing = references::missing_in_node(&document.root, env);
+        Ok((options, missing.map(locate)))
+    }
+
+    pub(super) fn read(table: &Table) -> Result<Self, ConfigError> {
+        let raw: Raw = read("node", table, FIELDS)?;
+        let cookies = raw.cookie.as_ref().map(cookies).transpose()?;
+        let (cookie, old_cookie) = cookies.unzip();
+        if old_cookie.flatten().is_some() && raw.mode == Mode::Member {
+            let what = "mode = \"member\" takes only one cookie";
+            let cure = "name one, and restart the member with the new cookie after all other nodes";
+            return Err(ConfigError::new("node", Some("cookie"), what, cure));
+        }
+        let name = raw.name.map(|Name(name)| name);
+        if let Some(why) = name.as_ref().and_then(bad_address) {
+            let cure = "correct the address";
+            return Err(ConfigError::new("node", Some("name"), why, cure));
+        }
+        Ok(Self {
+            name,
+            mode: raw.mode,
+            cookie,
+            tls: raw.tls.as_ref().map(TlsOptions::read).transpose()?,
+            port: raw.port.map(NonZeroU16::get),
+        })
+    }
+}
+
+/// The place of the cookie, and that of the old one.
+fn cookies(written: &Value) -> Result<(Secret, Option<Secret>), ConfigError> {
+    let place = |written: &Value| match written.clone().try_into::<Secret>() {
+        Ok(Secret::Text(_)) | Err(_) => Err(ConfigError::bad_value(
+            "node",
+            "cookie",
+            "(hidden)",
+            COOKIE_FORMS,
+        )),
+        Ok(place) => Ok(place),
+    };
+    let wrong = |what: &str, cure: &str| Err(ConfigError::new("node", Some("cookie"), what, cure));
+    match written.as_array().map(Vec::as_slice) {
+        None => Ok((place(written)?, None)),
+        Some([only]) => Ok((place(only)?, None)),
+        Some([new, old]) => match (place(new)?, place(old)?) {
+            // `exec` and `env` overwrite that variable with the new cookie.
+            (_, Secret::Env(name)) if name == "RELEASE_COOKIE" => wrong(
+                "the old cookie can't be in RELEASE_COOKIE, because a release starts with that one",
+                "put the new cookie there, and write [{ env = \"RELEASE_COOKIE\" }, { env = \"OLD_COOKIE\" }]",
+            ),
+            (new, old) => Ok((new, Some(old))),
+        },
+        Some(all) => wrong(
+            &format!("cookie is a list of {}", all.len()),
+            "name one cookie, or two: [new, old]",
+        ),
+    }
+}
+
+/// The place of the old cookie in a file whose `[node]` has no mistake.
+pub(crate) fn old_cookie(root: &Table) -> Option<Secret> {
+    cookies(root.get("node")?.get("cookie")?).ok()?.1
+}
+
+/// No `Debug`, because `cookie` may be the cookie itself, written in the wrong place.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Raw {
+    name: Option<Name>,
+    mode: Mode,
+    cookie: Option<Value>,
+    port: Option<NonZeroU16>,
+    tls: Option<Table>,
+}
+
+/// The agent's role: beside a BEAM node, or a node itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Mode {
+    /// It runs beside a BEAM node.
+    #[default]
+    Attach,
+    /// It is a visible node itself.
+    Member,
+}
+
+#[derive(Debug)]
+struct Name(NodeName);
+
+impl<'de> Deserialize<'de> for Name {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(input)?;
+        text.parse().map(Self).map_err(de::Error::custom)
+    }
+}

@@ -1,0 +1,305 @@
+//! Makes sure that a node has only one agent.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Mode, chmod};
+use thiserror::Error;
+use tokio::net::{UnixListener, UnixSocket};
+use trunkline_proto::NodeName;
+
+use crate::error::AgentError;
+use crate::os::{self, Folders, try_lock};
+
+/// Why the agent can't serve the node. `Display` says what happened, [`cure`](Self::cure) what to do.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ClaimError {
+    /// Another agent serves the node.
+    #[error("another agent{} already serves {node}", pid_text(pid))]
+    Taken {
+        /// The node.
+        node: NodeName,
+        /// The process id of the other agent, when it is known.
+        pid: Option<u32>,
+        /// The lock that the other agent holds.
+        path: PathBuf,
+    },
+    /// The node's name can't be locked.
+    #[error("{node} cannot be claimed: {source}")]
+    Name {
+        /// The node.
+        node: NodeName,
+        /// The error of the system.
+        source: io::Error,
+    },
+}
+
+impl ClaimError {
+    /// Where it happened.
+    pub fn place(&self) -> String {
+        match self {
+            Self::Taken { path, .. } => path.display().to_string(),
+            Self::Name { .. } => os::NAME_LOCKS.to_owned(),
+        }
+    }
+
+    /// One clause in the imperative.
+    pub const fn cure(&self) -> &'static str {
+        match self {
+            Self::Taken { .. } => "stop that one first: a node can have only one agent",
+            Self::Name { .. } => "allow this process to create them",
+        }
+    }
+}
+
+impl From<ClaimError> for AgentError {
+    fn from(error: ClaimError) -> Self {
+        Self::operation(error.to_string(), error.place(), error.cure())
+    }
+}
+
+fn pid_text(pid: &Option<u32>) -> String {
+    pid.map_or_else(String::new, |pid| format!(" (pid {pid})"))
+}
+
+/// The right to serve a node. Two locks protect it, and both end with the process: one on the node's name (on Linux an
+/// abstract socket), and a file with the process id, when a folder can be written. Dropping the claim
+/// removes the unix socket.
+#[derive(Debug)]
+pub struct Claim {
+    files: Option<Files>,
+    _name: OwnedFd,
+}
+
+/// The unix socket and the lock file.
+#[derive(Debug)]
+struct Files {
+    socket: PathBuf,
+    lock: File,
+}
+
+impl Claim {
+    /// Claims `node`, which is registered with the EPMD on `epmd_port`, and opens the unix socket.
+    /// The inner error says why there is no socket. The agent can serve its node without one, but other
+    /// commands on this host don't find it.
+    ///
+    /// # Errors
+    /// See [`ClaimError`].
+    pub fn take(
+        node: &NodeName,
+        epmd_port: u16,
+        folders: &Folders,
+    ) -> Result<(Self, io::Result<UnixListener>), ClaimError> {
+        let files = match Files::lock(node, folders) {
+            Ok(files) => Ok(files),
+            Err(Refusal::Taken(taken)) => return Err(taken),
+            Err(Refusal::Io(error)) => Err(error),
+        };
+        let held = os::lock_name(&locked_name(node, epmd_port));
+        let held = held.map_err(|source| {
+            let node = node.clone();
+            ClaimError::Name { node, source }
+        })?;
+        let Some(name) = held else {
+            let (node, pid, path) = (node.clone(), None, locked_name(node, epmd_port).into());
+            return Err(ClaimError::Taken { node, pid, path });
+        };
+        let opened = files.and_then(|files| Ok((open(&files.socket)?, files)));
+        let (listener, files) = match opened {
+            Ok((listener, files)) => (Ok(listener), Some(files)),
+            Err(error) => (Err(error), None),
+        };
+        Ok((Self { files, _name: name }, listener))
+    }
+
+    /// The path of the unix socket, when there is one.
+    pub fn path(&self) -> Option<&Path> {
+        self.files.as_ref().map(|files| files.socket.as_path())
+    }
+
+    /// Notes in the lock file that the node uses plain TCP and the EPMD on port 4369. The next claim empties the file.
+    pub(crate) fn note_defaults(&self) {
+        if let Some(files) = &self.files
+            && let Err(error) = (&files.lock).write_all(DEFAULTS.as_bytes())
+        {
+            tracing::debug!("could not write the lock file: {error}");
+        }
+    }
+}
+
+impl Files {
+    fn lock(node: &NodeName, folders: &Folders) -> Result<Self, Refusal> {
+        let file = |extension| folders.file(node.as_str(), extension).map_err(Refusal::Io);
+        Ok(Self {
+            socket: file("sock")?,
+            lock: lock(node, &file("lock")?)?,
+        })
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        // The lock file stays. After a removal two agents could each lock a file of this name.
+        match fs::remove_file(&self.socket) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                tracing::debug!("could not remove {}: {error}", self.socket.display());
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Whether the nodes of all agents in `folders` use plain TCP and the EPMD on port 4369. A command that has a node's name and the
+/// cookie then needs nothing from an agent.
+pub fn all_use_defaults(folders: &Folders) -> bool {
+    folders.sockets().iter().all(|socket| {
+        fs::read(socket.with_extension("lock"))
+            .is_ok_and(|text| text.ends_with(DEFAULTS.as_bytes()))
+    })
+}
+
+/// The second line of a lock file. The first has the process id.
+const DEFAULTS: &str = "defaults\n";
+
+/// The nodes that have an agent in this network namespace, also those of agents without a unix socket. Names
+/// are cut after about 90 characters. Empty on systems other than Linux.
+pub fn served() -> Vec<String> {
+    let node = |name: &String| Some(name.strip_prefix(PREFIX)?.split_once('/')?.1.to_owned());
+    let mut nodes: Vec<_> = os::locked_names().iter().filter_map(node).collect();
+    nodes.sort();
+    nodes.dedup();
+    nodes
+}
+
+enum Refusal {
+    Taken(ClaimError),
+    Io(io::Error),
+}
+
+fn lock(node: &NodeName, path: &Path) -> Result<File, Refusal> {
+    let (mut file, is_ours) = try_lock(path).map_err(Refusal::Io)?;
+    if !is_ours {
+        let mut holder = String::new();
+        let read = file.read_to_string(&mut holder);
+        let pid = read.ok().and_then(|_| holder.lines().next()?.parse().ok());
+        let (node, path) = (node.clone(), path.to_owned());
+        return Err(Refusal::Taken(ClaimError::Taken { node, pid, path }));
+    }
+    let written = file
+        .set_len(0)
+        .and_then(|()| writeln!(file, "{}", std::process::id()));
+    written.map_err(Refusal::Io)?;
+    Ok(file)
+}
+
+/// One EPMD knows a node's name only once, but a host may have several EPMDs.
+fn locked_name(node: &NodeName, epmd_port: u16) -> String {
+    format!("{PREFIX}{epmd_port}/{node}")
+}
+
+const PREFIX: &str = "trunkline-agent/";
+
+/// Listens only after the mode is restricted, so that no other user can connect at any moment.
+fn open(path: &Path) -> io::Result<UnixListener> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let socket = UnixSocket::new_stream()?;
+    socket.bind(path)?;
+    chmod(path, Mode::RUSR | Mode::WUSR)?;
+    socket.listen(64)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn second_claim_names_the_process_of_the_first() {
+        let home = tempfile::tempdir().unwrap();
+        let folders = Folders::new(Some(home.path()));
+        let node: NodeName = "app@10.0.0.1".parse().unwrap();
+        let (first, _listener) = Claim::take(&node, 4369, &folders).unwrap();
+        let mode = fs::metadata(first.path().unwrap())
+            .unwrap()
+            .permissions()
+            .mode();
+        assert_eq!(mode & 0o777, 0o600);
+
+        first.note_defaults();
+        let error = Claim::take(&node, 4369, &folders).unwrap_err().to_string();
+        let pid = std::process::id();
+        let what = format!("another agent (pid {pid}) already serves app@10.0.0.1");
+        assert_eq!(error, what);
+
+        drop(first);
+        let (_again, listener) = Claim::take(&node, 4369, &folders).unwrap();
+        listener.unwrap();
+    }
+
+    #[tokio::test]
+    async fn note_of_defaults_ends_with_the_next_claim() {
+        let home = tempfile::tempdir().unwrap();
+        let folders = Folders::only(home.path());
+        assert!(all_use_defaults(&folders));
+        for node in ["app@10.0.0.5".to_owned(), "a".repeat(200) + "@10.0.0.5"] {
+            let take = || {
+                Claim::take(&node.parse().unwrap(), 4369, &folders)
+                    .unwrap()
+                    .0
+            };
+            let first = take();
+            first.note_defaults();
+            assert!(all_use_defaults(&folders));
+            drop(first);
+            let _second = take();
+            assert!(!all_use_defaults(&folders));
+        }
+    }
+
+    #[tokio::test]
+    async fn node_is_taken_in_every_folder() {
+        let homes = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+        let node: NodeName = "app@10.0.0.3".parse().unwrap();
+        let take = |n: usize| Claim::take(&node, 4369, &Folders::new(Some(homes[n].path())));
+        let _first = take(0).unwrap();
+        let error = take(1).unwrap_err();
+        assert!(matches!(error, ClaimError::Taken { .. }), "{error}");
+        assert_eq!(error.place(), "trunkline-agent/4369/app@10.0.0.3");
+    }
+
+    #[tokio::test]
+    async fn socket_of_a_killed_agent_is_replaced() {
+        let home = tempfile::tempdir().unwrap();
+        let folders = Folders::new(Some(home.path()));
+        let node: NodeName = "app@10.0.0.2".parse().unwrap();
+        let (claim, listener) = Claim::take(&node, 4369, &folders).unwrap();
+        let path = claim.path().unwrap().to_owned();
+        drop((listener, claim));
+        drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
+        assert!(path.exists());
+        let (_again, listener) = Claim::take(&node, 4369, &folders).unwrap();
+        listener.unwrap();
+    }
+
+    #[tokio::test]
+    async fn node_has_one_agent_also_without_a_writable_folder() {
+        let home = tempfile::tempdir().unwrap();
+        let file = home.path().join("file");
+        fs::write(&file, "").unwrap();
+        let folders = Folders::unwritable(&file);
+        let node: NodeName = "app@10.0.0.4".parse().unwrap();
+        let (claim, listener) = Claim::take(&node, 4369, &folders).unwrap();
+        assert!(listener.is_err() && claim.path().is_none());
+        let error = Claim::take(&node, 4369, &folders).unwrap_err();
+        assert!(matches!(error, ClaimError::Taken { .. }), "{error}");
+        let is_listed = served().contains(&"app@10.0.0.4".to_owned());
+        assert_eq!(is_listed, cfg!(target_os = "linux"));
+    }
+}

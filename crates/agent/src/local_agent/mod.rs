@@ -1,0 +1,365 @@
+//! The agents on this host: [`Claim`] keeps a second agent from serving a node, and [`LocalAgent`] asks an agent over its unix
+//! socket. The public path is [`socket`](crate::socket), which is also the server.
+
+mod claim;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+use trunkline_proto::{Cookie, NodeName};
+use zeroize::Zeroizing;
+
+pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
+use crate::os::{Folders, path_in};
+use crate::status::health::Health;
+use crate::status::{AgentStatus, FullStatus};
+
+/// An agent answers from memory. One that takes longer hangs.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The largest answer in bytes, far above the status of a thousand peers.
+const MAX_ANSWER: u64 = 16 << 20;
+
+/// An agent on this host.
+#[derive(Clone, Debug)]
+pub struct LocalAgent {
+    /// The node that it serves.
+    pub node: NodeName,
+    /// Its status.
+    pub status: AgentStatus,
+    /// The status as the agent sent it. It may have keys that this version doesn't know.
+    pub json: String,
+    socket: PathBuf,
+}
+
+/// Why no agent on this host can be asked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LocalError {
+    /// There is no agent.
+    None {
+        /// The folders in which sockets were looked for.
+        searched: Vec<String>,
+    },
+    /// There are several agents, and no node was named.
+    Several {
+        /// The nodes that they serve.
+        nodes: Vec<String>,
+    },
+    /// The agent accepts the connection and doesn't answer.
+    Silent {
+        /// The node that it serves, from the socket's name.
+        node: String,
+        /// Its socket.
+        socket: PathBuf,
+    },
+    /// There are agents, but none with a socket that this user can open.
+    NoSocket {
+        /// The nodes that they serve.
+        nodes: Vec<String>,
+        /// The folders in which sockets were looked for.
+        searched: Vec<String>,
+    },
+    /// There are agents, but none serves the wanted node.
+    Others {
+        /// The wanted node.
+        node: String,
+        /// The nodes that they serve.
+        nodes: Vec<String>,
+    },
+}
+
+impl LocalError {
+    /// The error of a verb that needs either NODE or an agent, one clause.
+    pub fn what(&self) -> String {
+        format!("no NODE given, and {}", self.fact())
+    }
+
+    /// The error of a verb that always needs an agent, one clause.
+    pub fn fact(&self) -> String {
+        match self {
+            Self::None { .. } => "no agent runs on this host".to_owned(),
+            Self::Several { nodes } => {
+                format!(
+                    "the agents on this host serve several nodes: {}",
+                    nodes.join(", ")
+                )
+            }
+            Self::Silent { node, .. } => format!(
+                "the agent of {node} on this host does not answer within {} s",
+                TIMEOUT.as_secs()
+            ),
+            Self::NoSocket { nodes, .. } => format!(
+                "the agent of {} on this host has no socket that this user can open",
+                nodes.join(", ")
+            ),
+            Self::Others { node, nodes } => format!(
+                "no agent on this host serves {node}, only {}",
+                nodes.join(", ")
+            ),
+        }
+    }
+
+    /// Where.
+    pub fn place(&self) -> String {
+        match self {
+            Self::None { searched } | Self::NoSocket { searched, .. } => {
+                format!("no socket in {}", searched.join(", "))
+            }
+            Self::Silent { socket, .. } => socket.display().to_string(),
+            Self::Several { .. } | Self::Others { .. } => "NODE".to_owned(),
+        }
+    }
+
+    /// What to do about it.
+    pub const fn cure(&self) -> &'static str {
+        match self {
+            Self::None { .. } => "name the node, or start it with trunkline exec or run",
+            Self::Several { .. } | Self::Others { .. } => "name one of them",
+            Self::Silent { .. } => {
+                "check whether its process is stopped or short of CPU, restart it, or name the node"
+            }
+            Self::NoSocket { .. } => {
+                "run this as the agent's user or as root, or name the node; if the agent has no writable folder, set XDG_RUNTIME_DIR for it"
+            }
+        }
+    }
+}
+
+impl LocalAgent {
+    /// The only agent on this host.
+    ///
+    /// # Errors
+    /// When there is none, or more than one, or it doesn't answer.
+    pub async fn only(folders: &Folders) -> Result<Self, LocalError> {
+        let (mut all, silent) = Self::look(folders).await;
+        if all.len() + silent.len() > 1 {
+            let nodes = names(&all, &silent);
+            return Err(LocalError::Several { nodes });
+        }
+        if let Some(socket) = silent.into_iter().next() {
+            let node = node_of(&socket);
+            return Err(LocalError::Silent { node, socket });
+        }
+        all.pop().ok_or_else(|| none(served(), folders))
+    }
+
+    /// The agent on this host that serves `node`.
+    ///
+    /// # Errors
+    /// When there is none, or it doesn't answer.
+    pub async fn of(node: &NodeName, folders: &Folders) -> Result<Self, LocalError> {
+        let (mut all, silent) = Self::look(folders).await;
+        if let Some(at) = all.iter().position(|agent| agent.node == *node) {
+            return Ok(all.swap_remove(at));
+        }
+        let is_its = |socket: &&PathBuf| {
+            let dir = socket.parent().unwrap_or_else(|| Path::new("/"));
+            path_in(dir, node.as_str(), "sock") == **socket
+        };
+        let node = node.to_string();
+        if let Some(socket) = silent.iter().find(is_its).cloned() {
+            return Err(LocalError::Silent { node, socket });
+        }
+        let mut served = served();
+        if served.contains(&node) {
+            served.retain(|other| *other == node);
+            return Err(none(served, folders));
+        }
+        match names(&all, &silent) {
+            nodes if nodes.is_empty() => Err(none(served, folders)),
+            nodes => Err(LocalError::Others { node, nodes }),
+        }
+    }
+
+    /// Every agent that answers, sorted by the names of their nodes. Sockets of dead agents and of other
+    /// users are ignored.
+    pub async fn all(folders: &Folders) -> Vec<Self> {
+        Self::look(folders).await.0
+    }
+
+    /// The agents that answer, and the sockets of those that don't answer in time.
+    async fn look(folders: &Folders) -> (Vec<Self>, Vec<PathBuf>) {
+        let asked = folders.sockets().into_iter().map(async |socket| {
+            let answer = Self::at(&socket).await;
+            (socket, answer)
+        });
+        let (mut found, mut silent) = (Vec::new(), Vec::new());
+        for (socket, answer) in join_all(asked).await {
+            match answer {
+                Ok(agent) => found.push(agent),
+                Err(error) if error.kind() == io::ErrorKind::TimedOut => silent.push(socket),
+                Err(error) => tracing::debug!("{}: {error}", socket.display()),
+            }
+        }
+        found.sort_by(|a: &Self, b| a.node.cmp(&b.node));
+        (found, silent)
+    }
+
+    async fn at(socket: &Path) -> io::Result<Self> {
+        let body = get(socket, "/api/v1/status").await?;
+        let status: AgentStatus = serde_json::from_slice(&body)?;
+        let node = status.node.name.parse().map_err(io::Error::other)?;
+        let json = String::from_utf8_lossy(&body).into_owned();
+        let socket = socket.to_owned();
+        Ok(Self {
+            node,
+            status,
+            json,
+            socket,
+        })
+    }
+
+    /// Whether its first round of connects had ended when it sent the status. `None` from an older agent.
+    pub fn first_round_ended(&self) -> Option<bool> {
+        let status: FullStatus = serde_json::from_str(&self.json).ok()?;
+        status.first_round_ended
+    }
+
+    /// The key `health` of its status. Empty from an older agent.
+    #[doc(hidden)]
+    pub fn health(&self) -> Health {
+        let status = serde_json::from_str::<FullStatus>(&self.json);
+        status.ok().and_then(|it| it.health).unwrap_or_default()
+    }
+
+    /// The cookie with which the agent reaches its node.
+    ///
+    /// # Errors
+    /// When the agent no longer answers.
+    pub async fn cookie(&self) -> io::Result<Cookie> {
+        let body = get(&self.socket, "/api/v1/cookie").await?;
+        Cookie::new(body.to_vec()).map_err(io::Error::other)
+    }
+
+    /// Its cookies: the new and the old one while it has two, else that of [`cookie`](Self::cookie). Its node may have
+    /// either. No part of the promise of compatibility.
+    ///
+    /// # Errors
+    /// When the agent no longer answers.
+    #[doc(hidden)]
+    pub async fn cookies(&self) -> io::Result<Vec<Cookie>> {
+        let (200, body) = self.request("/api/v1/cookies").await? else {
+            // An older agent has only one.
+            return Ok(vec![self.cookie().await?]);
+        };
+        // The parser's error could quote the body.
+        let all: Vec<Vec<u8>> =
+            serde_json::from_slice(&body).map_err(|_| io::ErrorKind::InvalidData)?;
+        let cookie = |bytes| Cookie::new(bytes).map_err(io::Error::other);
+        all.into_iter().map(cookie).collect()
+    }
+
+    /// Sends a GET request and returns status and body.
+    pub(crate) async fn request(&self, path: &str) -> io::Result<(u16, Zeroizing<Vec<u8>>)> {
+        ask(&self.socket, "GET", path, TIMEOUT).await
+    }
+
+    /// Makes the agent read its configuration again. Returns what changed as JSON, or the first mistake; then the
+    /// old configuration stays in force.
+    ///
+    /// # Errors
+    /// When the agent no longer answers.
+    pub async fn reload(&self) -> io::Result<Result<String, String>> {
+        let (status, body) = ask(&self.socket, "POST", "/api/v1/reload", RELOAD_TIMEOUT).await?;
+        let text = String::from_utf8_lossy(&body).into_owned();
+        match status {
+            200 => Ok(Ok(text)),
+            422 => {
+                let refused: Refused = serde_json::from_str(&text)?;
+                Ok(Err(refused.error))
+            }
+            _ => Err(io::Error::other(format!("the agent answers with {status}"))),
+        }
+    }
+}
+
+/// A reload waits for old sources to end, and those may send requests at their end.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(serde::Deserialize)]
+struct Refused {
+    error: String,
+}
+
+/// The error when no socket answers. `nodes` have an agent all the same.
+fn none(nodes: Vec<String>, folders: &Folders) -> LocalError {
+    let searched = folders.names();
+    match nodes.is_empty() {
+        true => LocalError::None { searched },
+        false => LocalError::NoSocket { nodes, searched },
+    }
+}
+
+/// The nodes of all agents, sorted.
+fn names(all: &[LocalAgent], silent: &[PathBuf]) -> Vec<String> {
+    let nodes = all.iter().map(|agent| agent.node.to_string());
+    let mut nodes: Vec<_> = nodes.chain(silent.iter().map(|s| node_of(s))).collect();
+    nodes.sort();
+    nodes
+}
+
+/// The node in a socket's file name. For a long name it is a hash.
+fn node_of(socket: &Path) -> String {
+    let name = socket.file_stem().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+/// Sends a GET request and returns the body.
+async fn get(socket: &Path, path: &str) -> io::Result<Zeroizing<Vec<u8>>> {
+    match ask(socket, "GET", path, TIMEOUT).await? {
+        (200, body) => Ok(body),
+        (status, _) => Err(io::Error::other(format!("the agent answers with {status}"))),
+    }
+}
+
+/// Sends a request and returns status and body. With HTTP/1.0 the answer ends with the connection.
+async fn ask(
+    socket: &Path,
+    method: &str,
+    path: &str,
+    limit: Duration,
+) -> io::Result<(u16, Zeroizing<Vec<u8>>)> {
+    let exchange = async {
+        let mut stream = UnixStream::connect(socket).await?;
+        let request = format!("{method} {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
+        stream.write_all(request.as_bytes()).await?;
+        let mut answer = Zeroizing::new(Vec::new());
+        stream.take(MAX_ANSWER).read_to_end(&mut answer).await?;
+        io::Result::Ok(answer)
+    };
+    let answer = timeout(limit, exchange).await??;
+    parse(&answer).ok_or_else(|| io::Error::other("the agent's answer is not understood"))
+}
+
+fn parse(answer: &[u8]) -> Option<(u16, Zeroizing<Vec<u8>>)> {
+    let gap = b"\r\n\r\n";
+    let end = answer.windows(gap.len()).position(|window| window == gap)?;
+    let (head, rest) = answer.split_at_checked(end + gap.len())?;
+    let status = head.split(|byte| *byte == b' ').nth(1)?;
+    let status = std::str::from_utf8(status).ok()?.parse().ok()?;
+    Some((status, Zeroizing::new(rest.to_vec())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answer_has_status_and_body() {
+        let found = |text: &str| parse(text.as_bytes()).map(|(status, b)| (status, b.to_vec()));
+        let body = b"hi".to_vec();
+        assert_eq!(
+            found("HTTP/1.0 200 OK\r\na: b\r\n\r\nhi"),
+            Some((200, body.clone()))
+        );
+        assert_eq!(found("HTTP/1.0 404 Not Found\r\n\r\nhi"), Some((404, body)));
+        assert_eq!(found("HTTP/1.0 200 OK\r\n"), None);
+        assert_eq!(found(""), None);
+    }
+}

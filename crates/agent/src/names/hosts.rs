@@ -1,0 +1,58 @@
+//! Looks up the addresses of hosts in node names.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use trunkline_discovery::dns::Resolver;
+use trunkline_node::Resolve;
+
+use super::caller::short_host_name;
+
+/// Asks `/etc/hosts`, then DNS. It doesn't use the C library, so that it works the same in the static binary. This
+/// host's name always resolves, to the loopback address.
+#[derive(Clone, Debug, Default)]
+pub struct HostResolver {
+    resolver: Resolver,
+    /// Another name of this host.
+    here: Option<String>,
+}
+
+impl HostResolver {
+    /// With this DNS resolver.
+    pub const fn new(resolver: Resolver) -> Self {
+        Self {
+            resolver,
+            here: None,
+        }
+    }
+
+    /// Takes `host` for this host when neither the file nor DNS knows it: a node may get its host name from `ERL_INETRC`.
+    #[must_use]
+    pub fn here(mut self, host: &str) -> Self {
+        self.here = Some(host.to_owned());
+        self
+    }
+
+    fn is_here(&self, host: &str) -> bool {
+        self.here.as_deref() == Some(host) || is_this_host(host)
+    }
+}
+
+impl Resolve for HostResolver {
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
+        async move {
+            match self.resolver.addresses(host).await {
+                Ok(found) => Ok(found),
+                Err(_) if self.is_here(host) => Ok(vec![Ipv4Addr::LOCALHOST.into()]),
+                Err(error) => Err(io::Error::other(error.to_string())),
+            }
+        }
+        .boxed()
+    }
+}
+
+fn is_this_host(host: &str) -> bool {
+    host.eq_ignore_ascii_case(&short_host_name()) || host.eq_ignore_ascii_case("localhost")
+}

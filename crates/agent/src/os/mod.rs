@@ -1,0 +1,91 @@
+//! Locks, and the folders for sockets and lock files. Everything that differs between Linux and macOS is here, behind `cfg`.
+
+mod folders;
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use rustix::fs::{FlockOperation, flock};
+
+pub use self::folders::Folders;
+pub(crate) use self::folders::path_in;
+pub(crate) use self::imp::*;
+
+/// Opens or creates a file, and says whether this call has locked it.
+pub(crate) fn try_lock(path: &Path) -> io::Result<(File, bool)> {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false);
+    let file = options.mode(0o600).open(path)?;
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok((file, true)),
+        Err(rustix::io::Errno::WOULDBLOCK) => Ok((file, false)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(target_os = "linux")]
+mod imp {
+    use std::io;
+    use std::os::fd::OwnedFd;
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+    /// The longest path or abstract name in a socket address, without the NUL (unix(7)).
+    pub(crate) const MAX_SOCKET_PATH: usize = 107;
+
+    /// What [`lock_name`] uses, for messages.
+    pub(crate) const NAME_LOCKS: &str = "abstract unix sockets";
+
+    /// Locks `name` in this network namespace, until the descriptor is closed. `None` when it is locked already.
+    pub(crate) fn lock_name(name: &str) -> io::Result<Option<OwnedFd>> {
+        // The nodes of one host differ early in their names.
+        let name = &name.as_bytes()[..name.len().min(MAX_SOCKET_PATH)];
+        match UnixDatagram::bind_addr(&abstract_address(name)?) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
+            bound => Ok(Some(bound?.into())),
+        }
+    }
+
+    /// The names that are locked. The last column of `/proc/net/unix` has them, with `@` in place of the leading NUL.
+    pub(crate) fn locked_names() -> Vec<String> {
+        let table = std::fs::read_to_string("/proc/net/unix").unwrap_or_default();
+        let name = |line: &str| Some(line.rsplit_once(" @")?.1.to_owned());
+        table.lines().filter_map(name).collect()
+    }
+
+    pub(crate) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
+        SocketAddr::from_abstract_name(name)
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+mod imp {
+    use std::io;
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::SocketAddr;
+
+    use crate::os::{Folders, try_lock};
+
+    /// `sun_path` has 104 bytes (`sys/un.h`), the NUL included.
+    pub(crate) const MAX_SOCKET_PATH: usize = 103;
+
+    pub(crate) const NAME_LOCKS: &str = "lock files in /tmp/trunkline-<uid>";
+
+    /// Locks `name` for this user, in a folder that doesn't depend on the environment.
+    pub(crate) fn lock_name(name: &str) -> io::Result<Option<OwnedFd>> {
+        let path = Folders::new(None).file(&name.replace('/', "-"), "name")?;
+        let (file, is_ours) = try_lock(&path)?;
+        Ok(is_ours.then(|| file.into()))
+    }
+
+    /// Empty: to test a lock would make it fail for the process that takes it at that moment.
+    pub(crate) fn locked_names() -> Vec<String> {
+        Vec::new()
+    }
+
+    pub(crate) fn abstract_address(_name: &[u8]) -> io::Result<SocketAddr> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}

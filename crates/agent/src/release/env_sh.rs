@@ -1,0 +1,213 @@
+//! Reads `env.sh` of a mix release without running it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use trunkline_discovery::platform::{Env, Named};
+
+/// The script without its comments, and the environment in which it will run.
+pub struct EnvSh {
+    /// The file.
+    pub path: PathBuf,
+    secret_code: String,
+    env: Env,
+}
+
+impl EnvSh {
+    pub(super) fn read(path: &Path, env: Env) -> Option<Self> {
+        Some(Self::new(path, &fs::read_to_string(path).ok()?, env))
+    }
+
+    fn new(path: &Path, script: &str, env: Env) -> Self {
+        let lines = script.lines();
+        let code: Vec<_> = lines
+            .filter(|it| !it.trim_start().starts_with('#'))
+            .collect();
+        Self {
+            path: path.to_owned(),
+            secret_code: code.join("\n"),
+            env,
+        }
+    }
+
+    /// Whether it calls `trunkline env`. Otherwise `remote` and `rpc` in other shells don't know the node's name.
+    pub fn calls_trunkline(&self) -> bool {
+        self.lines_with("trunkline")
+            .any(|line| line.contains(" env"))
+    }
+
+    /// Whether it gives `remote` and `rpc` a cookie.
+    pub fn gives_cookie(&self) -> bool {
+        self.secret_code.contains("--with-cookie") || self.sets("RELEASE_COOKIE")
+    }
+
+    /// Whether it sets the variable itself.
+    pub fn sets(&self, name: &str) -> bool {
+        self.secret_code.contains(&format!("{name}="))
+    }
+
+    /// Whether it may set `RELEASE_DISTRIBUTION=none`.
+    pub fn may_switch_off(&self) -> bool {
+        let assigned = self.assigned("RELEASE_DISTRIBUTION");
+        assigned.is_some_and(|(_, values)| values.contains("none"))
+    }
+
+    /// Whether it sets `RELEASE_NODE`, and only by this line.
+    pub fn names_only_by(&self, line: &str) -> bool {
+        let mut lines = self.lines_with("RELEASE_NODE=");
+        self.sets("RELEASE_NODE") && lines.all(|it| it.trim_end().ends_with(line))
+    }
+
+    fn lines_with(&self, part: &str) -> impl Iterator<Item = &str> {
+        self.secret_code.lines().filter(move |it| it.contains(part))
+    }
+
+    /// The name that it gives the node, unless a shell has to compute it.
+    pub fn name(&self) -> Option<Named> {
+        let mut env = self.env.clone();
+        env.set("RELEASE_NODE", self.literal("RELEASE_NODE")?.1);
+        if let Some((_, form)) = self.literal("RELEASE_DISTRIBUTION") {
+            env.set("RELEASE_DISTRIBUTION", form);
+        }
+        super::release_node(&env).ok()?
+    }
+
+    /// The place of a variable and its value, unless a shell has to compute the value.
+    pub fn literal(&self, name: &str) -> Option<(String, String)> {
+        let assigned = self.assigned(name);
+        assigned.filter(|(_, it)| !it.is_empty() && !it.contains(['$', '`', '\\', ' ']))
+    }
+
+    /// The place of a variable and all its values, with known variables filled in. The values are joined, because it isn't
+    /// known which branch of a `case` will run.
+    pub(super) fn assigned(&self, name: &str) -> Option<(String, String)> {
+        let (code, wanted) = (&self.secret_code, format!("{name}="));
+        let ends_word = |before: &str| !before.ends_with(|c: char| c.is_alphanumeric() || c == '_');
+        let assigned = code.match_indices(&wanted);
+        let assigned = assigned.filter(|(at, _)| ends_word(&code[..*at]));
+        let values = assigned.map(|(at, _)| value(&code[at + wanted.len()..], &self.env));
+        let values = values.reduce(|all, next| format!("{all} {next}"))?;
+        Some((format!("{name} in {}", self.path.display()), values))
+    }
+}
+
+/// The value at the start of `rest`, by the quoting rules of the shell.
+fn value(mut rest: &str, env: &Env) -> String {
+    let mut word = String::new();
+    loop {
+        let end = rest.find([' ', '\t', '\r', '\n', ';', '"', '\'']);
+        let (plain, behind) = rest.split_at(end.unwrap_or(rest.len()));
+        word.push_str(&filled_in(plain, env));
+        let Some(quote @ ('"' | '\'')) = behind.chars().next() else {
+            return word;
+        };
+        let quoted;
+        (quoted, rest) = behind[1..]
+            .split_once(quote)
+            .unwrap_or_else(|| (&behind[1..], ""));
+        match quote {
+            '"' => word.push_str(&filled_in(quoted, env)),
+            _ => word.push_str(quoted),
+        }
+    }
+}
+
+/// Replaces `$NAME` and `${NAME}` by their values in `env`. Unknown ones stay.
+fn filled_in(text: &str, env: &Env) -> String {
+    let mut filled = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('$') {
+        filled.push_str(before);
+        let (name, behind) = match after
+            .strip_prefix('{')
+            .and_then(|text| text.split_once('}'))
+        {
+            Some(braced) => braced,
+            None => {
+                let end = after.find(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
+                after.split_at(end.unwrap_or(after.len()))
+            }
+        };
+        match env.text(name) {
+            Some(value) => filled.push_str(value),
+            None => filled.push_str(&rest[before.len()..rest.len() - behind.len()]),
+        }
+        rest = behind;
+    }
+    filled + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline_discovery::platform::Platform;
+
+    use super::*;
+
+    fn script(code: &str) -> EnvSh {
+        EnvSh::new(Path::new(""), code, Env::from_iter([("", "")]))
+    }
+
+    #[test]
+    fn call_of_trunkline_env_is_found_in_env_sh() {
+        for line in [
+            "eval \"$(trunkline env)\"",
+            "  eval \"$(/usr/local/bin/trunkline env --dist-port 9000)\"",
+            "eval \"$(trunkline --config /etc/t.toml env)\"",
+        ] {
+            assert!(
+                script(&format!("#!/bin/sh\n{line}\n")).calls_trunkline(),
+                "{line}"
+            );
+        }
+        for line in ["# eval \"$(trunkline env)\"", "export A=1", ""] {
+            assert!(!script(line).calls_trunkline(), "{line}");
+        }
+    }
+
+    #[test]
+    fn other_release_node_beside_the_guides_line_is_found() {
+        let (line, _) = Platform::Fly.guide(&Env::from_iter([("", "")])).unwrap();
+        let other = "export RELEASE_NODE=app@10.0.0.5";
+        for (env_sh, expected) in [
+            (format!("export {line}\n"), true),
+            (format!("export {line}\n{other}\n"), false),
+            (format!("{other}\n"), false),
+            (format!("# export {line}\n"), false),
+        ] {
+            assert_eq!(script(&env_sh).names_only_by(line), expected, "{env_sh}");
+        }
+    }
+
+    #[test]
+    fn assignments_in_all_usual_forms_are_found() {
+        let env = Env::from_iter([("RELEASE_ROOT", "/app"), ("OPTIONS", "+P 1")]);
+        let read = |code: &str| {
+            Some(
+                EnvSh::new(Path::new(""), code, env.clone())
+                    .assigned("OPTIONS")?
+                    .1,
+            )
+        };
+        for (script, text) in [
+            ("export OPTIONS=\"-a b\"", "-a b"),
+            (
+                "  OPTIONS='-a $RELEASE_ROOT'; export OPTIONS",
+                "-a $RELEASE_ROOT",
+            ),
+            (
+                "export OPTIONS=\"$OPTIONS -f ${RELEASE_ROOT}/x -g $OTHER\"",
+                "+P 1 -f /app/x -g $OTHER",
+            ),
+            ("OPTIONS=\"$RELEASE_ROOT\"@'$x'.y z", "/app@$x.y"),
+            ("export OPTIONS=-heart;\n", "-heart"),
+            ("export OPTIONS=\"-a \\\n  b\"", "-a \\\n  b"),
+            ("start) OPTIONS='-a' ;;\n*) OPTIONS='-b' ;;", "-a -b"),
+        ] {
+            assert_eq!(read(script).as_deref(), Some(text), "{script}");
+        }
+        for none in ["# OPTIONS=1", "MY_OPTIONS=1", "echo $OPTIONS", ""] {
+            assert_eq!(read(none), None, "{none}");
+        }
+        assert_eq!(read("OPTIONS=").as_deref(), Some(""));
+    }
+}

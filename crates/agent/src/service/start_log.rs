@@ -1,0 +1,82 @@
+//! What the agent logs when it starts: which node it serves, where it looks for peers, and what looks wrong.
+
+use std::io;
+
+use tokio::net::TcpListener;
+use trunkline_discovery::platform::Env;
+use trunkline_discovery::strategies::{Names, Topology};
+
+use crate::configuration::AgentConfig;
+use crate::identity::Identity;
+use crate::names::name::bad_address;
+use crate::os::Folders;
+
+/// Logs this node's name, the names that each topology looks for, and the admin address.
+pub(crate) fn log_start(
+    config: &AgentConfig,
+    env: &Env,
+    identity: &Identity,
+    topologies: &[Topology],
+    admin: Option<&TcpListener>,
+) {
+    let (node, source) = (&identity.node, &identity.source);
+    tracing::info!("serving {node}, named by {source}");
+    if let Some(why) = bad_address(node) {
+        tracing::warn!("{why} · {source} · correct the address");
+    }
+    let names = config.names(env);
+    for (topology, names) in topologies.iter().zip(&names) {
+        let (name, strategy, chosen) = (&topology.name, topology.strategy, &config.chosen);
+        match &topology.off {
+            None => {
+                tracing::info!("topology {name} ({strategy}), because {chosen} · nodes {names}")
+            }
+            Some(why) => tracing::info!("topology {name} ({strategy}) is off, because {why}"),
+        }
+    }
+    if let Some(admin) = admin {
+        log_admin(admin);
+    }
+    warn_of_unknown_name(&names, identity);
+}
+
+/// Logs the admin address.
+pub(crate) fn log_admin(admin: &TcpListener) {
+    if let Ok(addr) = admin.local_addr() {
+        tracing::info!("status at http://{addr}/api/v1/status");
+    }
+}
+
+/// Peers that look for other names never dial our node. It dials them all the same.
+fn warn_of_unknown_name(names: &[Names], identity: &Identity) {
+    let node = &identity.node;
+    if names.iter().any(|names| names.may_find(node)) {
+        return;
+    }
+    let wanted: Vec<_> = names.iter().map(Names::to_string).collect();
+    tracing::warn!(
+        "this node's name matches no topology; they look for {} · {node} · rename the node ([node] name, --name), or \
+         correct the topology",
+        wanted.join(", ")
+    );
+}
+
+/// The agent goes on without a socket: a release must not fail because its root is read-only.
+pub(crate) fn warn_of_missing_socket(error: &io::Error, folders: &Folders) {
+    tracing::warn!(
+        "status, nodes and ping on this host will not find this agent, it has no unix socket: {error} · {} · \
+         make one of them writable for this user (systemd: RuntimeDirectory=trunkline), or set \
+         XDG_RUNTIME_DIR",
+        folders.names().join(", ")
+    );
+}
+
+/// The port of a node that runs without EPMD, from its flags.
+pub(crate) fn port_in_flags(config: &AgentConfig) -> Option<u16> {
+    let (port, flag) = config.flags.node_port()?;
+    tracing::info!(
+        "the node listens on port {port} without epmd, as its flags say · {}",
+        flag.place
+    );
+    Some(port)
+}

@@ -1,0 +1,252 @@
+//! The first round of connects: it has ended when every source has answered or failed, and every listed peer is connected or has been
+//! tried once. An application that starts afterwards sees the peers that run.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{sleep, timeout};
+use trunkline::ClusterEvent;
+use trunkline_node::Resolve as _;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::{Dial, PeerState, PeerStatus, SourceStatus, Status, Verdict};
+
+use super::LiveStatus;
+use crate::names::hosts::HostResolver;
+use crate::status::ReasonStatus;
+
+/// Keeps `first_round` of the status up to date. Each restart of the node begins another round.
+pub(crate) async fn follow(status: Arc<LiveStatus>, mut events: UnboundedReceiver<ClusterEvent>) {
+    // Without a source there is nothing to wait for, not even the node.
+    let topologies = || status.cluster.status().engine.topologies;
+    let has_no_source = || topologies().iter().all(|it| it.sources.is_empty());
+    let mut is_attached = false;
+    status.first_round.send_replace(has_no_source());
+    loop {
+        let is_running = is_attached && !*status.first_round.borrow();
+        let change = tokio::select! {
+            change = next_attachment(&mut events) => change,
+            () = end(&status), if is_running => {
+                status.first_round.send_replace(true);
+                continue;
+            }
+        };
+        let Some(change) = change else { return };
+        is_attached = change;
+        status.first_round.send_replace(has_no_source());
+    }
+}
+
+/// Whether the agent is attached after the next change. `None` when the cluster has ended.
+async fn next_attachment(events: &mut UnboundedReceiver<ClusterEvent>) -> Option<bool> {
+    loop {
+        match events.recv().await? {
+            ClusterEvent::Attached { .. } => return Some(true),
+            ClusterEvent::Detached { .. } | ClusterEvent::CookieRefused { .. } => {
+                return Some(false);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns when the round has ended. An attempt at a host that is switched off takes `connect_timeout`, so the round ends
+/// earlier when only such hosts are left.
+async fn end(status: &LiveStatus) {
+    let mut peers = awaited(status);
+    while !peers.as_ref().is_some_and(Vec::is_empty) {
+        let changed = async {
+            loop {
+                sleep(POLL_INTERVAL).await;
+                let now = awaited(status);
+                if now != peers {
+                    return now;
+                }
+            }
+        };
+        let silent = async {
+            sleep(STALLED).await;
+            all_are_silent(peers.as_deref()?, status)
+                .await
+                .then_some(())
+        };
+        peers = tokio::select! {
+            now = changed => now,
+            Some(()) = silent => return,
+        };
+    }
+}
+
+/// The peers that the round waits for. A join that is held back until a person acts counts as tried.
+fn awaited(status: &LiveStatus) -> Option<Vec<Dial>> {
+    let holds = status.cluster.held_back();
+    let is_held = |node: &NodeName| {
+        holds
+            .get(node)
+            .is_some_and(|it| ReasonStatus::from(it).lasting)
+    };
+    let mut peers = untried(status.cluster.status().engine)?;
+    peers.retain(|peer| !is_held(&peer.node));
+    Some(peers)
+}
+
+/// The peers whose first attempt or first health check has no result yet. `None` while the peers or the links are unknown.
+fn untried(engine: Status) -> Option<Vec<Dial>> {
+    let has_result = |source: &SourceStatus| source.age.is_some() || source.error.is_some();
+    let mut sources = engine.topologies.iter().flat_map(|it| &it.sources);
+    if !engine.up || !sources.all(has_result) {
+        return None;
+    }
+    let peers = engine.peers.into_iter().filter(is_untried);
+    let dials = peers.map(|peer| Dial {
+        node: peer.node,
+        address: peer.address,
+        port: peer.port,
+    });
+    Some(dials.collect())
+}
+
+fn is_untried(peer: &PeerStatus) -> bool {
+    // The dial met one from the other side, so the link is about to come up.
+    let has_raced = matches!(
+        peer.reason,
+        Some(Reason::LostRace | Reason::AlreadyConnected)
+    );
+    match peer.state {
+        PeerState::Checking => peer.health == Verdict::Unchecked,
+        PeerState::Connecting | PeerState::Waiting => peer.failures <= u32::from(has_raced),
+        _ => false,
+    }
+}
+
+async fn all_are_silent(peers: &[Dial], status: &LiveStatus) -> bool {
+    // A peer that waits for its join has answered.
+    let holds = status.cluster.held_back();
+    if peers.len() > MAX_TESTED || peers.iter().any(|peer| holds.contains_key(&peer.node)) {
+        return false;
+    }
+    let port = status.port.unwrap_or(status.epmd_port);
+    let tests = peers.iter().map(|peer| is_silent(peer, port));
+    join_all(tests).await.into_iter().all(|silent| silent)
+}
+
+/// Whether the peer's host neither accepts nor refuses a connection. Its kernel does one of the two even when the node is busy.
+async fn is_silent(peer: &Dial, default_port: u16) -> bool {
+    let addresses = match peer.node.ip().or(peer.address) {
+        Some(address) => vec![address],
+        None => {
+            let resolver = HostResolver::default();
+            resolver.resolve(peer.node.host()).await.unwrap_or_default()
+        }
+    };
+    let port = peer.port.unwrap_or(default_port);
+    let test = |address: &IpAddr| timeout(SILENCE, TcpStream::connect((*address, port)));
+    let results = join_all(addresses.iter().map(test)).await;
+    !results.is_empty() && results.iter().all(Result::is_err)
+}
+
+/// How often the state is read during a round.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// The remaining hosts are tested after this time without progress. Most rounds have ended by then.
+const STALLED: Duration = Duration::from_millis(300);
+
+/// TCP repeats a lost SYN after one second (RFC 6298).
+const SILENCE: Duration = Duration::from_millis(1200);
+
+/// Each test takes a socket. With more peers the round waits for their attempts.
+const MAX_TESTED: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use trunkline_proto::{Instant, Step};
+    use trunkline_reconcile::evidence::{Answer, Kind, Peer, SourceId, TopologyId, Unknown};
+    use trunkline_reconcile::{Config, Engine, HealthRule, TopologyRules};
+
+    use super::*;
+
+    const NOW: Instant = Instant::ZERO;
+
+    fn node(alive: &str) -> NodeName {
+        format!("{alive}@10.0.0.1").parse().unwrap()
+    }
+
+    fn web() -> TopologyId {
+        TopologyId("web".into())
+    }
+
+    /// The engine of `a`, whose source `list` has answered with `a`, `b` and `c`.
+    fn engine(health: Option<HealthRule>) -> Engine {
+        let mut engine = Engine::new(node("a"), Config::default(), 1);
+        engine.add_topology(web(), TopologyRules { health });
+        engine.add_source(SourceId("list".into()), web(), Kind::Authoritative);
+        let peers = ["a", "b", "c"].map(node).map(Peer::named).into();
+        let notes = Vec::new();
+        engine.observe(NOW, &SourceId("list".into()), Ok(Answer { peers, notes }));
+        engine
+    }
+
+    /// Starts the attempts that are due, and returns the names that the round waits for.
+    fn names(engine: &mut Engine) -> Option<String> {
+        while engine.poll_action().is_some() {}
+        let peers = untried(engine.status(NOW))?;
+        Some(peers.iter().map(|peer| &peer.node.as_str()[..1]).collect())
+    }
+
+    #[test]
+    fn round_waits_for_the_node_and_for_a_result_of_every_source() {
+        let mut engine = engine(None);
+        assert_eq!(names(&mut engine), None);
+        engine.me_up(NOW, &BTreeSet::new());
+        let slow = SourceId("slow".into());
+        engine.add_source(slow.clone(), web(), Kind::Sampling);
+        assert_eq!(names(&mut engine), None);
+        let (what, cure) = ("no answer".into(), "wait".into());
+        engine.observe(NOW, &slow, Err(Unknown { what, cure }));
+        assert_eq!(names(&mut engine).unwrap(), "bc");
+    }
+
+    #[test]
+    fn link_or_failure_ends_the_wait_for_a_peer_but_a_lost_race_does_not() {
+        let mut engine = engine(None);
+        engine.me_up(NOW, &BTreeSet::new());
+        assert_eq!(names(&mut engine).unwrap(), "bc");
+        let closed = Reason::Closed {
+            step: Step::Connect,
+        };
+        engine.connect_result(NOW, &node("b"), Err(closed).into());
+        engine.connect_result(NOW, &node("c"), Err(Reason::LostRace).into());
+        assert_eq!(names(&mut engine).unwrap(), "c");
+        engine.link_up(NOW, &node("c"));
+        assert_eq!(names(&mut engine).unwrap(), "");
+    }
+
+    #[test]
+    fn round_waits_for_the_first_health_check_and_not_for_an_unhealthy_peer() {
+        let mut engine = engine(Some(HealthRule::default()));
+        engine.me_up(NOW, &BTreeSet::new());
+        assert_eq!(names(&mut engine).unwrap(), "bc");
+        engine.health(NOW, &web(), &node("b"), Err("refused".into()));
+        engine.health(NOW, &web(), &node("c"), Ok(()));
+        assert_eq!(names(&mut engine).unwrap(), "c");
+    }
+
+    #[tokio::test]
+    async fn host_that_accepts_or_refuses_is_not_silent() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let peer = Dial {
+            node: "b@127.0.0.1".parse().unwrap(),
+            address: None,
+            port: None,
+        };
+        assert!(!is_silent(&peer, port).await);
+        drop(listener);
+        assert!(!is_silent(&peer, port).await);
+    }
+}

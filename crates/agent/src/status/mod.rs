@@ -1,0 +1,390 @@
+//! The JSON of `/api/v1/status`. These types are a public interface, separate from the engine's own types.
+//! Later versions may add keys, so readers must ignore unknown ones.
+
+pub(crate) mod health;
+mod held_back;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use trunkline_discovery::{Quota, Usage};
+use trunkline_proto::Reason;
+use trunkline_reconcile as engine;
+use trunkline_reconcile::evidence::{Kind, SourceId};
+use trunkline_reconcile::healing::Path;
+use trunkline_reconcile::{Alarm, PeerState, bridge, other_image};
+
+use self::health::Health;
+
+/// The whole status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AgentStatus {
+    /// The agent's version, as in `trunkline --version`.
+    pub version: String,
+    /// The agent's process id.
+    pub pid: u32,
+    /// Time since the agent started, in milliseconds.
+    pub uptime_ms: u64,
+    /// The node that the agent serves.
+    pub node: NodeStatus,
+    /// The topologies, sorted by name.
+    pub topologies: Vec<TopologyStatus>,
+    /// Connected peers that no topology lists any more.
+    pub unlisted: Vec<PeerStatus>,
+    /// All visible nodes that this node is connected to, listed or not.
+    pub links: Vec<String>,
+    /// Pairs of living nodes that can't connect, which keeps their meshes apart.
+    #[serde(default)]
+    pub broken_paths: Vec<[String; 2]>,
+}
+
+impl AgentStatus {
+    /// The number of nodes in the cluster: this one, when the agent is attached to it, and the connected peers.
+    pub fn cluster_size(&self) -> usize {
+        let peers = self.topologies.iter().flat_map(|topology| &topology.peers);
+        let connected = peers.filter(|peer| peer.state == "connected");
+        let mut names: Vec<_> = connected.map(|peer| peer.node.as_str()).collect();
+        names.sort_unstable();
+        names.dedup();
+        usize::from(self.node.attached) + names.len()
+    }
+
+    /// Listed peers without a connection, sorted by name. Empty while the agent isn't attached, because then the
+    /// connections are unknown.
+    pub fn absent(&self) -> Vec<&PeerStatus> {
+        let peers = self.topologies.iter().flat_map(|topology| &topology.peers);
+        let absent = |peer: &&PeerStatus| peer.state != "connected" && !peer.missing;
+        let absent = peers.filter(absent).map(|peer| (peer.node.as_str(), peer));
+        match self.node.attached {
+            true => BTreeMap::from_iter(absent).into_values().collect(),
+            false => Vec::new(),
+        }
+    }
+}
+
+/// The JSON of the status: [`AgentStatus`], which can't gain a field, and further keys.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FullStatus {
+    #[serde(flatten)]
+    pub(crate) status: AgentStatus,
+    /// Older agents leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_round_ended: Option<bool>,
+    /// Older agents leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) health: Option<Health>,
+}
+
+/// The node that the agent serves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeStatus {
+    /// Its name.
+    pub name: String,
+    /// Whether the agent is connected to it.
+    pub attached: bool,
+    /// Why the agent isn't connected to it.
+    pub reason: Option<ReasonStatus>,
+    /// The source of the cookie, never the cookie.
+    pub cookie_source: String,
+    /// The port of EPMD on all hosts. Older agents leave it out.
+    #[serde(default)]
+    pub epmd_port: Option<u16>,
+    /// The node's port, when it runs without EPMD.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// `RELEASE_ROOT` of the node's release, when the agent knows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// `draining` or `left`, from `trunkline drain` or `leave` until `join`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<String>,
+}
+
+/// One topology.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopologyStatus {
+    /// Its name in the configuration.
+    pub name: String,
+    /// The strategy's name.
+    pub strategy: String,
+    /// `active`; `left` when this node has left because it is no longer listed; `off` when the configuration switches
+    /// the topology off.
+    pub state: String,
+    /// Why it is off, when it is.
+    #[serde(default)]
+    pub off: Option<String>,
+    /// Why its answers look wrong, when they do.
+    pub alarm: Option<String>,
+    /// What to do about the alarm.
+    #[serde(default)]
+    pub cure: Option<String>,
+    /// Whether this node stays although the topology no longer lists it. The alarm has the reason.
+    #[serde(default)]
+    pub stays: bool,
+    /// How many nodes it lists, including this one.
+    pub listed: usize,
+    /// Whether it lists this node.
+    pub lists_self: bool,
+    /// The last labels that a source gave this node, such as the region.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_labels: BTreeMap<String, String>,
+    /// Its sources.
+    pub sources: Vec<SourceStatus>,
+    /// The listed peers, without this node.
+    pub peers: Vec<PeerStatus>,
+}
+
+/// One source of a topology.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceStatus {
+    /// Its id, unique in the agent.
+    pub id: String,
+    /// `authoritative` when its answers are complete, `sampling` when they may miss nodes.
+    pub kind: String,
+    /// The age of the last good answer, in milliseconds. Null before the first one.
+    pub last_answer_ms: Option<u64>,
+    /// Why the latest request failed. Null when it succeeded.
+    pub error: Option<String>,
+    /// What to do about the error.
+    #[serde(default)]
+    pub cure: Option<String>,
+    /// HTTP requests and DNS queries since the source started.
+    #[serde(default)]
+    pub requests: u64,
+    /// Failures since the source started.
+    #[serde(default)]
+    pub errors: u64,
+    /// The API's quota, from its latest answer. Null for sources without one.
+    #[serde(default)]
+    pub quota: Option<QuotaStatus>,
+}
+
+/// The quota of an API. All users of a token share it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaStatus {
+    /// Requests in each window.
+    pub limit: u64,
+    /// Requests left in this window.
+    pub remaining: u64,
+    /// Time until the window ends, in milliseconds.
+    pub reset_ms: u64,
+}
+
+/// One peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeerStatus {
+    /// Its name. Once the agent has reached the peer, it is the one that the peer uses itself.
+    pub node: String,
+    /// Its address, when a source knows it.
+    pub address: Option<String>,
+    /// Its distribution port, when a source knows it.
+    pub port: Option<u16>,
+    /// `discovered`, `checking`, `connecting`, `waiting`, `connected`, `missing` or
+    /// `unlisted_but_connected`.
+    pub state: String,
+    /// Whether the sources no longer list it. It may still be connected.
+    #[serde(default)]
+    pub missing: bool,
+    /// `unchecked`, `passing` or `failing`.
+    pub health: String,
+    /// Why it isn't connected, when that is known.
+    pub reason: Option<ReasonStatus>,
+    /// Failed attempts in a row.
+    pub failures: u32,
+    /// Time until the next attempt in milliseconds, when one is planned.
+    pub next_attempt_ms: Option<u64>,
+    /// How long it has been connected, in milliseconds.
+    pub connected_ms: Option<u64>,
+    /// Further data from the sources, such as the region.
+    pub labels: BTreeMap<String, String>,
+    /// The sources that list it now. Older agents leave them out.
+    #[serde(default)]
+    pub sources: Vec<String>,
+}
+
+/// Why two nodes aren't connected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReasonStatus {
+    /// One of the documented codes.
+    pub code: String,
+    /// One sentence.
+    pub text: String,
+    /// What to do about it. Older agents leave it out.
+    #[serde(default)]
+    pub cure: String,
+    /// Whether a person has to fix it. Other failures pass by themselves.
+    #[serde(default)]
+    pub lasting: bool,
+}
+
+impl From<&Reason> for ReasonStatus {
+    fn from(reason: &Reason) -> Self {
+        Self {
+            code: reason.code().to_owned(),
+            text: reason.to_string(),
+            cure: reason.cure().to_owned(),
+            lasting: reason.is_lasting(),
+        }
+    }
+}
+
+impl ReasonStatus {
+    /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
+    pub(crate) fn of_own_node(reason: &Reason, cookie_source: &str) -> Self {
+        let mut shown = Self::from(reason);
+        if *reason == Reason::CookieMismatch {
+            "the node refuses the agent's cookie".clone_into(&mut shown.text);
+            shown.cure = format!("put the node's cookie into {cookie_source}");
+        }
+        shown
+    }
+
+    fn of_peer(peer: &engine::PeerStatus, reason: &Reason) -> Self {
+        if let Reason::NameMismatch { actual } = reason
+            && let Some(listed) =
+                (peer.listed_as.iter()).find(|it| bridge::may_be_published(it, actual))
+        {
+            return Self {
+                text: bridge::text(listed, actual),
+                cure: bridge::FIX.to_owned(),
+                ..Self::from(reason)
+            };
+        }
+        match other_image::find(&peer.node, reason) {
+            None => Self::from(reason),
+            Some(_) => Self {
+                code: other_image::CODE.to_owned(),
+                text: format!("the machine {}", other_image::TEXT),
+                cure: other_image::FIX.to_owned(),
+                lasting: false,
+            },
+        }
+    }
+}
+
+impl PeerStatus {
+    /// Whether it is a listed Fly Machine with another image, which is kept apart on purpose.
+    pub fn runs_other_image(&self) -> bool {
+        let code = self.reason.as_ref().map(|why| why.code.as_str());
+        code == Some(other_image::CODE) && !self.missing
+    }
+
+    fn new(peer: &engine::PeerStatus) -> Self {
+        Self {
+            node: peer.node.to_string(),
+            address: peer.address.map(|ip| ip.to_string()),
+            port: peer.port,
+            state: peer.state.as_str().to_owned(),
+            missing: peer.missing,
+            health: peer.health.as_str().to_owned(),
+            reason: (peer.reason.as_ref()).map(|why| ReasonStatus::of_peer(peer, why)),
+            failures: peer.failures,
+            next_attempt_ms: peer.retry_in.map(millis),
+            connected_ms: peer.connected_for.map(millis),
+            labels: peer.labels.clone(),
+            sources: peer.sources.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl From<Quota> for QuotaStatus {
+    fn from(quota: Quota) -> Self {
+        Self {
+            limit: quota.limit,
+            remaining: quota.remaining,
+            reset_ms: millis(quota.reset),
+        }
+    }
+}
+
+impl SourceStatus {
+    fn new(source: &engine::SourceStatus, usage: Usage) -> Self {
+        let kind = match source.kind {
+            Kind::Authoritative => "authoritative",
+            Kind::Sampling => "sampling",
+        };
+        Self {
+            id: source.source.to_string(),
+            kind: kind.to_owned(),
+            last_answer_ms: source.age.map(millis),
+            error: source.error.as_ref().map(|why| why.what.clone()),
+            cure: source.error.as_ref().map(|why| why.cure.clone()),
+            requests: usage.requests,
+            errors: usage.errors,
+            quota: usage.quota.map(QuotaStatus::from),
+        }
+    }
+}
+
+impl TopologyStatus {
+    /// Combines the engine's status with `strategy` and `usage`, which the engine doesn't know.
+    pub(crate) fn new(
+        topology: &engine::TopologyStatus,
+        strategy: &str,
+        peers: &[engine::PeerStatus],
+        usage: &BTreeMap<SourceId, Usage>,
+    ) -> Self {
+        let sources = topology.sources.iter().map(|source| {
+            let usage = usage.get(&source.source).copied();
+            SourceStatus::new(source, usage.unwrap_or_default())
+        });
+        let listed = |peer: &&engine::PeerStatus| peer.topologies.contains(&topology.topology);
+        let state = if topology.left { "left" } else { "active" };
+        let cure = match (&topology.stays, topology.alarm) {
+            (Some(_), _) => Some(STAYS_CURE),
+            (None, alarm) => alarm.map(Alarm::cure),
+        };
+        Self {
+            name: topology.topology.to_string(),
+            strategy: strategy.to_owned(),
+            state: state.to_owned(),
+            off: None,
+            alarm: (topology.stays.clone()).or_else(|| Some(topology.alarm?.to_string())),
+            cure: cure.map(str::to_owned),
+            stays: topology.stays.is_some(),
+            listed: topology.listed,
+            lists_self: topology.lists_self,
+            own_labels: topology.own_labels.clone(),
+            sources: sources.collect(),
+            peers: peers.iter().filter(listed).map(PeerStatus::new).collect(),
+        }
+    }
+}
+
+/// The log has the same text.
+const STAYS_CURE: &str =
+    "list it again, or remove it from its database's cluster; it leaves as soon as it can";
+
+pub(crate) fn pair(path: &Path) -> [String; 2] {
+    let (one, other) = path.ends();
+    [one.to_string(), other.to_string()]
+}
+
+/// Connected peers that no topology lists.
+pub(crate) fn unlisted(peers: &[engine::PeerStatus]) -> Vec<PeerStatus> {
+    let stray = |peer: &&engine::PeerStatus| peer.state == PeerState::UnlistedButConnected;
+    peers.iter().filter(stray).map(PeerStatus::new).collect()
+}
+
+/// Milliseconds in their two largest units: `3 d 4 h`, `12 min 5 s`.
+#[doc(hidden)]
+pub fn duration(ms: u64) -> String {
+    let seconds = ms / 1000;
+    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    let (large, small) = match (days, hours, minutes) {
+        (0, 0, 0) => return format!("{seconds} s"),
+        (0, 0, _) => ((minutes, "min"), (seconds % 60, "s")),
+        (0, _, _) => ((hours, "h"), (minutes % 60, "min")),
+        _ => ((days, "d"), (hours % 24, "h")),
+    };
+    match small.0 {
+        0 => format!("{} {}", large.0, large.1),
+        rest => format!("{} {} {rest} {}", large.0, large.1, small.1),
+    }
+}
+
+/// A duration in milliseconds, the unit of all durations in JSON.
+pub fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,116 @@
+//! What the admin address, the page and the unix socket report: the node's state, its health and its events, combined.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tokio_util::sync::CancellationToken;
+use trunkline_reconcile::{PeerState, PeerStatus};
+
+use crate::events::{LiveEvents, now_ms};
+use crate::health::{Health, LiveHealth};
+use crate::metrics::{self, LinkCounters, LinkCounts};
+use crate::state::LiveStatus;
+use crate::status::{AgentStatus, FullStatus};
+
+/// The state that the routes report.
+pub trait View: Send + Sync + 'static {
+    /// The agent as it is now.
+    fn status(&self) -> AgentStatus;
+    /// Whether the first round of connects has ended. The status has it as `first_round_ended`, unless it is `None`.
+    fn first_round_ended(&self) -> Option<bool> {
+        None
+    }
+    /// The key `health` of the status.
+    #[doc(hidden)]
+    fn health(&self) -> Option<Health> {
+        None
+    }
+    /// How many nodes `/readyz` requires, including this one.
+    fn min_nodes(&self) -> usize;
+    /// Whether `/readyz` fails during the alarm `node_silent`.
+    #[doc(hidden)]
+    fn unready_when_silent(&self) -> bool {
+        false
+    }
+    /// The answer to `/metrics`, in Prometheus' text format.
+    fn metrics(&self) -> String {
+        metrics::page(
+            self.status(),
+            LinkCounts::default(),
+            self.health().unwrap_or_default(),
+            false,
+        )
+    }
+}
+
+impl FullStatus {
+    pub(crate) fn of(view: &dyn View) -> Self {
+        Self {
+            status: view.status(),
+            first_round_ended: view.first_round_ended(),
+            health: view.health(),
+        }
+    }
+}
+
+/// The view of a running agent.
+#[derive(Debug)]
+pub(crate) struct LiveView {
+    pub(crate) status: Arc<LiveStatus>,
+    pub(crate) health: Arc<LiveHealth>,
+    pub(crate) events: Arc<LiveEvents>,
+    pub(crate) links: LinkCounters,
+}
+
+impl LiveView {
+    /// Counts lost and repaired links until `stop`.
+    pub(crate) async fn count_links(self: Arc<Self>, stop: CancellationToken) {
+        let counting = self.links.follow(&self.status.cluster);
+        stop.run_until_cancelled(counting).await;
+    }
+}
+
+impl View for LiveView {
+    fn status(&self) -> AgentStatus {
+        self.status.complete(self.status.cluster.status())
+    }
+
+    fn first_round_ended(&self) -> Option<bool> {
+        Some(*self.status.first_round.borrow())
+    }
+
+    fn health(&self) -> Option<Health> {
+        let (silent_ms, links) = self.health.silence_and_links();
+        let last_losses = self.events.store.borrow().last_losses(now_ms());
+        let draining = self.status.cluster.draining();
+        Some(Health {
+            alarms: self.health.alarms.active(),
+            silent_ms,
+            certificates: self.health.certificates.borrow().clone(),
+            links,
+            draining: draining.iter().map(ToString::to_string).collect(),
+            last_losses,
+            cookies: self.status.cookie_change(),
+        })
+    }
+
+    fn min_nodes(&self) -> usize {
+        self.status.min_nodes.load(Ordering::Relaxed)
+    }
+
+    fn unready_when_silent(&self) -> bool {
+        self.status.unready_when_silent.load(Ordering::Relaxed)
+    }
+
+    fn metrics(&self) -> String {
+        let mut status = self.status.cluster.status();
+        let planned = metrics::PlannedAway::count(&status.engine, &self.status.cluster);
+        // No metric counts the other peers. The texts of their reasons take megabytes when thousands are dead.
+        let counted = |peer: &PeerStatus| peer.state == PeerState::Connected || peer.missing;
+        status.engine.peers.retain(counted);
+        let health = self.health().unwrap_or_default();
+        let per_peer = self.status.peer_metrics.load(Ordering::Relaxed);
+        let status = self.status.complete(status);
+        planned.page() + &metrics::page(status, self.links.read(), health, per_peer)
+    }
+}
