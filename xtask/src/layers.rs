@@ -70,7 +70,6 @@ const AGENT: Layers = Layers {
         "error",
         "status",
         "dropped_lines",
-        "misses",
         "http",
         "os",
         "systemd",

@@ -39,7 +39,6 @@ mod http;
 pub mod identity;
 mod local_agent;
 mod metrics;
-mod misses;
 mod names;
 mod os;
 mod page;

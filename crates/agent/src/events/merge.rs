@@ -5,14 +5,13 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline::eval::{WalkLimits, walk};
+use trunkline::eval::{Hop, Misses, WalkLimits, walk};
 use trunkline_proto::NodeName;
 
 use super::exchange::{MAX_BYTES, Reply, Request, Unasked};
 use super::fold::{self, Deploys, Event, Incident, Seen};
 use super::now_ms;
 use super::record::{Record, fitting};
-use crate::misses::Misses;
 use crate::status::millis;
 
 const LIMITS: WalkLimits = WalkLimits {
@@ -187,9 +186,15 @@ impl Merged {
         walk(first, LIMITS, read, |links| links.as_ref().ok()).await
     }
 
+    /// A reply names the links of its node, and has no figures of them.
     fn is_open(&self, relay: &NodeName, node: &NodeName) -> bool {
         let misses = self.misses.get(node);
-        misses.is_none_or(|it| it.allows(relay, Instant::now()))
+        let missed = misses.is_some_and(|it| !it.allows(relay, Instant::now()));
+        let hop = Hop {
+            missed,
+            ..Hop::default()
+        };
+        hop.is_open()
     }
 
     /// Takes the reply that came through `relay`, and returns the node's links.

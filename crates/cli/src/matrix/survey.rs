@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use trunkline::eval::{Route, WalkLimits, walk};
-use trunkline::health::Reading;
+use trunkline::eval::{Hop, Route, WalkLimits, walk};
+use trunkline::health::{LinkState, Reading};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
@@ -82,7 +82,7 @@ struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// The first walk has no `earlier` answers, and avoids bad links. The second one keeps the readings of the first, and tries
+    /// The first walk has no `earlier` answers, and takes only good hops. The second one keeps the readings of the first, and tries
     /// the other nodes over any link that hasn't failed yet.
     async fn walk(&self, earlier: &Answers) -> Answers {
         let ask = async |hops: Vec<NodeName>| {
@@ -105,13 +105,19 @@ impl Survey<'_> {
 
     fn onward(&self, node: &NodeName, reading: &Reading, earlier: &Answers) -> BTreeSet<NodeName> {
         let links = reading.links(None);
-        let is_bad = |peer: &NodeName| links.get(peer.as_str()).is_some_and(|it| it.state.is_bad());
-        let is_worth_a_try = |peer: &&NodeName| match earlier.get(*peer) {
-            Some(known) if known.reading.is_ok() => !is_bad(peer),
-            Some(silent) => {
-                silent.hops.iter().nth_back(1).unwrap_or(self.entry) != node && !is_bad(peer)
-            }
-            None => !earlier.is_empty() || !is_bad(peer),
+        let is_worth_a_try = |peer: &&NodeName| {
+            let known = earlier.get(*peer);
+            let silent = known.filter(|it| it.reading.is_err());
+            let state = links.get(peer.as_str()).map(|it| it.state);
+            let hop = Hop {
+                from_first: node == self.entry,
+                lacks_eval: !reading.has_figures(),
+                states: [state.unwrap_or_default(), LinkState::Unknown],
+                missed: silent
+                    .is_some_and(|it| it.hops.iter().nth_back(1).unwrap_or(self.entry) == node),
+            };
+            let is_last_resort = known.is_none() && !earlier.is_empty();
+            hop.is_good() || is_last_resort
         };
         let peers = reading.peers().iter();
         peers.filter(is_worth_a_try).cloned().collect()

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
-use trunkline::health::{Links, Reading};
+use trunkline::eval::{Hop, routes};
+use trunkline::health::{LinkState, Links, Reading};
 
 use super::sample::Sample;
 
@@ -99,13 +100,39 @@ impl Cluster {
         }
     }
 
-    /// The shortest route from the first node to each member, over links of members that answer. Most Rust nodes relay no
-    /// calls, so routes avoid them.
+    /// The shortest route from the first node to each member, over links of members that answer. A route takes a full link only
+    /// if there is no other.
     pub(crate) fn routes(&self) -> BTreeMap<String, Vec<String>> {
-        trunkline::eval::routes(&self.first, self.members.len(), |node| {
-            self.links(node)
-                .filter(|_| *node == self.first || !self.is_rust(node))
-        })
+        let mut all = self.routes_over_any_link();
+        let state = |from: &str, to: &str| {
+            let health = self.members.get(from).and_then(Member::health);
+            health
+                .and_then(|it| Some(it.get(to)?.state))
+                .unwrap_or_default()
+        };
+        all.extend(self.routes_by(all.len(), state));
+        all
+    }
+
+    fn routes_over_any_link(&self) -> BTreeMap<String, Vec<String>> {
+        self.routes_by(self.members.len(), |_, _| LinkState::Unknown)
+    }
+
+    fn routes_by(
+        &self,
+        max_nodes: usize,
+        state: impl Fn(&str, &str) -> LinkState,
+    ) -> BTreeMap<String, Vec<String>> {
+        let is_open = |relay: &String, peer: &String| {
+            let hop = Hop {
+                from_first: *relay == self.first,
+                lacks_eval: self.is_rust(relay),
+                states: [state(relay, peer), state(peer, relay)],
+                missed: false,
+            };
+            hop.is_open()
+        };
+        routes(&self.first, max_nodes, |node| self.links(node), is_open)
     }
 
     pub(crate) fn is_rust(&self, node: &str) -> bool {
@@ -225,7 +252,7 @@ impl Cluster {
     }
 
     fn update_membership(&mut self) {
-        let routes = self.routes();
+        let routes = self.routes_over_any_link();
         // A member without a route may still be connected to one that doesn't answer, or to a Rust node.
         let unread = routes
             .keys()
@@ -271,5 +298,39 @@ impl Cluster {
             text,
         });
         self.changes.truncate(KEPT_CHANGES);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline::health::LinkHealth;
+
+    use super::*;
+
+    /// The route from `a` to `b`, while `from` sees its link to `to` saturated.
+    fn route(members: &[&str], [from, to]: [&str; 2]) -> Vec<String> {
+        let mut cluster = Cluster::new("a".to_owned());
+        for node in members {
+            let peers = members.iter().filter(|it| *it != node);
+            let sample = Sample {
+                links: peers.map(ToString::to_string).collect(),
+                ..Sample::default()
+            };
+            cluster.answered(node, sample);
+        }
+        let link = LinkHealth {
+            state: LinkState::Saturated,
+            ..LinkHealth::default()
+        };
+        cluster.members.get_mut(from).unwrap().health = Some([(to.to_owned(), link)].into());
+        cluster.routes().remove("b").unwrap()
+    }
+
+    #[test]
+    fn route_takes_a_full_link_only_if_there_is_no_other() {
+        for link in [["a", "b"], ["b", "a"]] {
+            assert_eq!(route(&["a", "b", "c"], link), ["c", "b"]);
+            assert_eq!(route(&["a", "b"], link), ["b"]);
+        }
     }
 }

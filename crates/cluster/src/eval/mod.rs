@@ -7,7 +7,10 @@
 //! | [`Program`] | Erlang source, which a node parses once |
 //! | [`Route`] | calls a function or runs a program on a node, directly or relayed over existing links, and recognises a Rust node |
 //! | [`walk()`], [`routes`] | reach every node of a mesh |
+//! | [`Hop`], [`Misses`] | decide which link may carry a relayed request |
 
+mod hop;
+mod misses;
 mod program;
 mod route;
 mod rust_node;
@@ -20,6 +23,8 @@ use std::time::Duration;
 use trunkline_etf::{Atom, Term};
 use trunkline_proto::NodeName;
 
+pub use self::hop::Hop;
+pub use self::misses::Misses;
 pub use self::program::Program;
 pub(crate) use self::route::NATIVE_MODULE;
 pub use self::route::{Dial, Route};

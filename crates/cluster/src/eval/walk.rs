@@ -35,7 +35,12 @@ pub async fn walk<T, F: Future<Output = T>>(
 ) -> BTreeMap<NodeName, T> {
     let mut answers = BTreeMap::new();
     for _ in 0..=limits.hops {
-        let mut round = routes(first, limits.nodes, |node| links(answers.get(node)?));
+        let mut round = routes(
+            first,
+            limits.nodes,
+            |node| links(answers.get(node)?),
+            |_, _| true,
+        );
         round.retain(|node, _| !answers.contains_key(node));
         if round.is_empty() {
             break;
@@ -55,11 +60,12 @@ pub async fn walk<T, F: Future<Output = T>>(
 }
 
 /// The shortest hops from `first` to each node that it reaches over known links, for the nearest
-/// `max_nodes` nodes.
+/// `max_nodes` nodes. `is_open` says whether a node may relay to a peer.
 pub fn routes<'a, N: Clone + Ord>(
     first: &'a N,
     max_nodes: usize,
     links: impl Fn(&N) -> Option<&'a BTreeSet<N>>,
+    is_open: impl Fn(&N, &N) -> bool,
 ) -> BTreeMap<N, Vec<N>> {
     let mut routes = BTreeMap::from([(first.clone(), Vec::new())]);
     let mut queue = VecDeque::from([(first, Vec::new())]);
@@ -68,7 +74,7 @@ pub fn routes<'a, N: Clone + Ord>(
             if routes.len() >= max_nodes {
                 return routes;
             }
-            if !routes.contains_key(next) {
+            if !routes.contains_key(next) && is_open(node, next) {
                 let hops: Vec<_> = hops.iter().chain([next]).cloned().collect();
                 routes.insert(next.clone(), hops.clone());
                 queue.push_back((next, hops));

@@ -10,13 +10,12 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 use trunkline::attached::{Sample, Sampler};
-use trunkline::eval::{WalkLimits, walk};
-use trunkline::health::{LinkState, Reading};
+use trunkline::eval::{Hop, Misses, WalkLimits, walk};
+use trunkline::health::Reading;
 use trunkline_proto::NodeName;
 
 use self::mailbox::{Mailbox, Scans};
 use self::row::{LINKS_PER_ROUND, Row};
-use crate::misses::Misses;
 use crate::status::millis;
 
 /// Further nodes are ignored. Members that are more links away are named, but not read.
@@ -230,10 +229,11 @@ impl State {
         let now = Instant::now();
         let links = sample.links.iter().filter_map(|peer| self.position(peer));
         let links = links.collect();
-        // A peer without figures can't evaluate Erlang, so others relay better.
-        let relays = *node == self.nodes[0] || sample.processes.is_some();
+        let lacks_eval = sample.processes.is_none();
         let mut next = sample.links;
-        next.retain(|peer| relays && !self.reached.contains(peer) && self.is_open(node, peer, now));
+        next.retain(|peer| {
+            !self.reached.contains(peer) && self.hop(node, lacks_eval, peer, now).is_open()
+        });
         next.retain(|peer| self.positions.contains_key(peer));
         self.reached.extend(next.iter().cloned());
 
@@ -264,14 +264,17 @@ impl State {
         self.positions.get(node).copied()
     }
 
-    /// Whether `relay` may ask `peer`. A request or its answer would wait behind everything else on a full link.
-    fn is_open(&self, relay: &NodeName, peer: &NodeName, now: Instant) -> bool {
-        let is_full = |from, to| {
+    fn hop(&self, relay: &NodeName, lacks_eval: bool, peer: &NodeName, now: Instant) -> Hop {
+        let state = |from, to| {
             let row = self.known.get(from).and_then(|known| known.row.as_ref());
-            row.is_some_and(|row| row.state(to) >= LinkState::Saturated)
+            row.map(|row| row.state(to)).unwrap_or_default()
         };
-        let is_allowed = (self.known.get(peer)).is_none_or(|it| it.misses.allows(relay, now));
-        is_allowed && !is_full(relay, peer) && !is_full(peer, relay)
+        Hop {
+            from_first: *relay == self.nodes[0],
+            lacks_eval,
+            states: [state(relay, peer), state(peer, relay)],
+            missed: (self.known.get(peer)).is_some_and(|it| !it.misses.allows(relay, now)),
+        }
     }
 
     fn finish(mut self) -> (Vec<Member>, BTreeMap<NodeName, Known>) {
@@ -298,7 +301,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use trunkline::health::LinkHealth;
+    use trunkline::health::{LinkHealth, LinkState};
 
     use super::*;
 

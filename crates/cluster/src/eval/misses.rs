@@ -10,7 +10,7 @@ const DETOUR: Duration = Duration::from_secs(60);
 
 /// A member that didn't answer on two ways, or on the only one, is asked only every `PAUSE_S` seconds.
 #[derive(Debug, Default)]
-pub(crate) struct Misses<const PAUSE_S: u64> {
+pub struct Misses<const PAUSE_S: u64> {
     /// The last node before the member on each way, and when the request failed.
     relays: Vec<(NodeName, Instant)>,
     in_a_row: u32,
@@ -18,25 +18,28 @@ pub(crate) struct Misses<const PAUSE_S: u64> {
 }
 
 impl<const PAUSE_S: u64> Misses<PAUSE_S> {
-    pub(crate) fn missed(&mut self, relay: &NodeName, now: Instant) {
+    /// The member gave no answer through `relay`.
+    pub fn missed(&mut self, relay: &NodeName, now: Instant) {
         self.relays.retain(|(_, at)| now - *at < DETOUR);
         self.relays.push((relay.clone(), now));
         self.in_a_row = self.in_a_row.saturating_add(1);
         self.last = Some(now);
     }
 
-    pub(crate) const fn answered(&mut self) {
+    /// The member answered on some way.
+    pub const fn answered(&mut self) {
         self.in_a_row = 0;
     }
 
     /// No relay was allowed in this round. After the pause all of them are allowed again.
-    pub(crate) fn found_no_way(&mut self, now: Instant) {
+    pub fn found_no_way(&mut self, now: Instant) {
         if !self.is_recent(now) {
             self.relays.clear();
         }
     }
 
-    pub(crate) fn allows(&self, relay: &NodeName, now: Instant) -> bool {
+    /// Whether the member may be asked through `relay` now.
+    pub fn allows(&self, relay: &NodeName, now: Instant) -> bool {
         let failed = |(name, at): &(NodeName, Instant)| name == relay && now - *at < DETOUR;
         let is_paused = self.in_a_row >= 2 && self.is_recent(now);
         !is_paused && !self.relays.iter().any(failed)
