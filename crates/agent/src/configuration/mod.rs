@@ -1,4 +1,5 @@
 //! Reads `trunkline.toml`, else the environment. A key belongs in the file of its section, in the struct and in `FIELDS`.
+//! `docs/configuration.md` describes each key. `crates/discovery/src/config/references/` reads forms of a value such as `{ env = … }`.
 //! Nothing here acts on a key. The public path is [`config`](crate::config).
 
 mod admin;

@@ -1,4 +1,6 @@
 //! One event of one agent. `docs/commands/events.md` describes its JSON.
+//!
+//! A new event needs a `Kind` here, the code in `recorder.rs` that makes it, and its description on that page.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,8 @@
 //! How the node and its links are doing. An alarm is a task here that calls `Alarms::set` with a code of `CODES`.
 //! For Trunkline's own crates: the JSON is stable, these types are not.
 
+// Each alarm also has a rule in `packaging/monitoring/rules.yml` and a row in `docs/guides/alarms.md`.
+
 mod alarms;
 mod bad_links;
 pub mod certificates;

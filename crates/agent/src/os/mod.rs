@@ -1,4 +1,5 @@
 //! Locks, and the folders for sockets and lock files. Everything that differs between Linux and macOS is here, behind `cfg`.
+//! `docs/platforms.md` says what macOS loses.
 
 mod folders;
 

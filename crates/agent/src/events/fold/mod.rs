@@ -1,4 +1,4 @@
-//! Folds the records of all agents into incidents. It reads no clock and does no I/O.
+//! Folds the records of all agents into incidents. It reads no clock and does no I/O. Each rule has a scenario in `tests.rs`.
 //!
 //! | file | what it does |
 //! |---|---|

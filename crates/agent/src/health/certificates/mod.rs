@@ -1,4 +1,5 @@
-//! The rule of `certificate_expires`, for the agent and for `doctor`.
+//! The rule of `certificate_expires`, for the agent and for `doctor`. `watch.rs` says when the agent asks, and
+//! `crates/tls/src/chain.rs` follows a chain.
 //!
 //! Each member is asked for its certificates over a link that exists. A handshake would miss a client certificate and a
 //! root, and the peer would log one that fails. The question and its answer can each fill a packet, so they can stall a

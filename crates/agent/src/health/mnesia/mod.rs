@@ -1,4 +1,4 @@
-//! The rule of `mnesia_partitioned`, for the agent and for `doctor`.
+//! The rule of `mnesia_partitioned`, for the agent and for `doctor`. `watch.rs` says when the agent asks.
 //!
 //! `mnesia:system_info(running_db_nodes)` loads the application and calls every member, unless Mnesia runs. It may stop
 //! at any moment, so the table that this function reads is read directly.

@@ -1,4 +1,7 @@
 //! Reads all members that this node reaches, breadth first, and around links that are full.
+//!
+//! A figure of a node comes from `crates/cluster/src/attached/figures.erl`. It has a field in `Member` here, and an entry in `COLUMNS`
+//! in `crates/agent/src/page/assets/nodes.js`.
 
 mod mailbox;
 mod row;
