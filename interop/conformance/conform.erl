@@ -31,6 +31,7 @@ run(All) ->
     Lanes = [[Group || Group <- Lane, Wanted(Group)] || Lane <- All],
     Running = [spawn_monitor(fun() -> exit({ran, lane(Lane, Main)}) end) || Lane <- Lanes],
     Failed = lists:sum([ended(Runner) || Runner <- Running]),
+    io:format("TRUNKLINE_SEED=~b~n", [seed()]),
     io:format("done ~b failed~n", [Failed]),
     halt(min(Failed, 1)).
 
@@ -63,11 +64,13 @@ repeat(Case, End) ->
 
 one(Group, Name, Fun, Main) ->
     Start = erlang:monotonic_time(millisecond),
-    {Pid, Ref} = spawn_monitor(fun() -> Fun(Main), exit(passed) end),
+    {Pid, Ref} = spawn_monitor(fun() -> rand:seed(exsss, seed()), Fun(Main), exit(passed) end),
     Why = receive {'DOWN', Ref, _, Pid, Reason} -> Reason
           after ?LIMIT -> Stack = process_info(Pid, current_stacktrace), exit(Pid, kill), {stuck, Stack} end,
     erlang:demonitor(Ref, [flush]),
     report(Group, Name, Why, erlang:monotonic_time(millisecond) - Start).
+
+seed() -> list_to_integer(os:getenv("TRUNKLINE_SEED", os:getenv("TEST_SEED", "1"))).
 
 report(Group, Name, passed, Ms) ->
     io:format("case ~s ~s ok ~b~n", [short(Group), Name, Ms]),

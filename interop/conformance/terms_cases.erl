@@ -71,11 +71,9 @@ deep(Node) ->
 
 random(Node) ->
     Pid = puppet:new(Node),
-    Seed = erlang:system_time() band 16#ffffff,
-    rand:seed(exsss, Seed),
     [begin
         Term = term(5),
-        Term =:= puppet:ask(Pid, {echo, Term}) orelse error({changed, {seed, Seed}, Term})
+        Term =:= puppet:ask(Pid, {echo, Term}) orelse error({changed, Term})
     end || _ <- lists:seq(1, 300)].
 
 term(0) -> leaf();

@@ -7,7 +7,6 @@ use std::{
     io::{Read, Write},
     path::PathBuf,
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
-    time::{SystemTime, UNIX_EPOCH},
 };
 
 use trunkline_etf::{Atom, Export, Limits, Pid, Port, Reference, Term, View};
@@ -118,19 +117,13 @@ impl Drop for Beam {
 pub struct Random(u64);
 
 impl Random {
-    /// With the seed of the environment, or a new one.
+    /// With the seed in `TRUNKLINE_SEED` or `TEST_SEED`, or with 1.
+    ///
+    /// # Panics
+    /// When that is no number.
     pub fn from_environment() -> Self {
-        let given = env::var("TRUNKLINE_SEED")
-            .ok()
-            .and_then(|seed| seed.parse().ok());
-        let clock = || {
-            SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .expect("after 1970")
-                .subsec_nanos()
-                .into()
-        };
-        let seed = given.unwrap_or_else(clock);
+        let seed = env::var("TRUNKLINE_SEED").or_else(|_| env::var("TEST_SEED"));
+        let seed = seed.map_or(1, |text| text.parse().expect("a seed is a number"));
         println!("TRUNKLINE_SEED={seed}");
         Self(seed)
     }

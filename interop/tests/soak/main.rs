@@ -5,8 +5,8 @@
 //! what it receives against Erlang's guarantees (see [`half`]). At the end all processes, memory and file descriptors
 //! must be released.
 //!
-//! `SOAK_SECONDS` (30) sets how long faults are injected, and `SOAK_SEED` which ones. A failed run prints its seed. The
-//! same seed gives the same plan, but not the same timing.
+//! `SOAK_SECONDS` (30) sets how long faults are injected, and `SOAK_SEED` or `TEST_SEED` (1) which ones. A failed run prints its
+//! seed. The same seed gives the same plan, but not the same timing.
 
 mod acts;
 mod faults;
@@ -18,7 +18,7 @@ mod world;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use trunkline_interop::netns::{Host, Lab};
@@ -57,8 +57,8 @@ const LEFT: usize = 4 << 20;
 #[test]
 fn erlangs_guarantees_hold_under_faults() {
     let seconds = number("SOAK_SECONDS").unwrap_or(30);
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let seed = number("SOAK_SEED").unwrap_or_else(|| now.expect("after 1970").as_secs());
+    let seed = number("SOAK_SEED").or_else(|| number("TEST_SEED"));
+    let seed = seed.unwrap_or(1);
     println!("again with SOAK_SEED={seed} SOAK_SECONDS={seconds}");
     let scenario = scenario(seed, Duration::from_secs(seconds));
     scenario.unwrap_or_else(|why| panic!("SOAK_SEED={seed} SOAK_SECONDS={seconds}: {why:#}"));

@@ -114,10 +114,8 @@ fn mutated(random: &mut StdRng) -> Vec<u8> {
 
 #[tokio::test]
 async fn invalid_lists_add_and_remove_no_peer() {
-    let seed = std::env::var("TRUNKLINE_SEED").ok();
-    let seed = seed
-        .and_then(|text| text.parse().ok())
-        .unwrap_or_else(rand::random);
+    let seed = std::env::var("TRUNKLINE_SEED").or_else(|_| std::env::var("TEST_SEED"));
+    let seed = seed.map_or(1, |text| text.parse().unwrap());
     println!("TRUNKLINE_SEED={seed}");
     let mut random = StdRng::seed_from_u64(seed);
     let mut answers = vec![Says::Bytes(list(&["app", "trunkline-app"]))];

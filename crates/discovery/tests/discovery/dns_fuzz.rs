@@ -18,7 +18,8 @@ use trunkline_proto::NodeName;
 
 /// Fixed by default, so that a run can be repeated.
 fn seed() -> u64 {
-    let seed = std::env::var("TRUNKLINE_SEED").map_or(1, |text| text.parse().expect("a number"));
+    let seed = std::env::var("TRUNKLINE_SEED").or_else(|_| std::env::var("TEST_SEED"));
+    let seed = seed.map_or(1, |text| text.parse().expect("a number"));
     println!("TRUNKLINE_SEED={seed}");
     seed
 }

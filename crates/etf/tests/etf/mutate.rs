@@ -1,21 +1,24 @@
 //! Damages bytes, in the same way for the same seed.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+/// The seeds of a test with this many cases. They count up from `TEST_SEED`, or from 1. Each is printed, and `TRUNKLINE_SEED` runs
+/// only that one.
+pub(crate) fn seeds(cases: usize) -> impl Iterator<Item = u64> {
+    let number = |name| std::env::var(name).ok().map(|text| text.parse().unwrap());
+    let (first, cases) = match number("TRUNKLINE_SEED") {
+        Some(only) => (only, 1),
+        None => (number("TEST_SEED").unwrap_or(1_u64), cases),
+    };
+    let seeds = (0..).map(move |case| first.wrapping_add(case)).take(cases);
+    seeds.inspect(|seed| println!("TRUNKLINE_SEED={seed}"))
+}
 
 /// Pseudo-random numbers (SplitMix64).
-pub(crate) struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    /// A new seed each time, which is printed. `TRUNKLINE_SEED` repeats a failure.
+    /// For a test with one case.
     pub(crate) fn seeded() -> Self {
-        let now = || {
-            let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-            u64::from(since.subsec_nanos()) << 32 | since.as_secs()
-        };
-        let given = std::env::var("TRUNKLINE_SEED").ok();
-        let seed = given.map_or_else(now, |text| text.parse().unwrap());
-        println!("TRUNKLINE_SEED={seed}");
-        Self(seed)
+        Self(seeds(1).next().unwrap())
     }
 
     pub(crate) fn next(&mut self) -> u64 {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::counting::measured;
-use crate::mutate::Random;
+use crate::mutate::{Random, seeds};
 use bytes::{BufMut, Bytes};
 use trunkline_etf::{Atom, Limits as TermLimits, Pid, Term, atom};
 use trunkline_proto::conn::{
@@ -313,14 +313,8 @@ fn message(number: u64, len: usize) -> Term {
 /// receiver the messages arrive in order, once, and without losses.
 #[test]
 fn between_two_processes_order_is_kept() {
-    let runs = if std::env::var("TRUNKLINE_SEED").is_ok() {
-        1
-    } else {
-        40
-    };
-    for _ in 0..runs {
-        let mut random = Random::seeded();
-        one_run(&mut random);
+    for seed in seeds(40) {
+        one_run(&mut Random(seed));
     }
 }
 

@@ -2,7 +2,6 @@
 //! then the connection. A failing test prints its seed; `TRUNKLINE_SEED` runs only that one.
 
 use std::collections::VecDeque;
-use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use trunkline_etf::{Atom, Limits as TermLimits, Pid, Reference, Term};
@@ -15,22 +14,14 @@ use trunkline_proto::handshake::{
 };
 use trunkline_proto::{Cookie, Creation, Flags, Instant, NodeName};
 
-const RUNS: u64 = 150;
+use crate::mutate::seeds;
+
+const RUNS: usize = 150;
 const TICK_TIME: Duration = Duration::from_secs(4);
 
 /// Runs a test with many seeds, or with the given one.
 fn with_seeds(story: impl Fn(&mut Dice)) {
-    let alone = std::env::var("TRUNKLINE_SEED")
-        .ok()
-        .map(|text| text.parse::<u64>().unwrap());
-    let base = RandomState::new().hash_one("seed");
-    let seeds = alone.map_or_else(
-        || (0..RUNS).map(|run| base.wrapping_add(run)).collect(),
-        |seed| vec![seed],
-    );
-    for seed in seeds {
-        // Printed if the test fails.
-        println!("TRUNKLINE_SEED={seed}");
+    for seed in seeds(RUNS) {
         story(&mut Dice(seed));
     }
 }
