@@ -1,5 +1,5 @@
 //! The agents on this host: [`Claim`] keeps a second agent from serving a node, and [`LocalAgent`] asks an agent over its unix
-//! socket. The public path is [`socket`](crate::socket), which is also the server.
+//! socket. [`socket`](crate::socket) re-exports these items, and holds the server.
 
 mod claim;
 

@@ -105,25 +105,67 @@ impl Survey<'_> {
 
     fn onward(&self, node: &NodeName, reading: &Reading, earlier: &Answers) -> BTreeSet<NodeName> {
         let links = reading.links(None);
-        let is_worth_a_try = |peer: &&NodeName| {
-            let known = earlier.get(*peer);
-            let silent = known.filter(|it| it.reading.is_err());
+        let is_wanted = |peer: &&NodeName| {
             let state = links.get(peer.as_str()).map(|it| it.state);
             let hop = Hop {
-                from_first: node == self.entry,
                 lacks_eval: !reading.has_figures(),
                 states: [state.unwrap_or_default(), LinkState::Unknown],
-                missed: silent
-                    .is_some_and(|it| it.hops.iter().nth_back(1).unwrap_or(self.entry) == node),
+                ..Hop::default()
             };
-            let is_last_resort = known.is_none() && !earlier.is_empty();
-            hop.is_good() || is_last_resort
+            is_worth_a_try(hop, [self.entry, node, peer], earlier)
         };
         let peers = reading.peers().iter();
-        peers.filter(is_worth_a_try).cloned().collect()
+        peers.filter(is_wanted).cloned().collect()
     }
 
     async fn read(&self, hops: &[NodeName], limit: Duration) -> Result<Reading, RpcError> {
         Reading::read(self.first.within(limit).over(hops)).await
+    }
+}
+
+/// Whether `relay` is to ask `peer`. The second walk takes any hop to a node that the first one hasn't asked.
+fn is_worth_a_try(hop: Hop, [entry, relay, peer]: [&NodeName; 3], earlier: &Answers) -> bool {
+    let known = earlier.get(peer);
+    let silent = known.filter(|it| it.reading.is_err());
+    let hop = Hop {
+        from_first: relay == entry,
+        missed: silent.is_some_and(|it| it.hops.iter().nth_back(1).unwrap_or(entry) == relay),
+        ..hop
+    };
+    hop.is_good() || known.is_none() && !earlier.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn poor_hop_is_the_last_resort_and_a_silent_node_is_asked_again_over_a_good_one() {
+        let names = ["entry@h", "relay@h", "silent@h", "new@h"];
+        let [entry, relay, silent, new] = &names.map(|it| it.parse::<NodeName>().unwrap());
+        let answer = Answer {
+            hops: vec![silent.clone()],
+            reading: Err(RpcError::Timeout),
+            onward: BTreeSet::new(),
+        };
+        let (first_walk, second_walk) = (Answers::new(), [(silent.clone(), answer)].into());
+        let good = Hop::default();
+        let lacks_eval = Hop {
+            lacks_eval: true,
+            ..good
+        };
+        let lossy = Hop {
+            states: [LinkState::Lossy; 2],
+            ..good
+        };
+
+        assert!(is_worth_a_try(lacks_eval, [entry, entry, new], &first_walk));
+        assert!(!is_worth_a_try(good, [entry, entry, silent], &second_walk));
+        assert!(is_worth_a_try(good, [entry, relay, silent], &second_walk));
+        for poor in [lacks_eval, lossy] {
+            assert!(!is_worth_a_try(poor, [entry, relay, new], &first_walk));
+            assert!(is_worth_a_try(poor, [entry, relay, new], &second_walk));
+            assert!(!is_worth_a_try(poor, [entry, relay, silent], &second_walk));
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::health::LinkState;
 
-/// What a reader knows about the step from a relay to one of its peers. The default knows nothing, and is open.
+/// What a reader knows about the step from a relay to one of its peers. By default nothing is known, and the link may carry a request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Hop {
     /// The relay is the first node of the route.
@@ -11,7 +11,7 @@ pub struct Hop {
     pub lacks_eval: bool,
     /// The state of the link as the relay sees it, and as the peer does.
     pub states: [LinkState; 2],
-    /// The peer has just left a request unanswered, so this way must wait. [`Misses`](super::Misses) tracks that over many rounds.
+    /// The peer recently left a request through this relay unanswered. [`Misses`](super::Misses) tracks that over many rounds.
     pub missed: bool,
 }
 
