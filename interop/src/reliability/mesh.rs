@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 
+use super::figures::apart_at;
 use super::lists::{DNS_HOST, Source};
 use super::machine::{Machine, Role, compiled_modules, name};
 use super::record::{Break, Event, Kind, whole_since};
@@ -141,6 +142,11 @@ impl Mesh {
             let lasts = now().saturating_sub(since.max(called));
             (lasts >= SETTLED.as_millis() as u64).then_some(since)
         })
+    }
+
+    /// How many listed, living nodes are outside the largest full mesh now.
+    pub fn apart(&self) -> usize {
+        apart_at(&self.events(), now())
     }
 
     /// What all recorders saw and the laboratory did so far, in the order of time.

@@ -49,6 +49,8 @@ fn arrival_without_agent_is_taken_in() {
 fn arrivals_join_the_largest_mesh_while_the_first_host_is_out() {
     let trial = trial("first-host-out", Otp25);
     let (outcome, status) = finish(&trial, |mesh| {
+        // The last restart is 6 s old, or less when a busy machine has let the timetable slip.
+        wait::within(SOON, || (mesh.apart() == 1).then_some(()));
         status_until(mesh, 1, |it| names_pair(it, 1, 2))
     });
     assert_eq!(
