@@ -15,5 +15,6 @@ mod release_move;
 mod release_with_package;
 mod release_without_epmd;
 mod releases;
+mod sources;
 mod static_binary;
 mod systemd;
