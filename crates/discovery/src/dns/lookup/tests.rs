@@ -226,7 +226,7 @@ async fn rotate_begins_with_another_server_each_time() {
     // A server that doesn't answer is skipped for a while.
     let closed = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let closed = closed.local_addr().unwrap();
-    let upstream = read("rotate", &[closed, addresses[0], addresses[1]]);
+    let upstream = read("rotate timeout:2", &[closed, addresses[0], addresses[1]]);
     for _ in 0..4 {
         ask(&upstream).await.unwrap();
     }

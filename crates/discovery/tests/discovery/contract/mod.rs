@@ -278,13 +278,17 @@ async fn an_empty_answer_is_an_answer() {
 
 #[tokio::test]
 async fn poll_times_out_when_the_server_is_silent() {
-    each(Mode::Hung, async |row, options| {
-        let cx = support::hasty(cx());
-        let mut running = support::start_with(&options, Some("app@10.0.0.9"), &cx);
-        let report = running.next().await;
-        report.answer.expect_err(row.name);
-    })
-    .await;
+    // All wait for their timeout at once.
+    let polls = TABLE.iter().map(async |row| {
+        if let Some((options, _server)) = stand_in(row.name, Mode::Hung).await {
+            let options = format!("strategy = '{}'\n{options}", row.name);
+            let cx = support::hasty(cx());
+            let mut running = support::start_with(&options, Some("app@10.0.0.9"), &cx);
+            let report = running.next().await;
+            report.answer.expect_err(row.name);
+        }
+    });
+    futures_util::future::join_all(polls).await;
 }
 
 #[tokio::test]
