@@ -1,4 +1,4 @@
-# The checks of every pull request.
+# The checks of every pull request. Each part of `.ci/run` is a job, so that a typo fails in minutes.
 name: ci
 on:
   pull_request:
@@ -11,24 +11,30 @@ concurrency:
   cancel-in-progress: true
 jobs:
   linux:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lints, crates, topics]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/prepare
         with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run
+          cache: ${{ matrix.part }}
+      - run: .ci/run ${{ matrix.part }}
   macos:
     runs-on: macos-15
     timeout-minutes: 60
+    env:
+      PROPTEST_RNG_SEED: 1
     steps:
       - uses: actions/checkout@v6
       - run: rustup update stable
+      - uses: Swatinem/rust-cache@v2
       - run: ulimit -n 4096 && cargo test --locked --no-fail-fast

@@ -1,5 +1,5 @@
 # A tag v1.2.3 becomes a release: each machine makes the files for its own system and processor with `cargo xtask dist`.
-# The last machine has the files of the others, so that its checksums and install script cover all.
+# The last machine has the files of the others, so that its checksums and install script cover all. It publishes only after the long tier has passed.
 name: release
 on:
   push:
@@ -9,6 +9,8 @@ permissions:
 env:
   TRUNKLINE_RELEASE: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
 jobs:
+  long:
+    uses: ./.github/workflows/long.yml
   x86-64:
     runs-on: ubuntu-24.04
     steps:
@@ -33,7 +35,7 @@ jobs:
           path: dist/release/trunkline-*
           if-no-files-found: error
   arm64:
-    needs: [x86-64, macos]
+    needs: [long, x86-64, macos]
     runs-on: ubuntu-24.04-arm
     permissions:
       contents: write

@@ -149,7 +149,8 @@ impl Host {
         &self.namespace.name
     }
 
-    /// A command that will run on this host, with its own `/run`, and an environment that holds nothing of the test's own but `PATH`.
+    /// A command that will run on this host, with its own `/run`, and an environment that holds nothing of the test's own but `PATH`
+    /// and `ERL_ZFLAGS`, in which `cargo xtask test` turns busy waiting off.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
         let mut command = Command::new("ip");
         command
@@ -160,6 +161,7 @@ impl Host {
             .arg(program)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+            .envs(std::env::var_os("ERL_ZFLAGS").map(|flags| ("ERL_ZFLAGS", flags)))
             .env("HOME", &self.dir)
             .env("LANG", "C.UTF-8")
             .current_dir(&self.dir);

@@ -66,7 +66,7 @@ impl Systemd {
         })?;
         let mut unshare = Command::new("unshare");
         unshare.arg("--net");
-        Self::start(&unshare, &base, Some(workspace::dist()))
+        Self::start(&unshare, &base, Some(&workspace::dist()))
     }
 
     /// A host of a lab with what is installed in `base`, and without `trunkline`. Returns when it has booted.

@@ -56,7 +56,7 @@ pub fn example(name: &str) -> PathBuf {
 /// of `cargo test`, so no dependency is compiled again.
 fn built() -> PathBuf {
     let profile = profile_dir();
-    let mut build = cargo("0");
+    let mut build = cargo();
     build.args(["build", "--quiet", "--bins", "--examples"]);
     if profile.ends_with("release") {
         build.arg("--release");
@@ -65,28 +65,34 @@ fn built() -> PathBuf {
     profile
 }
 
-/// The static binary that users run, from `cargo xtask dist`. The build takes minutes of all cores. It has the lowest priority,
-/// because the nodes of other tests must be up in time.
+/// The static binary from `cargo xtask dist --debug`, with its release files beside it. With `REAL_DIST` set it is [`optimized`].
 ///
 /// # Panics
 /// When it does not build.
-pub fn dist() -> &'static Path {
-    static BINARY: OnceLock<PathBuf> = OnceLock::new();
-    BINARY.get_or_init(|| {
-        let mut build = cargo("19");
-        build.args(["xtask", "dist"]);
-        once_in_this_run("dist", build).expect("the static binary builds");
-        root().join("dist/trunkline")
-    })
+pub fn dist() -> PathBuf {
+    if std::env::var_os("REAL_DIST").is_some() {
+        return optimized();
+    }
+    let mut build = cargo();
+    build.args(["xtask", "dist", "--debug"]);
+    once_in_this_run("dist-debug", build).expect("the static binary builds");
+    target().join("dist-debug/trunkline")
 }
 
-fn cargo(niceness: &str) -> Command {
-    let mut cargo = Command::new("nice");
-    cargo
-        .args(["-n", niceness])
-        .arg(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
-        .current_dir(root())
-        .env("CARGO_TARGET_DIR", target());
+/// The static binary that users run, from `cargo xtask dist`. The build takes many minutes, so only the long tier asks for it.
+///
+/// # Panics
+/// When it does not build.
+pub fn optimized() -> PathBuf {
+    let mut build = cargo();
+    build.args(["xtask", "dist"]);
+    once_in_this_run("dist", build).expect("the static binary builds");
+    root().join("dist/trunkline")
+}
+
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(root()).env("CARGO_TARGET_DIR", target());
     // Cargo sets these for a test. A build that inherits them runs ring's build script again, and then compiles half of the
     // workspace a second time.
     for (name, _) in std::env::vars_os() {

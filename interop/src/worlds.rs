@@ -1,38 +1,32 @@
 //! The OTP releases and settings that a scenario runs with.
+//!
+//! A scenario runs in its first world for every change, and in the others in the long tier.
 
-/// Generates four tests from a scenario `fn scenario(otp: Otp, connect_all: bool)`: OTP 25 and 27, each with OTP's
-/// defaults and with `connect_all false`, where Trunkline has to make every link.
+use crate::release::Otp;
+
+/// The release and `connect_all` of a world of [`in_worlds!`](crate::in_worlds). With `connect_all false` Trunkline has to make every link.
+///
+/// # Panics
+/// When there is no such world.
+pub fn named(name: &str) -> (Otp, bool) {
+    match name {
+        "otp_25" => (Otp::System, true),
+        "otp_25_every_edge_ours" => (Otp::System, false),
+        "otp_27" => (Otp::Otp27, true),
+        "otp_27_every_edge_ours" => (Otp::Otp27, false),
+        _ => panic!("there is no world {name}"),
+    }
+}
+
+/// Generates a test for each [named](crate::worlds::named) world from a scenario `fn scenario(otp: Otp, connect_all: bool)`.
 #[macro_export]
-macro_rules! in_every_world {
-    ($scenario:ident) => {
-        #[test]
-        fn otp_25() {
-            let _took = $crate::wait::Took::new(concat!(stringify!($scenario), ", OTP 25"));
-            $scenario($crate::release::Otp::System, true);
-        }
-
-        #[test]
-        fn otp_25_every_edge_ours() {
-            let _took = $crate::wait::Took::new(concat!(
-                stringify!($scenario),
-                ", OTP 25, connect_all false"
-            ));
-            $scenario($crate::release::Otp::System, false);
-        }
-
-        #[test]
-        fn otp_27() {
-            let _took = $crate::wait::Took::new(concat!(stringify!($scenario), ", OTP 27"));
-            $scenario($crate::release::Otp::Otp27, true);
-        }
-
-        #[test]
-        fn otp_27_every_edge_ours() {
-            let _took = $crate::wait::Took::new(concat!(
-                stringify!($scenario),
-                ", OTP 27, connect_all false"
-            ));
-            $scenario($crate::release::Otp::Otp27, false);
+macro_rules! in_worlds {
+    ($scenario:ident: $($name:ident),+) => {
+        $crate::first_and_repeats! {
+            $($name {
+                let (otp, connect_all) = $crate::worlds::named(stringify!($name));
+                $scenario(otp, connect_all);
+            })+
         }
     };
 }
@@ -56,10 +50,8 @@ macro_rules! in_every_fly_world {
 #[macro_export]
 macro_rules! in_fly_worlds {
     ($scenario:ident: $($name:ident: $otp:ident, $connect_all:literal, $env_sh:ident, $unbound:literal;)+) => {
-        $(
-            #[test]
-            fn $name() {
-                let _took = $crate::wait::Took::new(concat!(stringify!($scenario), ", ", stringify!($name)));
+        $crate::first_and_repeats! {
+            $($name {
                 $scenario($crate::fly::Settings {
                     otp: $crate::release::Otp::$otp,
                     connect_all: $connect_all,
@@ -67,7 +59,22 @@ macro_rules! in_fly_worlds {
                     unbound: $unbound,
                     ..$crate::fly::Settings::default()
                 });
-            }
-        )+
+            })+
+        }
+    };
+}
+
+/// Generates a test from each name and body. All but the first belong to the long tier.
+#[macro_export]
+macro_rules! first_and_repeats {
+    ($first:ident $first_body:block $($name:ident $body:block)*) => {
+        #[test]
+        fn $first() $first_body
+
+        $(
+            #[test]
+            #[ignore = "repeats a scenario: cargo xtask test --all repeats"]
+            fn $name() $body
+        )*
     };
 }

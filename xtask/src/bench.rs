@@ -51,7 +51,7 @@ fn codec() -> Result<()> {
 /// The binary that users run.
 fn agent() -> Result<()> {
     let report = report("agent")?;
-    let binary = dist::run()?;
+    let binary = dist::run(dist::Profile::Dist)?;
     let mut bench = cargo();
     bench.args(["run", "--package", "trunkline-bench-agent"]);
     let found = output(bench.env("TRUNKLINE_BINARY", binary))?;

@@ -11,18 +11,32 @@ use std::process::Command;
 
 use anyhow::Result;
 
+pub(crate) use self::binary::compile;
 use crate::run::{find, output, root};
+
+/// How the binary is compiled. It is static and is packaged in the same way with either.
+#[derive(Clone, Copy)]
+pub(crate) enum Profile {
+    /// For users. Link-time optimization takes many minutes.
+    Dist,
+    /// For the tests of the packages. Its files go to `target/dist-debug`, so that no release takes them by mistake.
+    Debug,
+}
 
 /// Makes `dist/trunkline` and the release files for this machine, and returns the binary's path.
 ///
 /// The release files of other machines may be in `dist/release` already. The checksums and the install script cover all.
-pub(crate) fn run() -> Result<PathBuf> {
-    let binary = binary::build()?;
+pub(crate) fn run(profile: Profile) -> Result<PathBuf> {
+    let dist = match profile {
+        Profile::Dist => root().join("dist"),
+        Profile::Debug => binary::target_folder()?.join("dist-debug"),
+    };
+    let binary = binary::build(profile, &dist)?;
     let processor = processor();
-    let release = root().join("dist/release");
+    let release = dist.join("release");
     fs::create_dir_all(&release)?;
     // Tests run this command side by side, so each run works in a folder of its own and moves finished files.
-    let work = tempfile::tempdir_in(root().join("dist"))?;
+    let work = tempfile::tempdir_in(&dist)?;
     let new = |kind: &str| work.path().join(format!("trunkline-{processor}{kind}"));
 
     if cfg!(target_os = "macos") {

@@ -1,9 +1,11 @@
 //! `cargo xtask VERB`: what a developer does with this repository beside `cargo build`.
 
 mod bench;
+mod check;
 mod dist;
 mod layers;
 mod lint;
+mod long_tier;
 mod platforms;
 mod reliability;
 mod rules;
@@ -14,18 +16,22 @@ mod test;
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
+
+use crate::dist::Profile;
 
 const USAGE: &str = "\
 usage: cargo xtask VERB
+  check   before a commit: formatting, clippy, lint and cargo test
   test    the tests that need OTP, servers and namespaces [TOPIC] [arguments of cargo nextest run]
+  test --all    the long tier: every test, with a new seed [PART…]
   setup   only install what these tests need [TOPIC]
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
   platforms     check that the code compiles for macOS, and the libraries with their oldest Rust
   bench   measure, and write the tables of docs/performance.md (or one step: codec, wire, agent, counted)
   sim     play faults in 10,000 simulated clusters [--seeds N] [--seed S] [--rule lead|redial]
   reliability   break a fleet of OTP nodes, and write docs/reliability.md (or only the named faults)
-  dist    build the static binary into dist/, and what users install into dist/release/";
+  dist    build the static binary into dist/, and what users install into dist/release/ [--debug: unoptimized, into target/dist-debug/]";
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1);
@@ -33,13 +39,15 @@ fn main() -> ExitCode {
     let rest: Vec<String> = args.collect();
     let result = match verb.as_deref() {
         Some("setup") => setup(&rest),
+        Some("check") => check::run(),
+        Some("test") if rest.first().is_some_and(|it| it == "--all") => long_tier::run(&rest[1..]),
         Some("test") => test::run(&rest),
         Some("lint") => lint::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),
         Some("bench") => bench::run(&rest),
         Some("sim") => sim::run(&rest),
         Some("reliability") => reliability::run(&rest),
-        Some("dist") => dist::run().map(|path| println!("{}", path.display())),
+        Some("dist") => dist(&rest),
         _ => {
             eprintln!("{USAGE}");
             return ExitCode::from(2);
@@ -57,4 +65,14 @@ fn main() -> ExitCode {
 fn setup(args: &[String]) -> Result<()> {
     let (topic, _) = test::topic(args)?;
     run::report_not_run(&setup::install(topic)?)
+}
+
+fn dist(args: &[String]) -> Result<()> {
+    let profile = match args {
+        [] => Profile::Dist,
+        [flag] if flag == "--debug" => Profile::Debug,
+        _ => bail!("usage: cargo xtask dist [--debug]"),
+    };
+    println!("{}", dist::run(profile)?.display());
+    Ok(())
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use crate::run::{find, root, shown};
+use crate::setup;
 
 const MACOS: &str = "aarch64-apple-darwin";
 
@@ -56,10 +57,8 @@ fn check_with(version: &str, further_package: Option<&str>) -> Result<Option<Com
         if find("micromamba").is_none() {
             return Ok(None);
         }
-        let mut install = Command::new("micromamba");
-        install.args(["create", "-q", "-y", "-c", "conda-forge", "-p"]);
-        install.arg(&toolchain).arg(format!("rust={version}"));
-        shown(install.args(further_package))?;
+        let rust = format!("rust={version}");
+        setup::micromamba(&toolchain, further_package.into_iter().chain([&*rust]))?;
     }
     let mut check = Command::new(bin.join("cargo"));
     check

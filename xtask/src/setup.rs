@@ -1,5 +1,6 @@
 //! `cargo xtask setup [TOPIC]`: installs what the tests need beside Rust, from Debian's packages and conda-forge.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -146,11 +147,20 @@ pub(crate) fn conda(topic: Option<&str>) -> Result<Vec<&'static str>> {
     }
     for together in CONDA.chunk_by(|one, other| one.folder == other.folder) {
         if missing.iter().any(|it| it.folder == together[0].folder) {
-            let mut create = Command::new("micromamba");
-            create.args(["create", "--quiet", "-y", "-c", "conda-forge", "-p"]);
-            create.arg(folder(&together[0]));
-            shown(create.args(together.iter().map(|it| it.package)))?;
+            let packages = together.iter().map(|it| it.package);
+            micromamba(&folder(&together[0]), packages)?;
         }
     }
     Ok(Vec::new())
+}
+
+/// Installs packages of conda-forge into `folder`, in place of what it holds.
+pub(crate) fn micromamba<'a>(folder: &Path, packages: impl Iterator<Item = &'a str>) -> Result<()> {
+    // Micromamba refuses a folder that it doesn't know. An interrupted run or a pruned cache leaves one.
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    let mut create = Command::new("micromamba");
+    create.args(["create", "--quiet", "-y", "-c", "conda-forge", "-p"]);
+    shown(create.arg(folder).args(packages))
 }

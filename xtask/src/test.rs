@@ -1,7 +1,10 @@
 //! `cargo xtask test [TOPIC]`: the tests that `cargo test` leaves out, because they need OTP, servers or namespaces.
 
+use std::env;
+
 use anyhow::{Result, bail};
 
+use crate::dist::{self, Profile};
 use crate::run::{cargo, output, report_not_run, shown};
 use crate::setup;
 
@@ -18,6 +21,9 @@ const TOPICS: &[&str] = &[
     "system",
     "verbs",
 ];
+
+/// A scheduler that runs out of work spins before it sleeps. With a hundred nodes on two cores that starves those that have work.
+const NO_BUSY_WAIT: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";
 
 /// Installs what the tests need and runs them. The arguments after the topic go to the test runner.
 pub(crate) fn run(args: &[String]) -> Result<()> {
@@ -66,7 +72,12 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     if output(cargo().args(["nextest", "--version"])).is_err() {
         shown(cargo().args(["install", "--locked", "cargo-nextest"]))?;
     }
+    // Otherwise the first test that needs the static binary compiles it, beside tests whose nodes must answer in time.
+    if matches!(topic, None | Some("packaging")) {
+        dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
+    }
     let mut nextest = cargo();
+    nextest.env("ERL_ZFLAGS", NO_BUSY_WAIT);
     // With the whole workspace the dependencies have the features that `cargo test` built them with.
     nextest.args(["nextest", "run", "--workspace"]);
     match topic {

@@ -177,8 +177,9 @@ fn links_survive_short_ticks_and_return_after_restarts() -> Result<()> {
 
 /// Measures the static binary that users run. A debug build is larger.
 #[test]
+#[ignore = "needs the optimized binary: cargo xtask test --all dist"]
 fn an_attached_agent_that_polls_is_small() -> Result<()> {
-    let binary = workspace::dist();
+    let binary = workspace::optimized();
     let _took = Took::new("the memory of an agent");
     let mut fleet = Fleet::new(Settings {
         polling: Some("1s"),
@@ -188,7 +189,7 @@ fn an_attached_agent_that_polls_is_small() -> Result<()> {
         fleet.create(n, Naming::Trunkline)?;
     }
     let _apps = [start_app(&fleet, 1)?, start_app(&fleet, 2)?];
-    let agents = [1, 2].map(|n| start_binary(&fleet, n, binary).unwrap());
+    let agents = [1, 2].map(|n| start_binary(&fleet, n, &binary).unwrap());
     fleet.until_whole(&[1, 2]);
     let before = fleet.api.count();
     let mut most = 0;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use trunkline_interop::digitalocean::{Droplet, Status, Trouble};
 use trunkline_interop::fleet::{Fleet, PATIENCE, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 use trunkline_interop::wait;
 
-in_every_world!(api_troubles);
+in_worlds!(api_troubles: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
 
 /// Longer than this fleet's `removal_misses` and `removal_grace` together.
 const WHILE: Duration = Duration::from_secs(4);

@@ -20,8 +20,8 @@ mod together {
     use super::*;
 
     in_fly_worlds!(generations_together:
-        otp_25_every_edge_ours: System, false, TRUNKLINE, false;
         otp_27_guide_unbound: Otp27, true, GUIDE, true;
+        otp_25_every_edge_ours: System, false, TRUNKLINE, false;
     );
 }
 

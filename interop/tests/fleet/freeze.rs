@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, PATIENCE, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 use trunkline_interop::wait;
 
-in_every_world!(stands_still);
+in_worlds!(stands_still: otp_27, otp_25, otp_25_every_edge_ours, otp_27_every_edge_ours);
 
 /// Longer than the grace period, the audit, four ticks, and every timeout of the agent's calls.
 const GAP: Duration = Duration::from_secs(25);

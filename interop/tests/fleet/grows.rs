@@ -3,11 +3,11 @@
 use std::time::{Duration, SystemTime};
 
 use trunkline_interop::fleet::{Fleet, Naming, PATIENCE, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 use trunkline_interop::wait;
 
-in_every_world!(grows_and_shrinks);
+in_worlds!(grows_and_shrinks: otp_25_every_edge_ours, otp_25, otp_27, otp_27_every_edge_ours);
 
 fn grows_and_shrinks(otp: Otp, connect_all: bool) {
     let mut fleet = Fleet::new(Settings {

@@ -2,10 +2,10 @@
 //! One host is named by the script of libcluster-droplet.
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 
-in_every_world!(over_ipv6);
+in_worlds!(over_ipv6: otp_27, otp_25, otp_25_every_edge_ours, otp_27_every_edge_ours);
 
 fn over_ipv6(otp: Otp, connect_all: bool) {
     let mut fleet = Fleet::new(Settings {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 
-in_every_world!(loses_its_tag);
+in_worlds!(loses_its_tag: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
 
 fn loses_its_tag(otp: Otp, connect_all: bool) {
     let mut fleet = Fleet::new(Settings {

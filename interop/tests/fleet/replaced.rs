@@ -1,11 +1,11 @@
 //! One Droplet is replaced by another: what the other agents log of it.
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::Otp;
 use trunkline_interop::turn::Turn;
 
-in_every_world!(replaced);
+in_worlds!(replaced: otp_27_every_edge_ours, otp_25, otp_25_every_edge_ours, otp_27);
 
 fn replaced(otp: Otp, connect_all: bool) {
     let mut fleet = Fleet::new(Settings {

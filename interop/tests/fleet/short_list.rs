@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, Settings};
-use trunkline_interop::in_every_world;
+use trunkline_interop::in_worlds;
 use trunkline_interop::release::{Event, Otp};
 
-in_every_world!(short_list);
+in_worlds!(short_list: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
 
 const ALARM: &str = "of 5 nodes, which are alive";
 

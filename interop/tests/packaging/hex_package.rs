@@ -1,6 +1,7 @@
 //! The hex package in `elixir/`: its own tests, and releases that have it as a dependency.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -33,7 +34,7 @@ fn check(mix: impl Fn() -> Command, build: &str) {
     ] {
         let mut mix = mix();
         mix.args(task).current_dir(package());
-        run(mix.envs(environment("test", build))).unwrap();
+        run(mix.envs(environment(build))).unwrap();
     }
 }
 
@@ -47,15 +48,22 @@ fn its_version_is_that_of_the_command() {
 /// Nothing is set on the hosts, and `env.sh` is the one that Mix makes.
 #[test]
 fn releases_with_the_package_form_a_cluster() {
-    // The package takes the release files of the clone that contains it.
-    workspace::dist();
+    let dist = workspace::dist();
     let lab = Lab::new().unwrap();
+    // The package takes the release files of the clone that contains it.
+    let (clone, project) = (lab.dir().join("trunkline"), "interop/fixtures/my_app");
+    fs::create_dir(&clone).unwrap();
+    let mut copy = Command::new("cp");
+    copy.args(["-r", "--parents", "elixir", project])
+        .arg(&clone);
+    run(copy.current_dir(workspace::root())).unwrap();
+    symlink(dist.parent().unwrap(), clone.join("dist")).unwrap();
     let built = lab.dir().join("built");
     let mut mix = Command::new("mix");
     mix.args(["release", "--path"]).arg(&built);
-    mix.current_dir(workspace::root().join("interop/fixtures/my_app"));
+    mix.current_dir(clone.join(project));
     mix.env_remove("TRUNKLINE_RELEASE");
-    run(mix.envs(environment("prod", "my_app"))).unwrap();
+    run(mix.env("MIX_ENV", "prod").env("LANG", "C.UTF-8")).unwrap();
 
     let [a, b] = [1, 2].map(|n| App::install(lab.host(n).unwrap(), &built));
     let mut start = a.host.start(a.command(&["start"]), "app.log").unwrap();
@@ -130,11 +138,11 @@ fn package() -> PathBuf {
 }
 
 /// The environment for `mix`. It builds into the target folder and leaves the source unchanged.
-fn environment(mix_env: &str, build: &str) -> [(&'static str, PathBuf); 3] {
+fn environment(build: &str) -> [(&'static str, PathBuf); 3] {
     let folder = workspace::target().join("interop/hex_package").join(build);
     [
-        ("MIX_ENV", mix_env.into()),
-        ("MIX_BUILD_PATH", folder.join(mix_env)),
+        ("MIX_ENV", "test".into()),
+        ("MIX_BUILD_PATH", folder.join("test")),
         ("LANG", "C.UTF-8".into()),
     ]
 }

@@ -6,17 +6,17 @@ use std::{env, fs, path};
 
 use anyhow::{Context as _, Result, bail};
 
+use super::Profile;
 use crate::run::{cargo, output, root, shown};
 
-/// Builds `dist/trunkline` for this machine and returns its path.
+/// Builds `trunkline` in the folder `dist` for this machine, and returns its path.
 ///
 /// On Linux it is static: with musl if the toolchain has that target, else with glibc. Static glibc can't look up
 /// names, and the command never asks it to.
-pub(super) fn build() -> Result<PathBuf> {
-    let built = compile()?;
+pub(super) fn build(profile: Profile, dist: &Path) -> Result<PathBuf> {
+    let built = compile(profile)?;
     must_be_static(&built)?;
-    let dist = root().join("dist");
-    fs::create_dir_all(&dist)?;
+    fs::create_dir_all(dist)?;
     let binary = dist.join("trunkline");
     // A running process keeps the previous file.
     let new = dist.join(format!(".trunkline-{}", std::process::id()));
@@ -26,21 +26,29 @@ pub(super) fn build() -> Result<PathBuf> {
 }
 
 /// Builds the binary and returns its path in cargo's folder.
-fn compile() -> Result<PathBuf> {
+pub(crate) fn compile(profile: Profile) -> Result<PathBuf> {
     let (target, flags) = target()?;
+    let (profile, binary, flags) = match profile {
+        Profile::Dist => ("dist", "dist/trunkline", flags),
+        Profile::Debug => (
+            "dev",
+            "debug/trunkline",
+            flags + " -C debuginfo=0 -C strip=symbols",
+        ),
+    };
     let folder = target_folder()?;
     let mut build = cargo();
     build
-        .args(["build", "--profile", "dist", "--package", "trunkline-cli"])
+        .args(["build", "--profile", profile, "--package", "trunkline-cli"])
         .args(["--target", &target, "--target-dir"])
         .arg(&folder)
         .env("RUSTFLAGS", flags);
     shown(&mut build)?;
-    Ok(folder.join(&target).join("dist/trunkline"))
+    Ok(folder.join(&target).join(binary))
 }
 
 /// Where cargo builds. A relative `CARGO_TARGET_DIR` starts at the working directory.
-fn target_folder() -> Result<PathBuf> {
+pub(super) fn target_folder() -> Result<PathBuf> {
     Ok(match env::var_os("CARGO_TARGET_DIR") {
         Some(folder) => path::absolute(folder)?,
         None => root().join("target"),

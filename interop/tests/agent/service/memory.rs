@@ -29,8 +29,9 @@ const WATCHED: Duration = Duration::from_secs(20);
 
 /// Measures the static binary that users run.
 #[test]
+#[ignore = "needs the optimized binary: cargo xtask test --all dist"]
 fn agent_is_small_beside_100_peers_and_5000_dead_ones() -> Result<()> {
-    workspace::dist();
+    workspace::optimized();
     let _took = Took::new("the memory of an agent with many peers");
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
@@ -95,7 +96,7 @@ fn measure(host: &Host, name: &str, peers: std::ops::Range<u16>, settled: &str) 
     }
     text.push_str("]\n");
     fs::write(host.dir().join("trunkline.toml"), text)?;
-    let mut run = host.command(workspace::dist());
+    let mut run = host.command(workspace::optimized());
     run.arg("run")
         .env("RELEASE_NODE", name)
         .env("RELEASE_COOKIE", COOKIE);

@@ -1,0 +1,28 @@
+# The long tier, every night and before a release. Each part of `cargo xtask test --all` is a job.
+name: long
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_call:
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  linux:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [crates, topics, repeats, dist, platforms, sim, soak, quiet, cookies]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # The tests install Debian 12's packages, and make namespaces and containers as root.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+        with:
+          cache: ${{ matrix.part }}
+      - run: cargo xtask test --all ${{ matrix.part }}
