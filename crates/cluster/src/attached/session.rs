@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::{Semaphore, mpsc};
+use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep, sleep_until};
 use trunkline_discovery::platform::is_own_address;
 use trunkline_node::probe::{Depth, ProbeConfig};
@@ -270,13 +273,17 @@ impl Keeper {
             },
         );
         self.note_old_name(node);
-        tokio::select! {
+        let mut watching = pin!(changes.run(watcher));
+        let reason = tokio::select! {
             reason = self.link_down(&mut links) => reason,
-            never = changes.run(watcher) => match never {},
+            never = &mut watching => match never {},
             never = self.notice_others(&beam) => match never {},
             never = two_cookies.run() => match never {},
             never = join(joiner) => match never {},
-        }
+        };
+        // The notice of a planned stop may have arrived together with the end of the connection.
+        unconstrained(watching).now_or_never();
+        reason
     }
 
     fn note_old_name(&self, node: &Node) {
