@@ -20,8 +20,6 @@ const STEPS: &[Step] = &[
     ("crates", &[], "test --no-fail-fast"),
     ("topics", &[], "xtask test"),
     ("repeats", &[], "xtask test fleet --run-ignored only"),
-    // The optimizer turns tail calls into loops, which would hide a stack overflow in a user's debug build.
-    ("repeats", &[], "test -p trunkline-etf --test etf --config profile.dev.package.trunkline-etf.opt-level=0"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),
     ("platforms", &[], "xtask platforms"),

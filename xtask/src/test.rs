@@ -72,7 +72,8 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     if output(cargo().args(["nextest", "--version"])).is_err() {
         shown(cargo().args(["install", "--locked", "cargo-nextest"]))?;
     }
-    // Otherwise the first test that needs the static binary compiles it, beside tests whose nodes must answer in time.
+    // Otherwise the first test that needs a program compiles it, beside tests whose nodes must answer in time.
+    shown(cargo().args(["build", "--bins", "--examples"]))?;
     if matches!(topic, None | Some("packaging")) {
         dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
     }

@@ -2,7 +2,6 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -17,23 +16,15 @@ use trunkline_proto::handshake::initiator::Start;
 use trunkline_proto::{Creation, Flags, Reason};
 
 /// Messages sent after either dial arrive, and each node sees one connection.
-#[test]
-fn simultaneous_dials_make_one_connection() {
-    // The dial that yields pauses for 100 ms, so three pairs of nodes share the rounds.
-    std::thread::scope(|scope| {
-        for first in [0, 100, 200] {
-            scope.spawn(move || dial_each_other(first..first + 100));
-        }
-    });
-}
-
-#[tokio::main(worker_threads = 4)]
-async fn dial_each_other(rounds: Range<u64>) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn simultaneous_dials_make_one_connection() {
+    // The last check waits for the timer of a dial that yielded, which runs for half of this timeout.
+    let node = |name| start(builder(name).connect_timeout(LIMIT / 4));
     let (one, two) = (node("one@127.0.0.1").await, node("two@127.0.0.1").await);
     let (mut a, mut b) = (one.process(), two.process());
     let mut events = [&one, &two].map(|node| node.monitor_nodes_of(NodeType::All));
     let before = tasks();
-    for round in rounds {
+    for round in 0..300_u64 {
         let (to, from) = (target(&two), target(&one));
         let ours = async {
             one.connect(&to).await?;
