@@ -40,7 +40,7 @@ fn cluster(lab: &Lab, releases: &[Release]) -> Result<Vec<Member>> {
         until_logged(&agent, "attached");
         members.push(Member { place, node, agent });
     }
-    until_whole(&members);
+    until_settled(&members);
     Ok(members)
 }
 
@@ -50,11 +50,21 @@ fn until_logged(agent: &Agent, text: &str) {
     });
 }
 
-fn until_whole(members: &[Member]) {
+fn is_whole(members: &[Member]) -> bool {
     let others = (members.len() - 1).to_string();
     let sees_all = |it: &Member| it.node.eval("length(nodes())").is_ok_and(|n| n == others);
-    wait::until("a whole mesh", PATIENCE, || {
-        members.iter().all(sees_all).then_some(())
+    members.iter().all(sees_all)
+}
+
+/// Waits until the mesh is whole and no link has changed for 3 s. `events` folds losses that are up to 2 s apart into one incident, and
+/// `global` may cut a link again just after a join.
+fn until_settled(members: &[Member]) {
+    wait::until("a settled mesh", PATIENCE, || {
+        std::thread::sleep(Duration::from_secs(1));
+        let recent = members[0].place.say(&["events", "--raw", "--since", "3s"]);
+        let said = recent.ok().filter(|said| said.code == 0)?;
+        let has_changed = said.out.contains("nodeup") || said.out.contains("nodedown");
+        (!has_changed && is_whole(members)).then_some(())
     });
 }
 
@@ -165,19 +175,19 @@ fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
         ])?;
     }
     let guest = node(&laptop, Release::Otp25, "me@10.20.0.9")?;
-    let is_torn = || {
-        members
-            .iter()
-            .any(|it| it.agent.count("connection lost", "app@") > 0)
-    };
+    let lost = |it: &Member| it.agent.count("connection lost", "app@");
+    let losses = || members.iter().map(lost).sum::<usize>();
+    let before = losses();
+    // Each attempt makes a new link, also if the last one has stayed.
+    let dial = "disconnect_node('app@10.20.0.1'), net_kernel:connect_node('app@10.20.0.1')";
     wait::until("a torn mesh", PATIENCE, || {
-        guest.eval("net_kernel:connect_node('app@10.20.0.1')").ok();
-        wait::within(Duration::from_secs(20), || is_torn().then_some(()))
+        guest.eval(dial).ok();
+        wait::within(Duration::from_secs(5), || (losses() > before).then_some(()))
     });
     drop(guest);
     let came = "the visible node me@10.20.0.9, which no source lists, connected to app@10.20.0.1";
     until_told(&here, &[came, "between other nodes", "whole again after"]);
-    until_whole(&members);
+    until_settled(&members);
 
     let cut = &members[1];
     cut.place.host.firewall(&["ip saddr 10.20.0.3 drop"])?;
@@ -202,7 +212,7 @@ fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
     ];
     let out = until_told(&here, &parts);
     assert_eq!(out.matches("heard nothing").count(), 1, "{out}");
-    until_whole(&members);
+    until_settled(&members);
 
     let last = &mut members[1];
     last.node.signal(Signal::KILL);

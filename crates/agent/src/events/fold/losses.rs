@@ -143,11 +143,22 @@ impl<'a> Burst<'a> {
                 && loss.nodes().iter().any(|node| earlier.has(node))
         };
         let began = self.losses.first().map_or(0, Loss::at);
-        let is_back = |it: &Loss<'_>| it.back().is_some_and(|back| back + SKEW / 2 < loss.at());
-        let follows = loss.at() <= (self.last + CASCADE).min(began + MAX_BURST)
-            && !self.losses.iter().all(is_back);
+        let follows =
+            loss.at() <= (self.last + CASCADE).min(began + MAX_BURST) && !self.is_over_at(loss);
         loss.nodes().iter().any(|node| self.nodes.contains(node))
             && (follows || loss.tick().is_some() && self.losses.iter().any(is_same_fault))
+    }
+
+    /// Whether all links were back before `loss`. The records of two nodes need a margin for their clocks. A node that recorded a
+    /// return and then `loss` needs none, unless `loss` may be a late cut of `global`.
+    fn is_over_at(&self, loss: &Loss<'a>) -> bool {
+        let are_back = |margin: u64| {
+            let is_back = |it: &Loss<'_>| it.back().is_some_and(|back| back + margin < loss.at());
+            self.losses.iter().all(is_back)
+        };
+        let is_own_return = |up: &Seen<'_>| up.node == loss.first.node && up.at < loss.at();
+        let mut ups = self.losses.iter().flat_map(|it| &it.ups);
+        are_back(SKEW / 2) || are_back(0) && !loss.is_disconnect() && ups.any(is_own_return)
     }
 
     fn add(&mut self, loss: Loss<'a>) {

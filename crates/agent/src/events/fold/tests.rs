@@ -92,6 +92,25 @@ fn recorded_cut_path_is_one_incident_with_the_cuts_of_global() {
 }
 
 #[test]
+fn kill_just_after_the_links_are_back_is_a_new_incident() {
+    let healed = "0 c timeout b; 2 c disconnect a; 2 a closed c; 3 c disconnect d; 3 d closed c
+        790 c link_up a; 790 a link_up c; 800 c link_up b; 800 c link_up d; 800 d link_up c";
+    let cause = "! c heard nothing from b for 60 s; `global` then cut";
+    check(
+        &format!("{healed}; 1100 a closed b; 1101 c closed b; 1101 d closed b"),
+        &[
+            &format!("{cause} 2 more links; whole again after 0.8 s"),
+            "! b closed its connections to a, c and d: it crashed, was stopped or disconnected; not back",
+        ],
+    );
+    // A late cut of `global` still belongs to the first fault.
+    check(
+        &format!("{healed}; 850 a closed c; 850 c disconnect a"),
+        &[&format!("{cause} 3 more links; 1 link is not back")],
+    );
+}
+
+#[test]
 fn cuts_are_not_laid_on_global_without_a_record_of_one() {
     let expected =
         "! b heard nothing from c for 60 s; 2 more links fell with it; 3 links are not back";
