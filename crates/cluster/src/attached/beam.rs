@@ -11,7 +11,7 @@ use trunkline_node::{Node, RpcError};
 use trunkline_proto::{Cookie, NodeName};
 
 use crate::MemberError;
-use crate::eval::{Route, node_atom, node_names, ok_value};
+use crate::eval::{Program, Route, node_atom, node_names, ok_value};
 
 /// The limit for a call that the node answers from memory.
 pub(crate) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
@@ -22,6 +22,8 @@ const DIAL_LIMIT: Duration = Duration::from_secs(250);
 
 /// How long the node waits for a peer that it calls on our behalf.
 const RELAY_LIMIT: Duration = Duration::from_secs(5);
+
+static DISCONNECT: Program = Program::new(include_str!("../joining/programs/disconnect.erl"));
 
 /// The attached BEAM node, called over our hidden connection.
 #[derive(Clone, Debug)]
@@ -143,10 +145,16 @@ impl Beam {
         }
     }
 
-    /// `erlang:disconnect_node/1`.
+    /// `erlang:disconnect_node/1`, without blocking `net_kernel` on a full TLS link. A release that
+    /// can't evaluate Erlang gets the plain call.
     pub(super) async fn disconnect_node(&self, peer: &NodeName) -> Result<(), MemberError> {
-        let peer = vec![node_atom(peer)];
-        self.ask("erlang", "disconnect_node", peer).await.map(drop)
+        let route = Route::new(&self.node, &self.name, ANSWER_LIMIT);
+        let (module, function) = ("erlang", "disconnect_node");
+        match DISCONNECT.run(route, &[("Node", node_atom(peer))]).await {
+            Err(RpcError::NotSupported) => self.ask(module, function, vec![node_atom(peer)]).await,
+            answer => answer.map_err(|why| failed(module, function, &why)),
+        }
+        .map(drop)
     }
 
     /// Writes to the environment of the application `trunkline`, which need not exist in the node.
