@@ -15,6 +15,7 @@ mod link_changes;
 pub mod membership;
 mod other_agent;
 mod resolver;
+mod retries;
 mod sampler;
 mod session;
 mod two_cookies;

@@ -23,6 +23,7 @@ use super::beam::Beam;
 use super::cookie::AgentCookie;
 use super::hidden_nodes::HiddenNodes;
 use super::link_changes::{LinkChanges, Refused};
+use super::retries::Retries;
 use super::{Session, TwoCookies, other_agent, say};
 use crate::joining::{Board, Joiner, Joining, Own, Programs, Steps};
 use crate::own_name::probe;
@@ -54,10 +55,6 @@ const STARTING: Duration = Duration::from_secs(20);
 
 /// How often the starting node is looked for, with a request to the EPMD of our own host.
 const START_LOOK: Duration = Duration::from_millis(250);
-
-/// The node logs each refused handshake, so the retries become rarer.
-const LASTING_RETRY: Duration = Duration::from_secs(20);
-const LASTING_RETRY_MAX: Duration = Duration::from_secs(600);
 
 /// How often a node that refuses us is probed, to see whether it was restarted.
 const LOOK: Duration = Duration::from_secs(5);
@@ -92,14 +89,14 @@ impl Keeper {
     /// Runs until dropped.
     pub(super) async fn run(mut self) {
         let mut told: Option<Reason> = None;
-        let mut pause = LASTING_RETRY;
+        let mut retries = Retries::new();
         self.wait_for_start().await;
         loop {
             self.look_here().await;
             let reason = match self.cookie.attach(&self.target).await {
                 Ok(node) => match other_agent::find(&self.nodes, &self.beam(node)).await {
                     Ok(None) => {
-                        (told, pause) = (None, LASTING_RETRY);
+                        (told, retries) = (None, Retries::new());
                         self.attached(node).await
                     }
                     Ok(Some(other)) => {
@@ -119,11 +116,10 @@ impl Keeper {
             let lasting = reason.is_lasting();
             self.detached(&mut told, reason);
             if lasting {
-                self.wait_for_change(pause, refused_cookie).await;
+                self.wait_for_change(&mut retries, refused_cookie).await;
                 if refused_cookie {
                     self.cookie.follow_source();
                 }
-                pause = LASTING_RETRY_MAX.min(pause * 2);
             } else {
                 sleep(RETRY).await;
             }
@@ -189,11 +185,16 @@ impl Keeper {
         }
     }
 
-    /// Waits for `pause`, or until the node was restarted or a refused cookie has changed at its
-    /// source. The node's greeting shows a restart, and the node does not log it.
-    async fn wait_for_change(&self, pause: Duration, refused_cookie: bool) {
-        let end = Instant::now() + pause;
+    /// Waits for the next retry, or until the node was restarted or a refused cookie has changed at
+    /// its source. The node's greeting shows a restart, and the node does not log it.
+    async fn wait_for_change(&self, retries: &mut Retries, refused_cookie: bool) {
+        let now = Instant::now();
         let before = self.creation().await;
+        let pause = match refused_cookie {
+            true => retries.after_refused_cookie(before, now),
+            false => retries.back_off(),
+        };
+        let end = now + pause;
         while Instant::now() + LOOK < end {
             sleep(LOOK).await;
             if refused_cookie && self.cookie.source_differs() || self.creation().await != before {

@@ -53,6 +53,20 @@ async fn agent_reports_its_own_wrong_cookie() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn agent_attaches_when_the_application_sets_the_cookie_at_run_time() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let a = start_with(&epmd, 1, "cookie_of_the_boot", NO_MESH)?;
+    let agent = Agent::start(&epmd, 1, Config::default()).await?;
+    // With the lasting backoff the fourth attempt would come after the deadline.
+    let refusals = || a.output().matches("Connection attempt from node").count();
+    until("four refusals", || refusals() >= 4).await;
+    a.eval(&format!("erlang:set_cookie({COOKIE})"))?;
+    agent.until_said("attached · ").await;
+    assert_eq!(agent.count("not attached (cookie_mismatch)"), 1);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn second_agent_is_refused_and_the_first_stays_attached() -> Result<()> {
     let epmd = Epmd::start()?;
     let _a = start(&epmd, 1, NO_MESH)?;
