@@ -7,6 +7,7 @@ use trunkline_proto::Reason;
 use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
+use crate::MemberEvent;
 use crate::cluster::ClusterEvent;
 use crate::planned::{AWAY_LIMIT, Notice};
 use crate::work::Done;
@@ -83,7 +84,7 @@ impl Driver {
     pub(super) fn detached(&mut self, reason: Reason, event: &ClusterEvent) {
         let passes = !reason.is_lasting();
         self.sources.node_runs(false);
-        self.attaching = None;
+        self.end_attaching();
         self.shared.set_detached(Some(reason));
         match self.presence {
             Presence::Attached if passes => {
@@ -103,6 +104,18 @@ impl Driver {
             _ => self.is_away(event),
         }
         self.tell(Engine::me_down);
+    }
+
+    /// Drops the events that wait for the first list of links. Our own node's notice still counts,
+    /// because it explains why the node is gone.
+    fn end_attaching(&mut self) {
+        let me = self.shared.engine().me().clone();
+        for event in self.attaching.take().unwrap_or_default().later {
+            match event {
+                MemberEvent::Notice(notice) if notice.from == me => self.notice(&notice),
+                _ => {}
+            }
+        }
     }
 
     /// The node disappeared and did not restart in time. `time` is the attachment for which the

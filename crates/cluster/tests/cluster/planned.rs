@@ -152,6 +152,18 @@ async fn own_node_that_stopped_is_a_warning_only_after_five_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn own_node_that_stops_before_its_links_are_read_is_no_warning() {
+    let stage = Stage::new();
+    let events = stage.cluster.events();
+    let mut scene = Scene { stage, events };
+    scene.stage.attach();
+    scene.says("me@h", Word::Stopping);
+    scene.stage.tell(MemberEvent::Detached { reason: CLOSED });
+    assert_eq!(scene.warnings(295, &ALL).await, NONE);
+    assert_eq!(scene.warnings(10, &ALL).await, ["not attached"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn new_agent_learns_from_a_peer_which_nodes_stopped_before() {
     for is_told in [true, false] {
         let stage = Stage::new();
