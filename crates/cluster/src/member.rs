@@ -151,7 +151,7 @@ pub enum MemberEvent {
     LinkDown(NodeName, String),
     /// Links may have come or gone without an event, so the whole list is read now.
     LinksUnseen,
-    /// The member needs a new listing, so all sources should answer now.
+    /// The member needs a new listing, so all sources should answer now. Our own members don't send it.
     ListingWanted,
     /// What an operator ordered for the member. It may be the same as before.
     Membership(Membership),

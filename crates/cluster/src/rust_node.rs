@@ -10,12 +10,13 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
 use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
 use trunkline_node::{Message, Node, NodeEvent, NodeEvents, NodeType, Process, Target};
-use trunkline_proto::{Flags, NodeName, Reason};
+use trunkline_proto::{Creation, Flags, NodeName, Reason};
+use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
-use crate::joining::{Board, Joiner, Joining, Native, Own, Programs, Steps};
+use crate::joining::{Board, JoinTask, Joining, Native, Own, Programs, Steps};
 use crate::own_name::probe;
 use crate::planned::{self, Notice};
 use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
@@ -104,7 +105,7 @@ impl RustNode {
                 programs: Arc::new(Programs::new()),
                 two_cookies: None,
             };
-            match Joiner::new(steps, board, requests, events).run().await {}
+            match JoinTask::new(steps, board, requests, events).run().await {}
         }));
         Some(joining)
     }
@@ -117,42 +118,50 @@ impl RustNode {
         Ok(probe(&config, target).await.result?.greeting)
     }
 
-    /// Has a visible peer joined when the join will hold. `None` for a peer that needs no test.
-    async fn join(&self, target: &Target) -> Option<Attempt> {
-        let joining = self.joining.as_ref().filter(|_| self.board.is_tested())?;
-        match self.greeting(target).await {
-            Ok(greeting) => {
-                let greeting = greeting.filter(|it| it.flags.contains(Flags::PUBLISHED))?;
-                let joined = joining.join(&self.probing, target.clone(), greeting.creation);
-                Some(Attempt {
-                    result: joined.await,
-                    creation: Some(greeting.creation),
-                    proved: true,
-                })
-            }
+    /// Has a visible peer joined. Dials any other one, and one whose turn the joiner gives.
+    async fn join(&self, target: &Target) -> Attempt {
+        let Some(joining) = &self.joining else {
+            return self.dial(target, None).await;
+        };
+        let creation = match self.greeting(target).await {
+            Ok(Some(greeting)) if greeting.flags.contains(Flags::PUBLISHED) => greeting.creation,
             // `net_kernel:allow/1` on the peer may allow the node and not its probe.
-            Err(Reason::NotAllowed { .. }) => None,
+            Ok(_) | Err(Reason::NotAllowed { .. }) => return self.dial(target, None).await,
             Err(why) => {
                 joining.unanswered();
-                Some(Err(why).into())
+                return Err(why).into();
             }
+        };
+        match joining.join(&self.probing, target, creation).await {
+            (Answer::Dial, _turn) => self.dial(target, Some(creation)).await,
+            (Answer::Over(result), _) => Attempt {
+                result,
+                creation: Some(creation),
+                proved: true,
+            },
         }
     }
 
-    /// Fails for a peer that has left, which a visible node would bring back into its mesh, and for
-    /// one that is too slow to be dialled twice.
-    async fn check_membership(&self, target: &Target) -> Result<(), Reason> {
-        if !self.is_visible() {
-            return Ok(());
+    /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor does
+    /// it dial another incarnation than `greeted`, or a peer that is too slow to be dialled twice.
+    async fn dial(&self, target: &Target, greeted: Option<Creation>) -> Attempt {
+        if self.is_visible() {
+            match membership::check_peer(&self.probing, target, greeted).await {
+                Ok(true) => return Err(CLOSED).into(),
+                Err(
+                    why @ (Reason::Left
+                    | Reason::Timeout { .. }
+                    | Reason::EpmdUnreachable { .. }
+                    | Reason::PortUnreachable { .. }),
+                ) => return Err(why).into(),
+                _ => {}
+            }
         }
-        match membership::check_peer(&self.probing, target).await {
-            Err(
-                why @ (Reason::Left
-                | Reason::Timeout { .. }
-                | Reason::EpmdUnreachable { .. }
-                | Reason::PortUnreachable { .. }),
-            ) => Err(why),
-            _ => Ok(()),
+        let connected = self.node.connect(target).await;
+        Attempt {
+            creation: connected.as_ref().ok().map(|peer| peer.creation),
+            result: connected.map(drop).map_err(|error| error.reason().clone()),
+            proved: true,
         }
     }
 }
@@ -210,22 +219,7 @@ async fn forward(
 impl Member for RustNode {
     /// Our own dial is a full handshake, so it always proves the cookie.
     fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
-        async move {
-            let target = to_target(target);
-            if let Some(attempt) = self.join(&target).await {
-                return attempt;
-            }
-            if let Err(why) = self.check_membership(&target).await {
-                return Err(why).into();
-            }
-            let connected = self.node.connect(&target).await;
-            Attempt {
-                creation: connected.as_ref().ok().map(|peer| peer.creation),
-                result: connected.map(drop).map_err(|error| error.reason().clone()),
-                proved: true,
-            }
-        }
-        .boxed()
+        async move { self.join(&to_target(target)).await }.boxed()
     }
 
     fn look(&self, target: Dial) -> BoxFuture<'_, Attempt> {

@@ -32,7 +32,7 @@ pub struct Config {
     /// ends with the greeting, which the peer doesn't log. Default 30 s.
     pub look_interval: Duration,
     /// A lost link that lasted at least this long is retried at once. So is the first shorter one.
-    /// Further ones back off from `backoff_min` to a minute, until the peer restarts. Default 20 s.
+    /// Further ones back off from `backoff_min` to `backoff_max`. Default 20 s.
     pub stable_after: Duration,
     /// How many good answers in a row must lack a peer before it can be removed. Default 3.
     pub removal_misses: u32,

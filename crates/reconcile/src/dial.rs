@@ -129,7 +129,6 @@ impl Engine {
         }
         if let Some(until) = self.flapping_until(name) {
             self.timers.set(attempt, until);
-            self.look_for_restart(name);
             return;
         }
         let Some(peer) = self.peers.get(name) else {
@@ -287,9 +286,6 @@ impl Engine {
         self.retry_if_restarted(peer, before, &found);
         self.judge_incarnation(peer, &found);
         self.absent_probed(peer, &found);
-        if self.wants(peer) && self.flapping_until(peer).is_some() {
-            self.look_for_restart(peer);
-        }
         self.published_ports_probed(peer, &found);
     }
 

@@ -47,6 +47,8 @@ pub struct Engine {
     pub(crate) parting: BTreeSet<NodeName>,
     /// Peers whose link lasted and was then lost, and when it ended.
     pub(crate) lost: BTreeMap<NodeName, Instant>,
+    /// Linked nodes that have left all lists.
+    pub(crate) departed: BTreeSet<NodeName>,
     /// Peers that wait for a slot.
     pub(crate) ready: BTreeSet<Place>,
     /// Seed of the order among peers with equally many failures in `ready`.
@@ -91,6 +93,7 @@ impl Engine {
             odd_links: BTreeMap::new(),
             parting: BTreeSet::new(),
             lost: BTreeMap::new(),
+            departed: BTreeSet::new(),
             ready: BTreeSet::new(),
             shuffle: seed,
             busy: BTreeSet::new(),
@@ -203,6 +206,7 @@ impl Engine {
         for topology in self.topologies.values_mut() {
             topology.count_again(grace_end);
         }
+        self.departed.clear();
         self.restart_leave_grace();
         self.events.push_back(Event::Frozen { gap });
         self.ask_audit();

@@ -1,17 +1,12 @@
 //! Backs off from a peer whose links end soon after they came up.
 //!
-//! Each such link costs the application a `nodeup` and a `nodedown`. So this backoff grows beyond
-//! `backoff_max`, and only a restart of either node ends it early.
-
-use core::time::Duration;
+//! Each such link costs the application a `nodeup` and a `nodedown`. The backoff grows to
+//! `backoff_max`, at which plain dialling retries too. A restart of either node ends it early.
 
 use trunkline_proto::{Instant, NodeName};
 
 use crate::timer::Timer;
 use crate::{Engine, backoff};
-
-/// The longest wait, unless `backoff_max` is longer. It equals OTP's default `net_ticktime`.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// The links of one peer that ended before `stable_after`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -31,8 +26,8 @@ impl Engine {
         let flapping = &mut peer.flapping;
         flapping.losses = flapping.losses.saturating_add(1);
         if flapping.losses > 1 {
-            let max = self.config.backoff_max.max(LONGEST_WAIT);
-            let wait = backoff::doubled(self.config.backoff_min, max, flapping.losses);
+            let (min, max) = (self.config.backoff_min, self.config.backoff_max);
+            let wait = backoff::doubled(min, max, flapping.losses);
             let wait = self.jitter.spread(wait);
             flapping.until = Some(Instant::at(self.now.since_start().saturating_add(wait)));
         }
@@ -42,13 +37,6 @@ impl Engine {
     pub(crate) fn flapping_until(&self, name: &NodeName) -> Option<Instant> {
         let until = self.peers.get(name)?.flapping.until;
         until.filter(|until| *until > self.now)
-    }
-
-    /// Plans a probe during the backoff, to find a restarted peer as soon as a dial would.
-    pub(crate) fn look_for_restart(&mut self, name: &NodeName) {
-        let wait = self.jitter.spread(self.config.backoff_max);
-        let at = self.after(wait);
-        self.timers.set(Timer::Look(name.clone()), at);
     }
 
     /// Forgets the early losses, and ends their backoff.

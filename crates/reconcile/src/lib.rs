@@ -13,10 +13,11 @@
 //! | `sample` | answers with a few of many nodes may lack our own |
 //! | `doubt` | a source that suddenly lists far fewer nodes ends no link |
 //! | `removal` | when unlisted nodes are removed: misses, grace, guard |
+//! | `departure` | which linked nodes libcluster would disconnect |
 //! | `leaving` | our own node or a living peer is no longer listed |
 //! | `dial` | concurrent connects, backoff by reason, limited full handshakes |
 //! | `incarnation` | an unlisted name is dialled only in the incarnation that was listed |
-//! | `flapping` | links that end early get a growing backoff |
+//! | `flapping` | links that end early get a backoff |
 //! | `naming` | a peer is known under the name that it gives itself |
 //! | `health` | checks: required before the first connect, shown afterwards |
 //! | `links` | link events and the audit |
@@ -67,6 +68,7 @@ pub mod backoff;
 #[doc(hidden)]
 pub mod bridge;
 mod config;
+mod departure;
 mod dial;
 mod doubt;
 mod engine;

@@ -60,6 +60,7 @@ impl Engine {
         self.odd_links.clear();
         self.parting.clear();
         self.lost.clear();
+        self.departed.clear();
         for name in core::mem::take(&mut self.links).into_keys() {
             self.retire_unlisted(&name);
         }
@@ -218,6 +219,7 @@ impl Engine {
             return;
         };
         self.odd_links.remove(&name.canonical());
+        self.departed.remove(name);
         let parted = self.parting.remove(name) || self.membership == Membership::Left;
         let stable = self.now.saturating_since(since) >= self.config.stable_after;
         let Some(peer) = self.peers.get_mut(name) else {

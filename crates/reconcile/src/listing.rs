@@ -17,6 +17,9 @@ impl Engine {
             keep: self.config.on_removed == OnRemoved::KeepAll,
             ..Listing::default()
         };
+        if !listing.keep {
+            listing.departed.clone_from(&self.departed);
+        }
         let members =
             topologies.flat_map(|it| it.members.values().map(|member| (it.doubted, member)));
         for (is_doubted, member) in members {

@@ -95,6 +95,9 @@ impl Engine {
         };
         let (own, others): (Vec<_>, Vec<_>) =
             peers.into_iter().partition(|p| is_me(p, &self.own_names));
+        for peer in &others {
+            self.returns(id, source, &peer.node);
+        }
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
@@ -119,7 +122,7 @@ impl Engine {
             });
             member.inform(peer);
             member.presence.listed(source, kind);
-            member.liveness = Default::default();
+            (member.liveness, member.is_inherited) = Default::default();
             if core::mem::take(&mut member.absent) {
                 again.push(name);
             }
@@ -163,6 +166,9 @@ impl Engine {
         topology.doubt(self.config.removal_guard);
         for listed in &added {
             self.add_member(id, listed, late);
+        }
+        if !named.is_empty() || !own.is_empty() {
+            absent.iter().for_each(|listed| self.departs(id, listed));
         }
         for listed in named.iter().chain(&missing) {
             if let Some(name) = self.name_of(id, listed) {

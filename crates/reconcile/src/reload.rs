@@ -143,6 +143,7 @@ impl Topology {
         self.foreign = false;
         for member in self.members.values_mut() {
             member.liveness = Liveness::Unknown;
+            member.is_inherited = true;
             member.presence.inherit(kinds, grace_end);
         }
     }

@@ -60,6 +60,8 @@ pub(crate) struct Source {
     pub(crate) old: bool,
     /// Stays empty for a source with complete answers.
     pub(crate) sample: Sample,
+    /// Its answers have skipped a node that lived. Until then they cause no departure.
+    pub(crate) skips_until: Instant,
 }
 
 /// One listed node.
@@ -69,6 +71,8 @@ pub(crate) struct Member {
     pub(crate) presence: Presence,
     /// It was reported as no longer listed.
     pub(crate) absent: bool,
+    /// Only the sources from before a reload have listed it.
+    pub(crate) is_inherited: bool,
     /// The name that the node gives itself, if it is another one.
     pub(crate) actual: Option<NodeName>,
     /// The last other name that was reported.
@@ -202,6 +206,7 @@ impl Source {
             notes: BTreeSet::new(),
             old: false,
             sample: Sample::default(),
+            skips_until: Instant::ZERO,
         }
     }
 }
@@ -212,6 +217,7 @@ impl Member {
             info,
             presence: Presence::default(),
             absent: false,
+            is_inherited: false,
             actual: None,
             said: None,
             health: Health::default(),
@@ -297,6 +303,7 @@ impl Topology {
         for source in self.sources.values_mut() {
             source.answered = source.answered.map(|at| rebased(at, origin));
             source.sample.rebase(origin);
+            source.skips_until = rebased(source.skips_until, origin);
         }
         for member in self.members.values_mut() {
             member.presence.rebase(origin);

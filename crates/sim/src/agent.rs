@@ -8,15 +8,16 @@ use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 use trunkline_reconcile::evidence::{Answer, Kind, SourceId, TopologyId, Unknown};
-use trunkline_reconcile::{Action, Config, Engine};
+use trunkline_reconcile::healing::joiner::{CLOSED, Input};
+use trunkline_reconcile::{Action, Config, Engine, Event, OnRemoved};
 
-use crate::joiner::{Done, Joiner};
+use crate::joiner::{Done, JoinTask};
 use crate::otp::What;
 use crate::shared::Shared;
 use crate::world::{Line, Rule};
 use task::{Goal, Task};
 
-pub(crate) use task::{Seen, closed, probe};
+pub(crate) use task::{Seen, probe};
 
 /// The agent of one node.
 #[derive(Clone, Debug)]
@@ -31,11 +32,13 @@ pub(crate) struct Agent {
     questions: u64,
     attached: bool,
     /// Set while the agent is attached and peers join the mesh only when the join will hold.
-    joiner: Option<Joiner>,
+    joiner: Option<JoinTask>,
     tasks: BTreeMap<u64, Task>,
     /// How many of the tasks connect.
     connects: usize,
-    /// The tasks whose peers wait until they can join.
+    /// The process was suspended since the last answer.
+    paused: bool,
+    /// The tasks whose peers have been handed to the joiner.
     joining: BTreeMap<NodeName, u64>,
     /// Dials that the node makes for the agent. `queue` has the tasks that wait until one ends.
     dials: usize,
@@ -51,14 +54,14 @@ pub(crate) enum Wake {
     Timer,
     /// The agent asks the source.
     Ask,
-    /// It does so out of turn.
-    AskAgain,
-    /// The source answers, and whether that was its regular turn.
-    Answer(Box<Result<Answer, Unknown>>, bool),
+    /// The source answers.
+    Answer(Box<Result<Answer, Unknown>>),
     /// The agent looks for its node.
     Attach,
     /// The n-th packet of a task's probe arrives, or is lost.
     Probe(u64, usize),
+    /// The peer of this task has said that it hasn't left, or that question is over.
+    Dial(u64),
     /// The node lists its links.
     Links,
     /// The agent of another node connects to this node, or leaves it.
@@ -98,6 +101,7 @@ impl Agent {
             joiner: None,
             tasks: BTreeMap::new(),
             connects: 0,
+            paused: false,
             joining: BTreeMap::new(),
             dials: 0,
             queue: VecDeque::new(),
@@ -134,21 +138,22 @@ impl Agent {
                     self.engine.handle_timeout(now);
                 }
             }
-            Wake::Ask | Wake::AskAgain => {
+            Wake::Ask => {
                 self.questions += 1;
-                let (wait, answer) = shared.ask(self.questions);
-                let is_regular = matches!(wake, Wake::Ask);
-                self.wake(shared, wait, Wake::Answer(Box::new(answer), is_regular));
+                let (wait, answer) = shared.ask(self.node, self.questions);
+                self.wake(shared, wait, Wake::Answer(Box::new(answer)));
             }
-            Wake::Answer(answer, is_regular) => {
-                self.engine.observe(now, &source(), *answer);
-                if let Some(joiner) = &mut self.joiner {
-                    joiner.listed(self.engine.listing(now), shared);
+            Wake::Answer(answer) => {
+                self.engine.observe(now, &source(), (*answer).clone());
+                self.log(shared);
+                if let (Some(joiner), Ok(answer)) = (&mut self.joiner, *answer) {
+                    let is_old = std::mem::take(&mut self.paused);
+                    joiner.invariants.answered(&answer, is_old, shared.now);
                 }
-                if is_regular {
-                    self.wake(shared, shared.interval, Wake::Ask);
-                }
+                self.tell(Input::Listed(self.engine.listing(now)), shared);
+                self.wake(shared, shared.interval, Wake::Ask);
             }
+            Wake::Dial(task) => self.dial(task, shared),
             Wake::Attach => self.attach(shared),
             Wake::Probe(task, packet) => self.probe(task, packet, shared),
             Wake::Links if self.attached && shared.otp.responds(self.node) => {
@@ -209,10 +214,24 @@ impl Agent {
             None => self.engine.link_up(now, peer),
             Some(why) => self.engine.link_down(now, peer, why),
         }
-        match (&mut self.joiner, gone) {
-            (Some(joiner), None) => joiner.link_up(peer, shared),
-            (Some(joiner), Some(_)) => joiner.link_down(peer, shared),
-            (None, _) => {}
+        let input = if gone.is_some() {
+            Input::Down
+        } else {
+            Input::Up
+        };
+        self.tell(input(peer.clone()), shared);
+    }
+
+    fn tell(&mut self, input: Input, shared: &mut Shared) {
+        if let Some(joiner) = &mut self.joiner {
+            joiner.handle(input, shared);
+        }
+    }
+
+    fn log(&mut self, shared: &mut Shared) {
+        while let Some(event) = self.engine.poll_event() {
+            self.paused |= matches!(event, Event::Frozen { .. });
+            shared.say(self.node, Line::Engine(event));
         }
     }
 
@@ -233,7 +252,7 @@ impl Agent {
             .iter()
             .filter(|(_, task)| task.goal != Goal::Look);
         for number in tasks.map(|(number, _)| *number).collect::<Vec<_>>() {
-            self.end(number, Err(closed()), shared);
+            self.end(number, Err(CLOSED), shared);
         }
         self.settle(shared);
     }
@@ -244,10 +263,12 @@ impl Agent {
         }
         self.attached = true;
         if shared.rule == Rule::Lead && shared.otp.keeps_whole() {
-            let joiner = self
-                .joiner
-                .insert(Joiner::new(self.node, self.life, shared));
-            joiner.listed(self.engine.listing(shared.now + self.ahead), shared);
+            let mut joiner = JoinTask::new(self.node, self.life, shared);
+            joiner.invariants.keeps = self.engine.config().on_removed == OnRemoved::KeepAll;
+            let listing = self.engine.listing(self.now(shared));
+            joiner.invariants.listed.clone_from(&listing.listed);
+            joiner.handle(Input::Listed(listing), shared);
+            self.joiner = Some(joiner);
         }
         let links = self.links(shared);
         self.engine.me_up(self.now(shared), &links);
@@ -257,23 +278,19 @@ impl Agent {
     fn links(&mut self, shared: &mut Shared) -> BTreeSet<NodeName> {
         let peers = shared.otp.links(self.node);
         let mut links: BTreeSet<_> = peers.map(|peer| shared.names.of(peer).clone()).collect();
+        self.tell(Input::Links(links.clone()), shared);
         links.insert(agent_of(self.engine.me()));
         links.extend(shared.agents_at(self.node).map(agent_of));
-        if let Some(joiner) = &mut self.joiner {
-            joiner.list(&links, shared);
-        }
         links
     }
 
     /// Runs the engine's actions, collects its events, and plans its next timer.
     fn settle(&mut self, shared: &mut Shared) {
         loop {
-            while let Some(event) = self.engine.poll_event() {
-                shared.say(self.node, Line::Engine(event));
-            }
-            let joined = self.joiner.as_mut().map(Joiner::take_answers);
-            for (peer, result) in joined.into_iter().flatten() {
-                self.joined(&peer, result, shared);
+            self.log(shared);
+            while let Some(joiner) = self.joiner.as_mut().filter(|it| !it.answers.is_empty()) {
+                let (peer, answer) = joiner.answers.remove(0);
+                self.joined(&peer, answer, shared);
             }
             match self.engine.poll_action() {
                 Some(action) => self.act(action, shared),
@@ -304,11 +321,7 @@ impl Agent {
                     shared.breach(self.node, "makes more attempts than max_attempts");
                 }
             }
-            Action::GiveUp { peer } => {
-                if let Some(joiner) = &mut self.joiner {
-                    joiner.give_up(&peer, shared);
-                }
-            }
+            Action::GiveUp { peer } => self.tell(Input::GiveUp(peer), shared),
             Action::Look { target } => self.begin(target.node, Goal::Look, shared),
             // No topology here has a health check.
             Action::Check { topology, target } => {

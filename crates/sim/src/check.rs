@@ -6,7 +6,7 @@ use crate::fault::{Cluster, Fault, TimedFault};
 use crate::otp::{Loss, Otp};
 use crate::scenario::Scenario;
 use crate::source::Answers;
-use crate::world::World;
+use crate::world::{Rule, World};
 
 /// The result of a scenario.
 #[derive(Clone, Debug)]
@@ -15,12 +15,36 @@ pub struct Outcome {
     pub wrong: Vec<String>,
     /// How often a living node lost another one that it reaches.
     pub losses: usize,
-    /// The same if no node has an agent.
+    /// Those of them that no node caused by leaving because it was unlisted.
+    pub losses_listed: usize,
+    /// The losses if no node has an agent, and nothing is dialled again.
     pub losses_alone: usize,
     /// Time from the end of the last fault until the mesh was complete.
     pub whole_after: Option<Duration>,
     /// The events, each with its time since the first fault could begin. Empty unless requested.
     pub history: Vec<(Duration, String)>,
+}
+
+impl Outcome {
+    /// Whether the agents cost no link that OTP alone would have kept.
+    pub const fn is_free(&self) -> bool {
+        self.losses_listed <= self.losses_alone
+    }
+
+    /// The losses of plain dialling in the same scenario, if the agents cost links and more than that.
+    pub fn is_beaten(&self, scenario: &Scenario) -> Option<usize> {
+        let rule = Rule::Plain;
+        let plain = || {
+            check(&Scenario {
+                rule,
+                ..scenario.clone()
+            })
+            .losses
+        };
+        (!self.is_free())
+            .then(plain)
+            .filter(|plain| *plain < self.losses)
+    }
 }
 
 /// The limit for a cold start.
@@ -72,13 +96,9 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
 
     let length = world.now().saturating_since(before.time());
     let losses = world.otp().losses()[before.losses().len()..].iter();
-    let losses = losses.filter(|loss| !may_leave(scenario, loss)).count();
+    let losses_listed = losses.clone().filter(|it| !may_leave(scenario, it)).count();
+    let losses = losses.count();
     let losses_alone = lost_alone(&before, &scenario.faults, length);
-    if losses > losses_alone + links_of_one(scenario.otp.nodes) {
-        wrong.push(format!(
-            "{losses} links of living nodes lost, {losses_alone} without agents"
-        ));
-    }
 
     world.take_said();
     if whole_after.is_some() {
@@ -94,6 +114,7 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
     Outcome {
         wrong,
         losses,
+        losses_listed,
         losses_alone,
         whole_after,
         history: history.collect(),
@@ -113,16 +134,6 @@ pub(crate) fn settle(world: &mut World) -> Option<Duration> {
         }
     }
     None
-}
-
-/// How many more links than without agents a scenario may cost: those of one node, counted at both
-/// ends.
-///
-/// Nodes notice a fault up to half a `net_ticktime` apart. If agents take a node back in between,
-/// `global` excludes it once more. An agent that keeps redialling would lose it again and again.
-/// `cargo xtask sim` counts the scenarios that need this allowance.
-const fn links_of_one(nodes: usize) -> usize {
-    2 * (nodes - 1)
 }
 
 /// The links that the faults cost nodes without agents. A later fault finds fewer links there,

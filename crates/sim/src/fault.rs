@@ -47,6 +47,10 @@ pub enum Fault {
     Delay(usize, Duration),
     /// The source of all agents gives other answers.
     Source(Answers),
+    /// For the agent of this node the source lacks these nodes, and repeats its list otherwise.
+    OwnList(usize, Vec<usize>),
+    /// On these nodes a process waits half a second for its turn.
+    Overload(Vec<usize>),
     /// The node ends, and starts again when the fault ends.
     Restart(usize),
     /// The agent of the node ends and starts again at once, and once more when the fault ends.
@@ -81,7 +85,11 @@ impl Fault {
     pub const fn concerns_nodes(&self) -> bool {
         !matches!(
             self,
-            Self::Source(_) | Self::AgentRestart(_) | Self::ClockStep(..)
+            Self::Source(_)
+                | Self::OwnList(..)
+                | Self::Overload(_)
+                | Self::AgentRestart(_)
+                | Self::ClockStep(..)
         )
     }
 

@@ -1,75 +1,62 @@
-//! Drives [`Healing`] as `crates/cluster` does in `joining/`.
+//! The I/O around the real [`Joiner`], as `crates/cluster` has it in `joining/`.
 
-mod asks;
+mod invariants;
 mod programs;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use trunkline_proto::{Instant, NodeName, Reason};
-use trunkline_reconcile::healing::{Ask, Claims, Healing, Listing, Path, View};
+use trunkline_proto::{Instant, NodeName};
+use trunkline_reconcile::healing::Ask;
+use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Outcome, Output};
 
-use crate::agent::{Wake, closed};
+use crate::agent::Wake;
+use crate::otp::Ticket;
 use crate::shared::Shared;
 use crate::world::Line;
-use programs::{QUICK, relay};
+use programs::{DIAL_LIMIT, Progress, QUICK, relay};
 
+pub(crate) use invariants::Invariants;
 pub(crate) use programs::Claim;
 
 /// Joins peers to the mesh of one node.
 #[derive(Clone, Debug)]
-pub(crate) struct Joiner {
+pub(crate) struct JoinTask {
     node: usize,
     /// The life of its agent, and its own number. It ends with the agent's connection to the node.
     life: u64,
     number: u64,
-    /// The clock of `healing` begins with it.
-    begun: Instant,
-    healing: Healing,
-    waiting: BTreeSet<NodeName>,
-    links: BTreeSet<NodeName>,
-    /// The nodes whose meshes are being read.
-    looks: BTreeSet<NodeName>,
-    /// Peers that the agent disconnects from once no join runs.
-    finished: BTreeSet<NodeName>,
-    /// Claims and releases. Only the first one runs.
-    claims: VecDeque<Ask>,
-    /// Running dials, by the number of their [`Ticket`](crate::otp::Ticket).
+    joiner: Joiner,
+    /// Running dials, by the number of their [`Ticket`].
     dials: BTreeMap<u64, Dials>,
-    /// Distinguishes the running tests from earlier ones.
-    tests: u64,
     timer: Option<Instant>,
-    answers: Vec<(NodeName, Result<(), Reason>)>,
+    pub(crate) answers: Vec<(NodeName, Answer)>,
+    pub(crate) invariants: Invariants,
 }
 
 /// The dials of one node.
 #[derive(Clone, Debug)]
 struct Dials {
-    via: NodeName,
-    from: NodeName,
+    job: u64,
+    route: [NodeName; 2],
     /// How many are still running.
     open: usize,
     linked: BTreeSet<NodeName>,
 }
 
-/// Something that the joiner waits for.
+/// Something that the task waits for.
 #[derive(Clone, Debug)]
 pub(crate) enum Done {
-    Looked(NodeName, Box<Result<View, Reason>>),
-    /// This node has not answered yet. The agent waits until then.
-    Looking(NodeName, Instant),
-    /// The answer to a claim, or the end of a release.
-    Claimed(Option<(NodeName, Option<Claims>)>),
-    CookiesDiffer(Path),
-    /// These members have found the host of this node dead.
-    Dead(Vec<usize>, usize),
-    Tested(u64, NodeName, Option<BTreeSet<NodeName>>),
+    Input(Box<Input>),
+    /// The job with this number, which began then, goes on.
+    Job(u64, Box<Job>, Instant),
     /// The time limit of these dials is over.
     Dialled(u64),
-    Timer,
+    /// This peer greeted then. Invariant A is checked.
+    Withheld(NodeName, Instant),
 }
 
-impl Joiner {
+impl JoinTask {
     pub(crate) fn new(node: usize, life: u64, shared: &mut Shared) -> Self {
         let number = shared.number();
         let me = shared.names.of(node).clone();
@@ -77,206 +64,123 @@ impl Joiner {
             node,
             life,
             number,
-            begun: shared.now,
-            healing: Healing::new(me, shared.chance.draw(&[number, 7])),
-            waiting: BTreeSet::new(),
-            links: BTreeSet::new(),
-            looks: BTreeSet::new(),
-            finished: BTreeSet::new(),
-            claims: VecDeque::new(),
+            joiner: Joiner::new(me, shared.chance.draw(&[number, 7])),
             dials: BTreeMap::new(),
-            tests: 0,
             timer: None,
             answers: Vec::new(),
+            invariants: Invariants::default(),
         }
     }
 
-    /// This peer answers and should be linked to the node.
-    pub(crate) fn join(&mut self, peer: &NodeName, shared: &mut Shared) {
-        self.waiting.insert(peer.clone());
-        self.finished.remove(peer);
-        self.healing.wanted(self.now(shared), peer);
-        self.flush(shared);
-    }
-
-    /// The source has answered.
-    pub(crate) fn listed(&mut self, listing: Listing, shared: &mut Shared) {
-        self.healing.listed(self.now(shared), listing);
-        self.flush(shared);
-    }
-
-    /// A listed peer doesn't answer.
-    pub(crate) fn unanswered(&mut self, shared: &mut Shared) {
-        self.healing.unanswered(self.now(shared));
-        self.flush(shared);
-    }
-
-    /// This peer should not be joined any more.
-    pub(crate) fn give_up(&mut self, peer: &NodeName, shared: &mut Shared) {
-        if self.waiting.contains(peer) {
-            self.healing.unwanted(self.now(shared), peer);
+    pub(crate) fn handle(&mut self, input: Input, shared: &mut Shared) {
+        match &input {
+            Input::Greeted(peer) => self.watch(peer, shared),
+            Input::Done(..) => shared.note(self.node, || format!("{input:?}")),
+            Input::Timeout => self.timer = None,
+            _ => {}
         }
-        self.answer(peer, Err(closed()));
-        self.flush(shared);
-    }
-
-    pub(crate) fn link_up(&mut self, peer: &NodeName, shared: &mut Shared) {
-        if self.links.insert(peer.clone()) {
-            self.healing.link_up(self.now(shared), peer);
-            self.answer(peer, Ok(()));
+        self.joiner.handle(shared.now, input);
+        while let Some(output) = self.joiner.poll_output() {
+            if !matches!(output, Output::Event(_) | Output::HangUp(_)) {
+                shared.note(self.node, || format!("{output:?}"));
+            }
+            match output {
+                Output::Start(number, job) => self.run(number, job, shared.now, shared),
+                Output::Answer(peer, answer) => self.answers.push((peer, answer)),
+                Output::HangUp(peer) => shared.disconnect_agent(self.node, &peer),
+                Output::Event(event) => shared.say(self.node, Line::Healing(event)),
+                Output::Dropped(node) => self.check_drop(&node, shared),
+                Output::Visitor(..) => {}
+            }
         }
-        self.flush(shared);
-    }
-
-    pub(crate) fn link_down(&mut self, peer: &NodeName, shared: &mut Shared) {
-        if self.links.remove(peer) {
-            self.healing.link_down(self.now(shared), peer);
+        let healing = self.joiner.healing();
+        if healing.is_testing() || healing.is_joining() {
+            self.invariants.tested = shared.now;
         }
-        self.flush(shared);
-    }
-
-    /// All links of the node, those of agents included.
-    pub(crate) fn list(&mut self, links: &BTreeSet<NodeName>, shared: &mut Shared) {
-        for peer in links.difference(&self.links.clone()) {
-            self.link_up(peer, shared);
-        }
-        for peer in self.links.clone().difference(links) {
-            self.link_down(peer, shared);
+        (shared.published).insert(self.node, (healing.found().clone(), healing.refused()));
+        let due = self.joiner.poll_timeout().map(|due| due.max(shared.now));
+        if let Some(due) = due.filter(|due| self.timer.is_none_or(|timer| *due < timer)) {
+            self.timer = Some(due);
+            let timeout = Done::Input(Box::new(Input::Timeout));
+            self.wake(due.saturating_since(shared.now), timeout, shared);
         }
     }
 
     pub(crate) fn done(&mut self, number: u64, done: Done, shared: &mut Shared) {
-        if number != self.number {
-            return;
-        }
-        if !matches!(done, Done::Timer | Done::Looking(..) | Done::Dialled(_)) {
-            shared.note(self.node, || format!("{done:?}"));
-        }
-        let now = self.now(shared);
         match done {
-            Done::Looked(node, seen) => self.looked(&node, *seen, shared),
-            Done::Looking(node, limit) => self.read(node, limit, shared),
-            Done::Claimed(answer) => {
-                self.claims.pop_front();
-                self.next_claim(shared);
-                if let Some((via, claims)) = answer {
-                    self.healing.claimed(now, &via, claims);
-                }
-            }
-            Done::CookiesDiffer(path) => self.healing.cookies_differ(&path),
-            Done::Dead(members, dead) => {
-                for member in members {
-                    shared.otp.disconnect(member, dead);
-                }
-            }
-            Done::Tested(tests, from, reached) if tests == self.tests => {
-                self.healing.tested(now, &from, reached.as_ref());
-            }
-            Done::Tested(..) => {}
+            _ if number != self.number => {}
+            Done::Input(input) => self.handle(*input, shared),
+            Done::Job(number, job, began) => self.run(number, *job, began, shared),
             Done::Dialled(dials) => {
-                if let Some(dials) = self.dials.remove(&dials) {
-                    self.healing.dial_unreported(now, &dials.from);
+                if let Some(Dials { job, .. }) = self.dials.remove(&dials) {
+                    self.handle(Input::Done(job, Outcome::Reached(None)), shared);
                 }
             }
-            Done::Timer => {
-                self.timer = None;
-                self.healing.handle_timeout(now);
-            }
+            Done::Withheld(peer, greeted) => self.check_dial(peer, greeted, shared),
         }
-        self.flush(shared);
     }
 
-    fn looked(&mut self, node: &NodeName, seen: Result<View, Reason>, shared: &mut Shared) {
-        self.looks.remove(node);
-        match &seen {
-            // Their link events may have been missed.
-            Ok(view) if node == shared.names.of(self.node) => {
-                (view.mesh.nodes.iter()).for_each(|peer| self.answer(peer, Ok(())));
-            }
-            Ok(_) => {}
-            Err(reason) => {
-                shared.disconnect_agent(self.node, node);
-                self.answer(node, Err(reason.clone()));
-            }
+    fn run(&mut self, number: u64, job: Job, began: Instant, shared: &mut Shared) {
+        if let Job::Ask(Ask::Dial { via, from, to }) = job {
+            return self.dial(number, [via, from], &to, shared);
         }
-        self.healing.viewed(self.now(shared), node, seen.ok());
+        let age = shared.now.saturating_since(began);
+        let (wait, done) = match programs::run(self.node, &job, age, shared) {
+            Progress::Done(took, outcome) => {
+                (took, Done::Input(Box::new(Input::Done(number, outcome))))
+            }
+            Progress::Again(wait) => (wait, Done::Job(number, Box::new(job), began)),
+        };
+        self.wake(wait, done, shared);
     }
 
-    /// A dial ended, if it is one of this joiner.
-    pub(crate) fn dialled(
-        &mut self,
-        number: u64,
-        peer: usize,
-        connected: bool,
-        shared: &mut Shared,
-    ) {
+    /// Makes a node dial others.
+    fn dial(&mut self, job: u64, route: [NodeName; 2], to: &[NodeName], shared: &mut Shared) {
+        if to.contains(&route[1]) {
+            shared.breach(self.node, "has a node dial itself");
+        }
+        let source = relay(self.node, route.each_ref(), DIAL_LIMIT, shared);
+        let (asker, number) = (self.node, shared.number());
+        let limit = source.err().unwrap_or(DIAL_LIMIT);
+        self.wake(limit, Done::Dialled(number), shared);
+        let (open, linked) = (to.len(), BTreeSet::new());
+        (self.dials).insert(
+            number,
+            Dials {
+                job,
+                route,
+                open,
+                linked,
+            },
+        );
+        for to in to {
+            if let (Ok((source, _)), Some(to)) = (source, shared.number_of(to)) {
+                shared.otp.connect(source, to, Ticket { asker, number });
+            }
+        }
+    }
+
+    /// A dial ended, if it is one of this task.
+    pub(crate) fn dialled(&mut self, number: u64, peer: usize, linked: bool, shared: &mut Shared) {
         let Some(dials) = self.dials.get_mut(&number) else {
             return;
         };
         dials.open -= 1;
-        if connected {
+        if linked {
             dials.linked.insert(shared.names.of(peer).clone());
+        } else if let Some(from) = shared.number_of(&dials.route[1]) {
+            shared.fails(from, peer);
         }
-        if dials.open > 0 {
-            return;
-        }
-        if let Some(Dials {
-            via, from, linked, ..
-        }) = self.dials.remove(&number)
+        if dials.open == 0
+            && let Some(Dials {
+                job, route, linked, ..
+            }) = self.dials.remove(&number)
         {
-            let now = self.now(shared);
             // The answer needs the links that the request came by.
-            match relay(self.node, [&via, &from], QUICK, shared) {
-                Ok(_) => self.healing.dialled(now, &from, &linked),
-                Err(_) => self.healing.dial_unreported(now, &from),
-            }
+            let is_reported = relay(self.node, route.each_ref(), QUICK, shared) != Err(QUICK);
+            let outcome = Outcome::Reached(is_reported.then_some(linked));
+            self.handle(Input::Done(job, outcome), shared);
         }
-        self.flush(shared);
-    }
-
-    /// The results for waiting peers.
-    pub(crate) fn take_answers(&mut self) -> Vec<(NodeName, Result<(), Reason>)> {
-        std::mem::take(&mut self.answers)
-    }
-
-    fn answer(&mut self, peer: &NodeName, result: Result<(), Reason>) {
-        if self.waiting.remove(peer) {
-            self.answers.push((peer.clone(), result));
-            self.finished.insert(peer.clone());
-        }
-    }
-
-    fn flush(&mut self, shared: &mut Shared) {
-        if !self.healing.is_testing() {
-            self.tests += 1;
-        }
-        if !self.healing.is_joining() {
-            self.dials.clear();
-        }
-        while let Some(ask) = self.healing.poll_ask() {
-            shared.note(self.node, || format!("{ask:?}"));
-            self.ask(ask, shared);
-        }
-        while let Some(event) = self.healing.poll_event() {
-            shared.say(self.node, Line::Healing(event));
-        }
-        if !self.healing.is_joining() && self.claims.is_empty() {
-            for peer in std::mem::take(&mut self.finished) {
-                shared.disconnect_agent(self.node, &peer);
-            }
-        }
-        let findings = (self.healing.found().clone(), self.healing.refused());
-        shared.published.insert(self.node, findings);
-        let due = self.healing.poll_timeout();
-        let due = due.map(|due| (self.begun + due.since_start()).max(shared.now));
-        if let Some(due) = due.filter(|due| self.timer.is_none_or(|timer| *due < timer)) {
-            self.timer = Some(due);
-            self.wake(due.saturating_since(shared.now), Done::Timer, shared);
-        }
-    }
-
-    fn now(&self, shared: &Shared) -> Instant {
-        Instant::at(shared.now.saturating_since(self.begun))
     }
 
     fn wake(&self, wait: Duration, done: Done, shared: &mut Shared) {

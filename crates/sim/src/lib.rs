@@ -9,7 +9,7 @@
 //! | `yardstick`, `meter` | plays it with agents and with plain dialling, and compares the figures |
 //! | `fault`, `source` | the faults, as values |
 //! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
-//! | `agent`, `joiner` | one agent: the real engine and the real `Healing`, driven as `crates/cluster` drives them |
+//! | `agent`, `joiner` | one agent: the real engine and the real `Joiner`, with modelled I/O; `joiner/invariants` checks A and B |
 //! | `plain` | plain dialling: what libcluster does in place of an agent |
 //! | `otp`, `network` | the model of OTP nodes and of the paths between them |
 //! | `schedule`, `chance`, `names` | events by time, randomness from a seed, node names by number |

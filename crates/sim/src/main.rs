@@ -11,8 +11,9 @@ use trunkline_sim::{Case, Comparison, Rule, Scenario, TimedFault, Trouble, check
 const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases] [--seed S] [--case S] \
                      [--rule lead|redial|plain]";
 
-/// One scenario in this many may cost a few links. [`trunkline_sim::Outcome::wrong`] has the limit.
-const RARE: u64 = 1000;
+/// One scenario in this many may cost more links than plain dialling. Whom `global` throws out is a
+/// race, and a join beside a dead link or an overloaded member is as blind as plain dialling is.
+const RARE: u64 = 200;
 
 fn main() -> ExitCode {
     let (mut seeds, mut seed, mut case, mut rule) = (10_000, None, None, Rule::Lead);
@@ -91,11 +92,16 @@ fn show(faults: &[TimedFault], history: &[(Duration, String)]) {
     }
 }
 
-/// Plays random faults, and compares them with nodes that nothing reconnects.
+/// Plays random faults. Compares them with nodes that nothing reconnects, and with plain dialling.
 fn play_scenarios(seeds: u64, rule: Rule) -> bool {
-    let (mut failed, mut costly, mut slowest) = (0, 0, Duration::ZERO);
-    for (seed, outcome) in play_all(seeds, |seed| check(&scenario(seed, rule))) {
-        let Some(outcome) = outcome else {
+    let (mut failed, mut costly, mut beaten, mut slowest) = (0, 0, 0, Duration::ZERO);
+    let play = |seed| {
+        let scenario = scenario(seed, rule);
+        let outcome = check(&scenario);
+        (outcome.is_beaten(&scenario), outcome)
+    };
+    for (seed, result) in play_all(seeds, play) {
+        let Some((plain, outcome)) = result else {
             failed += 1;
             println!("seed {seed}: panicked");
             continue;
@@ -104,19 +110,22 @@ fn play_scenarios(seeds: u64, rule: Rule) -> bool {
             println!("seed {seed}: {wrong}");
         }
         failed += u64::from(!outcome.wrong.is_empty());
+        costly += u64::from(!outcome.is_free());
         slowest = slowest.max(outcome.whole_after.unwrap_or_default());
-        let (losses, alone) = (outcome.losses, outcome.losses_alone);
-        if losses > alone {
-            costly += 1;
-            println!("seed {seed}: lost {losses} links, {alone} without agents");
+        if let Some(plain) = plain {
+            beaten += 1;
+            println!(
+                "seed {seed}: lost {} links, {plain} with plain dialling",
+                outcome.losses
+            );
         }
     }
     println!(
-        "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, {} may · whole {slowest:?} \
-         after the last fault at the latest",
+        "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, and {beaten} of them more than \
+         plain dialling, {} may · whole {slowest:?} after the last fault at the latest",
         seeds / RARE
     );
-    failed == 0 && costly <= seeds / RARE
+    failed == 0 && beaten <= seeds / RARE
 }
 
 /// Plays common faults, and compares them with plain dialling.

@@ -38,10 +38,10 @@ impl Dialler {
         match wake {
             Wake::Ask => {
                 self.questions += 1;
-                let (wait, answer) = shared.ask(self.questions);
-                shared.wake(self.node, life, wait, Wake::Answer(Box::new(answer), true));
+                let (wait, answer) = shared.ask(self.node, self.questions);
+                shared.wake(self.node, life, wait, Wake::Answer(Box::new(answer)));
             }
-            Wake::Answer(answer, _) => {
+            Wake::Answer(answer) => {
                 if let Ok(answer) = *answer {
                     let peers = answer.peers.iter();
                     let listed = peers.filter_map(|peer| shared.number_of(&peer.node));

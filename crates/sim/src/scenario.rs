@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use trunkline_reconcile::Config;
+use trunkline_reconcile::{Config, OnRemoved};
 
 use crate::chance::Generator;
 use crate::fault::{Fault, TimedFault};
@@ -36,13 +36,18 @@ impl Scenario {
         }
         otp.connect_all = !random.once_in(8);
         otp.prevention = !random.once_in(8);
-        let faults = (0..random.from(1, 3))
-            .map(|_| random.timed(nodes))
-            .collect();
+        let mut faults = Vec::from_iter((0..random.from(1, 3)).map(|_| random.timed(nodes)));
+        let mut config = Config::default();
+        if random.once_in(2) {
+            faults.extend(random.lookalike(nodes));
+            if random.once_in(4) {
+                config.on_removed = OnRemoved::KeepAll;
+            }
+        }
         Self {
             seed,
             otp,
-            config: Config::default(),
+            config,
             rule: Rule::Lead,
             faults,
         }
@@ -85,6 +90,24 @@ impl Generator {
             },
             fault: self.fault(nodes),
         }
+    }
+
+    /// A healthy node looks faulty: it is overloaded, or some list lacks it or lags. A blip follows.
+    fn lookalike(&mut self, nodes: usize) -> [TimedFault; 2] {
+        let (agent, node) = self.pair(nodes);
+        let mut first = self.timed(nodes);
+        first.fault = match self.from(1, 4) {
+            1 => Fault::Overload(self.some(nodes)),
+            2 => Fault::OwnList(agent, vec![node]),
+            3 => Fault::OwnList(agent, Vec::new()),
+            _ => Fault::Source(Answers::Without(vec![node])),
+        };
+        let blip = TimedFault {
+            begins: first.begins + self.seconds(0, 30),
+            lasts: self.seconds(1, 10),
+            fault: Fault::Partition(vec![node]),
+        };
+        [first, blip]
     }
 
     fn fault(&mut self, nodes: usize) -> Fault {

@@ -40,6 +40,14 @@ pub(crate) struct Shared {
     pub(crate) published: BTreeMap<usize, (BTreeSet<Path>, BTreeMap<Path, Refusal>)>,
     /// The queue of claims in each node.
     pub(crate) claims: Vec<Vec<Claim>>,
+    /// How long a process waits for its turn on each node.
+    pub(crate) load: Vec<Duration>,
+    /// The nodes that the source lists for an agent, if these are not those of `listed`.
+    pub(crate) own_lists: BTreeMap<usize, Vec<bool>>,
+    /// When a test or dial from or to each node last failed.
+    pub(crate) failed: Vec<Option<Instant>>,
+    /// When the first node last knocked at the second in vain.
+    pub(crate) unreached: BTreeMap<(usize, usize), Instant>,
     pub(crate) breaches: Vec<String>,
     counter: u64,
 }
@@ -66,6 +74,10 @@ impl Shared {
             agent_links: BTreeSet::new(),
             published: BTreeMap::new(),
             claims: vec![Vec::new(); otp.len()],
+            load: vec![Duration::ZERO; otp.len()],
+            own_lists: BTreeMap::new(),
+            failed: vec![None; otp.len()],
+            unreached: BTreeMap::new(),
             breaches: Vec::new(),
             counter: 0,
             otp,
@@ -85,14 +97,15 @@ impl Shared {
             .filter(|node| *node < self.otp.len())
     }
 
-    /// The answer to an agent's n-th request to the source.
-    pub(crate) fn ask(&self, question: u64) -> (Duration, Result<Answer, Unknown>) {
-        self.source.answer(&self.names, &self.listed, question)
+    /// The answer to the n-th request that the agent of `node` makes to the source.
+    pub(crate) fn ask(&self, node: usize, question: u64) -> (Duration, Result<Answer, Unknown>) {
+        let listed = self.own_lists.get(&node).unwrap_or(&self.listed);
+        self.source.answer(&self.names, listed, question)
     }
 
-    /// Whether the source gives correct answers.
-    pub(crate) fn lists_all(&self) -> bool {
-        self.source == Answers::All
+    /// A test or dial between these nodes has failed.
+    pub(crate) fn fails(&mut self, one: usize, other: usize) {
+        (self.failed[one], self.failed[other]) = (Some(self.now), Some(self.now));
     }
 
     /// Adds a line to the history, if there is one.

@@ -30,6 +30,16 @@ pub enum Trouble {
     NoAgent,
     /// The path between two members breaks.
     BrokenPath,
+    /// Every member is overloaded. A node arrives.
+    Overload,
+    /// A member that one agent doesn't list, or a visitor, loses its network for 6 s.
+    Blip,
+    /// Two hosts lose their power and leave the list. A node arrives.
+    TwoDeadHosts,
+    /// A node arrives whose own source lists no node.
+    EmptyOwnList,
+    /// The halves of a partition meet again while one member is frozen.
+    FrozenHalves,
 }
 
 /// One cluster with one [`Trouble`], at OTP's default `net_ticktime`.
@@ -61,12 +71,16 @@ const ARRIVAL: Duration = Duration::from_secs(2);
 /// The margin for an arrival without an agent: one polling interval more.
 const BARE_ARRIVAL: Duration = Duration::from_secs(7);
 
+/// The margin for an arrival beside overloaded members: the deadline of a join that is being tested,
+/// and one call.
+const OVERLOADED: Duration = Duration::from_secs(6);
+
 /// The margin where a path that drops packets has to be tested, or OTP throws a node out.
 const TESTED: Duration = Duration::from_secs(4);
 
 impl Trouble {
     /// All kinds. Seeds take them in turn.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 16] = [
         Self::Arrivals,
         Self::DeadHost,
         Self::Frozen,
@@ -78,13 +92,25 @@ impl Trouble {
         Self::FreedAddress,
         Self::NoAgent,
         Self::BrokenPath,
+        Self::Overload,
+        Self::Blip,
+        Self::TwoDeadHosts,
+        Self::EmptyOwnList,
+        Self::FrozenHalves,
     ];
 }
 
 impl Case {
     /// Three to eight members, and the trouble whose turn it is.
     pub fn random(seed: u64) -> Self {
-        let trouble = Trouble::ALL[(seed % Trouble::ALL.len() as u64) as usize];
+        Self::of(
+            Trouble::ALL[(seed % Trouble::ALL.len() as u64) as usize],
+            seed,
+        )
+    }
+
+    /// Three to eight members with this trouble.
+    pub fn of(trouble: Trouble, seed: u64) -> Self {
         let mut builder = Builder::new(seed, trouble);
         builder.add_trouble();
         builder.case
@@ -117,7 +143,14 @@ const SPARES: usize = 4;
 impl Builder {
     fn new(seed: u64, trouble: Trouble) -> Self {
         let mut random = Generator::new(seed);
-        let size = random.from(3, 8);
+        let size = random.from(
+            if trouble == Trouble::TwoDeadHosts {
+                5
+            } else {
+                3
+            },
+            8,
+        );
         let nodes = size + SPARES;
         let first = usize::from(trouble == Trouble::LeftOut);
         let mut left: Vec<_> = (first..nodes).collect();
@@ -210,7 +243,63 @@ impl Builder {
                 self.add(begins, Fault::Broken(vec![(member, other)]));
                 self.conflict(member, other);
             }
+            Trouble::Overload => {
+                let members = self.members.iter().copied();
+                let members = members.chain([member, self.case.holder]).collect();
+                self.add(begins, Fault::Overload(members));
+                self.newcomer(soon, OVERLOADED);
+            }
+            Trouble::Blip => self.blip(begins, member),
+            Trouble::TwoDeadHosts => {
+                let other = self.member();
+                self.add(begins, Fault::PowerLoss(member));
+                self.add(begins, Fault::PowerLoss(other));
+                self.newcomer(soon, ARRIVAL);
+            }
+            Trouble::EmptyOwnList => {
+                let newcomer = self.newcomer(soon, ARRIVAL);
+                self.add(
+                    begins,
+                    Fault::OwnList(newcomer, (0..self.case.nodes).collect()),
+                );
+            }
+            Trouble::FrozenHalves => self.frozen_halves(begins, member),
         }
+    }
+
+    /// The blip comes when the knocks at a departed member are over.
+    fn blip(&mut self, begins: Duration, member: usize) {
+        let (node, unlisted) = if self.random.once_in(2) {
+            let visitor = self.spare();
+            (visitor, Fault::Visitor(visitor, member))
+        } else {
+            (member, Fault::OwnList(self.case.holder, vec![member]))
+        };
+        self.add(begins, unlisted);
+        self.case.faults.push(TimedFault {
+            begins: begins + self.random.seconds(20, 25),
+            lasts: Duration::from_secs(6),
+            fault: Fault::Partition(vec![node]),
+        });
+    }
+
+    /// The partition lasts until every node has noticed it.
+    fn frozen_halves(&mut self, begins: Duration, member: usize) {
+        let mut half = self.members.split_off(self.members.len() / 2);
+        half.push(member);
+        self.case.unhealthy = (0..self.case.nodes).collect();
+        self.case.apart_margin += TESTED * half.len() as u32;
+        let lasts = Duration::from_secs(85);
+        let fault = Fault::Partition(half);
+        self.case.faults.push(TimedFault {
+            begins,
+            lasts,
+            fault,
+        });
+        self.add(
+            begins + lasts - Duration::from_secs(2),
+            Fault::Freeze(member),
+        );
     }
 
     fn laptop(&mut self, begins: Duration, member: usize) {
@@ -219,9 +308,7 @@ impl Builder {
         let broken = others.map(|other| (laptop, *other)).collect();
         self.add(Duration::ZERO, Fault::Broken(broken));
         self.add(begins, Fault::Laptop(laptop, member));
-        // The member that carries the laptop may stay out for as long as that lasts.
         self.case.unhealthy.push(member);
-        self.case.apart_margin += self.end - begins + TESTED;
     }
 
     /// One member ends, or half of them.

@@ -233,6 +233,10 @@ impl World {
         }
     }
 
+    fn set_load(&mut self, nodes: &[usize], wait: Duration) {
+        nodes.iter().for_each(|node| self.shared.load[*node] = wait);
+    }
+
     /// Delivers the events that waited for this node.
     fn release(&mut self, released: usize) {
         for (node, life, wake) in std::mem::take(&mut self.held) {
@@ -263,6 +267,12 @@ impl Cluster for World {
         let is_plain = self.shared.rule == Rule::Plain;
         match *fault {
             Fault::Source(ref answers) => self.shared.source = answers.clone(),
+            Fault::OwnList(node, ref lacking) => {
+                let mut list = self.shared.listed.clone();
+                lacking.iter().for_each(|node| list[*node] = false);
+                self.shared.own_lists.insert(node, list);
+            }
+            Fault::Overload(ref nodes) => self.set_load(nodes, Duration::from_millis(500)),
             Fault::Restart(node) => self.node_ended(node),
             Fault::AgentRestart(node) => self.start_player(node),
             Fault::ClockStep(node, by) => {
@@ -292,6 +302,8 @@ impl Cluster for World {
         self.report_to_agents();
         match *fault {
             Fault::Source(_) => self.shared.source = Answers::default(),
+            Fault::OwnList(node, _) => drop(self.shared.own_lists.remove(&node)),
+            Fault::Overload(ref nodes) => self.set_load(nodes, Duration::ZERO),
             Fault::Restart(node) if self.shared.rule == Rule::Plain => self.start_player(node),
             Fault::AgentRestart(node) => self.start_player(node),
             Fault::Freeze(node) | Fault::Busy(node) => self.release(node),

@@ -25,7 +25,7 @@ impl From<&Hold> for ReasonStatus {
             code: hold.code().to_owned(),
             text: hold.to_string(),
             cure: hold.fix().to_owned(),
-            lasting: !matches!(hold, Hold::DeadLink(_) | Hold::Silent(_) | Hold::Queued(_)),
+            lasting: !matches!(hold, Hold::Silent(_) | Hold::Queued(_)),
         }
     }
 }
@@ -67,6 +67,7 @@ impl AgentStatus {
 }
 
 #[cfg(test)]
+#[allow(deprecated, reason = "older agents still report these holds")]
 mod tests {
     use serde_json::json;
     use trunkline_reconcile::healing::{Path, Refusal};

@@ -138,7 +138,7 @@ impl Beam {
 
     /// `global:disconnect/0` on a connected peer. It cuts the link for its answer, so a missing
     /// answer counts as success.
-    pub(crate) async fn global_disconnect_at(&self, peer: &NodeName) -> Result<(), MemberError> {
+    pub(super) async fn global_disconnect_at(&self, peer: &NodeName) -> Result<(), MemberError> {
         match self.ask_at(peer, "global", "disconnect", vec![]).await {
             Err(MemberError::Failed(why)) if why.contains("noconnection") => Ok(()),
             other => other.map(drop),

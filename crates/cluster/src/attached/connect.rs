@@ -4,20 +4,22 @@ use trunkline_node::Target;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
 use trunkline_proto::handshake::Greeting;
 use trunkline_proto::{Cookie, Creation, Flags, Reason, Step};
+use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
+use super::Session;
 use super::beam::Beam;
-use super::{Session, membership};
+use super::membership::check_peer;
 use crate::MemberError;
 use crate::own_name::probe;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
 pub(super) type Probing = ProbeConfig;
 
-/// First gets the peer's greeting. If `global` keeps the node's mesh complete, the peer then joins
-/// when the join will hold. Otherwise, and for a hidden peer, the node dials it, unless it has
-/// left. If that fails and `proof` allows it, one full handshake of ours finds the reason.
-pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Attempt {
+/// First gets the peer's greeting. If `global` keeps the node's mesh complete, the joiner then joins
+/// the peer, or says when to dial it. The node dials no peer that has left or was replaced meanwhile.
+/// If the dial fails and `proof` allows it, one full handshake of ours finds the reason.
+pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
     // Of two cookies, it isn't known yet which one the peer has.
@@ -39,12 +41,23 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         .ok()
         .and_then(|found| found.greeting.as_ref());
     let is_visible = greeting.is_some_and(visible);
-    let joining = (session.joining.as_ref()).filter(|_| session.board.is_tested());
-    if let (Some(joining), Some(creation), true) = (joining, attempt.creation, is_visible) {
-        attempt.result = joining.join(probing, target, creation).await;
-        // The agent connected to the peer itself.
-        attempt.proved |= attempt.result.is_err();
-        return attempt;
+    let joining = session.joining.as_ref();
+    let joined = match (joining, attempt.creation) {
+        (Some(joining), Some(creation)) if is_visible => {
+            Some(joining.join(probing, &target, creation).await)
+        }
+        _ => None,
+    };
+    match &joined {
+        Some((Answer::Over(result), _)) => {
+            // The agent connected to the peer itself.
+            attempt.proved |= result.is_err();
+            attempt.result = result.clone();
+            return attempt;
+        }
+        // The next rounds find out why this dial fails. A proof would end in a lasting backoff.
+        Some((Answer::Dial, _)) if session.board.is_tested() => proof = Proof::No,
+        _ => {}
     }
     let mut probing = probing.clone();
     if seen.result.is_ok() {
@@ -60,7 +73,13 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
     }
     let probing = &probing;
     let refused = match seen.result {
-        Ok(_) if is_visible => match Box::pin(membership::check_peer(probing, &target)).await {
+        Ok(_) if is_visible => match Box::pin(check_peer(probing, &target, attempt.creation)).await
+        {
+            // The engine decides whether the new incarnation is wanted too.
+            Ok(true) => {
+                attempt.result = Err(CLOSED);
+                return attempt;
+            }
             Err(Reason::Left) => {
                 attempt.result = Err(Reason::Left);
                 return attempt;
@@ -94,9 +113,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, proof: Proof) -> Atte
         Ok(true) => Ok(()),
         Ok(false) => match (refused, proof) {
             (Some(reason), _) => Err(reason),
-            (None, Proof::No) => Err(Reason::Closed {
-                step: Step::Connect,
-            }),
+            (None, Proof::No) => Err(CLOSED),
             (None, Proof::First) => Err(differs()),
             (None, Proof::WhenItFails) => {
                 attempt.proved = true;
@@ -185,9 +202,7 @@ fn differs() -> Reason {
 /// The attached node gave no answer, so nothing is known of the peer.
 fn unanswered(why: &MemberError) -> Reason {
     match why {
-        MemberError::Detached => Reason::Closed {
-            step: Step::Connect,
-        },
+        MemberError::Detached => CLOSED,
         MemberError::Failed(_) => Reason::Timeout {
             step: Step::Connect,
         },

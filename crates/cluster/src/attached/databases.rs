@@ -19,6 +19,16 @@ pub(crate) async fn release(beam: &Beam, node: &NodeName) -> Result<(), MemberEr
     needs("Ra (Khepri, quorum queues)", ra, node)
 }
 
+/// Whether a database on `node` has the connected node `peer` as a member.
+pub(crate) async fn shares(
+    beam: &Beam,
+    node: &NodeName,
+    peer: &NodeName,
+) -> Result<bool, MemberError> {
+    let (mnesia, ra) = tokio::try_join!(mnesia_members(beam, node), ra_members(beam, node))?;
+    Ok(mnesia.union(&ra).any(|it| it.as_str() == peer.as_str()))
+}
+
 fn needs(what: &str, mut members: BTreeSet<Atom>, node: &NodeName) -> Result<(), MemberError> {
     members.retain(|member| member.as_str() != node.as_str());
     if members.is_empty() {

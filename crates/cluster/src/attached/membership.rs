@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Node, NodeBuilder, Target};
-use trunkline_proto::{Cookie, NodeName, Reason};
+use trunkline_proto::{Cookie, Creation, NodeName, Reason};
 use trunkline_reconcile::Membership;
 
 use super::beam::{ANSWER_LIMIT, Beam};
@@ -97,22 +97,27 @@ pub(crate) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Opt
 }
 
 /// Connects to a peer under the name of our probes, and fails with [`Reason::Left`] if it has left.
-/// The agent's own name would make the peer's agent dial our node.
-pub(crate) async fn check_peer(probing: &ProbeConfig, target: &Target) -> Result<(), Reason> {
+/// The agent's own name would make the peer's agent dial our node. Returns whether it is another
+/// incarnation than the one that `greeted` us.
+pub(crate) async fn check_peer(
+    probing: &ProbeConfig,
+    target: &Target,
+    greeted: Option<Creation>,
+) -> Result<bool, Reason> {
     let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
-    let caller = loop {
+    let (caller, creation) = loop {
         let Some(caller) = start_caller(name.get().clone(), probing).await else {
-            return Ok(());
+            return Ok(false);
         };
         let connected = caller.connect(target).await;
         let connected = connected.map_err(|error| error.into_reason());
         if !name.switches_after(&connected) {
-            break connected.map(|_| caller)?;
+            break connected.map(|peer| (caller, peer.creation))?;
         }
     };
     match read(&caller, &target.name, probing.timeout).await {
         Some(Membership::Left) => Err(Reason::Left),
-        _ => Ok(()),
+        _ => Ok(greeted.is_some_and(|greeted| greeted != creation)),
     }
 }
 

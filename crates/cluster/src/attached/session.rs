@@ -25,7 +25,7 @@ use super::hidden_nodes::HiddenNodes;
 use super::link_changes::{LinkChanges, Refused};
 use super::retries::Retries;
 use super::{Session, TwoCookies, other_agent, say};
-use crate::joining::{Board, Joiner, Joining, Own, Programs, Steps};
+use crate::joining::{Board, JoinTask, Joining, Own, Programs, Steps};
 use crate::own_name::probe;
 use crate::{MemberError, MemberEvent};
 
@@ -78,7 +78,7 @@ const fn is_absent(reason: &Reason) -> bool {
     )
 }
 
-async fn join(joiner: Option<Joiner>) -> Infallible {
+async fn join(joiner: Option<JoinTask>) -> Infallible {
     match joiner {
         Some(joiner) => joiner.run().await,
         None => pending().await,
@@ -306,7 +306,7 @@ impl Keeper {
         beam: &Beam,
         programs: Option<Programs>,
         two_cookies: &Arc<TwoCookies>,
-    ) -> Result<Option<(Joiner, Joining)>, MemberError> {
+    ) -> Result<Option<(JoinTask, Joining)>, MemberError> {
         let Some(programs) = programs else {
             return Ok(None);
         };
@@ -321,7 +321,10 @@ impl Keeper {
         }
         let (joining, requests) = Joining::channel();
         let (board, events) = (Arc::clone(&self.board), self.events.clone());
-        Ok(Some((Joiner::new(steps, board, requests, events), joining)))
+        Ok(Some((
+            JoinTask::new(steps, board, requests, events),
+            joining,
+        )))
     }
 
     /// Reports why we are not attached, once for each reason.

@@ -3,7 +3,7 @@
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
 
-use crate::{MemberError, MemberEvent};
+use crate::MemberEvent;
 
 pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
     Some(match event {
@@ -23,9 +23,7 @@ pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
             let line = format!("a join is held back: {hold} · {me} · {}", hold.fix());
             match hold {
                 // These end by themselves, or follow from an alert.
-                Hold::Queued(_) | Hold::DeadLink(_) | Hold::Silent(_) | Hold::Larger(_) => {
-                    MemberEvent::Note(line)
-                }
+                Hold::Queued(_) | Hold::Silent(_) | Hold::Larger(_) => MemberEvent::Note(line),
                 _ => MemberEvent::Alert(line),
             }
         }
@@ -33,39 +31,16 @@ pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
     })
 }
 
-pub(super) fn sent_off(
-    [visitor, peer]: [&NodeName; 2],
-    result: &Result<(), MemberError>,
-    me: &NodeName,
-) -> MemberEvent {
-    let what = format!(
-        "the visible node {visitor}, which no source lists and which can't connect to {peer}"
-    );
-    let fix = "start that node with -hidden";
-    MemberEvent::Alert(match result {
-        Ok(()) => format!("disconnected {what} · {me} · {fix}"),
-        Err(why) => format!("not disconnecting {what}: {why} · {me} · {fix}, or list it"),
-    })
-}
-
-pub(super) fn stayed_out(
-    visitor: &NodeName,
-    result: &Result<(), MemberError>,
-    me: &NodeName,
-) -> MemberEvent {
-    let cause = format!(
-        "OTP cuts links between members each time the unlisted visible node {visitor} connects"
-    );
-    let fix = "start that node with -hidden, or stop it";
-    MemberEvent::Alert(match result {
-        Ok(()) => format!("this node has left the others: {cause} · {me} · {fix}"),
-        Err(why) => format!("{cause}, and this node can't leave the others: {why} · {me} · {fix}"),
-    })
+pub(super) fn visitor(node: &NodeName, visitor: &NodeName, me: &NodeName) -> MemberEvent {
+    MemberEvent::Alert(format!(
+        "{node} can't connect to the visible node {visitor}, which no source lists, so OTP may cut links between \
+         members · {me} · start that node with -hidden, or stop it"
+    ))
 }
 
 pub(super) fn dropped(node: &NodeName, me: &NodeName) -> MemberEvent {
     MemberEvent::Note(format!(
-        "disconnected {node} on all members: it is not listed, and its host answers none of them · {me}"
+        "disconnected {node}: it has left the list, and neither it nor its host answers any member · {me}"
     ))
 }
 

@@ -1,11 +1,11 @@
-//! Drives [`Healing`](trunkline_reconcile::healing::Healing) for a member whose mesh `global` keeps
-//! complete.
+//! The I/O of joins, for a member whose mesh `global` keeps complete.
+//! [`Joiner`](trunkline_reconcile::healing::joiner::Joiner) makes all decisions.
 //!
 //! | file | what it does |
 //! |---|---|
 //! | `request` | how a member hands peers and link events to the joiner |
 //! | `joiner` | the task: feeds the machine, and starts what it asks for |
-//! | `steps` | what it asks for: look, test, claim, dial, send off, drop |
+//! | `steps` | what it asks for: look, test, claim, dial, knock, disconnect |
 //! | `programs` | what a step runs on a node: an Erlang program on a BEAM, a function on a Rust node |
 //! | `native` | these functions of a Rust node |
 //! | `terms` | what agents write for each other |
@@ -25,11 +25,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{Hold, Listing, Path};
 
-pub(crate) use joiner::Joiner;
+pub(crate) use joiner::JoinTask;
 pub(crate) use native::Native;
 pub(crate) use programs::Programs;
 pub(crate) use request::Joining;
@@ -42,10 +41,10 @@ use crate::cluster::lock;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Joins {
-    /// Two meshes are joined only when every node of one reaches every node of the other.
+    /// Two meshes are tested first, and stay apart while a test or dial between them fails.
     #[default]
     Tested,
-    /// Each listed peer is dialled without a test, as libcluster does.
+    /// Each listed peer is dialled without a test, one at a time, as libcluster does.
     Direct,
 }
 
@@ -53,8 +52,7 @@ pub enum Joins {
 #[derive(Debug, Default)]
 pub struct Board {
     joins: watch::Sender<Joins>,
-    /// The last listing, and when it was taken.
-    listing: watch::Sender<Option<(Listing, Instant)>>,
+    listing: watch::Sender<Listing>,
     broken: Mutex<BTreeSet<Path>>,
     held_back: Mutex<BTreeMap<NodeName, Hold>>,
     /// Gets the changes of the member's visible links.
@@ -84,7 +82,7 @@ impl Board {
     }
 
     pub(crate) fn set_listing(&self, listing: Listing) {
-        self.listing.send_replace(Some((listing, Instant::now())));
+        self.listing.send_replace(listing);
     }
 
     pub(crate) fn broken(&self) -> BTreeSet<Path> {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use trunkline_etf::{Term, term};
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Exception, Node, RpcError, Target};
-use trunkline_proto::{NodeName, Reason};
+use trunkline_proto::NodeName;
 
 use super::Board;
 use super::steps::names;
@@ -82,11 +82,6 @@ impl Native {
 
     pub(super) fn set_targets<'a>(&self, targets: impl Iterator<Item = &'a Target>) {
         *lock(&self.targets) = targets.map(|it| (it.name.clone(), it.clone())).collect();
-    }
-
-    pub(super) async fn connect(&self, peer: &Target) -> Result<(), Reason> {
-        let connected = self.node.connect(peer).await;
-        connected.map(drop).map_err(|error| error.into_reason())
     }
 
     /// `None` for arguments of another form.
@@ -189,7 +184,7 @@ impl Native {
     }
 
     async fn dials(&self, peer: Target) -> bool {
-        self.connect(&peer).await.is_ok()
+        self.node.connect(&peer).await.is_ok()
     }
 
     fn claim(&self, agent: &Term, nodes: &Term) -> Term {
@@ -222,6 +217,9 @@ impl Native {
             ),
             Err(_) => false,
         };
-        ips.is_empty() || join_all(ips.into_iter().map(answers)).await.contains(&true)
+        let call = self.relay(peer, ("erlang", "node", vec![]), CONNECT_LIMIT);
+        let (hosts, call) = tokio::join!(join_all(ips.into_iter().map(answers)), call);
+        let is_silent = matches!(call, Err(RpcError::Disconnected | RpcError::Timeout));
+        hosts.is_empty() || hosts.contains(&true) || !is_silent
     }
 }

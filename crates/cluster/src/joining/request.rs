@@ -9,7 +9,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, ProbeConfig};
-use trunkline_proto::{Creation, NodeName, Reason, Step};
+use trunkline_proto::{Creation, NodeName};
+use trunkline_reconcile::healing::joiner::{Answer, Input};
 
 use crate::MemberEvent;
 use crate::own_name::probe;
@@ -39,15 +40,8 @@ pub(super) struct Greeted {
 
 #[derive(Debug)]
 pub(super) enum Request {
-    Join(Greeted, oneshot::Sender<Result<(), Reason>>),
-    /// The peer should not be joined any more.
-    GiveUp(NodeName),
-    /// A listed peer doesn't answer.
-    Unanswered,
-    Up(NodeName),
-    Down(NodeName),
-    /// All visible links of our node.
-    Links(BTreeSet<NodeName>),
+    Join(Greeted, oneshot::Sender<Answer>),
+    Input(Input),
 }
 
 impl Joining {
@@ -60,79 +54,76 @@ impl Joining {
         (joining, Requests(requests))
     }
 
-    /// Joins `target`, which greeted us as `creation`, to the mesh of our node as soon as the join
-    /// will hold. Fails when that incarnation is gone. Dropping the future gives up.
+    /// Waits until `target`, which greeted us as `creation`, is joined, is gone, or should be dialled
+    /// directly. The next direct dial begins when the [`Turn`] is dropped. Dropping the future gives up.
     pub(crate) async fn join(
         &self,
         probing: &ProbeConfig,
-        target: Target,
+        target: &Target,
         creation: Creation,
-    ) -> Result<(), Reason> {
+    ) -> (Answer, Turn<'_>) {
         let probing = ProbeConfig {
             depth: Depth::Greeting,
             ..probing.clone()
         };
         let (answer, answered) = oneshot::channel();
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let _wanted = Wanted(self, target.name.clone());
+        let turn = Turn(self, target.name.clone());
         let greeted = Greeted {
             target: target.clone(),
             creation,
         };
-        self.send(Request::Join(greeted, answer));
+        self.requests.send(Request::Join(greeted, answer)).ok();
         let gone = async {
             loop {
                 sleep(PROBE_AGAIN).await;
                 sleep(PROBE_AGAIN * (self.waiting.load(Ordering::Relaxed) / 16)).await;
-                probe(&probing, &target).await.result?;
+                probe(&probing, target).await.result?;
             }
         };
-        tokio::select! {
-            result = answered => result.unwrap_or_else(|_| closed()),
-            result = gone => result,
-        }
+        let answer = tokio::select! {
+            // Without a joiner nothing withholds the dial.
+            answer = answered => answer.unwrap_or(Answer::Dial),
+            result = gone => Answer::Over(result),
+        };
+        (answer, turn)
     }
 
     /// Ends a waiting [`join`](Self::join).
     pub(crate) fn give_up(&self, peer: &NodeName) {
-        self.send(Request::GiveUp(peer.clone()));
+        self.send(Input::GiveUp(peer.clone()));
     }
 
     /// A listed peer doesn't answer the agent.
     pub(crate) fn unanswered(&self) {
-        self.send(Request::Unanswered);
+        self.send(Input::Unanswered);
     }
 
     /// An event of a visible link.
     pub(crate) fn event(&self, event: &MemberEvent) {
         match event {
-            MemberEvent::LinkUp(peer) => self.send(Request::Up(peer.clone())),
-            MemberEvent::LinkDown(peer, _) => self.send(Request::Down(peer.clone())),
+            MemberEvent::LinkUp(peer) => self.send(Input::Up(peer.clone())),
+            MemberEvent::LinkDown(peer, _) => self.send(Input::Down(peer.clone())),
             _ => {}
         }
     }
 
     pub(crate) fn links(&self, visible: BTreeSet<NodeName>) {
-        self.send(Request::Links(visible));
+        self.send(Input::Links(visible));
     }
 
-    fn send(&self, request: Request) {
-        // If the joiner has ended, the request has no effect any more.
-        self.requests.send(request).ok();
+    fn send(&self, input: Input) {
+        // If the joiner has ended, the input has no effect any more.
+        self.requests.send(Request::Input(input)).ok();
     }
 }
 
-struct Wanted<'a>(&'a Joining, NodeName);
+/// Lasts as long as the attempt at one peer.
+pub(crate) struct Turn<'a>(&'a Joining, NodeName);
 
-impl Drop for Wanted<'_> {
+impl Drop for Turn<'_> {
     fn drop(&mut self) {
         self.0.waiting.fetch_sub(1, Ordering::Relaxed);
-        self.0.give_up(&self.1);
+        self.0.send(Input::Ended(self.1.clone()));
     }
-}
-
-pub(super) const fn closed() -> Result<(), Reason> {
-    Err(Reason::Closed {
-        step: Step::Connect,
-    })
 }

@@ -1,20 +1,22 @@
-//! Carries out what [`Healing`](trunkline_reconcile::healing::Healing) asks for.
+//! Runs each [`Job`] on the nodes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{FutureExt as _, join_all};
+use tokio::time::timeout;
 use trunkline_etf::Term;
 use trunkline_node::{Node, Target};
 use trunkline_proto::{NodeName, Reason, Step};
 use trunkline_reconcile::Membership;
-use trunkline_reconcile::healing::{Claims, Path};
+use trunkline_reconcile::healing::joiner::{Job, Outcome};
+use trunkline_reconcile::healing::{Ask, Claims, Path, View};
 
 use super::native::Native;
 use super::programs::{Function, Programs};
-use super::request::{Greeted, closed};
-use super::terms::{Seen, binary_name, parse_claims, parse_look};
+use super::request::Greeted;
+use super::terms::{binary_name, parse_claims, parse_look};
 use crate::MemberError;
 use crate::attached::beam::Beam;
 use crate::attached::hidden_nodes::HiddenNodes;
@@ -26,6 +28,11 @@ const LOOK_LIMIT: Duration = Duration::from_secs(8);
 const TEST_LIMIT: Duration = Duration::from_secs(5);
 const CLAIM_LIMIT: Duration = Duration::from_secs(4);
 const DIAL_LIMIT: Duration = Duration::from_secs(20);
+const KNOCK_LIMIT: Duration = Duration::from_millis(2500);
+
+/// The members knock too if our own node has no answer after this time. Most departed nodes
+/// answer at once, and then cost one knock for each agent.
+const KNOCKS_ALONE: Duration = Duration::from_millis(200);
 
 /// A node tests at most this many others at once. Each test takes two sockets.
 const TESTED: usize = 64;
@@ -61,20 +68,55 @@ impl Steps {
 
     /// Whether `global` keeps the mesh of our node complete, and the node can run our programs.
     pub(crate) async fn is_whole(&self) -> Result<bool, MemberError> {
-        Ok(self.read(self.me()).await? != Seen::Partial)
+        Ok(self.read(self.me()).await?.is_some())
+    }
+
+    /// `peer` is the node of an [`Ask::Look`], unless that is our own.
+    pub(super) async fn run_job(&self, job: Job, peer: Option<Greeted>) -> Outcome {
+        let me = self.me();
+        match job {
+            Job::Ask(Ask::Look { node }) => Outcome::Looked(self.look(&node, peer).await),
+            Job::Ask(Ask::Test { via, from, to }) => {
+                Outcome::Reached(self.test([&via, &from], &to).await)
+            }
+            Job::Ask(Ask::Claim { via, at, nodes }) => {
+                Outcome::Claimed(self.claim([&via, &at], &nodes).await)
+            }
+            Job::Ask(Ask::Release { via, at }) => {
+                // A claim that stays expires.
+                self.write_claim([&via, &at], &BTreeSet::new()).await.ok();
+                Outcome::Nothing
+            }
+            Job::Ask(Ask::Dial { via, from, to }) => {
+                let dial = (&self.programs.dial, vec![names(&to)]);
+                let linked = self.run([&via, &from], dial, DIAL_LIMIT).await;
+                Outcome::Reached(linked.ok().as_ref().map(node_names))
+            }
+            Job::Ask(Ask::CompareCookies { path, vias }) => {
+                Outcome::CookiesDiffer(self.cookies_differ(&path, &vias).await)
+            }
+            Job::Ask(_) => Outcome::Nothing,
+            Job::Knock { node, members } => Outcome::Knocked(self.knock(&node, &members).await),
+            Job::Disconnect(node) => {
+                let disconnect = (&self.programs.disconnect, vec![node_atom(&node)]);
+                // OTP's tick ends a link that stays.
+                self.run([me, me], disconnect, TEST_LIMIT).await.ok();
+                Outcome::Nothing
+            }
+        }
     }
 
     /// Reads the mesh of our own node or of a peer. Connects to the peer first.
-    pub(super) async fn look(
-        &self,
-        node: &NodeName,
-        peer: Option<Greeted>,
-    ) -> Result<Seen, Reason> {
+    async fn look(&self, node: &NodeName, peer: Option<Greeted>) -> Result<Option<View>, Reason> {
         let step = Step::Connect;
         let Some(peer) = peer else {
             return self.read(node).await.map_err(|_| Reason::Timeout { step });
         };
-        let caller = self.reach(&peer.target).await?;
+        let caller = match self.reach(&peer.target).await {
+            // A Rust node may have a cookie of its own for this peer.
+            Err(Reason::CookieMismatch) if matches!(self.own, Own::Rust(_)) => return Ok(None),
+            caller => caller?,
+        };
         // The engine decides whether another incarnation is wanted too.
         if caller.connection(node).map(|it| it.creation) != Some(peer.creation) {
             return Err(Reason::Closed { step });
@@ -96,18 +138,18 @@ impl Steps {
         self.hidden.connect(peer).await
     }
 
-    async fn read(&self, node: &NodeName) -> Result<Seen, MemberError> {
+    async fn read(&self, node: &NodeName) -> Result<Option<View>, MemberError> {
         let look = (&self.programs.look, vec![]);
         match self.run([node, node], look, LOOK_LIMIT).await {
-            Ok(answer) => Ok(parse_look(&answer, self.me()).unwrap_or(Seen::Partial)),
+            Ok(answer) => Ok(parse_look(&answer, self.me())),
             // The node can't run our programs, so nothing can be tested there.
-            Err(MemberError::Failed(_)) => Ok(Seen::Partial),
+            Err(MemberError::Failed(_)) => Ok(None),
             Err(gone) => Err(gone),
         }
     }
 
     /// The nodes in `to` that a node can open a connection to. `None` if it doesn't report.
-    pub(super) async fn test(&self, from: Via<'_>, to: &[NodeName]) -> Option<BTreeSet<NodeName>> {
+    async fn test(&self, from: Via<'_>, to: &[NodeName]) -> Option<BTreeSet<NodeName>> {
         let mut reached = BTreeSet::new();
         for to in to.chunks(TESTED) {
             let test = (&self.programs.test, vec![names(to)]);
@@ -121,8 +163,9 @@ impl Steps {
         Some(reached)
     }
 
-    /// Writes our claim into the queue of a node, and reads the links of the node that is asked.
-    pub(super) async fn claim(&self, at: Via<'_>, nodes: &BTreeSet<NodeName>) -> Option<Claims> {
+    /// Writes our claim into the queue of a node, and reads its links and those of the node that is asked.
+    /// The queue's node is linked to each newcomer that has released its claim. Others may not be yet.
+    async fn claim(&self, at: Via<'_>, nodes: &BTreeSet<NodeName>) -> Option<Claims> {
         let mut claims = Claims::default();
         match self.write_claim(at, nodes).await {
             Ok(earlier) => claims.earlier = parse_claims(&earlier),
@@ -130,16 +173,13 @@ impl Steps {
             Err(MemberError::Failed(_)) => {}
             Err(MemberError::Detached) => return None,
         }
-        let [via, _] = at;
-        let links = (self.caller(via)).erpc(via, "erlang", "nodes", vec![], CLAIM_LIMIT);
-        claims.nodes = node_names(&links.await.ok()?);
-        claims.nodes.insert(via.clone());
+        for node in BTreeSet::from(at) {
+            let route = Route::new(self.caller(at[0]), at[0], CLAIM_LIMIT).to(node);
+            let links = route.call("erlang", "nodes", vec![]).await.ok()?;
+            claims.nodes.extend(node_names(&links));
+            claims.nodes.insert(node.clone());
+        }
         Some(claims)
-    }
-
-    pub(super) async fn release(&self, at: Via<'_>) {
-        // A claim that stays expires.
-        self.write_claim(at, &BTreeSet::new()).await.ok();
     }
 
     async fn write_claim(
@@ -152,24 +192,8 @@ impl Steps {
         self.run(at, claim, CLAIM_LIMIT).await
     }
 
-    /// Connects a node to each in `to`. Returns which of these links exist afterwards; `None` if it
-    /// doesn't report.
-    pub(super) async fn dial(&self, from: Via<'_>, to: &[NodeName]) -> Option<BTreeSet<NodeName>> {
-        let dial = (&self.programs.dial, vec![names(to)]);
-        Some(node_names(&self.run(from, dial, DIAL_LIMIT).await.ok()?))
-    }
-
-    /// Connects our node to a peer without a test.
-    pub(super) async fn connect(&self, peer: &Target) -> Result<(), Reason> {
-        match &self.own {
-            Own::Beam(beam) if beam.connect_node(&peer.name).await == Ok(true) => Ok(()),
-            Own::Beam(_) => closed(),
-            Own::Rust(native) => native.connect(peer).await,
-        }
-    }
-
     /// Whether both ends of `path` say which cookie they have for the other, and these differ.
-    pub(super) async fn cookies_differ(&self, path: &Path, vias: &[NodeName; 2]) -> bool {
+    async fn cookies_differ(&self, path: &Path, vias: &[NodeName; 2]) -> bool {
         let salt = Term::binary(rand::random::<[u8; 16]>().to_vec());
         let digest = async |at, peer| {
             let cookie = (&self.programs.cookie, vec![node_atom(peer), salt.clone()]);
@@ -183,50 +207,37 @@ impl Steps {
         matches!(digests, (Some(one), Some(other)) if one != other)
     }
 
-    /// Makes a visitor leave its mesh, unless a database needs it there.
-    pub(super) async fn send_off(&self, [via, visitor]: Via<'_>) -> Result<(), MemberError> {
-        let beam = Beam::of(self.caller(via), via);
-        databases::release(&beam, visitor).await?;
-        beam.global_disconnect_at(visitor).await
+    /// Whether each of our own node and `members` keeps `node`. Those that don't answer are missing.
+    async fn knock(&self, node: &NodeName, members: &[NodeName]) -> BTreeMap<NodeName, bool> {
+        let me = self.me();
+        let own = self.keeps(me, node).shared();
+        if timeout(KNOCKS_ALONE, own.clone()).await == Ok(Some(true)) {
+            return [(me.clone(), true)].into();
+        }
+        let theirs = join_all(members.iter().map(|at| self.keeps(at, node)));
+        let (theirs, own) = tokio::join!(theirs, own);
+        let answers = members.iter().zip(theirs).chain([(me, own)]);
+        (answers.filter_map(|(at, keeps)| Some((at.clone(), keeps?)))).collect()
     }
 
-    /// Makes our own node leave its mesh, unless a database needs it there.
-    pub(super) async fn stay_out(&self) -> Result<(), MemberError> {
-        match &self.own {
-            Own::Beam(beam) => {
-                databases::release(beam, &beam.name).await?;
-                beam.global_disconnect().await
-            }
-            Own::Rust(native) => {
-                native.node.global().disconnect().await;
-                Ok(())
-            }
+    /// Whether `at` reaches `node` or shares a database with it. `None` if it doesn't say.
+    async fn keeps(&self, at: &NodeName, node: &NodeName) -> Option<bool> {
+        let me = self.me();
+        let knock = (&self.programs.knock, vec![node_atom(node)]);
+        if !self
+            .run([me, at], knock, KNOCK_LIMIT)
+            .await
+            .ok()?
+            .is_atom("false")
+        {
+            return Some(true);
         }
-    }
-
-    /// Has all `members` disconnect `node`, if its host answers none of them. Returns whether they did.
-    pub(super) async fn drop_if_dead(
-        &self,
-        via: &NodeName,
-        members: &[NodeName],
-        node: &NodeName,
-    ) -> bool {
-        let (atom, nodes) = (node_atom(node), [node.clone()]);
-        let on_all = async |program| {
-            let run = |at| self.run([via, at], (program, vec![atom.clone()]), TEST_LIMIT);
-            join_all(members.iter().map(run)).await
-        };
-        // Without EPMD a firewall may admit the distribution port only.
-        let tests = join_all(members.iter().map(|at| self.test([via, at], &nodes)));
-        let (knocks, tests) = tokio::join!(on_all(&self.programs.knock), tests);
-        let mut knocks = knocks.iter().flatten().peekable();
-        let is_dead = knocks.peek().is_some()
-            && knocks.all(|it| it.is_atom("false"))
-            && tests.iter().flatten().all(BTreeSet::is_empty);
-        if is_dead {
-            on_all(&self.programs.disconnect).await;
+        let beam = Beam::of(self.caller(me), me);
+        match databases::shares(&beam, at, node).await {
+            Ok(shares) => Some(shares),
+            // A Rust node has no database, and not the functions to ask for one.
+            Err(_) => (at != me || matches!(self.own, Own::Rust(_))).then_some(false),
         }
-        is_dead
     }
 
     /// Stores the paths that our agent knows as broken, and what it found itself. `trunkline nodes`

@@ -15,23 +15,14 @@ use trunkline_reconcile::healing::{Path, Refusal, View};
 
 use crate::eval::node_names;
 
-/// What a node says of its mesh.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Seen {
-    /// The node is in a mesh that `global` keeps complete.
-    Whole(View),
-    /// The node keeps its links whatever other nodes do: it is hidden, or `connect_all` or
-    /// `prevent_overlapping_partitions` is off.
-    Partial,
-}
-
-/// Leaves out what the agent of `me` found itself.
-pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<Seen> {
+/// Leaves out what the agent of `me` found itself. `None` if the node keeps its links whatever other
+/// nodes do: it is hidden, or `connect_all` or `prevent_overlapping_partitions` is off.
+pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
     let [whole, nodes, answers] = answer.as_tuple()? else {
         return None;
     };
     if !whole.is_atom("true") {
-        return Some(Seen::Partial);
+        return None;
     }
     let mut view = View::default();
     view.mesh.nodes = node_names(nodes);
@@ -53,7 +44,7 @@ pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<Seen> {
         }
         view.mesh.agents.insert(node);
     }
-    Some(Seen::Whole(view))
+    Some(view)
 }
 
 fn add_finding(view: &mut View, finding: &Term) -> Option<()> {
@@ -118,10 +109,7 @@ mod tests {
         let answers = answers.map(|(node, found)| Term::tuple([Term::atom(node), found]));
         let nodes = Term::list(["a@h", "b@h", "c@h", "me@h"].map(Term::atom));
         let answer = Term::tuple([true.into(), nodes, Term::list(answers)]);
-        match parse_look(&answer, &name("me@h")) {
-            Some(Seen::Whole(view)) => view,
-            other => panic!("{other:?}"),
-        }
+        parse_look(&answer, &name("me@h")).unwrap()
     }
 
     #[test]

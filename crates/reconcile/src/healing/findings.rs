@@ -6,22 +6,10 @@ use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::choice::visitor_of;
 use super::round::Side;
+use super::times::{REDIAL, REMEMBERED, REPORTED_AFTER, later};
 use super::{HealingEvent, Hold, Path, Refusal, View};
 use crate::backoff::Jitter;
-
-/// Each failed dial is logged by both nodes. So the wait before the next one grows by this time
-/// with each failure, from the second one on.
-const REDIAL: Duration = Duration::from_secs(10);
-const REDIAL_MAX: Duration = Duration::from_secs(30);
-
-/// A failed dial is forgotten when it has not been repeated this long after it was due.
-const REMEMBERED: Duration = Duration::from_secs(60);
-
-/// A cause other than a broken path is reported when a peer has waited this long. With the time
-/// between two rounds that stays below five seconds.
-const REPORTED_AFTER: Duration = Duration::from_millis(2500);
 
 /// What our agent and others found.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -100,12 +88,8 @@ impl Findings {
             .cloned()
             .collect();
         self.report_repaired(over);
-        let is_of_members = |path: &Path| {
-            let mut others = others.iter().filter(|other| mine.crosses(other, path));
-            others.any(|other| visitor_of(path, [mine, other]).is_none())
-        };
         let me = self.me.clone();
-        let is_ours = |path: &Path| is_of_members(path) || path.has(&me) && !crosses(path);
+        let is_ours = |path: &Path| crosses(path) || path.has(&me);
         self.report_broken(tested.into_iter().filter(is_ours));
     }
 
@@ -143,6 +127,12 @@ impl Findings {
         self.found.iter().chain(failed.map(|(path, _)| path))
     }
 
+    /// Another agent repeats the tests and dials between these meshes.
+    pub(super) fn hand_over(&mut self, one: &Side, other: &Side) {
+        self.found.retain(|path| !one.crosses(other, path));
+        self.failed.retain(|path, _| !one.crosses(other, path));
+    }
+
     /// Takes the results of tests. Returns whether one differs from the last.
     pub(super) fn tested(&mut self, results: &[(&Path, Option<bool>)]) -> bool {
         let before = self.found.clone();
@@ -165,8 +155,9 @@ impl Findings {
             refusal: known.copied().unwrap_or(Refusal::Unknown),
             due: now,
         });
-        let wait = jitter.spread(REDIAL.saturating_mul(failed.times).min(REDIAL_MAX));
-        failed.due = Instant::at(now.since_start().saturating_add(wait));
+        if failed.times > 0 {
+            failed.due = later(now, jitter.spread(REDIAL));
+        }
         failed.times = failed.times.saturating_add(1);
     }
 
@@ -205,7 +196,7 @@ impl Findings {
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
         let due = self.failed.values().map(|failed| failed.due).min()?;
-        Some(Instant::at(due.since_start().saturating_add(REMEMBERED)))
+        Some(later(due, REMEMBERED))
     }
 
     /// These paths work.

@@ -1,5 +1,7 @@
 //! Why a peer that answers is not joined yet.
 
+#![allow(deprecated, reason = "a deprecated cause keeps its code and its text")]
+
 use core::fmt;
 
 use trunkline_proto::NodeName;
@@ -15,8 +17,10 @@ pub enum Hold {
     /// These two nodes can open a TCP connection, but their dial fails.
     Refused(Path, Refusal),
     /// One of these nodes gets no answer from the other, and OTP has not ended their link yet.
+    #[deprecated = "silence holds no join back"]
     DeadLink(Path),
     /// A visible node that no source lists can't connect to a node of the other mesh.
+    #[deprecated = "a visitor holds no join back"]
     Visitor {
         /// That visible node.
         visitor: NodeName,
@@ -32,6 +36,11 @@ pub enum Hold {
 }
 
 impl Hold {
+    /// Whether a test or a dial has failed. Only that withholds a dial past its deadline.
+    pub(super) const fn is_evidence(&self) -> bool {
+        matches!(self, Self::Broken(_) | Self::Refused(..) | Self::Larger(_))
+    }
+
     /// The stable name of this cause.
     pub const fn code(&self) -> &'static str {
         match self {
@@ -60,8 +69,8 @@ impl Hold {
             Self::Broken(_) | Self::Larger(_) => {
                 "open the distribution port and EPMD's (4369) between these hosts"
             }
-            Self::Silent(_) => "look at that node's load; the join follows when it answers",
-            Self::Queued(_) => "wait; if this lasts, see `trunkline status` on that node's host",
+            Self::Silent(_) => "look at that node's load; it is dialled within 5 s all the same",
+            Self::Queued(_) => "wait; the peer is dialled within 5 s",
         }
     }
 }

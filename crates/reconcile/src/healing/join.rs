@@ -7,22 +7,16 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
 use super::round::Side;
+use super::times::{CALM, QUEUE, RETRY, SETTLE, later};
 use super::trial::Trial;
-use super::{Ask, CALM, Claims, Healing, Hold, Path, Phase, RETRY};
+use super::{Ask, Claims, Healing, Hold, Path, Phase};
 
 /// At most this many single nodes join at once, or a quarter of the mesh's size if that is more.
-pub(super) const SIDE_BY_SIDE: usize = 16;
-
-/// The wait before a claim is repeated, for each full batch of joins that is ahead of it.
-const QUEUE: Duration = Duration::from_millis(200);
-
-/// Claims and dials that take longer than this are given up. A claim expires after the same time.
-const SETTLE: Duration = Duration::from_secs(10);
+const SIDE_BY_SIDE: usize = 16;
 
 /// A join that runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,7 +32,7 @@ pub(super) struct Join {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Step {
     /// The answers to our claims so far, by the node that was asked.
-    Claiming(BTreeMap<NodeName, Claims>),
+    Claiming(BTreeMap<NodeName, Option<Claims>>),
     /// Other joins come first.
     Queued,
     Dialling {
@@ -54,52 +48,60 @@ impl Join {
     pub(super) fn waits_with(&self, node: &NodeName) -> bool {
         !matches!(self.step, Step::Dialling { .. }) && self.trial.has(node)
     }
+
+    /// Whether the current step has the answers that it needs.
+    pub(super) fn is_answered(&self) -> bool {
+        match &self.step {
+            Step::Claiming(answers) => answers.len() > 1 || answers.values().any(Option::is_none),
+            Step::Queued => false,
+            Step::Dialling { open, .. } => open.is_empty(),
+        }
+    }
 }
 
 impl Healing {
-    pub(super) fn join(&mut self, mut trial: Trial) {
-        let Some(sides) = trial.sides.take() else {
-            return self.begin();
-        };
-        let patience = self.jitter.spread(RETRY);
-        self.phase = Phase::Joining(Box::new(Join {
+    pub(super) fn join(&mut self, sides: [Side; 2], trial: Trial) -> Phase {
+        Phase::Joining(Box::new(Join {
             sides,
             trial,
             step: Step::Queued,
             until: self.now,
-            patience: self.after(patience),
-        }));
-        match self.claims {
-            Some(_) => self.claim_both(),
-            None => self.start_dials(),
-        }
+            patience: later(self.now, self.jitter.spread(RETRY)),
+        }))
     }
 
-    pub(super) fn join_timeout(&mut self) {
-        match &self.phase {
-            Phase::Joining(join) if join.step == Step::Queued => self.claim_both(),
-            _ => self.begin(),
-        }
-    }
-
-    fn claim_both(&mut self) {
-        let until = self.after(SETTLE);
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
+    /// A step of the join is answered, or its time is over.
+    pub(super) fn after_step(&mut self, mut join: Box<Join>) -> Phase {
+        join.until = later(self.now, SETTLE);
+        join.step = match core::mem::replace(&mut join.step, Step::Queued) {
+            Step::Queued if self.claims.is_some() => self.claim_both(&join),
+            Step::Queued => self.plan_dials(&mut join),
+            Step::Claiming(answers) => match self.judge_claims(&mut join, &answers) {
+                Some(step) => step,
+                None => {
+                    self.release();
+                    return self.pause(QUEUE);
+                }
+            },
+            Step::Dialling { open, mut next } => match next.pop_front() {
+                Some(pairs) if open.is_empty() => {
+                    let open = self.dial(&join.trial, &pairs);
+                    Step::Dialling { open, next }
+                }
+                _ => return Phase::AGAIN,
+            },
         };
-        (join.step, join.until) = (Step::Claiming(BTreeMap::new()), until);
-        let [mine, other] = join.sides.clone();
-        for (side, rest) in [(&mine, &other), (&other, &mine)] {
-            self.claim(&side.via, side.leader(), rest.nodes.clone());
-        }
+        Phase::Joining(join)
     }
 
-    pub(super) fn claim(&mut self, via: &NodeName, at: &NodeName, nodes: BTreeSet<NodeName>) {
-        if let Some(claims) = &mut self.claims {
-            let (via, at) = (via.clone(), at.clone());
-            claims.insert(at.clone(), via.clone());
+    fn claim_both(&mut self, join: &Join) -> Step {
+        let [mine, other] = &join.sides;
+        for (side, rest) in [(mine, other), (other, mine)] {
+            let (via, at, nodes) = (side.via.clone(), side.leader().clone(), rest.nodes.clone());
+            (self.claims.get_or_insert_default()).insert(at.clone(), via.clone());
             self.asks.push_back(Ask::Claim { via, at, nodes });
         }
+        Step::Claiming(BTreeMap::new())
     }
 
     /// Withdraws all our claims.
@@ -112,50 +114,41 @@ impl Healing {
     /// The result of the [`Ask::Claim`] through `via`; `None` when there was no answer.
     pub fn claimed(&mut self, now: Instant, via: &NodeName, claims: Option<Claims>) {
         self.now = now;
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
-        };
-        let Step::Claiming(answers) = &mut join.step else {
-            return;
-        };
-        let Some(claims) = claims else {
-            return self.back_off();
-        };
-        answers.insert(via.clone(), claims);
-        if let [Some(ours), Some(theirs)] = join.sides.each_ref().map(|it| answers.get(&it.via)) {
-            let answers = [ours.clone(), theirs.clone()];
-            self.judge_claims(&answers);
+        if let Phase::Joining(join) = &mut self.phase
+            && let Step::Claiming(answers) = &mut join.step
+        {
+            answers.insert(via.clone(), claims);
+            self.advance();
         }
     }
 
-    /// Starts the dials if the meshes are still those that were tested, and no earlier claim is in
-    /// the way.
-    fn judge_claims(&mut self, [ours, theirs]: &[Claims; 2]) {
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
-        };
-        let join = &mut **join;
+    /// Plans the dials if the meshes are still those that were tested, and no earlier claim is in
+    /// the way. `None` gives the join up.
+    fn judge_claims(
+        &mut self,
+        join: &mut Join,
+        answers: &BTreeMap<NodeName, Option<Claims>>,
+    ) -> Option<Step> {
         let [mine, other] = &mut join.sides;
-        // A single node needs no test against a waiting peer, which its agent has reached.
-        let is_single = mine.nodes.len() == 1;
+        let ours = answers.get(&mine.via)?.as_ref()?;
+        let theirs = answers.get(&other.via)?.as_ref()?;
+        // A single node needs no test against a waiting peer, which its agent has reached. But a new
+        // leader must join alone: its queue would lack the claims of the joins beside it.
+        let leader = other.agents.first().cloned();
+        let follows = |node: &NodeName| leader.as_ref().is_some_and(|leader| leader < node);
+        let is_single = mine.nodes.len() == 1 && follows(&self.me);
         let is_reached = |node: &NodeName| {
-            let refusal = self
-                .findings
-                .refusal(&Path::new(self.me.clone(), node.clone()));
-            is_single && self.waiting.contains_key(node) && refusal.is_none()
+            let path = Path::new(self.me.clone(), node.clone());
+            let is_waiting = self.waiting.contains_key(node);
+            is_single && follows(node) && is_waiting && self.findings.refusal(&path).is_none()
         };
-        let is_new = |side: &Side, node| !side.nodes.contains(node) && !side.silent.contains(node);
-        let new: Vec<_> = theirs
-            .nodes
-            .iter()
-            .filter(|it| is_new(other, *it))
-            .collect();
+        let new = Vec::from_iter(theirs.nodes.iter().filter(|it| !other.has(it)));
         let is_same = mine.nodes.is_subset(&ours.nodes)
             && other.nodes.is_subset(&theirs.nodes)
-            && !ours.nodes.iter().any(|node| is_new(mine, node))
+            && ours.nodes.iter().all(|node| mine.has(node))
             && new.iter().all(|node| is_reached(node));
         if !is_same || self.calm > self.now {
-            return self.back_off();
+            return None;
         }
         for node in new {
             other.nodes.insert(node.clone());
@@ -168,24 +161,16 @@ impl Healing {
         let limit = SIDE_BY_SIDE.max(other.nodes.len().wrapping_div(4));
         let batches = theirs.earlier.len().checked_div(limit).unwrap_or(0);
         if conflict.is_none() && batches == 0 {
-            return self.start_dials();
+            return Some(self.plan_dials(join));
         }
         if conflict.is_some() && join.patience <= self.now {
-            return self.back_off();
+            return None;
         }
         let batches = u32::try_from(batches).unwrap_or(u32::MAX).max(1);
-        let wait = self.jitter.spread(QUEUE.saturating_mul(batches));
-        join.until = Instant::at(self.now.since_start().saturating_add(wait));
-        join.step = Step::Queued;
+        join.until = later(self.now, self.jitter.spread(QUEUE.saturating_mul(batches)));
         let hold = Hold::Queued(conflict.unwrap_or_else(|| other.leader()).clone());
-        let peers = other.nodes.clone();
-        self.hold(&peers, &hold);
-    }
-
-    /// Gives the join up. The next round follows soon.
-    fn back_off(&mut self) {
-        self.release();
-        self.pause(QUEUE);
+        self.hold(&other.nodes, &hold);
+        Some(Step::Queued)
     }
 
     /// Plans the dials. `global` connects the pairs by itself once one link joins the meshes, but
@@ -197,16 +182,8 @@ impl Healing {
     ///
     /// A driver without claims leaves a peer as soon as our node is linked to it. So our node dials
     /// before the others, which are then asked through it.
-    fn start_dials(&mut self) {
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
-        };
-        let Join {
-            trial,
-            step,
-            sides: [_, other],
-            ..
-        } = &mut **join;
+    fn plan_dials(&self, join: &mut Join) -> Step {
+        let (trial, [_, other]) = (&mut join.trial, &join.sides);
         // The agent has reached that peer from our node's host.
         trial.add(&self.me, &other.via);
         let suspect = self.findings.suspect(&trial.paths);
@@ -237,36 +214,23 @@ impl Healing {
         }
         let next = groups.into_iter().filter(|it| !it.is_empty()).collect();
         let open = BTreeMap::new();
-        *step = Step::Dialling { open, next };
-        self.dial_next();
+        Step::Dialling { open, next }
     }
 
-    /// Starts the next group of dials, if the last one has ended.
-    fn dial_next(&mut self) {
-        let until = self.after(SETTLE);
-        let Phase::Joining(join) = &mut self.phase else {
-            return;
-        };
-        let Step::Dialling { open, next } = &mut join.step else {
-            return;
-        };
-        if !open.is_empty() {
-            return;
-        }
-        let Some(pairs) = next.pop_front() else {
-            self.release();
-            return self.resume();
-        };
-        join.until = until;
-        for (via, from, to) in join
-            .trial
-            .batches(pairs.iter().map(|(from, to)| (from, to)))
-        {
+    /// Starts a group of dials. Returns the nodes that dial, and their peers.
+    fn dial(
+        &mut self,
+        trial: &Trial,
+        pairs: &[(NodeName, NodeName)],
+    ) -> BTreeMap<NodeName, Vec<NodeName>> {
+        let mut open = BTreeMap::new();
+        for (via, from, to) in trial.batches(pairs.iter().map(|(from, to)| (from, to))) {
             open.insert(from.clone(), to.clone());
-            let is_left = self.claims.is_none() && self.unlisted.is_linked(&via);
+            let is_left = self.claims.is_none() && self.links.contains(&via);
             let via = if is_left { self.me.clone() } else { via };
             self.asks.push_back(Ask::Dial { via, from, to });
         }
+        open
     }
 
     /// The result of an [`Ask::Dial`]: the nodes that `from` has a link to now.
@@ -277,8 +241,7 @@ impl Healing {
     /// The node of an [`Ask::Dial`] didn't report, so nothing is known of its dials.
     pub fn dial_unreported(&mut self, now: Instant, from: &NodeName) {
         // Without a pause the next round would ask the same node at once.
-        self.now = now;
-        self.calm = self.calm.max(self.after(CALM));
+        self.calm = self.calm.max(later(now, CALM));
         self.end_dials(now, from, None);
     }
 
@@ -308,7 +271,7 @@ impl Healing {
                 self.asks.push_back(Ask::CompareCookies { path, vias });
             }
         }
-        self.dial_next();
+        self.advance();
     }
 
     /// The result of an [`Ask::CompareCookies`] that found a difference.

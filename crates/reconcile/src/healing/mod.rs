@@ -7,13 +7,13 @@
 //!
 //! | file | step |
 //! |---|---|
-//! | `round` | reads our own mesh and those of the waiting peers; a silent member has no say |
-//! | `line` | makes the nodes of a large cold start go in the order of their names |
+//! | `round` | reads our own mesh and those of the waiting peers; silent members and visitors have no say |
 //! | `choice` | picks the largest mesh that ours can join, if it is our agent's turn |
 //! | `trial` | tests every member of one mesh against every member of the other |
 //! | `join` | claims both meshes against concurrent joins, and has every pair dialled |
 //! | `findings` | keeps the paths that are broken and the dials that failed, and reports them |
-//! | `unlisted` | sends off a visitor that is in the way, and drops a dead host |
+//! | `phase`, `times` | which step follows, and when |
+//! | `joiner` | drives the rounds for our own agents, dials at the deadline, and drops departed nodes |
 //!
 //! The machine does no I/O, and time is an argument. [`Healing::poll_ask`] says what to find out or
 //! to do, and the driver reports each result.
@@ -24,13 +24,14 @@ mod choice;
 mod findings;
 mod hold;
 mod join;
-mod line;
+#[doc(hidden)]
+pub mod joiner;
+mod phase;
 mod round;
+mod times;
 mod trial;
 mod types;
-mod unlisted;
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -40,21 +41,11 @@ use trunkline_proto::{Instant, NodeName};
 use crate::backoff::Jitter;
 use crate::names::is_helper;
 use findings::Findings;
-use join::Join;
-use trial::Trial;
-use unlisted::Unlisted;
+use phase::Phase;
+use times::{CALM, CHECK, EVIDENCE, later};
 
 pub use hold::Hold;
 pub use types::{Ask, Claims, HealingEvent, Listing, Mesh, Path, Refusal, View};
-
-/// Wait before the next round when meshes could not be joined. Jitter shortens it to half at most.
-const RETRY: Duration = Duration::from_secs(2);
-
-/// The same wait for an agent that only observes.
-const CHECK: Duration = Duration::from_secs(5);
-
-/// After a lost link no mesh is joined for this time. Jitter shortens it to half at most.
-const CALM: Duration = Duration::from_millis(600);
 
 /// One agent's part in joining meshes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -62,12 +53,12 @@ pub struct Healing {
     me: NodeName,
     now: Instant,
     jitter: Jitter,
-    /// Listed peers that answer and have no link to our node, and since when.
-    waiting: BTreeMap<NodeName, Instant>,
+    listing: Listing,
+    links: BTreeSet<NodeName>,
+    /// Listed peers that answer and have no link to our node.
+    waiting: BTreeMap<NodeName, Waiting>,
     /// Why each of them is not joined, as the last round found it.
     holds: BTreeMap<NodeName, Hold>,
-    /// When the last link of our node came up. While links come up, other agents are at work.
-    progress: Instant,
     /// The meshes of this round, by the node that was asked.
     views: BTreeMap<NodeName, View>,
     /// The nodes whose meshes were requested and have not arrived.
@@ -86,22 +77,16 @@ pub struct Healing {
     /// a driver that reports with [`Healing::looked`], which knows no claims.
     claims: Option<BTreeMap<NodeName, NodeName>>,
     findings: Findings,
-    unlisted: Unlisted,
+    /// The visitors of the last join, by the node of the other mesh that should test them.
+    visitors: BTreeMap<NodeName, BTreeSet<NodeName>>,
     asks: VecDeque<Ask>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Phase {
-    Idle {
-        until: Option<Instant>,
-    },
-    /// Reads meshes.
-    Looking {
-        open: BTreeSet<NodeName>,
-        until: Instant,
-    },
-    Testing(Box<Trial>),
-    Joining(Box<Join>),
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Waiting {
+    since: Instant,
+    /// Evidence withholds its direct dial until then.
+    held_until: Instant,
 }
 
 impl Healing {
@@ -112,18 +97,19 @@ impl Healing {
             me,
             now: Instant::ZERO,
             jitter: Jitter::new(seed),
+            listing: Listing::default(),
+            links: BTreeSet::new(),
             waiting: BTreeMap::new(),
             holds: BTreeMap::new(),
-            progress: Instant::ZERO,
             views: BTreeMap::new(),
             reading: BTreeSet::new(),
             began: None,
             calm: Instant::ZERO,
             retest: Instant::ZERO,
             ask_others: Instant::ZERO,
-            phase: Phase::Idle { until: None },
+            phase: Phase::Idle(None),
             claims: None,
-            unlisted: Unlisted::default(),
+            visitors: BTreeMap::new(),
             asks: VecDeque::new(),
         }
     }
@@ -131,9 +117,15 @@ impl Healing {
     /// A listed peer answers and has no link to our node.
     pub fn wanted(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        if !self.waiting.contains_key(peer) {
-            self.waiting.insert(peer.clone(), now);
-            self.wake();
+        if self.waiting.contains_key(peer) {
+            return;
+        }
+        let (since, held_until) = (now, Instant::ZERO);
+        (self.waiting).insert(peer.clone(), Waiting { since, held_until });
+        // A running round goes on, unless it only repeats tests.
+        let is_retest = matches!(&self.phase, Phase::Testing(trial) if trial.sides.is_none());
+        if is_retest || matches!(self.phase, Phase::Idle(_)) {
+            self.go_on(Phase::AGAIN);
         }
     }
 
@@ -141,10 +133,11 @@ impl Healing {
     /// agents know it.
     pub fn unanswered(&mut self, now: Instant) {
         self.now = now;
-        let idle = matches!(self.phase, Phase::Idle { .. }) && self.waiting.is_empty();
+        let idle = matches!(self.phase, Phase::Idle(_)) && self.waiting.is_empty();
         if idle && self.ask_others <= now {
-            self.ask_others = self.after(self.unlisted.scaled(CHECK));
-            self.look_around();
+            self.ask_others = later(now, self.scaled(CHECK));
+            let looking = self.look_around();
+            self.go_on(looking);
         }
     }
 
@@ -157,28 +150,28 @@ impl Healing {
         let is_part = match &self.phase {
             Phase::Testing(trial) => trial.has(peer),
             Phase::Joining(join) => join.waits_with(peer),
-            Phase::Idle { .. } | Phase::Looking { .. } => false,
+            Phase::Idle(_) | Phase::Looking(..) => false,
         };
         if is_part {
-            self.begin();
+            self.go_on(Phase::AGAIN);
         }
     }
 
     /// A link of our node came up. A driver that calls [`Healing::listed`] reports visible ones only.
     pub fn link_up(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
-        if !is_helper(peer) {
-            self.progress = now;
-            self.unlisted.link_up(peer);
-            let wanted = self.stop_waiting(peer);
-            self.findings.link_up(peer, wanted);
-            if self.unlisted.suspect() == Some(peer) {
-                self.wake();
-            }
-            // Without claims no later step would notice that our mesh has changed.
-            let is_outdated = matches!(self.phase, Phase::Looking { .. } | Phase::Testing(_));
-            if is_outdated && self.claims.is_none() && !self.views.is_empty() {
-                self.begin();
+        if is_helper(peer) {
+            return;
+        }
+        self.links.insert(peer.clone());
+        let wanted = self.stop_waiting(peer);
+        self.findings.link_up(peer, wanted);
+        if self.claims.is_none() {
+            // Another agent is at work, and no later step would notice that our mesh has changed.
+            self.waiting.values_mut().for_each(|it| it.since = now);
+            let is_outdated = matches!(self.phase, Phase::Looking(..) | Phase::Testing(_));
+            if is_outdated && !self.views.is_empty() {
+                self.go_on(Phase::AGAIN);
             }
         }
     }
@@ -187,11 +180,21 @@ impl Healing {
     pub fn link_down(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
         if !is_helper(peer) {
-            let wait = self.jitter.spread(CALM);
-            self.calm = self.calm.max(self.after(wait));
+            self.links.remove(peer);
+            self.calm = self.calm.max(later(now, self.jitter.spread(CALM)));
             self.findings.link_down(peer);
-            self.watch_for_visitor(peer);
         }
+    }
+
+    /// What the sources list now. Without it no node is a visitor. A driver that calls this carries
+    /// out every [`Ask`].
+    pub fn listed(&mut self, now: Instant, listing: Listing) {
+        self.now = now;
+        self.claims.get_or_insert_default();
+        let before = core::mem::replace(&mut self.listing, listing);
+        let before = before.listed.iter().chain(&before.missing);
+        let removed: Vec<_> = before.filter(|node| self.listing.lacks(node)).collect();
+        (self.findings).forget(|path| removed.iter().any(|node| path.has(node)));
     }
 
     /// As [`Healing::viewed`], for a driver that carries out only [`Ask::Look`], [`Ask::Test`] and
@@ -220,25 +223,13 @@ impl Healing {
 
     /// When [`Healing::handle_timeout`] is due.
     pub fn poll_timeout(&self) -> Option<Instant> {
-        match &self.phase {
-            Phase::Idle { until } => *until,
-            Phase::Looking { until, .. } => Some(*until),
-            Phase::Joining(join) => Some(join.until),
-            Phase::Testing(_) => None,
-        }
+        self.phase.until()
     }
 
     /// Does what is due.
     pub fn handle_timeout(&mut self, now: Instant) {
         self.now = now;
-        if self.poll_timeout().is_none_or(|due| due > now) {
-            return;
-        }
-        match &self.phase {
-            Phase::Looking { .. } => self.meshes_read(),
-            Phase::Joining(_) => self.join_timeout(),
-            Phase::Idle { .. } | Phase::Testing(_) => self.begin(),
-        }
+        self.advance();
     }
 
     /// Paths between living nodes that are known to be broken, or whose dial fails.
@@ -272,31 +263,6 @@ impl Healing {
         matches!(self.phase, Phase::Joining(_))
     }
 
-    /// Something changed that needs a round. A running round goes on, unless it only repeats tests.
-    fn wake(&mut self) {
-        let due = match &self.phase {
-            Phase::Idle { until } => *until,
-            Phase::Testing(trial) if trial.sides.is_none() => None,
-            _ => return,
-        };
-        self.began = None;
-        self.resume();
-        if let (Phase::Idle { until: Some(until) }, Some(due)) = (&mut self.phase, due) {
-            *until = due.min(*until);
-        }
-    }
-
-    /// Begins a round. An agent that probably doesn't lead waits first: most joins are over by
-    /// then, and each round asks every member.
-    fn resume(&mut self) {
-        let first = self.unlisted.first_listed_link();
-        if first.is_some_and(|first| *first < self.me) {
-            self.pause(RETRY);
-        } else {
-            self.begin();
-        }
-    }
-
     /// Returns whether the peer was waiting.
     fn stop_waiting(&mut self, peer: &NodeName) -> bool {
         self.holds.remove(peer);
@@ -305,41 +271,29 @@ impl Healing {
 
     /// Notes why the waiting peers among `nodes` are not joined.
     fn hold<'a>(&mut self, nodes: impl IntoIterator<Item = &'a NodeName>, hold: &Hold) {
+        let until = later(self.now, self.scaled(EVIDENCE));
         for node in nodes {
-            if let Some(since) = self.waiting.get(node) {
-                self.findings.held(hold, self.now.saturating_since(*since));
+            if let Some(waiting) = self.waiting.get_mut(node) {
+                if hold.is_evidence() {
+                    waiting.held_until = until;
+                }
+                (self.findings).held(hold, self.now.saturating_since(waiting.since));
                 self.holds.insert(node.clone(), hold.clone());
             }
         }
     }
 
-    /// The same for all waiting peers.
-    fn hold_all(&mut self, hold: &Hold) {
-        let peers: Vec<_> = self.waiting.keys().cloned().collect();
-        self.hold(&peers, hold);
-    }
-
     /// The same for the waiting peers that have no cause yet.
     fn hold_others(&mut self, hold: &Hold) {
-        let unheld = self
-            .waiting
-            .keys()
-            .filter(|it| !self.holds.contains_key(*it));
-        let unheld: Vec<_> = unheld.cloned().collect();
+        let peers = self.waiting.keys();
+        let unheld = Vec::from_iter(peers.filter(|it| !self.holds.contains_key(*it)).cloned());
         self.hold(&unheld, hold);
     }
 
-    /// Ends a round. A slow round makes the wait as long, so that overloaded nodes get fewer.
-    fn pause(&mut self, wait: Duration) {
-        let took = self.began.take().map(|at| self.now.saturating_since(at));
-        let wait = self
-            .jitter
-            .spread(wait.max(took.unwrap_or_default().min(CHECK)));
-        let until = Some(self.after(wait));
-        self.phase = Phase::Idle { until };
-    }
-
-    fn after(&self, wait: Duration) -> Instant {
-        Instant::at(self.now.since_start().saturating_add(wait))
+    /// `wait`, once for each 16 listed nodes and at most 8 times. A large fleet takes longer to
+    /// answer, and each look asks all its members. No deadline grows this way.
+    fn scaled(&self, wait: Duration) -> Duration {
+        let times = self.listing.listed.len().wrapping_div(16).clamp(1, 8);
+        wait.saturating_mul(u32::try_from(times).unwrap_or(1))
     }
 }

@@ -7,15 +7,14 @@ use alloc::vec::Vec;
 use trunkline_proto::{Instant, NodeName};
 
 use super::round::Side;
-use super::{Ask, Healing, Path, Phase, RETRY};
+use super::times::{RETRY, later};
+use super::{Ask, Healing, Hold, Path, Phase};
 
 /// Some paths, and which of their ends can connect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Trial {
     /// Our mesh and the one to join. `None` if only broken paths are tested again.
     pub(super) sides: Option<[Side; 2]>,
-    /// The visitor, if it is tested against our own mesh.
-    visitor: Option<NodeName>,
     /// The node through which each end is asked.
     pub(super) vias: BTreeMap<NodeName, NodeName>,
     pub(super) paths: BTreeSet<Path>,
@@ -44,17 +43,6 @@ impl Trial {
         let crosses = |path: &&Path| others.iter().any(|other| mine.crosses(other, path));
         trial.paths = paths.iter().filter(crosses).cloned().collect();
         (!trial.paths.is_empty()).then_some(trial)
-    }
-
-    /// A visitor against the other members of our mesh.
-    pub(super) fn of_visitor(mine: &Side, visitor: &NodeName) -> Self {
-        let members = mine.nodes.difference(&mine.visitors);
-        let paths = members.map(|member| Path::new(member.clone(), visitor.clone()));
-        Self {
-            paths: paths.filter(|path| !path.has(&mine.via)).collect(),
-            visitor: Some(visitor.clone()),
-            ..Self::through([mine])
-        }
     }
 
     fn through<'a>(sides: impl IntoIterator<Item = &'a Side>) -> Self {
@@ -90,7 +78,7 @@ impl Trial {
 
     /// Whether no further report can change the result. When both ends dial at once, OTP keeps the
     /// connection of the greater name. If that end can connect, the other direction doesn't matter.
-    fn is_decided(&self) -> bool {
+    pub(super) fn is_decided(&self) -> bool {
         let mut ends = self.paths.iter().map(Path::ends);
         ends.all(|(lesser, greater)| {
             let is_open = |end| self.asked.contains(end);
@@ -122,7 +110,7 @@ impl Trial {
 }
 
 impl Healing {
-    pub(super) fn test(&mut self, mut trial: Trial) {
+    pub(super) fn test(&mut self, mut trial: Trial) -> Phase {
         match &trial.sides {
             // The agent has reached that peer from our node's host.
             Some([_, other]) if trial.paths.len() == 1 => {
@@ -138,8 +126,7 @@ impl Healing {
                 }
             }
         }
-        self.phase = Phase::Testing(Box::new(trial));
-        self.end_trial();
+        Phase::Testing(Box::new(trial))
     }
 
     /// The result of an [`Ask::Test`]: the nodes that `from` reached; `None` when it didn't report.
@@ -150,31 +137,31 @@ impl Healing {
         {
             let report = reached.map(|reached| (from.clone(), reached.clone()));
             trial.reached.extend(report);
-            self.end_trial();
+            // An end that is slow to report must not delay the evidence past a deadline.
+            let is_broken = |path: &&Path| path.has(from) && trial.works(path) == Some(false);
+            if let (Some([_, other]), Some(path)) =
+                (&trial.sides, trial.paths.iter().find(is_broken))
+            {
+                let (peers, hold) = (other.nodes.clone(), Hold::Broken(path.clone()));
+                self.hold(&peers, &hold);
+            }
+            self.advance();
         }
     }
 
-    /// Takes the results of a trial that is decided, and joins if all its paths work.
-    fn end_trial(&mut self) {
-        let trial = match &mut self.phase {
-            Phase::Testing(trial) if trial.is_decided() => core::mem::take(&mut **trial),
-            _ => return,
-        };
+    /// Takes the results of a trial, and joins if all its paths work.
+    pub(super) fn after_tests(&mut self, mut trial: Trial) -> Phase {
+        let sides = trial.sides.take();
         let results: Vec<_> = trial.paths.iter().map(|it| (it, trial.works(it))).collect();
-        if let Some(visitor) = &trial.visitor {
-            let is_broken = results.iter().any(|(_, works)| *works == Some(false));
-            return self.suspect_tested(visitor.clone(), is_broken);
-        }
         let is_news = self.findings.tested(&results);
-        let wait = self.jitter.spread(RETRY);
-        self.retest = self.after(wait);
-        if trial.sides.is_some() && results.iter().all(|(_, works)| *works == Some(true)) {
-            self.join(trial);
-        } else if is_news {
-            self.begin();
-        } else {
-            let until = Some(self.retest);
-            self.phase = Phase::Idle { until };
+        self.retest = later(self.now, self.jitter.spread(RETRY));
+        match sides {
+            Some(sides) if results.iter().all(|(_, works)| *works == Some(true)) => {
+                self.join(sides, trial)
+            }
+            _ if is_news => Phase::AGAIN,
+            _ if self.everyones_turn().is_some() => self.pause(RETRY),
+            _ => Phase::Idle(Some(self.retest)),
         }
     }
 }

@@ -61,8 +61,18 @@ pub struct Listing {
     pub missing: BTreeSet<NodeName>,
     /// The age of the oldest answer. `None` until every source has answered.
     pub age: Option<Duration>,
-    /// `on_removed = "keep"`: no visitor is sent off.
+    /// `on_removed = "keep"`.
     pub keep: bool,
+    /// The linked nodes that have left all lists. Empty with `keep`. No part of the stable API.
+    #[doc(hidden)]
+    pub departed: BTreeSet<NodeName>,
+}
+
+impl Listing {
+    /// Whether all sources have answered, and none has listed this node lately.
+    pub(super) fn lacks(&self, node: &NodeName) -> bool {
+        self.age.is_some() && !self.listed.contains(node) && !self.missing.contains(node)
+    }
 }
 
 /// The answer to an [`Ask::Claim`].
@@ -71,7 +81,7 @@ pub struct Listing {
 pub struct Claims {
     /// The nodes of each claim that is ahead of ours, the oldest first.
     pub earlier: Vec<BTreeSet<NodeName>>,
-    /// The node that was asked and its visible links, read after the claim was written.
+    /// `via`, `at` and the visible links of both, read after the claim was written.
     pub nodes: BTreeSet<NodeName>,
 }
 
@@ -161,10 +171,11 @@ pub enum Ask {
         /// For each end of the path the node to ask it through, as in [`Ask::Test`].
         vias: [NodeName; 2],
     },
-    /// Have all sources answer again; then [`listed`](super::Healing::listed).
+    /// Have all sources answer again.
+    #[deprecated = "no longer asked for: visitors are not sent off"]
     List,
-    /// Call `global:disconnect/0` on a visitor, unless it shares a database with its mesh. No
-    /// result is reported.
+    /// Call `global:disconnect/0` on a visitor.
+    #[deprecated = "no longer asked for: visitors are not sent off"]
     SendOff {
         /// As in [`Ask::Test`].
         via: NodeName,
@@ -173,15 +184,14 @@ pub enum Ask {
         /// A node that it can't connect to.
         peer: NodeName,
     },
-    /// Call `global:disconnect/0` on our own node, unless it shares a database with its mesh. No
-    /// result is reported. Our node joins again when the visitor is gone.
+    /// Call `global:disconnect/0` on our own node.
+    #[deprecated = "no longer asked for: no node takes itself out for a visitor"]
     StayOut {
-        /// A visitor that can't reach a member, and has dialled our node again after a tear.
+        /// The visitor.
         visitor: NodeName,
     },
-    /// Have each of `members` open a TCP connection to the host of `node`. If that host answers
-    /// none of them, not even with a refusal, have each of them disconnect `node`. No result is
-    /// reported.
+    /// Have each of `members` disconnect `node`, if its host answers none of them.
+    #[deprecated = "no longer asked for: each agent drops a departed node for its own node only"]
     DropIfDead {
         /// As in [`Ask::Test`].
         via: NodeName,

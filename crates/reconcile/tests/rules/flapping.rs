@@ -1,4 +1,4 @@
-//! Links that end within `stable_after` get a growing backoff.
+//! Links that end within `stable_after` get a backoff.
 
 use trunkline_reconcile::PeerState;
 
@@ -18,7 +18,7 @@ fn flap(world: &mut World, lasts: u64) -> u64 {
     waited
 }
 
-/// Node 2 has just begun a wait of 30 to 60 s.
+/// Node 2 has just begun a wait of 2.5 to 5 s.
 fn backing_off() -> World {
     let mut world = World::fleet(3);
     for _ in 0..8 {
@@ -36,11 +36,14 @@ fn agent_arrives(world: &mut World) {
 }
 
 #[test]
-fn backoff_grows_to_a_minute_and_a_stable_link_resets_it() {
+fn backoff_grows_to_backoff_max_and_a_stable_link_resets_it() {
     let mut world = World::fleet(2);
     let waits: Vec<_> = (0..10).map(|_| flap(&mut world, 18)).collect();
     assert!(waits[0] == 0 && waits[1] <= 2, "{waits:?}");
-    assert!(waits[6..].iter().all(|wait| *wait >= 30), "{waits:?}");
+    assert!(
+        waits[6..].iter().all(|wait| (3..=5).contains(wait)),
+        "{waits:?}"
+    );
     assert_eq!(flap(&mut world, 20), 0);
     assert_eq!(flap(&mut world, 1), 0);
 }
@@ -59,23 +62,16 @@ fn arriving_agent_and_returning_peer_do_not_end_the_backoff() {
     let mut world = backing_off();
     agent_arrives(&mut world);
     world.cut(3);
-    world.run(25);
+    world.run(2);
     assert_eq!(world.state(3), Some(PeerState::Connected));
     assert_eq!(world.state(2), Some(PeerState::Waiting));
 }
 
 #[test]
-fn new_incarnation_ends_the_backoff() {
-    for has_agent in [true, false] {
-        let mut world = backing_off();
-        world.run(7);
-        world.creations.insert(node(2), 2);
-        if has_agent {
-            agent_arrives(&mut world);
-        } else {
-            world.run(5);
-        }
-        assert_eq!(world.state(2), Some(PeerState::Connected));
-        assert_eq!(flap(&mut world, 1), 0);
-    }
+fn agent_of_a_new_incarnation_ends_the_backoff() {
+    let mut world = backing_off();
+    world.creations.insert(node(2), 2);
+    agent_arrives(&mut world);
+    assert_eq!(world.state(2), Some(PeerState::Connected));
+    assert_eq!(flap(&mut world, 1), 0);
 }

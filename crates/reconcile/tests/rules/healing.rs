@@ -41,7 +41,6 @@ struct Cluster {
     mismatched: BTreeSet<Path>,
     /// The claims that are ahead of ours at other nodes.
     earlier: Vec<BTreeSet<NodeName>>,
-    keep: bool,
     asks: Vec<Ask>,
     events: Vec<HealingEvent>,
 }
@@ -66,7 +65,6 @@ impl Cluster {
             found: BTreeSet::new(),
             mismatched: BTreeSet::new(),
             earlier: Vec::new(),
-            keep: false,
             asks: Vec::new(),
             events: Vec::new(),
         }
@@ -132,8 +130,6 @@ impl Cluster {
                 self.healing.dialled(now, &from, &self.peers(&from));
             }
             Ask::CompareCookies { path, .. } => self.healing.cookies_differ(&path),
-            Ask::List => self.list(),
-            Ask::SendOff { visitor, .. } => self.unlink(|link| link.has(&visitor)),
             _ => {}
         }
     }
@@ -142,7 +138,7 @@ impl Cluster {
         let mut listing = Listing::default();
         listing.listed = &self.nodes - &self.unlisted;
         listing.listed.remove(&self.me);
-        (listing.age, listing.keep) = (Some(Duration::ZERO), self.keep);
+        listing.age = Some(Duration::ZERO);
         self.healing.listed(self.now, listing);
     }
 
@@ -215,10 +211,6 @@ impl Cluster {
     }
 }
 
-const fn is_send_off(ask: &Ask) -> bool {
-    matches!(ask, Ask::SendOff { .. })
-}
-
 #[test]
 fn newcomer_joins_at_once_and_releases_its_claims() {
     let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
@@ -229,11 +221,11 @@ fn newcomer_joins_at_once_and_releases_its_claims() {
 }
 
 #[test]
-fn larger_mesh_acts_after_six_seconds() {
+fn larger_mesh_acts_after_half_a_second() {
     let mut cluster = Cluster::new(1, &[&[1, 2, 3], &[4]]);
-    cluster.run(5_900);
+    cluster.run(490);
     assert_eq!(cluster.hold(4), Some(Hold::Queued(name(4))));
-    cluster.run(2_200);
+    cluster.run(20);
     cluster.assert_mesh(&[1, 2, 3, 4]);
 }
 
@@ -246,13 +238,26 @@ fn larger_mesh_acts_at_once_for_a_node_without_an_agent() {
 }
 
 #[test]
-fn next_agent_acts_when_the_leader_does_not() {
-    let mut cluster = Cluster::new(2, &[&[1, 2, 3], &[4]]);
-    cluster.without_agent = names(&[4]);
-    cluster.run(2_900);
-    cluster.assert_mesh(&[1, 2, 3]);
-    cluster.run(2_200);
+fn every_agent_acts_after_half_a_second() {
+    let mut cluster = Cluster::new(3, &[&[1, 2, 3], &[4]]);
+    cluster.run(490);
+    assert_eq!(cluster.asks, []);
+    cluster.run(20);
     cluster.assert_mesh(&[1, 2, 3, 4]);
+}
+
+#[test]
+fn only_a_leader_repeats_the_test_of_a_path_that_another_agent_found_broken() {
+    for (me, tests) in [(1, true), (2, false)] {
+        let mut cluster = Cluster::new(me, &[&[1, 2, 3], &[4]]);
+        (cluster.broken, cluster.found) = ([path(3, 4)].into(), [path(3, 4)].into());
+        cluster.run(20_000);
+        assert_eq!(cluster.hold(4), Some(Hold::Broken(path(3, 4))));
+        assert_eq!(
+            cluster.count(|it| matches!(it, Ask::Test { .. })) > 0,
+            tests
+        );
+    }
 }
 
 #[test]
@@ -298,18 +303,14 @@ fn silent_member_keeps_its_say_while_another_agent_finds_its_path_broken() {
     assert_eq!(cluster.hold(5), Some(Hold::Broken(path(4, 5))));
 }
 
-/// Nodes notice a partition at different times. `global` would tear the mesh at each of them.
 #[test]
-fn dead_link_delays_a_join_after_a_lost_link() {
+fn link_that_may_be_dead_delays_no_join() {
     let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4]]);
     cluster.run(10);
-    cluster.broken.insert(path(3, 4));
-    cluster.unlink(|link| [path(1, 4), path(2, 4)].contains(link));
-    cluster.run(10_000);
-    assert_eq!(cluster.hold(1), Some(Hold::DeadLink(path(3, 4))));
-    cluster.broken.clear();
-    cluster.run(5_000);
-    cluster.assert_mesh(&[1, 2, 3, 4]);
+    cluster.silent = names(&[3]);
+    cluster.unlink(|link| link.has(&name(4)));
+    cluster.run(1_000);
+    cluster.assert_mesh(&[1, 2, 4]);
 }
 
 #[test]
@@ -352,62 +353,12 @@ fn node_that_is_left_out_takes_in_only_nodes_that_are_left_out_too() {
 }
 
 #[test]
-fn visitor_that_keeps_a_node_out_is_sent_off_after_the_list_is_read_again() {
+fn visitor_is_not_tested_or_dialled() {
     let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
     cluster.visitor(9);
     cluster.broken.insert(path(4, 9));
-    cluster.run(2_000);
+    cluster.run(10);
     cluster.assert_mesh(&[1, 2, 3, 4]);
-    let asks = cluster.asks.iter();
-    let asks: Vec<_> = asks
-        .filter(|it| **it == Ask::List || is_send_off(it))
-        .collect();
-    assert!(matches!(asks[..], [Ask::List, Ask::SendOff { .. }]));
-}
-
-#[test]
-fn member_that_an_old_list_lacks_is_not_sent_off() {
-    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
-    cluster.visitor(9);
-    cluster.broken.insert(path(4, 9));
-    cluster.run(0);
-    cluster.now = cluster.now + Duration::from_secs(1);
-    cluster.unlisted.clear();
-    cluster.run(20_000);
-    assert_eq!(cluster.count(is_send_off), 0);
-}
-
-#[test]
-fn visitor_stays_and_is_named_with_keep() {
-    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 9], &[4]]);
-    cluster.visitor(9);
-    cluster.broken.insert(path(4, 9));
-    cluster.keep = true;
-    cluster.run(20_000);
-    let (visitor, peer) = (name(9), name(4));
-    assert_eq!(cluster.hold(1), Some(Hold::Visitor { visitor, peer }));
-    assert_eq!(cluster.count(is_send_off), 0);
-}
-
-#[test]
-fn node_stays_out_when_a_visitor_that_tore_the_mesh_is_back_and_cannot_reach_a_member() {
-    for (is_broken, keep, stays_out) in [(true, false, 1), (false, false, 0), (true, true, 0)] {
-        let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
-        cluster.nodes.insert(name(9));
-        cluster.visitor(9);
-        cluster.keep = keep;
-        cluster.broken.extend(is_broken.then(|| path(3, 9)));
-        cluster.run(10);
-        cluster.link(path(1, 9));
-        cluster.unlink(|link| link.has(&name(9)) || link.has(&name(2)));
-        cluster.run(1_000);
-        cluster.link(path(1, 9));
-        cluster.run(1_000);
-        assert_eq!(
-            cluster.count(|it| matches!(it, Ask::StayOut { .. })),
-            stays_out
-        );
-    }
 }
 
 #[test]
@@ -425,7 +376,7 @@ fn visitor_that_comes_and_goes_costs_no_link() {
 }
 
 #[test]
-fn pair_whose_dial_failed_is_dialled_first_and_slowly_and_is_named() {
+fn pair_whose_dial_failed_is_dialled_first_and_within_five_seconds_and_is_named() {
     let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
     cluster.mismatched.insert(path(2, 4));
     cluster.run(10);
@@ -435,50 +386,24 @@ fn pair_whose_dial_failed_is_dialled_first_and_slowly_and_is_named() {
     cluster.run(60_000);
     cluster.assert_mesh(&[4]);
     let dials = cluster.count(|it| matches!(it, Ask::Dial { .. }));
-    assert!((2..8).contains(&dials), "{dials} dials");
+    assert!((12..40).contains(&dials), "{dials} dials");
     let event = HealingEvent::HeldBack(Hold::Refused(path(2, 4), Refusal::Cookie));
     assert!(cluster.events.contains(&event), "{:?}", cluster.events);
     cluster.mismatched.clear();
-    cluster.run(32_000);
+    cluster.run(5_000);
     cluster.assert_mesh(&[1, 2, 3, 4]);
 }
 
+/// The new leader's queue would lack the claim of the other newcomer, and let a third one in.
 #[test]
-fn silent_member_is_dropped_only_if_it_is_unlisted() {
-    for (unlisted, drops) in [(&[1][..], 1), (&[], 0)] {
-        let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
-        cluster.silent = names(&[1]);
-        cluster.broken.insert(path(1, 4));
-        cluster.unlisted = names(unlisted);
-        cluster.run(10);
-        let dropped = cluster.count(|it| matches!(it, Ask::DropIfDead { .. }));
-        assert_eq!(dropped, drops);
+fn newcomers_join_side_by_side_unless_one_of_them_will_lead() {
+    for (me, other, mesh) in [(4, 5, &[2, 3, 4][..]), (4, 1, &[4]), (1, 5, &[1])] {
+        let mut cluster = Cluster::new(me, &[&[2, 3], &[me], &[other]]);
+        cluster.earlier = vec![names(&[other])];
+        cluster.silent = names(&[other]);
+        cluster.run(900);
+        cluster.assert_mesh(mesh);
     }
-}
-
-#[test]
-fn member_has_a_dead_host_dropped_when_it_leaves_the_list() {
-    let mut cluster = Cluster::new(1, &[&[1, 2, 3]]);
-    cluster.run(10);
-    (cluster.silent, cluster.unlisted) = (names(&[3]), names(&[3]));
-    cluster.list();
-    cluster.run(10);
-    let (via, members, node) = (name(1), vec![name(1), name(2)], name(3));
-    assert!(
-        cluster
-            .asks
-            .contains(&Ask::DropIfDead { via, members, node })
-    );
-}
-
-#[test]
-fn minority_drops_no_host() {
-    let mut cluster = Cluster::new(1, &[&[1, 2, 3, 4]]);
-    cluster.run(10);
-    (cluster.silent, cluster.unlisted) = (names(&[2, 3, 4]), names(&[4]));
-    cluster.list();
-    cluster.run(10_000);
-    assert_eq!(cluster.count(|it| matches!(it, Ask::DropIfDead { .. })), 0);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod bridge;
+mod departure;
 mod dialling;
 mod doubt;
 mod flapping;
@@ -11,6 +12,7 @@ mod healing;
 mod healing_basic_driver;
 mod health;
 mod incarnation;
+mod joiner;
 mod leaving;
 mod links;
 mod membership;

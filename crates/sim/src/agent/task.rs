@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use trunkline_proto::{Creation, Instant, NodeName, Reason, Step};
+use trunkline_reconcile::healing::joiner::{Answer, CLOSED, Input};
 use trunkline_reconcile::{Attempt, Proof};
 
 use super::{Agent, LATENCY, Wake};
@@ -20,6 +21,8 @@ pub(super) struct Task {
     /// Whether the probe was a full handshake.
     proved: bool,
     greeted: Option<Creation>,
+    /// The joiner has said to dial it.
+    has_turn: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,13 +52,14 @@ impl Agent {
             began: shared.now,
             proved: goal == Goal::Connect(Proof::First),
             greeted: None,
+            has_turn: false,
         };
         self.tasks.insert(number, task);
         self.wake(shared, LATENCY, Wake::Probe(number, 0));
     }
 
     pub(super) fn probe(&mut self, number: u64, packet: usize, shared: &mut Shared) {
-        let Some(task) = self.tasks.get_mut(&number) else {
+        let Some(task) = self.tasks.get_mut(&number).filter(|it| !it.has_turn) else {
             return;
         };
         if packet == 0 {
@@ -64,14 +68,12 @@ impl Agent {
         let last = packet + 1 == PROBES.len();
         match probe(self.node, task.peer, &task.name, shared) {
             Seen::Greets(creation) if !last => {
-                task.greeted = Some(creation);
+                task.greeted.get_or_insert(creation);
                 self.greeted(number, shared);
             }
             Seen::Refuses(reason) => self.end(number, Err(reason), shared),
             _ if last => {
-                if let Some(joiner) = &mut self.joiner {
-                    joiner.unanswered(shared);
-                }
+                self.tell(Input::Unanswered, shared);
                 let step = Step::Epmd;
                 self.end(number, Err(Reason::Timeout { step }), shared);
             }
@@ -91,25 +93,42 @@ impl Agent {
             self.end(number, Ok(()), shared);
         } else if let Some(joiner) = &mut self.joiner {
             if self.joining.insert(task.name.clone(), number).is_none() {
-                joiner.join(&task.name, shared);
+                joiner.handle(Input::Greeted(task.name.clone()), shared);
             }
             self.wake(shared, PROBE_AGAIN, Wake::Probe(number, 0));
         } else {
-            self.queue.push_back(number);
-            self.dial_next(shared);
+            self.dial(number, shared);
         }
     }
 
-    /// The joiner has a result for a peer.
-    pub(super) fn joined(
-        &mut self,
-        peer: &NodeName,
-        result: Result<(), Reason>,
-        shared: &mut Shared,
-    ) {
-        if let Some(number) = self.joining.get(peer) {
-            self.end(*number, result, shared);
+    /// The joiner has an answer for a peer. Before a direct dial the agent asks whether it has left.
+    pub(super) fn joined(&mut self, peer: &NodeName, answer: Answer, shared: &mut Shared) {
+        let number = self.joining.get(peer).copied().unwrap_or_default();
+        let Some(task) = self.tasks.get_mut(&number) else {
+            return;
+        };
+        if let Answer::Over(result) = answer {
+            return self.end(number, result, shared);
         }
+        (task.goal, task.has_turn) = (Goal::Connect(Proof::No), true);
+        let wait = match (probe(self.node, task.peer, peer, shared), task.peer) {
+            (Seen::Greets(creation), _) if task.greeted != Some(creation) => {
+                return self.end(number, Err(CLOSED), shared);
+            }
+            (Seen::Greets(_), Some(peer)) if shared.otp.responds(peer) => shared.load[peer],
+            (Seen::Refuses(_), _) => Duration::ZERO,
+            _ => PROBES[PROBES.len() - 1],
+        };
+        self.wake(
+            shared,
+            LATENCY + wait + shared.load[self.node],
+            Wake::Dial(number),
+        );
+    }
+
+    pub(super) fn dial(&mut self, number: u64, shared: &mut Shared) {
+        self.queue.push_back(number);
+        self.dial_next(shared);
     }
 
     /// The node makes at most `max_connects` dials at once.
@@ -138,7 +157,7 @@ impl Agent {
         if connected {
             self.end(number, Ok(()), shared);
         } else if task.goal == Goal::Connect(Proof::No) {
-            self.end(number, Err(closed()), shared);
+            self.end(number, Err(CLOSED), shared);
         } else if task.proved {
             let detail = "net_kernel:connect_node/1 returned false there".to_owned();
             self.end(number, Err(Reason::DiffersFromHere { detail }), shared);
@@ -157,10 +176,8 @@ impl Agent {
         self.connects -= usize::from(task.goal != Goal::Look);
         if self.joining.remove(&task.name).is_some() {
             // The agent connected to the peer itself.
-            task.proved |= result.is_err();
-            if let Some(joiner) = &mut self.joiner {
-                joiner.give_up(&task.name, shared);
-            }
+            task.proved |= result.is_err() && !task.has_turn;
+            self.tell(Input::Ended(task.name.clone()), shared);
         }
         self.report(task, result, shared);
     }
@@ -201,9 +218,4 @@ pub(crate) fn probe(node: usize, peer: Option<usize>, name: &NodeName, shared: &
         }
         _ => Seen::Nothing,
     }
-}
-
-pub(crate) const fn closed() -> Reason {
-    let step = Step::Connect;
-    Reason::Closed { step }
 }

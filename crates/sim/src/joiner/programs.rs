@@ -1,10 +1,11 @@
 //! What the programs of `crates/cluster/src/joining/programs` do on nodes, and how long they take.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::{Claims, View};
+use trunkline_proto::{Instant, NodeName, Reason, Step};
+use trunkline_reconcile::healing::joiner::{CLOSED, Job, Outcome};
+use trunkline_reconcile::healing::{Ask, Claims, View};
 
 use crate::agent::{Seen, probe};
 use crate::shared::Shared;
@@ -13,15 +14,19 @@ use crate::shared::Shared;
 pub(super) const QUICK: Duration = Duration::from_millis(5);
 
 /// How long a program waits for a member's answer.
-pub(super) const SILENCE: Duration = Duration::from_secs(1);
+const SILENCE: Duration = Duration::from_secs(1);
 
 /// A node tests this many others at once, and waits this long for those that don't answer.
 const TESTED: usize = 64;
-pub(super) const TEST_WAIT: Duration = Duration::from_millis(1500);
+const TEST_WAIT: Duration = Duration::from_millis(1500);
 
-/// The time limits for a node to test others, and to write a claim.
-const CLAIM_LIMIT: Duration = Duration::from_secs(2);
+/// The time limits of the agent's own connection, and of the programs.
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+const LOOK_LIMIT: Duration = Duration::from_secs(8);
 const TEST_LIMIT: Duration = Duration::from_secs(5);
+const CLAIM_LIMIT: Duration = Duration::from_secs(4);
+pub(super) const DIAL_LIMIT: Duration = Duration::from_secs(20);
+const KNOCK_LIMIT: Duration = Duration::from_millis(2500);
 
 /// A claim expires this long after it was last written.
 const LEASE: Duration = Duration::from_secs(10);
@@ -34,14 +39,52 @@ pub(crate) struct Claim {
     written: Instant,
 }
 
-/// The number of `from`, if the agent of `node` reaches it through `via`. Otherwise the time until
-/// that fails, at most `limit`.
+/// How far a job has come.
+pub(super) enum Progress {
+    /// Its outcome arrives after this time.
+    Done(Duration, Outcome),
+    /// It goes on after this time.
+    Again(Duration),
+}
+
+/// Runs a job of the agent of `node`, other than a dial. It began `age` ago.
+pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) -> Progress {
+    let (took, outcome) = match job {
+        Job::Ask(Ask::Look { node: peer }) => return look(node, peer, age, shared),
+        Job::Ask(Ask::Test { via, from, to }) => match relay(node, [via, from], TEST_LIMIT, shared)
+        {
+            Ok((from, took)) => test(from, to, took, shared),
+            Err(took) => (took, Outcome::Reached(None)),
+        },
+        Job::Ask(Ask::Claim { via, at, nodes }) => claim(node, [via, at], nodes, shared),
+        Job::Ask(Ask::Release { via, at }) => claim(node, [via, at], &BTreeSet::new(), shared),
+        Job::Ask(Ask::CompareCookies { path, vias }) => {
+            let ask = |via, end| relay(node, [via, end], TEST_LIMIT, shared).ok();
+            let ends = ask(&vias[0], path.ends().0).zip(ask(&vias[1], path.ends().1));
+            let differ = ends.is_some_and(|(one, two)| shared.otp.is_mismatched(one.0, two.0));
+            (QUICK, Outcome::CookiesDiffer(differ))
+        }
+        Job::Ask(_) => unreachable!("no round asks for {job:?}"),
+        Job::Knock {
+            node: peer,
+            members,
+        } => return knock(node, peer, members, age, shared),
+        Job::Disconnect(peer) => {
+            (shared.number_of(peer)).inspect(|peer| shared.otp.disconnect(node, *peer));
+            (QUICK, Outcome::Nothing)
+        }
+    };
+    Progress::Done(took, outcome)
+}
+
+/// The number of `from` and the time of a call, if the agent of `node` reaches it through `via`.
+/// Otherwise the time until that fails, at most `limit`.
 pub(super) fn relay(
     node: usize,
     [via, from]: [&NodeName; 2],
     limit: Duration,
     shared: &Shared,
-) -> Result<usize, Duration> {
+) -> Result<(usize, Duration), Duration> {
     let (Some(via), Some(from)) = (shared.number_of(via), shared.number_of(from)) else {
         return Err(QUICK);
     };
@@ -49,14 +92,38 @@ pub(super) fn relay(
         return Err(QUICK);
     }
     let answers = shared.asks(node, via) && (via == from || shared.otp.answers(via, from));
-    if answers { Ok(from) } else { Err(limit) }
+    let took = QUICK + shared.load[via] + shared.load[from];
+    if answers {
+        Ok((from, took))
+    } else {
+        Err(limit)
+    }
 }
 
-/// The mesh of `peer` as the agent of `node` reads it, and how long that takes.
-pub(super) fn look(node: usize, peer: usize, shared: &mut Shared) -> (Duration, View) {
+/// The agent connects to the node, and reads its mesh as soon as it answers.
+fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Progress {
+    let fail = |took, reason| Progress::Done(took, Outcome::Looked(Err(reason)));
+    let timeout = Reason::Timeout {
+        step: Step::Connect,
+    };
+    let peer = shared.number_of(name);
+    if age.is_zero() && !peer.is_some_and(|it| shared.is_connected(node, it)) {
+        match (probe(node, peer, name, shared), peer) {
+            (Seen::Greets(_), Some(peer)) => shared.connect_agent(node, peer),
+            (Seen::Refuses(reason), _) => return fail(QUICK, reason),
+            _ => return fail(CONNECT_LIMIT, timeout),
+        }
+    }
+    let peer = match peer.filter(|peer| shared.is_connected(node, *peer)) {
+        None => return fail(QUICK, CLOSED),
+        Some(peer) if shared.asks(node, peer) => peer,
+        Some(_) if age < LOOK_LIMIT => return Progress::Again(SILENCE / 2),
+        Some(_) => return fail(Duration::ZERO, timeout),
+    };
     let members: Vec<_> = shared.otp.links(peer).chain([peer]).collect();
     shared.otp.send_to(peer, &members);
-    let answers = |member: &usize| *member == peer || shared.otp.answers(peer, *member);
+    let is_quick = |member: usize| shared.load[peer] + shared.load[member] < SILENCE;
+    let answers = |it: &usize| *it == peer || shared.otp.answers(peer, *it) && is_quick(*it);
     let name = |node: &usize| shared.names.of(*node).clone();
     let mut view = View::default();
     view.mesh.nodes = members.iter().map(name).collect();
@@ -68,86 +135,98 @@ pub(super) fn look(node: usize, peer: usize, shared: &mut Shared) -> (Duration, 
         view.mesh.broken.extend(found.iter().cloned());
         view.refused.extend(refused.clone());
     }
-    let is_slow = !view.silent.is_empty();
-    (if is_slow { SILENCE + QUICK } else { QUICK }, view)
+    let took = QUICK + 2 * shared.load[peer] + SILENCE * u32::from(!view.silent.is_empty());
+    Progress::Done(took, Outcome::Looked(Ok(Some(view))))
 }
 
-/// Which of `to` the node `from` can connect to, and how long it takes to find out.
-pub(super) fn test(
-    node: usize,
-    [via, from]: [&NodeName; 2],
+/// Which of `to` the node `from` can connect to.
+fn test(
+    from: usize,
     to: &[NodeName],
-    shared: &Shared,
-) -> (Duration, Option<BTreeSet<NodeName>>) {
-    let from = match relay(node, [via, from], TEST_LIMIT, shared) {
-        Ok(from) => from,
-        Err(took) => return (took, None),
-    };
-    let mut took = Duration::ZERO;
+    mut took: Duration,
+    shared: &mut Shared,
+) -> (Duration, Outcome) {
     let mut reached = BTreeSet::new();
     for some in to.chunks(TESTED) {
-        let mut silent = false;
-        for to in some {
-            match probe(from, shared.number_of(to), to, shared) {
-                Seen::Greets(_) => drop(reached.insert(to.clone())),
-                Seen::Refuses(_) => {}
-                Seen::Nothing => silent = true,
+        let mut is_silent = false;
+        for name in some {
+            let to = shared.number_of(name);
+            match probe(from, to, name, shared) {
+                Seen::Greets(_) => drop(reached.insert(name.clone())),
+                seen => {
+                    is_silent |= matches!(seen, Seen::Nothing);
+                    shared.fails(from, to.unwrap_or(from));
+                }
             }
         }
-        took += if silent { TEST_WAIT } else { QUICK };
+        took += TEST_WAIT * u32::from(is_silent);
     }
-    (took, Some(reached))
+    (took, Outcome::Reached(Some(reached)))
 }
 
-/// Writes the claim of the agent of `node` into the queue of `at`.
-pub(super) fn claim(
-    node: usize,
-    [via, at]: [&NodeName; 2],
-    nodes: BTreeSet<NodeName>,
+/// Writes the claim of `agent` into the queue of a node. One without nodes is removed.
+fn claim(
+    agent: usize,
+    route: [&NodeName; 2],
+    nodes: &BTreeSet<NodeName>,
     shared: &mut Shared,
-) -> (Duration, Option<Claims>) {
-    let (at, via) = match relay(node, [via, at], CLAIM_LIMIT, shared) {
-        Ok(at) => (at, shared.number_of(via).unwrap_or(at)),
-        Err(took) => return (took, None),
+) -> (Duration, Outcome) {
+    let (at, took) = match relay(agent, route, CLAIM_LIMIT, shared) {
+        Ok(at) => at,
+        Err(took) => return (took, Outcome::Claimed(None)),
     };
-    let (agent, written) = (node, shared.now);
+    let (nodes, written) = (nodes.clone(), shared.now);
     let queue = &mut shared.claims[at];
     queue.retain(|claim| written < claim.written + LEASE);
     let place = queue.iter().position(|claim| claim.agent == agent);
     let place = place.unwrap_or(queue.len());
-    let claim = Claim {
+    let claim = (!nodes.is_empty()).then_some(Claim {
         agent,
         nodes,
         written,
-    };
-    queue.splice(place..queue.len().min(place + 1), [claim]);
+    });
+    queue.splice(place..queue.len().min(place + 1), claim);
     let mut claims = Claims::default();
     claims.earlier = queue[..place].iter().map(|it| it.nodes.clone()).collect();
-    let members = shared.otp.links(via).chain([via]);
+    let ends = route.into_iter().filter_map(|it| shared.number_of(it));
+    let members = ends.flat_map(|end| shared.otp.links(end).chain([end]));
     claims.nodes = members.map(|it| shared.names.of(it).clone()).collect();
-    (QUICK, Some(claims))
+    (2 * took, Outcome::Claimed(Some(claims)))
 }
 
-/// Removes that claim. Returns how long that takes.
-pub(super) fn release(node: usize, route: [&NodeName; 2], shared: &mut Shared) -> Duration {
-    match relay(node, route, CLAIM_LIMIT, shared) {
-        Ok(at) => shared.claims[at].retain(|claim| claim.agent != node),
-        Err(took) => return took,
-    }
-    QUICK
-}
-
-/// The members that the agent of `node` can ask through `via`, if the host of `dead` answers none
-/// of them. Otherwise none.
-pub(super) fn find_dead(
+/// TCP sends the first packet of a knock at once, and again a second later. No node has a database.
+fn knock(
     node: usize,
-    via: &NodeName,
+    name: &NodeName,
     members: &[NodeName],
-    dead: usize,
-    shared: &Shared,
-) -> Vec<usize> {
-    let ask = |member| relay(node, [via, member], SILENCE, shared).ok();
-    let members: Vec<_> = members.iter().filter_map(ask).collect();
-    let lives = members.iter().any(|it| shared.otp.can_open(*it, dead));
-    if lives { Vec::new() } else { members }
+    age: Duration,
+    shared: &mut Shared,
+) -> Progress {
+    let (me, peer) = (
+        shared.names.of(node).clone(),
+        shared.number_of(name).unwrap_or(node),
+    );
+    let reaches = |at| shared.otp.can_open(at, peer) || shared.otp.answers(at, peer);
+    let members = match (reaches(node), age.is_zero()) {
+        (true, _) => &[],
+        (false, true) => return Progress::Again(SILENCE),
+        (false, false) => members,
+    };
+    let keeps = |at: &NodeName| {
+        let (number, _) = relay(node, [&me, at], KNOCK_LIMIT, shared).ok()?;
+        Some((
+            at.clone(),
+            shared.otp.is_linked(number, peer) && reaches(number),
+        ))
+    };
+    let keeps: BTreeMap<_, _> = members.iter().chain([&me]).filter_map(keeps).collect();
+    let took = if keeps.len() > members.len() {
+        TEST_WAIT
+    } else {
+        KNOCK_LIMIT
+    };
+    if !reaches(node) {
+        shared.unreached.insert((node, peer), shared.now);
+    }
+    Progress::Done(took - age, Outcome::Knocked(keeps))
 }

@@ -19,6 +19,7 @@ const fn secs(secs: u64) -> Duration {
 fn holds(scenario: &Scenario) {
     let outcome = check(scenario);
     assert_eq!(outcome.wrong, [""; 0], "{scenario:#?}");
+    assert_eq!(outcome.is_beaten(scenario), None, "{scenario:#?}");
 }
 
 #[test]
@@ -26,7 +27,7 @@ fn one_fault_costs_no_more_links_than_without_agents() {
     for scenario in (0..60).map(Scenario::simple) {
         let outcome = check(&scenario);
         assert_eq!(outcome.wrong, [""; 0], "{scenario:#?}");
-        assert!(outcome.losses <= outcome.losses_alone, "{scenario:#?}");
+        assert!(outcome.is_free(), "{scenario:#?}");
     }
 }
 
@@ -38,23 +39,18 @@ fn several_faults_at_once_heal() {
 }
 
 #[test]
-fn found_seeds_cost_no_more_links_than_without_agents() {
-    for seed in FOUND {
-        let outcome = check(&Scenario::random(seed));
-        assert_eq!(outcome.wrong, [""; 0], "seed {seed}");
-        assert!(outcome.losses <= outcome.losses_alone, "seed {seed}");
-    }
+fn found_seeds_cost_no_more_links_than_plain_dialling() {
+    FOUND.map(Scenario::random).iter().for_each(holds);
 }
 
 #[test]
 fn redialling_agents_tear_a_mesh_with_one_broken_pair_again_and_again() {
     let fault = Fault::Broken(vec![(1, 2)]);
     let mut scenario = Scenario::of(8, fault, secs(300), 1);
-    holds(&scenario);
+    assert!(check(&scenario).is_free());
     scenario.rule = Rule::Redial;
     let outcome = check(&scenario);
     assert!(outcome.losses > 3 * outcome.losses_alone);
-    assert!(!outcome.wrong.is_empty(), "the check sees it");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn agents_are_no_worse_than_plain_dialling() {
 #[test]
 fn found_cases_keep_healthy_nodes_in_the_largest_mesh() {
     for seed in [17, 4307, 7981] {
-        let played = Case::random(seed).play(Rule::Lead, false);
+        let played = Case::of(Trouble::ALL[seed as usize % 11], seed).play(Rule::Lead, false);
         assert_eq!(played.wrong, [""; 0], "case {seed}");
     }
 }

@@ -103,10 +103,21 @@ pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec
     let pairs = status.broken_paths.iter();
     let pairs = pairs.filter(|pair| !pair.iter().any(|node| draining.contains(node)));
     let broken = pairs.filter(|pair| status.cause_of(pair).is_none());
-    let broken: Vec<_> = broken.map(|pair| pair.join(" - ")).collect();
+    let broken = Vec::from_iter(broken);
     if !broken.is_empty() {
-        let text = format!("the agents cannot connect {}", list(broken));
-        let cure = "open the ports of EPMD and of the nodes between their hosts";
+        let pairs = list(broken.iter().map(|pair| pair.join(" - ")));
+        let text = format!("the agents cannot connect {pairs}");
+        let mut cure = "open the ports of EPMD and of the nodes between their hosts".to_owned();
+        let peers = status.topologies.iter().flat_map(|it| &it.peers);
+        let mut unlisted = BTreeSet::from_iter(broken.into_iter().flatten());
+        unlisted
+            .retain(|it| **it != status.node.name && peers.clone().all(|peer| peer.node != **it));
+        if !unlisted.is_empty() {
+            cure += &format!(
+                ", or start {} with -hidden: no source lists it",
+                list(unlisted)
+            );
+        }
         findings.push(PATHS.fail("path_missing", text, cure));
     }
     let mut held = BTreeMap::new();

@@ -1,5 +1,6 @@
-%% Returns whether the host of the linked node `Node` answers an attempt to open a TCP connection, if only with a refusal. Its
-%% kernel does so while the node is frozen. If that can't be found out, the host counts as answering.
+%% Returns whether the linked node `Node` answers over its link, or its host answers an attempt to open a TCP connection, if only
+%% with a refusal. Its kernel does so while the node is frozen, but a firewall may admit no new connection. If that can't be found
+%% out, the host counts as answering. The call has a process of its own, because a full link suspends the sender.
 try
     {ok, Address} = net_kernel:node_info(Node, address),
     {Ip, _} = element(2, Address),
@@ -8,9 +9,14 @@ try
         {_, {ok, [[Epmd | _] | _]}} -> list_to_integer(Epmd);
         _ -> 4369
     end,
+    End = erlang:monotonic_time(millisecond) + 1500,
+    Call = erpc:send_request(node(), rpc, call, [Node, erlang, node, [], 1500]),
     case gen_tcp:connect(Ip, Port, [], 1500) of
         {ok, Socket} -> gen_tcp:close(Socket), true;
         {error, Why} -> not lists:member(Why, [timeout, etimedout, ehostunreach, enetunreach])
+    end orelse case catch erpc:receive_response(Call, max(0, End - erlang:monotonic_time(millisecond))) of
+        {badrpc, Failure} -> not lists:member(Failure, [timeout, nodedown]);
+        Answer -> Answer =:= Node
     end
 catch
     _:_ -> lists:member(Node, nodes())

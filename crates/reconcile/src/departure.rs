@@ -1,0 +1,67 @@
+//! Finds the linked nodes that have *departed*: a source listed them, and no source lists them now.
+//!
+//! libcluster would disconnect such a node. The agent [knocks](crate::healing::joiner) first. A failed
+//! or empty answer, the first answer after a pause, and a reload are no departure.
+
+use core::time::Duration;
+
+use trunkline_proto::NodeName;
+
+use crate::Engine;
+use crate::evidence::{Kind, SourceId, TopologyId};
+
+/// A source that has skipped a living node causes no departure for this time.
+const SKIPS: Duration = Duration::from_secs(60 * 60);
+
+impl Engine {
+    /// A source's answer has this member. Call it before the member's presence is updated.
+    pub(crate) fn returns(&mut self, id: &TopologyId, source: &SourceId, listed: &NodeName) {
+        let (grace, until) = (self.config.removal_grace, self.after(SKIPS));
+        let Some(topology) = self.topologies.get_mut(id) else {
+            return;
+        };
+        self.departed.remove(listed);
+        let Some(member) = topology.members.get(listed) else {
+            return;
+        };
+        self.departed.remove(member.name());
+        let seen = member.presence.0.get(source);
+        let missed = seen
+            .filter(|it| it.kind == Kind::Sampling)
+            .and_then(|it| it.grace);
+        let missed = missed.map(|end| end.since_start().saturating_sub(grace));
+        let linked = self.links.get(member.name()).map(|at| at.since_start());
+        if let (Some(missed), Some(linked), Some(source)) =
+            (missed, linked, topology.sources.get_mut(source))
+            && linked <= missed
+        {
+            source.skips_until = until;
+        }
+    }
+
+    /// An answer that has other nodes has made this member absent.
+    pub(crate) fn departs(&mut self, id: &TopologyId, listed: &NodeName) {
+        let Some(name) = self.name_of(id, listed) else {
+            return;
+        };
+        let listings = self
+            .peers
+            .get(&name)
+            .into_iter()
+            .flat_map(|it| &it.listings);
+        let is_gone = |(id, listed): &(TopologyId, NodeName)| {
+            let topology = self.topologies.get(id)?;
+            let member = topology.members.get(listed)?;
+            let mut sources = member
+                .presence
+                .0
+                .keys()
+                .filter_map(|it| topology.sources.get(it));
+            let is_sure = sources.all(|source| source.skips_until <= self.now);
+            Some(member.absent && !member.is_inherited && is_sure)
+        };
+        if self.links.contains_key(&name) && listings.filter_map(is_gone).all(|gone| gone) {
+            self.departed.insert(name);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Invariant A: a dial is withheld only on evidence.
+//!
+//! Each peer that has greeted the agent has a deadline, whatever the rounds do. Then it leaves the
+//! rounds and is queued for a direct dial. The queue dials one peer at a time, as libcluster does:
+//! many dials at once miss the time limits of OTP's handshakes, and `global` cuts links.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use trunkline_proto::{Instant, NodeName, Reason};
+
+use super::{Answer, CLOSED, Joiner, Output};
+use crate::healing::times::{DEADLINE, DEADLINE_TESTING, later};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Dials {
+    /// The peers that the rounds may join: when each greeted, and its deadline.
+    withheld: BTreeMap<NodeName, (Instant, Instant)>,
+    queued: BTreeSet<NodeName>,
+    dialling: Option<NodeName>,
+    /// When the last direct dial of each listed peer failed.
+    failed: BTreeMap<NodeName, Instant>,
+}
+
+impl Dials {
+    /// Whether an attempt at this peer runs.
+    pub(super) fn has(&self, peer: &NodeName) -> bool {
+        let waits = self.withheld.contains_key(peer) || self.queued.contains(peer);
+        waits || self.dialling.as_ref() == Some(peer)
+    }
+}
+
+impl Joiner {
+    /// Whether this peer has greeted, and is not queued for a direct dial yet.
+    pub fn withholds(&self, peer: &NodeName) -> bool {
+        self.dials.withheld.contains_key(peer)
+    }
+
+    pub(super) fn greeted(&mut self, peer: NodeName) {
+        let now = self.healing.now;
+        if self.healing.links.contains(&peer) {
+            return (self.outputs).push_back(Output::Answer(peer, Answer::Over(Ok(()))));
+        }
+        if !self.is_direct {
+            self.healing.wanted(now, &peer);
+        }
+        (self.dials.withheld).insert(peer, (now, later(now, DEADLINE)));
+    }
+
+    /// Ends the wait of a peer, unless its direct dial has begun.
+    pub(super) fn answer(&mut self, peer: &NodeName, result: Result<(), Reason>) {
+        let dials = &mut self.dials;
+        if result.is_ok() {
+            dials.failed.remove(peer);
+            dials.dialling.take_if(|it| it == peer);
+        }
+        if dials.withheld.remove(peer).is_none() && !dials.queued.remove(peer) {
+            return;
+        }
+        if result.is_err() {
+            self.healing.unwanted(self.healing.now, peer);
+            // The next attempt must not find a connection that is stuck.
+            self.outputs
+                .extend(self.called.take(peer).map(Output::HangUp));
+        }
+        (self.outputs).push_back(Output::Answer(peer.clone(), Answer::Over(result)));
+    }
+
+    pub(super) fn ended(&mut self, peer: &NodeName) {
+        self.answer(peer, Err(CLOSED));
+        // If the dial has succeeded, the link's event removes this.
+        if let Some(peer) = self.dials.dialling.take_if(|it| it == peer) {
+            let listed = &self.healing.listing.listed;
+            self.dials.failed.retain(|peer, _| listed.contains(peer));
+            self.dials.failed.insert(peer, self.healing.now);
+        }
+    }
+
+    /// Queues the peers whose deadline has passed, and starts the next dial.
+    pub(super) fn dial_overdue(&mut self) {
+        let (healing, dials) = (&mut self.healing, &mut self.dials);
+        let is_testing = healing.is_testing() || healing.is_joining();
+        dials.withheld.retain(|peer, (greeted, due)| {
+            if is_testing {
+                *due = later(*greeted, DEADLINE_TESTING).max(*due);
+            }
+            // No round joins a peer that it doesn't wait for.
+            *due = match healing.waiting.get(peer) {
+                Some(waiting) if !self.is_direct => waiting.held_until.max(*due),
+                _ => healing.now,
+            };
+            if *due <= healing.now {
+                healing.stop_waiting(peer);
+                dials.queued.insert(peer.clone());
+            }
+            *due > healing.now
+        });
+        // The first by name, so that nodes which start together gather around one.
+        if dials.dialling.is_none()
+            && let Some(next) = dials.queued.iter().min_by_key(|it| dials.failed.get(*it))
+        {
+            (self.outputs).push_back(Output::Answer(next.clone(), Answer::Dial));
+            dials.dialling = dials.queued.take(&next.clone());
+        }
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.dials.withheld.values().map(|(_, due)| *due).min()
+    }
+}

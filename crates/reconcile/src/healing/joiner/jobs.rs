@@ -1,0 +1,148 @@
+//! Starts the requests to nodes in order and in bounded numbers, and hands on their results.
+
+use alloc::collections::BTreeMap;
+
+use trunkline_proto::{NodeName, Reason};
+
+use super::{Job, Joiner, Outcome, Output};
+use crate::healing::{Ask, View};
+
+/// At most this many nodes test connections at once.
+const TESTERS: usize = 32;
+
+/// The jobs that wait or run, by their numbers.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Jobs {
+    all: BTreeMap<u64, Entry>,
+    number: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    job: Job,
+    runs: bool,
+    /// No round waits for it: it tests visitors, or is a claim that was released meanwhile.
+    is_aside: bool,
+}
+
+impl Jobs {
+    pub(super) fn add(&mut self, job: Job) {
+        self.insert(job, false);
+    }
+
+    fn insert(&mut self, job: Job, is_aside: bool) {
+        // A look or a test that is under way serves both requests.
+        let is_shared = matches!(job, Job::Ask(Ask::Look { .. })) || is_aside;
+        if !(is_shared && self.all.values().any(|it| it.job == job)) {
+            self.number = self.number.wrapping_add(1);
+            let runs = false;
+            (self.all).insert(
+                self.number,
+                Entry {
+                    job,
+                    runs,
+                    is_aside,
+                },
+            );
+        }
+    }
+
+    /// Whether a job needs the agent's connection to this peer.
+    pub(super) fn go_through(&self, peer: &NodeName) -> bool {
+        self.all.values().any(|entry| match &entry.job {
+            Job::Ask(Ask::CompareCookies { vias, .. }) => vias.contains(peer),
+            Job::Ask(
+                Ask::Look { node: via }
+                | Ask::Test { via, .. }
+                | Ask::Claim { via, .. }
+                | Ask::Release { via, .. },
+            ) => via == peer,
+            _ => false,
+        })
+    }
+}
+
+impl Joiner {
+    pub(super) fn start_jobs(&mut self) {
+        let (healing, jobs) = (&mut self.healing, &mut self.jobs);
+        // A late answer would count for the next tests or dials.
+        jobs.all.retain(|_, entry| match entry.job {
+            Job::Ask(Ask::Test { .. }) => healing.is_testing() || entry.is_aside,
+            Job::Ask(Ask::Dial { .. }) => healing.is_joining(),
+            _ => true,
+        });
+        while let Some(ask) = healing.poll_ask() {
+            match &ask {
+                Ask::Look { node } if *node != healing.me => drop(self.called.insert(node.clone())),
+                Ask::Release { .. } => {
+                    let is_claim = |it: &&mut Entry| matches!(it.job, Job::Ask(Ask::Claim { .. }));
+                    let claims = jobs.all.values_mut().filter(is_claim);
+                    claims.for_each(|claim| claim.is_aside = true);
+                }
+                _ => {}
+            }
+            jobs.add(Job::Ask(ask));
+        }
+        for (from, to) in core::mem::take(&mut healing.visitors) {
+            if !to.is_empty() {
+                let (via, to) = (from.clone(), to.into_iter().collect());
+                jobs.insert(Job::Ask(Ask::Test { via, from, to }), true);
+            }
+        }
+        let (mut tests, mut claims) = (0..TESTERS, 0..1);
+        for (number, entry) in &mut jobs.all {
+            let has_room = match entry.job {
+                Job::Ask(Ask::Test { .. }) => tests.next().is_some(),
+                Job::Ask(Ask::Claim { .. } | Ask::Release { .. }) => claims.next().is_some(),
+                _ => true,
+            };
+            if has_room && !core::mem::replace(&mut entry.runs, true) {
+                (self.outputs).push_back(Output::Start(*number, entry.job.clone()));
+            }
+        }
+    }
+
+    pub(super) fn done(&mut self, number: u64, outcome: Outcome) {
+        let Some(Entry { job, is_aside, .. }) = self.jobs.all.remove(&number) else {
+            return;
+        };
+        let (now, healing) = (self.healing.now, &mut self.healing);
+        match (job, outcome) {
+            (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
+            (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
+                self.visitors_tested(&from, &to, &reached);
+            }
+            (Job::Ask(ask), outcome) if !is_aside => match (ask, outcome) {
+                (Ask::Look { node }, Outcome::Looked(seen)) => self.looked(&node, seen),
+                (Ask::Test { from, .. }, Outcome::Reached(to)) => {
+                    healing.tested(now, &from, to.as_ref());
+                }
+                (Ask::Dial { from, .. }, Outcome::Reached(Some(to))) => {
+                    healing.dialled(now, &from, &to);
+                }
+                (Ask::Dial { from, .. }, _) => healing.dial_unreported(now, &from),
+                (Ask::Claim { via, .. }, Outcome::Claimed(claims)) => {
+                    healing.claimed(now, &via, claims);
+                }
+                (Ask::CompareCookies { path, .. }, Outcome::CookiesDiffer(true)) => {
+                    healing.cookies_differ(&path);
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+
+    /// A peer without a view leaves the rounds, and is dialled directly unless its attempt has ended.
+    fn looked(&mut self, node: &NodeName, seen: Result<Option<View>, Reason>) {
+        let view = seen.unwrap_or_else(|reason| {
+            // The peer may refuse only the agent, and accept our node.
+            let is_ours = matches!(reason, Reason::NotAllowed { .. } | Reason::AlreadyConnected);
+            if !is_ours && self.withholds(node) {
+                self.answer(node, Err(reason));
+            }
+            None
+        });
+        self.healing.viewed(self.healing.now, node, view);
+    }
+}

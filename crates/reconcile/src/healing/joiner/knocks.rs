@@ -1,0 +1,74 @@
+//! Invariant B: the agent drops only a node that libcluster would disconnect.
+//!
+//! Until OTP ends the link to a dead host, `global` grants no lock and shows a newcomer no names.
+//! So the agent knocks at a departed node three times: its host may die some seconds after it has
+//! left the list. More knocks would turn each later blip into a lost link.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use trunkline_proto::{Instant, NodeName};
+
+use super::{Job, Joiner, Output};
+use crate::healing::Listing;
+use crate::healing::times::{KNOCK, KNOCKING, later};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Knocks {
+    /// The departed nodes of the last listing. Those of the first one left at an unknown time.
+    departed: Option<BTreeSet<NodeName>>,
+    /// When the next knock at each node is due, and when its knocks end.
+    due: BTreeMap<NodeName, (Instant, Instant)>,
+}
+
+impl Knocks {
+    pub(super) fn next(&self) -> Option<Instant> {
+        self.due.values().map(|(due, _)| *due).min()
+    }
+}
+
+impl Joiner {
+    pub(super) fn note_departures(&mut self, listing: &Listing) {
+        let (now, knocks) = (self.healing.now, &mut self.knocks);
+        if let Some(before) = knocks.departed.replace(listing.departed.clone()) {
+            for node in listing.departed.difference(&before) {
+                knocks.due.insert(node.clone(), (now, later(now, KNOCKING)));
+            }
+        }
+    }
+
+    /// Starts the knocks that are due.
+    pub(super) fn knock(&mut self) {
+        let now = self.healing.now;
+        for (node, (mut due, end)) in core::mem::take(&mut self.knocks.due) {
+            if now >= end || !self.may_drop(&node) {
+                continue;
+            }
+            if due <= now {
+                due = later(due, KNOCK);
+                let members = self.healing.links.iter().filter(|it| **it != node);
+                let (node, members) = (node.clone(), members.cloned().collect());
+                self.jobs.add(Job::Knock { node, members });
+            }
+            self.knocks.due.insert(node, (due.min(end), end));
+        }
+    }
+
+    /// `keeps` has each node that answered, and whether it reaches `node` or needs it.
+    pub(super) fn knocked(&mut self, node: NodeName, keeps: &BTreeMap<NodeName, bool>) {
+        let (me, listing) = (&self.healing.me, &self.healing.listing);
+        let is_dead = keeps.contains_key(me) && !keeps.values().any(|keeps| *keeps);
+        // Our node may be the one that is cut off.
+        let is_alone = keeps.keys().all(|it| it == me || listing.lacks(it));
+        let are_several = (listing.departed.iter()).any(|it| *it != node && self.may_drop(it));
+        if is_dead && !(is_alone && are_several) && self.may_drop(&node) {
+            self.knocks.due.remove(&node);
+            self.jobs.add(Job::Disconnect(node.clone()));
+            self.outputs.push_back(Output::Dropped(node));
+        }
+    }
+
+    fn may_drop(&self, node: &NodeName) -> bool {
+        let healing = &self.healing;
+        !self.is_direct && healing.listing.departed.contains(node) && healing.links.contains(node)
+    }
+}

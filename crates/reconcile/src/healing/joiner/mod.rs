@@ -1,0 +1,259 @@
+//! What an agent decides about joins. `crates/cluster` and `crates/sim` add only the I/O. No part of
+//! the stable API.
+//!
+//! A [`Joiner`] runs the rounds of a [`Healing`], and keeps two invariants whatever they do:
+//!
+//! | file | rule |
+//! |---|---|
+//! | `dials` | A: a dial is withheld only on evidence |
+//! | `knocks` | B: only a node that libcluster would disconnect is dropped |
+//! | `jobs` | the order and number of the requests to nodes |
+
+mod dials;
+mod jobs;
+mod knocks;
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+
+use trunkline_proto::{Instant, NodeName, Reason, Step};
+
+use super::times::{REMEMBERED, later};
+use super::{Ask, Claims, Healing, HealingEvent, Listing, Path, View};
+use dials::Dials;
+use jobs::Jobs;
+use knocks::Knocks;
+
+/// What happened.
+#[derive(Clone, Debug)]
+pub enum Input {
+    /// A visible peer that the engine wants has greeted the agent. An [`Output::Answer`] follows.
+    Greeted(NodeName),
+    /// The engine doesn't want this peer any more.
+    GiveUp(NodeName),
+    /// The attempt at this peer has ended, with its direct dial if it made one.
+    Ended(NodeName),
+    /// A listed peer doesn't answer.
+    Unanswered,
+    /// A visible link of our node came up.
+    Up(NodeName),
+    /// It has ended.
+    Down(NodeName),
+    /// All visible links of our node.
+    Links(BTreeSet<NodeName>),
+    /// What the sources list.
+    Listed(Listing),
+    /// Whether joins are direct: no round runs, and no node is dropped.
+    Direct(bool),
+    /// The job with this number has ended.
+    Done(u64, Outcome),
+    /// [`Joiner::poll_timeout`] is due.
+    Timeout,
+}
+
+/// What the driver does next.
+#[derive(Clone, Debug)]
+pub enum Output {
+    /// Run this job, and report [`Input::Done`] with its number.
+    Start(u64, Job),
+    /// The attempt at this peer goes on.
+    Answer(NodeName, Answer),
+    /// Close the agent's own connection to this peer.
+    HangUp(NodeName),
+    /// Log this.
+    Event(HealingEvent),
+    /// Log that the first node can't open a connection to the second, a visitor.
+    Visitor(NodeName, NodeName),
+    /// Log that this departed node is disconnected.
+    Dropped(NodeName),
+}
+
+/// How an attempt goes on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// Dial the peer directly. No other peer gets this answer before [`Input::Ended`].
+    Dial,
+    /// The peer is linked, or can't be.
+    Over(Result<(), Reason>),
+}
+
+/// A request to nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Job {
+    /// A step of a round. For [`Ask::Look`] the agent first connects to the peer.
+    Ask(Ask),
+    /// Find out which of `members` and our own node keep `node`: they reach it or its host, or
+    /// share a database with it.
+    Knock {
+        /// A departed node.
+        node: NodeName,
+        /// The other nodes that ours is linked to. If ours keeps `node`, they need not be asked.
+        members: Vec<NodeName>,
+    },
+    /// End the link of our node to this one.
+    Disconnect(NodeName),
+}
+
+/// The result of a [`Job`].
+#[derive(Clone, Debug)]
+pub enum Outcome {
+    /// Of [`Ask::Look`]. `None` if `global` doesn't keep that node's mesh complete.
+    Looked(Result<Option<View>, Reason>),
+    /// Of [`Ask::Test`] and [`Ask::Dial`]: the nodes that were reached. `None` without a report.
+    Reached(Option<BTreeSet<NodeName>>),
+    /// Of [`Ask::Claim`].
+    Claimed(Option<Claims>),
+    /// Of [`Ask::CompareCookies`].
+    CookiesDiffer(bool),
+    /// Of [`Job::Knock`]: whether each node that answered keeps the departed one.
+    Knocked(BTreeMap<NodeName, bool>),
+    /// Of the other jobs.
+    Nothing,
+}
+
+/// Joins peers to the mesh of one node.
+#[derive(Clone, Debug)]
+pub struct Joiner {
+    healing: Healing,
+    is_direct: bool,
+    dials: Dials,
+    knocks: Knocks,
+    jobs: Jobs,
+    /// The peers that the agent has connected to, to call them.
+    called: BTreeSet<NodeName>,
+    /// The broken paths to visitors, and when each is forgotten.
+    visitors: BTreeMap<Path, Instant>,
+    outputs: VecDeque<Output>,
+}
+
+/// The result of an attempt that was given up.
+pub const CLOSED: Reason = Reason::Closed {
+    step: Step::Connect,
+};
+
+impl Joiner {
+    /// A joiner for the agent of `me`.
+    pub fn new(me: NodeName, seed: u64) -> Self {
+        let mut healing = Healing::new(me, seed);
+        healing.claims = Some(BTreeMap::new());
+        Self {
+            healing,
+            is_direct: false,
+            dials: Dials::default(),
+            knocks: Knocks::default(),
+            jobs: Jobs::default(),
+            called: BTreeSet::new(),
+            visitors: BTreeMap::new(),
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// Takes an input. Call [`Joiner::poll_output`] afterwards, until it gives `None`.
+    pub fn handle(&mut self, now: Instant, input: Input) {
+        self.healing.now = now;
+        match input {
+            Input::Greeted(peer) => self.greeted(peer),
+            Input::GiveUp(peer) => self.answer(&peer, Err(CLOSED)),
+            Input::Ended(peer) => self.ended(&peer),
+            Input::Unanswered if !self.is_direct => self.healing.unanswered(now),
+            Input::Unanswered => {}
+            Input::Up(peer) => self.up(&peer),
+            Input::Down(peer) => self.down(&peer),
+            Input::Links(links) => {
+                let known = self.healing.links.clone();
+                links.difference(&known).for_each(|peer| self.up(peer));
+                known.difference(&links).for_each(|peer| self.down(peer));
+            }
+            Input::Listed(listing) => {
+                self.note_departures(&listing);
+                self.healing.listed(now, listing);
+            }
+            Input::Direct(is_direct) => self.is_direct = is_direct,
+            Input::Done(number, outcome) => self.done(number, outcome),
+            Input::Timeout => self.healing.handle_timeout(now),
+        }
+        self.dial_overdue();
+        self.knock();
+        self.start_jobs();
+        self.hang_up();
+        self.visitors.retain(|_, until| *until > now);
+    }
+
+    /// The next thing to do.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        let event = || self.healing.poll_event().map(Output::Event);
+        self.outputs.pop_front().or_else(event)
+    }
+
+    /// When [`Input::Timeout`] is due.
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let times = [
+            self.healing.poll_timeout(),
+            self.next_deadline(),
+            self.knocks.next(),
+        ];
+        (times
+            .into_iter()
+            .flatten()
+            .chain(self.visitors.values().copied()))
+        .min()
+    }
+
+    /// What the rounds have found.
+    pub const fn healing(&self) -> &Healing {
+        &self.healing
+    }
+
+    /// The peers that the agent is connected to, and has to hang up on when it ends.
+    pub const fn called(&self) -> &BTreeSet<NodeName> {
+        &self.called
+    }
+
+    /// All paths that are known to be broken, those to visitors included.
+    pub fn broken(&self) -> BTreeSet<Path> {
+        let paths = self.healing.broken().iter().chain(self.visitors.keys());
+        paths.cloned().collect()
+    }
+
+    fn up(&mut self, peer: &NodeName) {
+        if !self.healing.links.contains(peer) {
+            self.healing.link_up(self.healing.now, peer);
+            (self.visitors).remove(&Path::new(self.healing.me.clone(), peer.clone()));
+            self.answer(peer, Ok(()));
+        }
+    }
+
+    fn down(&mut self, peer: &NodeName) {
+        if self.healing.links.contains(peer) {
+            self.healing.link_down(self.healing.now, peer);
+        }
+    }
+
+    /// A broken path to a visitor holds no join back. It is reported once, while it is seen again.
+    fn visitors_tested(&mut self, from: &NodeName, to: &[NodeName], reached: &BTreeSet<NodeName>) {
+        let until = later(self.healing.now, REMEMBERED);
+        for visitor in to {
+            let path = Path::new(from.clone(), visitor.clone());
+            let is_linked = *from == self.healing.me && self.healing.links.contains(visitor);
+            if reached.contains(visitor) || is_linked {
+                self.visitors.remove(&path);
+            } else if self.visitors.insert(path, until).is_none() {
+                (self.outputs).push_back(Output::Visitor(from.clone(), visitor.clone()));
+            }
+        }
+    }
+
+    /// Closes the agent's connections that nothing needs any more.
+    fn hang_up(&mut self) {
+        if self.healing.is_joining() {
+            return;
+        }
+        self.called.retain(|peer| {
+            let is_needed = self.dials.has(peer) || self.jobs.go_through(peer);
+            if !is_needed {
+                self.outputs.push_back(Output::HangUp(peer.clone()));
+            }
+            is_needed
+        });
+    }
+}

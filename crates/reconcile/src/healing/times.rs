@@ -1,0 +1,55 @@
+//! All times of joins. Jitter shortens each wait for a round or a claim to half at most.
+//!
+//! Every agent has its own deadline, so it must have evidence or a running test by then. [`TURN`]
+//! and one [`LOOK`] fit into [`DEADLINE`]. A path that drops packets fails its test after 1.5 s,
+//! which fits into the rest of [`DEADLINE_TESTING`].
+
+use core::time::Duration;
+
+use trunkline_proto::Instant;
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// A peer is queued for a direct dial this long after its greeting.
+pub(super) const DEADLINE: Duration = ms(2000);
+/// The same once our agent has begun a test.
+pub(super) const DEADLINE_TESTING: Duration = ms(5000);
+/// A failed test or dial holds a peer back for this time after a round has seen it.
+pub(super) const EVIDENCE: Duration = ms(10_000);
+/// The time between the knocks at a departed node.
+pub(super) const KNOCK: Duration = ms(5000);
+/// No knock begins this long after the departure. So there are three.
+pub(super) const KNOCKING: Duration = ms(12_000);
+
+/// The leader of the smaller mesh has this time alone. Then it is every agent's turn.
+pub(super) const TURN: Duration = ms(500);
+/// Without claims each agent has this time alone, and the leader of the best mesh twice as much.
+pub(super) const TURN_WITHOUT_CLAIMS: Duration = ms(3000);
+/// After a lost link no mesh is joined for this time.
+pub(super) const CALM: Duration = ms(600);
+/// How long a round waits for listed peers that haven't greeted yet and could be a larger mesh.
+pub(super) const GATHER: Duration = ms(400);
+/// How long a round waits for a mesh. Reading one takes a second if a member is silent.
+pub(super) const LOOK: Duration = ms(1300);
+/// The wait before the next round while evidence keeps meshes apart.
+pub(super) const RETRY: Duration = ms(2000);
+/// The same for an agent that leaves the tests to another one.
+pub(super) const CHECK: Duration = ms(5000);
+
+/// The wait before a claim is repeated, for each full batch of joins that is ahead of it.
+pub(super) const QUEUE: Duration = ms(200);
+/// Claims and dials that take longer than this are given up. A claim expires after the same time.
+pub(super) const SETTLE: Duration = ms(10_000);
+/// The wait before a pair's failed dial is repeated. With [`RETRY`] that is 5 s at most.
+pub(super) const REDIAL: Duration = ms(3000);
+/// A failed dial, or a visitor's broken path, is forgotten when it isn't seen again for this time.
+pub(super) const REMEMBERED: Duration = ms(60_000);
+/// A cause other than a broken path is reported when a peer has waited this long.
+pub(super) const REPORTED_AFTER: Duration = ms(2500);
+
+/// The moment `wait` after `at`.
+pub(super) const fn later(at: Instant, wait: Duration) -> Instant {
+    Instant::at(at.since_start().saturating_add(wait))
+}

@@ -1,0 +1,122 @@
+//! A linked node has departed when a source listed it, and no source lists it now.
+
+use std::time::Duration;
+
+use trunkline_reconcile::evidence::{Kind, SourceId, TopologyId};
+use trunkline_reconcile::{Config, OnRemoved, TopologyRules};
+
+use crate::world::{Behaviour, World, node};
+
+fn departed(world: &World) -> Vec<u8> {
+    let departed = world.engine.listing(world.at()).departed;
+    (1..10).filter(|i| departed.contains(&node(*i))).collect()
+}
+
+fn fleet(kind: Kind, config: Config) -> World {
+    let mut world = World::with(config);
+    world.source("web", "api", kind);
+    world.list("api", 1..=5);
+    (2..=5).for_each(|i| world.set(i, Behaviour::Lives));
+    world.run(21);
+    world
+}
+
+/// The departed nodes after one more answer of `api`.
+fn after(world: &mut World, listed: &[u8]) -> Vec<u8> {
+    world.list("api", listed.iter().copied());
+    world.run(5);
+    departed(world)
+}
+
+#[test]
+fn complete_answer_is_a_departure_also_when_it_is_doubted_until_the_node_is_listed_again() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    assert_eq!(after(&mut world, &[1, 2, 3]), [4, 5]);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
+    world.cut(5);
+    assert_eq!(departed(&world), []);
+}
+
+#[test]
+fn failed_or_empty_answer_is_no_departure() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    world.fail("api", "500");
+    world.run(20);
+    assert_eq!(departed(&world), []);
+    assert_eq!(after(&mut world, &[]), []);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
+}
+
+#[test]
+fn empty_answer_of_one_of_two_sources_is_no_departure() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    world.source("web", "other", Kind::Authoritative);
+    world.list("other", [1, 2]);
+    world.run(5);
+    assert_eq!(after(&mut world, &[]), []);
+}
+
+#[test]
+fn node_that_another_topology_lists_has_not_departed() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    world.source("db", "hosts", Kind::Authoritative);
+    world.list("hosts", [1, 5]);
+    world.run(5);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
+    world.list("hosts", [1]);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
+}
+
+#[test]
+fn first_answer_after_a_pause_is_no_departure() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    world.now += Duration::from_secs(3600);
+    world.list("api", 1..=4);
+    world.poll();
+    assert_eq!(departed(&world), []);
+    world.poll();
+    assert_eq!(departed(&world), [5]);
+}
+
+#[test]
+fn reload_is_no_departure() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    let (now, web) = (world.at(), TopologyId("web".into()));
+    let sources = [(SourceId("api".into()), Kind::Authoritative)];
+    (world.engine).set_topology(now, &web, TopologyRules::default(), &sources);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
+    assert_eq!(after(&mut world, &[1, 2, 3]), [4]);
+    world.engine.remove_topology(world.at(), &web);
+    assert!(!departed(&world).contains(&2));
+}
+
+#[test]
+fn no_node_departs_with_keep() {
+    let mut config = Config::default();
+    config.on_removed = OnRemoved::KeepAll;
+    let mut world = fleet(Kind::Authoritative, config);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
+}
+
+#[test]
+fn sample_needs_three_answers() {
+    let mut world = fleet(Kind::Sampling, Config::default());
+    let answers = [(); 3].map(|()| after(&mut world, &[1, 2, 3, 4]));
+    assert_eq!(answers, [vec![], vec![], vec![5]]);
+}
+
+#[test]
+fn sample_that_has_skipped_a_living_node_causes_no_departure_for_an_hour() {
+    for (has_restarted, wait, expected) in [(false, 3500, 0), (false, 3600, 1), (true, 0, 1)] {
+        let mut world = fleet(Kind::Sampling, Config::default());
+        after(&mut world, &[1, 2, 3, 5]);
+        if has_restarted {
+            world.cut(4);
+            world.dial_in(4);
+        }
+        after(&mut world, &[1, 2, 3, 4, 5]);
+        world.run(wait);
+        let answers = [(); 3].map(|()| after(&mut world, &[1, 2, 3, 4]));
+        assert_eq!(answers[2].len(), expected, "{has_restarted} {wait}");
+    }
+}

@@ -1,0 +1,268 @@
+//! The two invariants of a [`Joiner`]. The test answers its jobs, or leaves them unanswered.
+//!
+//! `crates/sim` checks both in every scenario.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use trunkline_proto::{Instant, NodeName, Reason};
+use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Outcome, Output};
+use trunkline_reconcile::healing::{Ask, Listing, Path, View};
+
+use crate::world::node;
+
+fn nodes(numbers: &[u8]) -> BTreeSet<NodeName> {
+    numbers.iter().copied().map(node).collect()
+}
+
+/// The agent of node 5. The nodes 1 to 6 are listed.
+struct Agent {
+    joiner: Joiner,
+    millis: u64,
+    /// Answers a job at once, or never.
+    answer: Box<dyn Fn(&Job) -> Option<Outcome>>,
+    /// Each output, with its millisecond.
+    outputs: Vec<(u64, Output)>,
+}
+
+impl Agent {
+    fn new(links: &[u8], answer: impl Fn(&Job) -> Option<Outcome> + 'static) -> Self {
+        let mut agent = Self {
+            joiner: Joiner::new(node(5), 1),
+            millis: 0,
+            answer: Box::new(answer),
+            outputs: Vec::new(),
+        };
+        agent.departed(&[]);
+        agent.tell(Input::Links(nodes(links)));
+        agent
+    }
+
+    fn departed(&mut self, departed: &[u8]) {
+        let mut listing = Listing::default();
+        listing.listed = &nodes(&[1, 2, 3, 4, 6]) - &nodes(departed);
+        (listing.age, listing.departed) = (Some(Duration::ZERO), nodes(departed));
+        self.tell(Input::Listed(listing));
+    }
+
+    fn greet(&mut self, peers: &[u8]) {
+        (peers.iter()).for_each(|peer| self.tell(Input::Greeted(node(*peer))));
+    }
+
+    fn tell(&mut self, input: Input) {
+        let now = Instant::at(Duration::from_millis(self.millis));
+        self.joiner.handle(now, input);
+        while let Some(output) = self.joiner.poll_output() {
+            self.outputs.push((self.millis, output.clone()));
+            if let Output::Start(number, job) = output
+                && let Some(outcome) = (self.answer)(&job)
+            {
+                self.joiner.handle(now, Input::Done(number, outcome));
+            }
+        }
+    }
+
+    /// Runs only the timers that the joiner asks for.
+    fn run(&mut self, millis: u64) {
+        let end = self.millis + millis;
+        let due = |it: &Joiner| Some(it.poll_timeout()?.since_start().as_micros().div_ceil(1000));
+        while let Some(due) = due(&self.joiner).filter(|due| *due <= end.into()) {
+            self.millis = self.millis.max(due.try_into().unwrap());
+            self.tell(Input::Timeout);
+        }
+        self.millis = end;
+    }
+
+    fn when(&self, is_wanted: impl Fn(&Output) -> bool) -> Vec<u64> {
+        let outputs = self.outputs.iter().filter(|(_, output)| is_wanted(output));
+        outputs.map(|(at, _)| *at).collect()
+    }
+
+    fn dials(&self, peer: u8) -> Vec<u64> {
+        self.when(|it| matches!(it, Output::Answer(to, Answer::Dial) if *to == node(peer)))
+    }
+
+    fn knocks(&self) -> Vec<u64> {
+        self.when(|it| matches!(it, Output::Start(_, Job::Knock { .. })))
+    }
+
+    fn drops(&self) -> Vec<u64> {
+        self.when(|it| matches!(it, Output::Start(_, Job::Disconnect(_))))
+    }
+}
+
+/// Answers looks: our node is alone, and `others` are one mesh. Node 9 has no agent.
+fn look(job: &Job, others: &[u8]) -> Option<Outcome> {
+    let Job::Ask(Ask::Look { node: asked }) = job else {
+        return None;
+    };
+    let mut view = View::default();
+    view.mesh.nodes = nodes(if *asked == node(5) { &[5] } else { others });
+    view.mesh.agents = &view.mesh.nodes - &nodes(&[9]);
+    Some(Outcome::Looked(Ok(Some(view))))
+}
+
+/// Answers tests: every path works but the one between our node and `broken`.
+fn test(job: &Job, broken: u8) -> Option<Outcome> {
+    let Job::Ask(Ask::Test { from, to, .. }) = job else {
+        return None;
+    };
+    let works = |to: &&NodeName| ![from, *to].contains(&&node(broken));
+    Some(Outcome::Reached(Some(
+        to.iter().filter(works).cloned().collect(),
+    )))
+}
+
+#[test]
+fn peer_is_dialled_after_two_seconds_if_no_node_answers_a_call() {
+    let mut agent = Agent::new(&[], |_| None);
+    agent.greet(&[1]);
+    agent.run(10_000);
+    assert_eq!(agent.dials(1), [2000]);
+}
+
+#[test]
+fn peer_is_dialled_after_five_seconds_if_the_test_does_not_end() {
+    let mut agent = Agent::new(&[], |job| look(job, &[1, 2]));
+    agent.greet(&[1]);
+    agent.run(10_000);
+    assert_eq!(agent.dials(1), [5000]);
+}
+
+#[test]
+fn failed_test_withholds_the_dial_while_it_is_recent() {
+    let mut agent = Agent::new(&[], |job| look(job, &[1, 2]).or_else(|| test(job, 2)));
+    agent.greet(&[1]);
+    agent.run(60_000);
+    assert_eq!(agent.dials(1), []);
+    agent.answer = Box::new(|_| None);
+    agent.run(10_000);
+    assert_eq!(agent.dials(1).len(), 1);
+}
+
+#[test]
+fn queue_dials_one_peer_at_a_time_and_failed_ones_last() {
+    let mut agent = Agent::new(&[], |_| None);
+    agent.tell(Input::Direct(true));
+    agent.greet(&[1, 3, 2]);
+    agent.run(7000);
+    agent.tell(Input::Ended(node(1)));
+    agent.greet(&[1]);
+    agent.run(100);
+    agent.tell(Input::Up(node(2)));
+    agent.run(100);
+    agent.tell(Input::Up(node(3)));
+    assert_eq!(
+        [1, 2, 3].map(|it| agent.dials(it)),
+        [vec![0, 7200], vec![7000], vec![7100]]
+    );
+    assert_eq!(agent.when(|it| matches!(it, Output::Start(..))), []);
+}
+
+#[test]
+fn peer_that_is_given_up_linked_or_has_left_is_not_dialled() {
+    let has_left = |job: &Job| {
+        let is_asked = *job == Job::Ask(Ask::Look { node: node(1) });
+        is_asked.then_some(Outcome::Looked(Err(Reason::Left)))
+    };
+    let mut agent = Agent::new(&[], has_left);
+    agent.greet(&[1, 2, 3]);
+    agent.tell(Input::GiveUp(node(2)));
+    agent.tell(Input::Up(node(3)));
+    agent.run(10_000);
+    assert_eq!([1, 2, 3].map(|it| agent.dials(it)), [[]; 3]);
+    let answers = agent.when(|it| matches!(it, Output::Answer(_, Answer::Over(_))));
+    assert_eq!(answers.len(), 3);
+}
+
+#[test]
+fn broken_path_to_a_visitor_is_reported_and_holds_no_join_back() {
+    let mut agent = Agent::new(&[], |job| look(job, &[1, 2, 9]).or_else(|| test(job, 9)));
+    agent.greet(&[1, 2]);
+    agent.run(1000);
+    let claims = agent.when(|it| matches!(it, Output::Start(_, Job::Ask(Ask::Claim { .. }))));
+    assert!(claims.first() <= Some(&400), "{claims:?}");
+    assert_eq!(agent.when(|it| matches!(it, Output::Visitor(..))).len(), 1);
+    assert_eq!(agent.joiner.broken(), [Path::new(node(5), node(9))].into());
+    assert!(agent.joiner.healing().found().is_empty());
+    agent.tell(Input::Up(node(9)));
+    assert_eq!(agent.joiner.broken(), [].into());
+}
+
+/// Answers knocks: these nodes answer, and say whether they keep the departed node.
+fn knock(keeps: &[(u8, bool)]) -> impl Fn(&Job) -> Option<Outcome> + use<> {
+    let keeps = BTreeMap::from_iter(keeps.iter().map(|(at, keeps)| (node(*at), *keeps)));
+    move |job| matches!(job, Job::Knock { .. }).then(|| Outcome::Knocked(keeps.clone()))
+}
+
+#[test]
+fn departed_node_gets_three_knocks_and_later_silence_is_left_to_otp() {
+    let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
+    agent.departed(&[1]);
+    agent.run(11_000);
+    agent.answer = Box::new(knock(&[(5, false), (2, false)]));
+    agent.departed(&[1]);
+    agent.run(60_000);
+    assert_eq!(
+        (agent.knocks(), agent.drops()),
+        (vec![0, 5000, 10_000], vec![])
+    );
+}
+
+#[test]
+fn departed_node_is_dropped_at_the_first_knock_without_an_answer() {
+    let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
+    agent.departed(&[1]);
+    agent.run(1000);
+    agent.answer = Box::new(knock(&[(5, false), (2, false)]));
+    agent.run(60_000);
+    assert_eq!((agent.knocks(), agent.drops()), (vec![0, 5000], vec![5000]));
+}
+
+#[test]
+fn knocks_end_when_the_node_is_listed_again_or_the_agent_was_suspended() {
+    for is_listed in [true, false] {
+        let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
+        agent.departed(&[1]);
+        match is_listed {
+            true => agent.departed(&[]),
+            false => agent.millis += 20_000,
+        }
+        agent.run(60_000);
+        assert_eq!(agent.knocks(), [0]);
+    }
+}
+
+#[test]
+fn link_stays_if_a_member_keeps_the_node_or_our_own_node_does_not_say() {
+    for keeps in [&[(5, false), (2, true)][..], &[(2, false)]] {
+        let mut agent = Agent::new(&[1, 2], knock(keeps));
+        agent.departed(&[1]);
+        agent.run(60_000);
+        assert_eq!(agent.drops(), [], "{keeps:?}");
+    }
+}
+
+#[test]
+fn agent_that_reaches_no_member_drops_one_node_but_not_two() {
+    let (alone, in_company) = (&[(5, false)][..], &[(5, false), (3, false)][..]);
+    for (departed, keeps, drops) in [
+        (&[1][..], alone, 1),
+        (&[1, 2], alone, 0),
+        (&[1, 2], in_company, 2),
+    ] {
+        let mut agent = Agent::new(&[1, 2, 3], knock(keeps));
+        agent.departed(departed);
+        agent.run(60_000);
+        assert_eq!(agent.drops().len(), drops, "{departed:?} {keeps:?}");
+    }
+}
+
+#[test]
+fn direct_joins_drop_no_node() {
+    let mut agent = Agent::new(&[1, 2], knock(&[(5, false), (2, false)]));
+    agent.tell(Input::Direct(true));
+    agent.departed(&[1]);
+    agent.run(60_000);
+    assert_eq!(agent.knocks(), []);
+}
