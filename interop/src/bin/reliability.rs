@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::num::NonZeroUsize;
+use std::path::{self, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
@@ -17,14 +18,16 @@ use trunkline_interop::workspace;
 const USAGE: &str = "\
 usage: cargo xtask reliability [jobs=N] [table=NAME] [--try [SETTING…]] [FAULT…]
   Runs these faults, or all, with agents and with plain dialling. TRUNKLINE_BINARY names another agent.
-  jobs=…    how many trials run side by side, 8 without it
-  table=…   only the faults of this table: joins, fleet or partial-mesh (connect_all false)
+  jobs=…    how many trials run side by side, 8 without it; cold starts run last, one at a time
+  table=…   only the faults of this table: joins, outages, fleet, partial-mesh (connect_all false) or cold-starts
   --try     prints the figures and writes nothing. It allows these settings:
-  player=…  only agents, or only plain
+  player=…  only agents, plain, or direct (agents with joins = direct)
   runs=…    how many runs give the medians; without it 3 for joins and 1 for the others
   otp=…     25, 27 or 29; 25 without it
-  nodes=…   how many hosts, for the faults of fleet and partial-mesh
-  tick=…    their net_ticktime";
+  nodes=…   how many hosts, for the faults of fleet, partial-mesh and cold-starts
+  tick=…    their net_ticktime
+  tls=true  distribution over TLS on all nodes; not for rust-member
+  other=…   the path of another agent, for the hosts with even numbers";
 
 /// Trials mostly wait, so two cores carry this many.
 const JOBS: usize = 8;
@@ -64,6 +67,8 @@ struct Settings {
     release: Option<Release>,
     nodes: Option<u8>,
     tick: Option<u32>,
+    tls: bool,
+    other_agent: Option<PathBuf>,
 }
 
 /// One row of a table, and the outcomes that it has so far.
@@ -72,6 +77,7 @@ struct Row {
     fault: &'static Fault,
     runs: usize,
     agents: Vec<Outcome>,
+    direct: Vec<Outcome>,
     plain: Vec<Outcome>,
 }
 
@@ -85,14 +91,17 @@ impl Wanted {
                 Some(("table", name)) => {
                     wanted.table = Some(Table::ALL.into_iter().find(|it| it.name() == name)?);
                 }
-                Some(("player", "agents")) => settings.player = Some(Player::Agents),
-                Some(("player", "plain")) => settings.player = Some(Player::PlainDialling),
+                Some(("player", name)) => {
+                    settings.player = Some(Player::ALL.into_iter().find(|it| it.name() == name)?);
+                }
                 Some(("runs", value)) => settings.runs = Some(value.parse().ok()?),
                 Some(("otp", "25")) => settings.release = Some(Release::Otp25),
                 Some(("otp", "27")) => settings.release = Some(Release::Otp27),
                 Some(("otp", "29")) => settings.release = Some(Release::Otp29),
                 Some(("nodes", value)) => settings.nodes = Some(value.parse().ok()?),
                 Some(("tick", value)) => settings.tick = Some(value.parse().ok()?),
+                Some(("tls", value)) => settings.tls = value.parse().ok()?,
+                Some(("other", file)) => settings.other_agent = Some(path::absolute(file).ok()?),
                 _ if arg == "--try" => wanted.only_print = true,
                 _ => wanted.faults.push(fault(&arg)?.name),
             }
@@ -104,14 +113,15 @@ impl Wanted {
     fn run(&self) -> Result<()> {
         let mut rows = self.rows();
         ensure!(!rows.is_empty(), "this table has none of these faults");
-        let trials = self.trials(&rows);
+        let trials = self.trials(&rows).into_iter();
+        let (alone, together): (Vec<_>, Vec<_>) = trials.partition(|(_, it)| it.fault.cold_start);
         if self.settings.player != Some(Player::PlainDialling) {
             // Builds the command now: a build beside running trials would spoil their times.
             workspace::trunkline();
         }
         let mut failed = Vec::new();
         let jobs = self.jobs.map_or(JOBS, usize::from);
-        side_by_side(&trials, jobs, |index, trial, outcome| {
+        let mut done = |index: usize, trial: &Trial, outcome: Result<Outcome>| {
             let done = outcome.and_then(|outcome| {
                 println!("{trial}: {outcome:?}");
                 self.add(&mut rows[index], trial.setup.player, outcome)
@@ -120,7 +130,9 @@ impl Wanted {
                 eprintln!("{trial}: {error:#}");
                 failed.push(trial.to_string());
             }
-        });
+        };
+        side_by_side(&together, jobs, &mut done);
+        side_by_side(&alone, 1, &mut done);
         for comparison in rows.iter().filter_map(Row::comparison) {
             println!("{}", row(&comparison));
         }
@@ -145,6 +157,7 @@ impl Wanted {
                 fault,
                 runs: self.settings.runs.map_or_else(|| table.runs(), usize::from),
                 agents: Vec::new(),
+                direct: Vec::new(),
                 plain: Vec::new(),
             }));
         }
@@ -153,16 +166,18 @@ impl Wanted {
 
     /// The trials with the index of their rows. Those of one row are far apart, so that a burst of load spoils only one of them.
     fn trials(&self, rows: &[Row]) -> Vec<(usize, Trial)> {
-        let both = || vec![Player::Agents, Player::PlainDialling];
-        let players = self
-            .settings
-            .player
-            .map_or_else(both, |player| vec![player]);
         let mut trials = Vec::new();
         for run in 1..=rows.iter().map(|row| row.runs).max().unwrap_or_default() {
-            for player in &players {
-                let due = rows.iter().enumerate().filter(|(_, row)| run <= row.runs);
-                trials.extend(due.map(|(index, row)| (index, self.trial(row, *player, run))));
+            for player in Player::ALL {
+                let plays = |row: &Row| match self.settings.player {
+                    Some(only) => only == player,
+                    None => row.table.players().contains(&player),
+                };
+                let due = rows
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, row)| run <= row.runs && plays(row));
+                trials.extend(due.map(|(index, row)| (index, self.trial(row, player, run))));
             }
         }
         trials
@@ -176,7 +191,9 @@ impl Wanted {
         setup.connect_all = row.table != Table::PartialMesh;
         setup.release = self.settings.release.unwrap_or(setup.release);
         setup.tick = self.settings.tick.unwrap_or(setup.tick);
-        if row.table != Table::Joins {
+        setup.tls = self.settings.tls;
+        setup.other_agent.clone_from(&self.settings.other_agent);
+        if !matches!(row.table, Table::Joins | Table::Outages) {
             setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);
         }
         trial
@@ -185,6 +202,7 @@ impl Wanted {
     fn add(&self, row: &mut Row, player: Player, outcome: Outcome) -> Result<()> {
         match player {
             Player::Agents => row.agents.push(outcome),
+            Player::Direct => row.direct.push(outcome),
             Player::PlainDialling => row.plain.push(outcome),
         }
         if let Some(comparison) = row.comparison().filter(|_| !self.only_print) {
@@ -197,10 +215,12 @@ impl Wanted {
 }
 
 impl Row {
-    /// `None` until both players have all their runs.
+    /// `None` until all players of its table have all their runs.
     fn comparison(&self) -> Option<Comparison> {
-        let complete = self.agents.len() == self.runs && self.plain.len() == self.runs;
-        Comparison::of(self.fault, &self.agents, &self.plain).filter(|_| complete)
+        let outcomes = self.agents.len() + self.direct.len() + self.plain.len();
+        let complete = outcomes == self.runs * self.table.players().len();
+        let comparison = Comparison::of(self.fault, &self.agents, &self.plain)?;
+        complete.then(|| comparison.with_direct(&self.direct))
     }
 }
 

@@ -1,8 +1,11 @@
 //! Nodes that come to a [`Mesh`] after it has formed: new members, restarted ones, a visitor, and the nodes of another cluster.
 
+use std::thread;
+use std::time::Duration;
+
 use anyhow::Result;
 
-use super::machine::{Role, VISITOR, name};
+use super::machine::{COOKIE, Role, VISITOR, name};
 use super::mesh::Mesh;
 use super::record::Kind;
 
@@ -33,6 +36,19 @@ impl Mesh {
         self.restart_node(n)
     }
 
+    /// As [`Mesh::arrive`], but the new node boots with another cookie. Its application sets the right one `after` this time.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn arrive_and_set_cookie(&mut self, n: u8, after: Duration) -> Result<()> {
+        self.prepare(n)?;
+        self.machine_mut(n).flags = &["-setcookie", "cookie-of-the-release"];
+        self.restart_node(n)?;
+        thread::sleep(after);
+        let call = format!("erlang:set_cookie('{COOKIE}')");
+        self.machine(n).eval(&call).map(drop)
+    }
+
     /// Starts a node that was killed. That counts as an arrival.
     ///
     /// # Errors
@@ -41,7 +57,7 @@ impl Mesh {
         self.start_hosts(&[n])?;
         // With `connect_all false` the nodes share no names.
         if self.setup.connect_all {
-            self.note(n, Kind::Arrives);
+            self.note(n, Kind::Waits);
             self.machine(n).eval("recorder:await_name()")?;
         }
         Ok(())

@@ -12,12 +12,12 @@ use super::trial::Outcome;
 pub enum Margin {
     /// 2 s for an arrival.
     Arrival,
-    /// One polling interval more for a node without an agent.
+    /// One polling interval more for a node that only the others can dial.
     WithoutAgent,
-    /// 4 s where a path that drops packets has to be tested, or OTP throws a node out.
+    /// 5 s where the agent's test is slow or fails, or OTP throws a node out.
     Path,
-    /// The same, and the member that carries the visitor may stay out while the fault lasts.
-    RediallingVisitor,
+    /// The same and a quarter of `net_ticktime`, where OTP's tick ends a link. OTP checks a link only that often.
+    Tick,
 }
 
 /// How one figure of the agents compares with that of plain dialling.
@@ -40,16 +40,26 @@ pub struct Comparison {
     pub agents: Outcome,
     /// With plain dialling.
     pub plain: Outcome,
+    /// With `joins = "direct"`, where that was run.
+    pub direct: Option<Outcome>,
 }
 
 impl Comparison {
-    /// Compares the median of each figure; `None` when a player has no run. A merge in any run counts.
+    /// Compares the median of each figure; `None` when a player has no run. A merge or a partition in any run counts.
     pub fn of(fault: &'static Fault, agents: &[Outcome], plain: &[Outcome]) -> Option<Self> {
         Some(Self {
             fault,
             agents: medians(agents)?,
             plain: medians(plain)?,
+            direct: None,
         })
+    }
+
+    /// Adds the medians of these runs with `joins = "direct"`.
+    #[must_use]
+    pub fn with_direct(self, runs: &[Outcome]) -> Self {
+        let direct = medians(runs);
+        Self { direct, ..self }
     }
 
     /// Wrongful `nodedown`s have no margin.
@@ -77,13 +87,22 @@ impl Comparison {
         }
     }
 
+    /// The verdict on the time until a cold start is whole. It may take twice as long as with plain dialling.
+    pub fn whole(&self) -> Verdict {
+        match (self.agents.whole, self.plain.whole) {
+            (Some(agents), Some(plain)) => verdict(agents, plain, plain),
+            (None, Some(_)) => Verdict::BeyondMargin,
+            (_, None) => Verdict::NoWorse,
+        }
+    }
+
     /// The margin for one node.
     pub fn margin(&self) -> Duration {
         match self.fault.margin {
             Margin::Arrival => ARRIVAL,
             Margin::WithoutAgent => ARRIVAL + POLLING_INTERVAL,
             Margin::Path => PATH,
-            Margin::RediallingVisitor => PATH + self.fault.lasts,
+            Margin::Tick => PATH + Duration::from_secs(self.fault.tick.div_ceil(4).into()),
         }
     }
 
@@ -114,6 +133,7 @@ fn medians(runs: &[Outcome]) -> Option<Outcome> {
         still_apart: median(runs, |run| run.still_apart)?,
         name: median(runs, |run| run.name)?,
         merged: runs.iter().map(|run| run.merged).max()?,
+        partitioned: runs.iter().map(|run| run.partitioned).max()?,
         starts: median(runs, |run| run.starts)?,
         // A fleet that didn't become whole sorts last.
         whole: median(runs, |run| (run.whole.is_none(), run.whole))?.1,
@@ -131,7 +151,7 @@ fn median<T: Ord>(runs: &[Outcome], figure: impl Fn(&Outcome) -> T) -> Option<T>
 }
 
 const ARRIVAL: Duration = Duration::from_secs(2);
-const PATH: Duration = Duration::from_secs(4);
+const PATH: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

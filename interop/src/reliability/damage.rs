@@ -1,16 +1,13 @@
-//! Everything that a fault can do to a [`Mesh`].
+//! What a fault can do to the paths, hosts and nodes of a [`Mesh`].
 
-use std::net::{Ipv4Addr, UdpSocket};
 use std::thread;
 
 use anyhow::Result;
 
 use super::machine::{COOKIE, name};
-use super::mesh::{Mesh, Player, now};
+use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
-
-/// Where `recorder:hog/1` waits for its datagrams.
-const HOG_PORT: u16 = 7000;
+use super::setup::Player;
 
 impl Mesh {
     /// Drops every packet between these pairs of hosts.
@@ -24,6 +21,28 @@ impl Mesh {
             self.drop_packets(*other, *one)?;
         }
         Ok(())
+    }
+
+    /// Drops every packet between this host and all others until [`Mesh::repair`]. That must come well within `net_ticktime`, so each
+    /// link that is lost counts as wrongful.
+    ///
+    /// # Errors
+    /// When `nft` refuses.
+    pub fn blip(&self, n: u8) -> Result<()> {
+        self.machine(n).host.firewall(&["iifname eth0 drop"])?;
+        let mut others = self.machines.keys().filter(|other| **other != n);
+        others.try_for_each(|other| self.drop_packets(n, *other))
+    }
+
+    /// Ends the link between two nodes once. The path works.
+    ///
+    /// # Errors
+    /// When the first node does not answer.
+    pub fn reset(&mut self, one: u8, other: u8) -> Result<()> {
+        self.breaks(one, Some(other));
+        // Only the link that is up now is broken, and not one that a player makes at once.
+        self.mended(|it| (it.one, it.other) == (one, Some(other)));
+        self.notice(&[(one, other)])
     }
 
     /// Drops every packet from one host to another; the other direction works.
@@ -103,7 +122,7 @@ impl Mesh {
     /// When it can't be started.
     pub fn restart_agent(&mut self, n: u8) -> Result<()> {
         match self.setup.player {
-            Player::Agents => self.start_player(n),
+            Player::Agents | Player::Direct => self.start_players(&[n]),
             Player::PlainDialling => Ok(()),
         }
     }
@@ -120,25 +139,6 @@ impl Mesh {
         self.machine(n).host.stand_still(false);
     }
 
-    /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and runs no process of normal priority.
-    ///
-    /// # Errors
-    /// When the node does not answer.
-    pub fn overload(&mut self, n: u8) -> Result<()> {
-        self.machine(n).eval(&format!("recorder:hog({HOG_PORT})"))?;
-        self.silent(n);
-        self.signal_hog(n)
-    }
-
-    /// Ends [`Mesh::overload`].
-    ///
-    /// # Errors
-    /// When the datagram can't be sent.
-    pub fn relieve(&mut self, n: u8) -> Result<()> {
-        self.responds(n);
-        self.signal_hog(n)
-    }
-
     /// Cuts the power of all hosts at once.
     ///
     /// # Errors
@@ -153,7 +153,7 @@ impl Mesh {
         Ok(())
     }
 
-    /// Boots all hosts after [`Mesh::power_off`].
+    /// Boots all hosts together.
     ///
     /// # Errors
     /// When a node or an agent does not start.
@@ -162,13 +162,21 @@ impl Mesh {
         self.start_hosts(&all)
     }
 
-    /// A host loses its power for good and leaves the list. It closes no connection, and answers no packet.
+    /// A host loses its power for good. It closes no connection, and answers no packet.
+    ///
+    /// # Errors
+    /// When its cable can't be cut.
+    pub fn crash_host(&mut self, n: u8) -> Result<()> {
+        self.silent(n);
+        self.machine_mut(n).cut_power()
+    }
+
+    /// As [`Mesh::crash_host`], and the host leaves the list.
     ///
     /// # Errors
     /// When its cable can't be cut.
     pub fn lose_host(&mut self, n: u8) -> Result<()> {
-        self.silent(n);
-        self.machine_mut(n).cut_power()?;
+        self.crash_host(n)?;
         self.set_listed(n, false)
     }
 
@@ -192,35 +200,6 @@ impl Mesh {
         self.arrive(new)
     }
 
-    /// Mnesia runs on these hosts' nodes as one cluster.
-    ///
-    /// # Errors
-    /// When it does not start.
-    pub fn start_mnesia(&self, hosts: &[u8]) -> Result<()> {
-        for n in hosts {
-            self.machine(*n).eval("ok = mnesia:start()")?;
-        }
-        if let [first, others @ ..] = hosts {
-            let names: Vec<String> = others.iter().map(|n| format!("'{}'", name(*n))).collect();
-            let names = names.join(", ");
-            self.machine(*first).eval(&format!(
-                "{{ok, [_|_]}} = mnesia:change_config(extra_db_nodes, [{names}])"
-            ))?;
-        }
-        Ok(())
-    }
-
-    /// From now on the application on each node sends to every node, connected or not.
-    ///
-    /// # Errors
-    /// When a node does not answer.
-    pub fn applications_dial(&self) -> Result<()> {
-        let names: Vec<String> = self.living().map(|n| format!("'{}'", name(n))).collect();
-        let call = format!("recorder:dial([{}])", names.join(", "));
-        self.living()
-            .try_for_each(|n| self.machine(n).eval(&call).map(drop))
-    }
-
     fn drop_packets(&self, from: u8, to: u8) -> Result<()> {
         let source = self.machine(from).host.private();
         let rule = format!("ip saddr {source} drop");
@@ -236,15 +215,8 @@ impl Mesh {
         });
     }
 
-    fn signal_hog(&self, n: u8) -> Result<()> {
-        let loopback = Ipv4Addr::LOCALHOST;
-        let send = || UdpSocket::bind((loopback, 0))?.send_to(b"hog", (loopback, HOG_PORT));
-        self.machine(n).host.inside(send)??;
-        Ok(())
-    }
-
     /// The node on this host is dead, frozen or busy from now on.
-    fn silent(&mut self, n: u8) {
+    pub(super) fn silent(&mut self, n: u8) {
         self.breaks(n, None);
         self.note(n, Kind::Responds(false));
     }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::cold_starts::COLD_STARTS;
 use super::comparison::Margin;
 use super::joins::JOINS;
 use super::lists::Source;
 use super::mesh::Mesh;
+use super::outages::OUTAGES;
 use crate::digitalocean::Trouble;
 
 /// One fault: how it begins, how long it lasts and how it ends.
@@ -19,12 +21,16 @@ pub struct Fault {
     pub what: &'static str,
     /// How many hosts the fleet has before it.
     pub nodes: u8,
+    /// All nodes run on one host, and their start is the fault: `begin` and `end` aren't called.
+    pub cold_start: bool,
     /// Their `net_ticktime` in seconds.
     pub tick: u32,
     /// The host that runs a Rust member in place of a BEAM node.
     pub rust_member: Option<u8>,
     /// The source that it needs.
     pub source: Source,
+    /// From the start, the list of each first host lacks the second host.
+    pub omitted: &'static [(u8, u8)],
     /// Lines of `[engine]` that it needs.
     pub engine: &'static str,
     /// How much slower than plain dialling the agents may be.
@@ -39,7 +45,7 @@ pub struct Fault {
 
 /// Every fault, in the order of the docs.
 pub fn all_faults() -> impl Iterator<Item = &'static Fault> {
-    JOINS.iter().chain(FAULTS)
+    [JOINS, OUTAGES, FAULTS, COLD_STARTS].into_iter().flatten()
 }
 
 /// The fault with this name.
@@ -52,9 +58,11 @@ const NODES: Fault = Fault {
     name: "",
     what: "",
     nodes: 8,
+    cold_start: false,
     tick: 8,
     rust_member: None,
     source: Source::Fixed,
+    omitted: &[],
     engine: "",
     lasts: Duration::from_secs(25),
     margin: Margin::Path,

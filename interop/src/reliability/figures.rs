@@ -43,7 +43,7 @@ pub(super) fn apart_at(events: &[Event], at: u64) -> usize {
 /// The longest wait of an arriving node in a trial that lasted until `end`; `None` when no node arrived.
 pub(super) fn longest_wait(events: &[Event], end: u64) -> Option<Wait> {
     let arrivals = events.iter().enumerate();
-    let arrivals = arrivals.filter(|(_, event)| event.kind == Kind::Arrives);
+    let arrivals = arrivals.filter(|(_, event)| event.kind == Kind::Waits);
     let waits = arrivals.map(|(index, arrival)| {
         let since = |at: u64| Duration::from_millis(at.saturating_sub(arrival.at));
         let mut later = events[index..]
@@ -77,7 +77,7 @@ impl Fleet {
             Kind::Down(other, _) => set(&mut self.sees, (on, other), false),
             Kind::Listed(listed) => set(&mut self.listed, on, listed),
             Kind::Responds(responds) => set(&mut self.responding, on, responds),
-            Kind::Name | Kind::Arrives => {}
+            Kind::Name | Kind::Waits => {}
         }
     }
 
@@ -194,22 +194,22 @@ mod tests {
     fn slowest_arrival_gives_the_wait_for_a_name() {
         assert_eq!(longest_wait(&fleet(2, &[]), 900), None);
         let mut events = vec![
-            event(100, 4, Kind::Arrives),
-            event(200, 5, Kind::Arrives),
+            event(100, 4, Kind::Waits),
+            event(200, 5, Kind::Waits),
             event(250, 5, Kind::Name),
             event(400, 4, Kind::Name),
         ];
         assert_eq!(longest_wait(&events, 900), Some(Wait::Seen(ms(300))));
-        events.push(event(800, 6, Kind::Arrives));
+        events.push(event(800, 6, Kind::Waits));
         assert_eq!(longest_wait(&events, 900), Some(Wait::Never(ms(100))));
     }
 
     #[test]
     fn name_after_a_restart_does_not_end_the_earlier_wait() {
         let events = [
-            event(100, 4, Kind::Arrives),
+            event(100, 4, Kind::Waits),
             event(300, 4, Kind::Responds(false)),
-            event(400, 4, Kind::Arrives),
+            event(400, 4, Kind::Waits),
             event(450, 4, Kind::Name),
         ];
         assert_eq!(longest_wait(&events, 900), Some(Wait::Never(ms(200))));

@@ -10,13 +10,15 @@ use super::faults::Fault;
 use super::lists::Source;
 use super::mesh::Mesh;
 
-const JOIN: Fault = Fault {
+pub(super) const JOIN: Fault = Fault {
     name: "",
     what: "",
     nodes: 3,
+    cold_start: false,
     tick: 60,
     rust_member: None,
     source: Source::File,
+    omitted: &[],
     engine: "",
     margin: Margin::Arrival,
     lasts: Duration::ZERO,
@@ -46,6 +48,21 @@ pub const JOINS: &[Fault] = &[
         what: "A listed node arrives that has no agent and dials no node.",
         margin: Margin::WithoutAgent,
         begin: |mesh| mesh.arrive_without_agent(4),
+        ..JOIN
+    },
+    Fault {
+        name: "arrival-with-empty-list",
+        what: "A listed node arrives whose own source lists no node.",
+        margin: Margin::WithoutAgent,
+        omitted: &[(4, 1), (4, 2), (4, 3), (4, 4)],
+        begin: |mesh| mesh.arrive(4),
+        ..JOIN
+    },
+    Fault {
+        name: "arrival-with-late-cookie",
+        what: "A node arrives with another cookie. Its application sets the right one a second later.",
+        margin: Margin::WithoutAgent,
+        begin: |mesh| mesh.arrive_and_set_cookie(4, Duration::from_secs(1)),
         ..JOIN
     },
     Fault {
@@ -84,6 +101,45 @@ pub const JOINS: &[Fault] = &[
         ..JOIN
     },
     Fault {
+        name: "overloaded-members",
+        what: "On all three members a process waits half a second for its turn. A node arrives, and the load ends 20 s later.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(20),
+        begin: |mesh| {
+            mesh.crowd(&[1, 2, 3])?;
+            mesh.arrive(4)
+        },
+        end: |mesh| mesh.disperse(&[1, 2, 3]),
+        ..JOIN
+    },
+    Fault {
+        name: "halves-with-frozen-member",
+        what: "Five nodes split into three and two for 3 s. One of the three is frozen when the paths return, and wakes 15 s later.",
+        nodes: 5,
+        margin: Margin::Path,
+        lasts: Duration::from_secs(15),
+        begin: halves_meet_beside_frozen_member,
+        end: |mesh| {
+            mesh.thaw(2);
+            Ok(())
+        },
+        ..JOIN
+    },
+    Fault {
+        name: "start-with-broken-path",
+        what: "Six nodes start together. Hosts 2 and 3 don't reach each other for the first 15 s.",
+        nodes: 6,
+        margin: Margin::Path,
+        lasts: Duration::from_secs(15),
+        begin: |mesh| {
+            mesh.power_off()?;
+            mesh.cut(&[(2, 3)])?;
+            mesh.power_on()
+        },
+        end: Mesh::repair,
+        ..JOIN
+    },
+    Fault {
         name: "first-host-out",
         what: "Host 1 restarts and can't reach host 2 for 42 s. Two nodes arrive, and each restarts twice.",
         begin: arrivals_while_first_host_is_out,
@@ -95,11 +151,19 @@ pub const JOINS: &[Fault] = &[
         what: "A visible node that no source lists is connected to three members. A node arrives that it can't reach. It stays for 20 s.",
         margin: Margin::Path,
         lasts: Duration::from_secs(20),
+        begin: arrival_that_the_visitor_cannot_reach,
+        end: stop_visitor,
+        ..JOIN
+    },
+    Fault {
+        name: "late-path-to-runner",
+        what: "The same visitor is a runner, as FLAME starts them. Its path to the new node opens 4 s late.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(6),
         begin: |mesh| {
-            mesh.prepare(4)?;
-            mesh.start_visitor(&[4], &[])?;
-            mesh.visitor_connects()?;
-            mesh.arrive(4)
+            arrival_that_the_visitor_cannot_reach(mesh)?;
+            thread::sleep(Duration::from_secs(4));
+            mesh.repair()
         },
         end: stop_visitor,
         ..JOIN
@@ -108,7 +172,7 @@ pub const JOINS: &[Fault] = &[
         name: "laptop",
         what: "A visible laptop reaches only the first of four members, and calls it every second for 30 s.",
         nodes: 4,
-        margin: Margin::RediallingVisitor,
+        margin: Margin::Path,
         lasts: Duration::from_secs(30),
         begin: |mesh| {
             // Its dials time out a second before those of the members. Otherwise a race decides which node `global` throws out.
@@ -188,7 +252,23 @@ fn arrivals_while_first_host_is_out(mesh: &mut Mesh) -> Result<()> {
     Ok(())
 }
 
-fn stop_visitor(mesh: &mut Mesh) -> Result<()> {
+fn halves_meet_beside_frozen_member(mesh: &mut Mesh) -> Result<()> {
+    let paths = [(1, 4), (1, 5), (2, 4), (2, 5), (3, 4), (3, 5)];
+    mesh.cut(&paths)?;
+    mesh.notice(&[paths, paths.map(|(one, other)| (other, one))].concat())?;
+    thread::sleep(Duration::from_secs(3));
+    mesh.freeze(2);
+    mesh.repair()
+}
+
+fn arrival_that_the_visitor_cannot_reach(mesh: &mut Mesh) -> Result<()> {
+    mesh.prepare(4)?;
+    mesh.start_visitor(&[4], &[])?;
+    mesh.visitor_connects()?;
+    mesh.arrive(4)
+}
+
+pub(super) fn stop_visitor(mesh: &mut Mesh) -> Result<()> {
     mesh.stop_visitor();
     Ok(())
 }

@@ -1,12 +1,12 @@
-//! Which nodes are listed. Every change goes to the agents' source and to the file that plain dialling reads, in the same moment.
+//! Which nodes are listed. Every change goes to the agents' source and to the file that plain dialling reads, in the same moment. Each
+//! host has a file and a DNS name of its own, so that the lists can differ.
 
 use std::fs;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
 
-use super::machine::{Machine, Role, name};
+use super::machine::{Machine, Role};
 use super::mesh::Mesh;
 use super::record::Kind;
 use crate::digitalocean::{Droplet, Trouble};
@@ -18,7 +18,7 @@ pub(super) const POLLING_INTERVAL: Duration = Duration::from_secs(5);
 /// The host of the name server.
 pub(super) const DNS_HOST: u8 = 249;
 
-/// The tags of the two clusters. They also name their lists.
+/// The tags of the two clusters.
 const PRODUCTION: &str = "web";
 const STAGING: &str = "staging";
 
@@ -45,6 +45,15 @@ impl Mesh {
         living
             .into_iter()
             .try_for_each(|n| self.set_listed(n, listed(n)))
+    }
+
+    /// From now on the list of each first host lacks the second host, and no list lacks another listed one. The API ignores this.
+    ///
+    /// # Errors
+    /// When a list can't be written.
+    pub fn omit(&mut self, pairs: &[(u8, u8)]) -> Result<()> {
+        self.setup.omitted = pairs.to_vec();
+        self.publish()
     }
 
     /// The API has this fault until [`Mesh::heal_api`]. Plain dialling gets an empty list or an error, as the agents
@@ -81,24 +90,25 @@ impl Mesh {
 
     /// Puts a host on the list of its cluster, or takes it off.
     pub(super) fn set_listed(&mut self, n: u8, listed: bool) -> Result<()> {
-        self.machine_mut(n).listed = listed;
-        self.note(n, Kind::Listed(listed && self.machine(n).role.belongs()));
+        self.mark_listed(n, listed);
         self.publish()
     }
 
-    /// The file with the nodes of this host's cluster.
-    pub(super) fn list_file(&self, n: u8) -> PathBuf {
-        self.lab.dir().join(tag(self.machine(n)))
+    /// As [`Mesh::set_listed`], but the lists change only at the next [`Mesh::publish`].
+    pub(super) fn mark_listed(&mut self, n: u8, listed: bool) {
+        self.machine_mut(n).listed = listed;
+        self.note(n, Kind::Listed(listed && self.machine(n).role.belongs()));
     }
 
     /// The options of the topology of this host's agent.
     pub(super) fn topology(&self, n: u8) -> String {
-        let tag = tag(self.machine(n));
+        let machine = self.machine(n);
+        let tag = tag(machine);
         match self.setup.source {
-            Source::Fixed => format!("strategy = \"epmd\"\nhosts = {:?}", self.names(tag)),
+            Source::Fixed => format!("strategy = \"epmd\"\nhosts = {:?}", self.names(machine)),
             Source::File => format!(
                 "strategy = \"file\"\npath = {:?}\npolling_interval = \"{}s\"",
-                self.list_file(n),
+                machine.list_file(),
                 POLLING_INTERVAL.as_secs()
             ),
             Source::Api => format!(
@@ -107,31 +117,34 @@ impl Mesh {
                 self.lab.dir().join("ca.pem")
             ),
             Source::Dns => format!(
-                "strategy = \"dns\"\nquery = \"{tag}.internal\"\nnameservers = [\"10.20.0.{DNS_HOST}\"]"
+                "strategy = \"dns\"\nquery = \"list-{n}.internal\"\nnameservers = [\"10.20.0.{DNS_HOST}\"]"
             ),
         }
     }
 
-    fn publish(&mut self) -> Result<()> {
+    pub(super) fn publish(&mut self) -> Result<()> {
         let droplet = |it: &Machine| {
-            let name = format!("{}-{}", tag(it), it.host.n());
+            let name = format!("{}-{}", tag(it), it.n);
             Droplet::of(&it.host, &name).tagged(&[tag(it)])
         };
         self.api.set(self.listed().map(droplet).collect());
-        let record =
-            |it: &Machine| Record::address(format!("{}.internal", tag(it)), it.host.private());
-        let records = self.listed().map(record).collect();
+        let records = self.machines.values().flat_map(|reader| {
+            let name = format!("list-{}.internal", reader.n);
+            let listed = self.listed_for(reader);
+            listed.map(move |it| Record::address(name.clone(), it.host.private()))
+        });
+        let records = records.collect();
         if let Some(server) = &mut self.name_server {
             server.serve("internal", records)?;
         }
-        self.write_list(PRODUCTION)?;
-        self.write_list(STAGING)
+        let mut readers = self.machines.values();
+        readers.try_for_each(|reader| self.write_list(reader))
     }
 
-    fn write_list(&self, tag: &str) -> Result<()> {
-        let file = self.lab.dir().join(tag);
+    fn write_list(&self, reader: &Machine) -> Result<()> {
+        let file = reader.list_file();
         let text = match self.trouble {
-            None => self.names(tag).join("\n"),
+            None => self.names(reader).join("\n"),
             Some(Trouble::Empty) => String::new(),
             Some(_) if file.exists() => return Ok(fs::remove_file(file)?),
             Some(_) => return Ok(()),
@@ -142,9 +155,14 @@ impl Mesh {
         Ok(fs::rename(new, file)?)
     }
 
-    fn names(&self, of: &str) -> Vec<String> {
-        let listed = self.listed().filter(|machine| tag(machine) == of);
-        listed.map(|machine| name(machine.host.n())).collect()
+    fn names(&self, reader: &Machine) -> Vec<String> {
+        self.listed_for(reader).map(|it| it.name.clone()).collect()
+    }
+
+    fn listed_for(&self, reader: &Machine) -> impl Iterator<Item = &Machine> {
+        let omitted = |it: &Machine| self.setup.omitted.contains(&(reader.n, it.n));
+        self.listed()
+            .filter(move |it| tag(it) == tag(reader) && !omitted(it))
     }
 
     fn listed(&self) -> impl Iterator<Item = &Machine> {

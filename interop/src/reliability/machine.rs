@@ -6,13 +6,13 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::mesh::Setup;
 use super::record::{self, Event};
 use super::rust_member::RustMember;
+use super::setup::{Player, Setup};
 use crate::agent::{Agent, Place};
 use crate::netns::Host;
 use crate::otp::Otp;
-use crate::process::{read_lossy, run};
+use crate::process::{Process, read_lossy, run};
 use crate::workspace;
 
 /// The cookie of every node.
@@ -39,7 +39,7 @@ const SMALL: &[&str] = &[
     "none",
 ];
 
-/// Where the recorder writes, in the host's folder.
+/// Where the recorder writes, in the machine's folder.
 const EVENTS: &str = "events";
 
 /// Where every agent of this host writes.
@@ -47,11 +47,18 @@ const LOG: &str = "agent.log";
 
 #[derive(Debug)]
 pub(super) struct Machine {
+    /// Its number, which is that of its host unless all nodes share one.
+    pub(super) n: u8,
+    /// The name of its node.
+    pub(super) name: String,
     pub(super) host: Host,
+    dir: PathBuf,
     pub(super) role: Role,
     pub(super) listed: bool,
     /// Further flags of its BEAM.
     pub(super) flags: &'static [&'static str],
+    /// The flags for TLS, which its agent reads too.
+    pub(super) tls: Vec<String>,
     pub(super) rust_member: Option<RustMember>,
     node: Option<Otp>,
     agent: Option<Agent>,
@@ -97,16 +104,27 @@ pub(super) fn compiled_modules() -> Result<PathBuf> {
 }
 
 impl Machine {
-    pub(super) const fn new(host: Host, role: Role) -> Self {
-        Self {
+    pub(super) fn new(n: u8, host: Host, role: Role, setup: &Setup) -> Result<Self> {
+        let dir = host.dir().join(format!("node-{n}"));
+        fs::create_dir(&dir)?;
+        let name = if setup.one_host {
+            format!("app{n}@{}", host.private())
+        } else {
+            name(n)
+        };
+        Ok(Self {
+            n,
+            name,
             host,
+            dir,
             role,
             listed: false,
             flags: &[],
+            tls: Vec::new(),
             rust_member: None,
             node: None,
             agent: None,
-        }
+        })
     }
 
     /// Starts the node. `modules` is the folder of [`compiled_modules`]. With `at_once` it doesn't queue behind other BEAMs that start.
@@ -116,8 +134,8 @@ impl Machine {
         setup: &Setup,
         at_once: bool,
     ) -> Result<()> {
-        let events = self.host.dir().join(EVENTS);
-        if setup.rust_member == Some(self.host.n()) {
+        let events = self.dir.join(EVENTS);
+        if setup.rust_member == Some(self.n) {
             self.rust_member = Some(RustMember::start(&self.host, setup.tick, &events)?);
             return Ok(());
         }
@@ -127,27 +145,59 @@ impl Machine {
         args.extend(["-kernel", "net_ticktime", &tick]);
         args.extend(["-kernel", "connect_all", &connect_all]);
         args.extend(self.flags);
+        args.extend(self.tls.iter().map(String::as_str));
         args.extend(["-pa", &modules, "-run", "recorder", "start", &events]);
-        let name = name(self.host.n());
         let start = if at_once { Otp::at_once_on } else { Otp::on };
-        self.node = Some(start(&self.host, setup.release, &name, COOKIE, &args)?);
+        self.node = Some(start(&self.host, setup.release, &self.name, COOKIE, &args)?);
         Ok(())
     }
 
-    /// Starts `trunkline run` with this configuration, unless it runs.
-    pub(super) fn start_agent(&mut self, config: &str, token: &str) -> Result<()> {
-        if self.agent.is_none() {
-            fs::write(self.host.dir().join("trunkline.toml"), config)?;
-            let mut run = self.place().command(&["run"]);
-            run.env("DIGITALOCEAN_TOKEN", token);
-            self.agent = Some(Agent::of(self.host.start(run, LOG)?));
+    /// Starts what connects its node. An agent gets this configuration, and this token for the API.
+    pub(super) fn start_player(&mut self, setup: &Setup, config: &str, token: &str) -> Result<()> {
+        if matches!(self.role, Role::Passive | Role::Visitor) {
+            return Ok(());
         }
+        let list = self.list_file();
+        match (setup.player, &self.rust_member) {
+            (Player::PlainDialling, Some(member)) => {
+                member.dial_plainly(&list);
+                Ok(())
+            }
+            (Player::PlainDialling, None) => {
+                let keep = setup.keeps_unlisted();
+                let call = format!("plain_dialling:start({list:?}, {keep})");
+                self.eval(&call).map(drop)
+            }
+            (_, Some(member)) => member.join(&list),
+            (_, None) if self.agent.is_some() => Ok(()),
+            (_, None) => self.start_agent(setup, config, token),
+        }
+    }
+
+    fn start_agent(&mut self, setup: &Setup, config: &str, token: &str) -> Result<()> {
+        fs::write(self.dir.join("trunkline.toml"), config)?;
+        let mut run = self.host.command(match &setup.other_agent {
+            Some(other) if self.n.is_multiple_of(2) => other,
+            _ => workspace::trunkline(),
+        });
+        run.arg("run")
+            .current_dir(&self.dir)
+            .env("RELEASE_NODE", &self.name)
+            .env("RELEASE_COOKIE", COOKIE)
+            .env("ERL_FLAGS", self.tls.join(" "))
+            .env("DIGITALOCEAN_TOKEN", token);
+        self.agent = Some(Agent::of(Process::start(run, self.dir.join(LOG))?));
         Ok(())
+    }
+
+    /// The file with the nodes that it looks for.
+    pub(super) fn list_file(&self) -> PathBuf {
+        self.dir.join("nodes")
     }
 
     /// Where verbs run on this host.
     pub(super) fn place(&self) -> Place {
-        Place::new(&self.host, &name(self.host.n()), COOKIE)
+        Place::new(&self.host, &self.name, COOKIE)
     }
 
     /// Kills the node, as a crash does.
@@ -183,12 +233,12 @@ impl Machine {
     }
 
     pub(super) fn events(&self) -> Vec<Event> {
-        let text = read_lossy(&self.host.dir().join(EVENTS));
-        record::parse(self.host.n(), &text)
+        let text = read_lossy(&self.dir.join(EVENTS));
+        record::parse(self.n, &text)
     }
 
     /// All that its agents wrote.
     pub(super) fn log(&self) -> String {
-        read_lossy(&self.host.dir().join(LOG))
+        read_lossy(&self.dir.join(LOG))
     }
 }

@@ -7,16 +7,17 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::figures::apart_at;
 use super::lists::{DNS_HOST, Source};
-use super::machine::{Machine, Role, compiled_modules, name};
+use super::machine::{Machine, Role, compiled_modules};
 use super::record::{Break, Event, Kind, whole_since};
+use super::setup::{Player, Setup};
+use crate::certificates::{self, Certificates};
 use crate::digitalocean::{Api, Authority, Trouble};
 use crate::dns::NameServer;
 use crate::netns::{API_HOST, Lab};
-use crate::otp::Release;
 use crate::wait;
 
 /// How long the first mesh may take on a busy machine.
@@ -25,37 +26,8 @@ const PATIENCE: Duration = Duration::from_secs(180);
 /// How long a mesh must stay whole before it counts as whole.
 const SETTLED: Duration = Duration::from_secs(5);
 
-/// What connects the nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Player {
-    /// An agent beside each node. A Rust member has a topology.
-    Agents,
-    /// Each node dials each listed node every 5 s: `plain_dialling.erl`.
-    PlainDialling,
-}
-
-/// What the hosts run.
-#[derive(Clone, Debug)]
-pub struct Setup {
-    /// How many hosts.
-    pub nodes: u8,
-    /// The OTP of their nodes.
-    pub release: Release,
-    /// The host that runs a Rust member in place of a BEAM node.
-    pub rust_member: Option<u8>,
-    /// OTP's default. Without it OTP connects no node by itself.
-    pub connect_all: bool,
-    /// What connects the nodes.
-    pub player: Player,
-    /// Where the agents discover their peers.
-    pub source: Source,
-    /// `net_ticktime` in seconds.
-    pub tick: u32,
-    /// Lines of `[engine]`.
-    pub engine: String,
-    /// Further lines of the topology.
-    pub topology: String,
-}
+/// Each agent has a port of its own above this one, because agents may share a host.
+const FIRST_ADMIN_PORT: u16 = 5000;
 
 /// Hosts with a node each. Dropping it ends everything on them.
 #[derive(Debug)]
@@ -68,6 +40,9 @@ pub struct Mesh {
     pub(super) api: Api,
     pub(super) trouble: Option<Trouble>,
     pub(super) name_server: Option<NameServer>,
+    /// The hosts whose nodes run Mnesia.
+    pub(super) mnesia: Vec<u8>,
+    certificates: Option<Certificates>,
     // Declared last, so that the network is dropped after everything on it.
     pub(super) lab: Lab,
 }
@@ -78,6 +53,19 @@ impl Mesh {
     /// # Errors
     /// When a program is missing or does not start, or the mesh does not become whole.
     pub fn start(setup: Setup) -> Result<Self> {
+        let mut mesh = Self::new(setup)?;
+        mesh.power_on()?;
+        let whole = mesh.until_whole(PATIENCE);
+        whole.with_context(|| format!("the nodes don't find each other:\n{}", mesh.report()))?;
+        Ok(mesh)
+    }
+
+    /// Makes the hosts, and starts no node.
+    pub(super) fn new(setup: Setup) -> Result<Self> {
+        ensure!(
+            !setup.tls || setup.rust_member.is_none(),
+            "the laboratory's Rust member has no TLS"
+        );
         let lab = Lab::new()?;
         let authority = Authority::new()?;
         authority.write(&lab.dir().join("ca.pem"))?;
@@ -94,19 +82,17 @@ impl Mesh {
             api,
             trouble: None,
             name_server,
+            mnesia: Vec::new(),
+            certificates: setup.tls.then(|| Certificates::new("fleet")).transpose()?,
             machines: BTreeMap::new(),
             breaks: Vec::new(),
             notes: Vec::new(),
             setup,
             lab,
         };
-        let all: Vec<u8> = (1..=mesh.setup.nodes).collect();
-        for n in &all {
-            mesh.add(*n, Role::Member)?;
+        for n in 1..=mesh.setup.nodes {
+            mesh.add(n, Role::Member)?;
         }
-        mesh.start_hosts(&all)?;
-        let whole = mesh.until_whole(PATIENCE);
-        whole.with_context(|| format!("the nodes don't find each other:\n{}", mesh.report()))?;
         Ok(mesh)
     }
 
@@ -195,11 +181,12 @@ impl Mesh {
     /// The last lines of each agent, for a failed trial.
     pub fn report(&self) -> String {
         let mut text = String::new();
-        for (n, machine) in &self.machines {
+        for machine in self.machines.values() {
             let log = machine.log();
             let skip = log.lines().count().saturating_sub(15);
             let last: Vec<&str> = log.lines().skip(skip).collect();
-            writeln!(text, "--- {}\n{}", name(*n), last.join("\n")).expect("a String takes all");
+            writeln!(text, "--- {}\n{}", machine.name, last.join("\n"))
+                .expect("a String takes all");
         }
         text
     }
@@ -210,56 +197,51 @@ impl Mesh {
             .machines
             .values()
             .filter(|it| it.lives() && it.role.belongs());
-        living.map(|machine| machine.host.n())
+        living.map(|machine| machine.n)
     }
 
     /// Makes a host, or gives another role to one that exists.
     pub(super) fn add(&mut self, n: u8, role: Role) -> Result<()> {
-        match self.machines.get_mut(&n) {
-            Some(machine) => machine.role = role,
-            None => drop(
-                self.machines
-                    .insert(n, Machine::new(self.lab.host(n)?, role)),
-            ),
+        if let Some(machine) = self.machines.get_mut(&n) {
+            machine.role = role;
+            return Ok(());
         }
+        let host = match self.machines.values().next() {
+            Some(first) if self.setup.one_host => first.host.clone(),
+            _ => self.lab.host(n)?,
+        };
+        let mut machine = Machine::new(n, host, role, &self.setup)?;
+        if let Some(certificates) = &self.certificates {
+            let name = n.to_string();
+            certificates.issue(&name, &machine.host.private().to_string())?;
+            machine.tls = certificates::arguments("inet_tls", &certificates.mutual(&name, "")?);
+        }
+        self.machines.insert(n, machine);
         Ok(())
     }
 
     /// Starts the nodes, lists them, and starts their players. A node is measured from the start of its player, so that
     /// no figure includes the boot time of a BEAM.
     pub(super) fn start_hosts(&mut self, hosts: &[u8]) -> Result<()> {
-        self.start_nodes(hosts)?;
+        let (modules, setup) = (compiled_modules()?, self.setup.clone());
+        // Whole fleets take turns with other trials. A node or two start in the middle of a fault, whose timetable can't wait.
+        let at_once = hosts.len() <= 2;
+        self.side_by_side(hosts, |it| it.start_node(&modules, &setup, at_once))?;
         for n in hosts {
-            self.set_listed(*n, self.machine(*n).role != Role::Visitor)?;
+            self.mark_listed(*n, self.machine(*n).role != Role::Visitor);
         }
+        self.publish()?;
         for n in hosts {
             self.responds(*n);
-            self.start_player(*n)?;
         }
-        Ok(())
+        self.start_players(hosts)
     }
 
-    /// Starts what connects the node on this host.
-    pub(super) fn start_player(&mut self, n: u8) -> Result<()> {
-        let (machine, list) = (self.machine(n), self.list_file(n));
-        if matches!(machine.role, Role::Passive | Role::Visitor) {
-            return Ok(());
-        }
-        match (self.setup.player, &machine.rust_member) {
-            (Player::Agents, Some(member)) => member.join(&list),
-            (Player::Agents, None) => {
-                let (config, token) = (self.config(n), self.api.token());
-                self.machine_mut(n).start_agent(&config, token)
-            }
-            (Player::PlainDialling, Some(member)) => {
-                member.dial_plainly(&list);
-                Ok(())
-            }
-            (Player::PlainDialling, None) => {
-                let call = format!("plain_dialling:start({list:?})");
-                machine.eval(&call).map(drop)
-            }
-        }
+    /// Starts what connects the nodes on these hosts, all in the same moment.
+    pub(super) fn start_players(&mut self, hosts: &[u8]) -> Result<()> {
+        let configs: BTreeMap<_, _> = hosts.iter().map(|n| (*n, self.config(*n))).collect();
+        let (setup, token) = (self.setup.clone(), self.api.token());
+        self.side_by_side(hosts, |it| it.start_player(&setup, &configs[&it.n], token))
     }
 
     /// Records an action of the laboratory.
@@ -278,18 +260,16 @@ impl Mesh {
         machine.unwrap_or_else(|| panic!("there is no host {n}"))
     }
 
-    /// Starts nodes side by side.
-    fn start_nodes(&mut self, hosts: &[u8]) -> Result<()> {
-        let modules = compiled_modules()?;
-        // Whole fleets take turns with other trials. A node or two start in the middle of a fault, whose timetable can't wait.
-        let at_once = hosts.len() <= 2;
+    fn side_by_side(
+        &mut self,
+        hosts: &[u8],
+        start: impl Fn(&mut Machine) -> Result<()> + Sync,
+    ) -> Result<()> {
         thread::scope(|scope| {
             let machines = self.machines.iter_mut();
             let machines = machines.filter(|(n, _)| hosts.contains(n));
             let starts: Vec<_> = machines
-                .map(|(_, machine)| {
-                    scope.spawn(|| machine.start_node(&modules, &self.setup, at_once))
-                })
+                .map(|(_, machine)| scope.spawn(|| start(machine)))
                 .collect();
             let mut starts = starts.into_iter();
             starts.try_for_each(|start| start.join().expect("a start does not panic"))
@@ -298,8 +278,13 @@ impl Mesh {
 
     fn config(&self, n: u8) -> String {
         let (engine, more) = (&self.setup.engine, &self.setup.topology);
+        let joins = match self.setup.player {
+            Player::Direct => "joins = \"direct\"",
+            _ => "",
+        };
+        let port = FIRST_ADMIN_PORT + u16::from(n);
         format!(
-            "[engine]\n{engine}\n[topologies.fleet]\n{}\n{more}\n",
+            "[admin]\nlisten = \"127.0.0.1:{port}\"\n[engine]\n{engine}\n{joins}\n[topologies.fleet]\n{}\n{more}\n",
             self.topology(n)
         )
     }

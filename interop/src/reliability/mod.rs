@@ -1,10 +1,13 @@
 //! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and with plain dialling.
 //!
-//! [`JOINS`] and [`FAULTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an
-//! [`Outcome`]. A [`Comparison`] holds the outcomes of both players against each other. `cargo xtask reliability` runs every trial and
-//! writes `docs/reliability.md`, which has a row for each fault. A fault around a join goes to `joins.rs`, any other to `faults.rs`.
+//! [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one [`Player`],
+//! applies one fault and gives an [`Outcome`]. A [`Comparison`] holds the outcomes of the players against each other.
+//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for each fault. A fault around a join goes
+//! to `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to `faults.rs`.
 
+mod application;
 mod arrivals;
+mod cold_starts;
 mod comparison;
 mod damage;
 mod faults;
@@ -13,18 +16,23 @@ mod joins;
 mod lists;
 mod machine;
 mod mesh;
+mod outages;
 mod page;
 mod record;
 mod rust_member;
+mod setup;
 mod trial;
 
+pub use cold_starts::COLD_STARTS;
 pub use comparison::{Comparison, Margin, Verdict};
 pub use faults::{FAULTS, Fault, all_faults, fault};
 pub use figures::Wait;
 pub use joins::JOINS;
 pub use lists::Source;
 pub use machine::name;
-pub use mesh::{Mesh, Player, Setup};
+pub use mesh::Mesh;
+pub use outages::OUTAGES;
 pub use page::{Table, row, write_row};
 pub use record::{Break, Event, Kind, whole_since, wrongful};
+pub use setup::{Player, Setup};
 pub use trial::{Outcome, Trial};

@@ -5,16 +5,21 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
+use super::cold_starts::COLD_STARTS;
 use super::comparison::{Comparison, Verdict, tenths};
 use super::faults::{FAULTS, Fault, all_faults};
 use super::figures::Wait;
 use super::joins::JOINS;
 use super::lists::Source;
+use super::outages::OUTAGES;
+use super::setup::Player;
 use super::trial::Outcome;
 
 const HEAD: &str = "| fault | | wrongful `nodedown`s: agents | plain | node-seconds apart: agents | plain | margin \
                     | `global` name after: agents | plain | margin | whole after | log lines | requests |\n\
                     |---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
+const COLD_START_HEAD: &str = "| fault | | whole after: agents | direct | plain | `nodedown`s: agents | direct | plain |\n\
+                               |---|---|---|---|---|---|---|---|\n";
 const END: &str = "<!-- end -->";
 
 /// A cell without a figure.
@@ -25,22 +30,34 @@ const NONE: &str = "–";
 pub enum Table {
     /// [`JOINS`].
     Joins,
+    /// [`OUTAGES`].
+    Outages,
     /// [`FAULTS`] with OTP's defaults.
     Fleet,
     /// Those of [`FAULTS`] that have a fixed list of hosts, with `connect_all false`.
     PartialMesh,
+    /// [`COLD_STARTS`].
+    ColdStarts,
 }
 
 impl Table {
     /// Every table, in the order of the page.
-    pub const ALL: [Self; 3] = [Self::Joins, Self::Fleet, Self::PartialMesh];
+    pub const ALL: [Self; 5] = [
+        Self::Joins,
+        Self::Outages,
+        Self::Fleet,
+        Self::PartialMesh,
+        Self::ColdStarts,
+    ];
 
     /// Its name on the command line and in the page's markers.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Joins => "joins",
+            Self::Outages => "outages",
             Self::Fleet => "fleet",
             Self::PartialMesh => "partial-mesh",
+            Self::ColdStarts => "cold-starts",
         }
     }
 
@@ -48,11 +65,13 @@ impl Table {
     pub fn faults(self) -> Vec<&'static Fault> {
         match self {
             Self::Joins => JOINS.iter().collect(),
+            Self::Outages => OUTAGES.iter().collect(),
             Self::Fleet => FAULTS.iter().collect(),
             Self::PartialMesh => FAULTS
                 .iter()
                 .filter(|it| it.source == Source::Fixed)
                 .collect(),
+            Self::ColdStarts => COLD_STARTS.iter().collect(),
         }
     }
 
@@ -60,7 +79,22 @@ impl Table {
     pub const fn runs(self) -> usize {
         match self {
             Self::Joins => 3,
-            Self::Fleet | Self::PartialMesh => 1,
+            _ => 1,
+        }
+    }
+
+    /// The players that it compares.
+    pub const fn players(self) -> &'static [Player] {
+        match self {
+            Self::ColdStarts => &Player::ALL,
+            _ => &[Player::Agents, Player::PlainDialling],
+        }
+    }
+
+    const fn head(self) -> &'static str {
+        match self {
+            Self::ColdStarts => COLD_START_HEAD,
+            _ => HEAD,
         }
     }
 }
@@ -77,7 +111,7 @@ pub fn write_row(page: &str, table: Table, comparison: &Comparison) -> Result<St
         .filter_map(|line| Some((place(line)?, line)))
         .collect();
     let rows = rows.into_values().collect::<Vec<_>>().join("\n");
-    Ok(format!("{before}{HEAD}{rows}\n{after}"))
+    Ok(format!("{before}{}{rows}\n{after}", table.head()))
 }
 
 /// One line of a table. A figure that is worse than plain dialling's is marked.
@@ -86,11 +120,20 @@ pub fn row(comparison: &Comparison) -> String {
         fault,
         agents,
         plain,
+        ..
     } = comparison;
+    if fault.cold_start {
+        return cold_start_row(comparison);
+    }
     let margin = |time: Duration| time.as_secs().to_string();
     let cells = [
         format!("`{}`", fault.name),
-        format!("{}{}", fault.what, merges(agents, plain)),
+        format!(
+            "{}{}{}",
+            fault.what,
+            merges(agents, plain),
+            partitions(agents, plain)
+        ),
         marked(&agents.wrongful.to_string(), comparison.wrongful()),
         plain.wrongful.to_string(),
         marked(&seconds(agents.apart), comparison.apart()),
@@ -101,14 +144,28 @@ pub fn row(comparison: &Comparison) -> String {
         agents
             .name
             .map_or_else(|| NONE.to_owned(), |_| margin(comparison.margin()) + " s"),
-        agents
-            .whole
-            .map_or_else(|| "**never**".to_owned(), |time| seconds(time) + " s"),
+        whole(agents),
         agents.lines.to_string(),
         match fault.source {
             Source::Api => agents.requests.to_string(),
             _ => NONE.to_owned(),
         },
+    ];
+    format!("| {} |", cells.join(" | "))
+}
+
+fn cold_start_row(it: &Comparison) -> String {
+    let direct =
+        |figure: fn(&Outcome) -> String| it.direct.as_ref().map_or_else(|| NONE.to_owned(), figure);
+    let cells = [
+        format!("`{}`", it.fault.name),
+        it.fault.what.to_owned(),
+        marked(whole(&it.agents).trim_matches('*'), it.whole()),
+        direct(whole),
+        whole(&it.plain),
+        marked(&it.agents.wrongful.to_string(), it.wrongful()),
+        direct(|outcome| outcome.wrongful.to_string()),
+        it.plain.wrongful.to_string(),
     ];
     format!("| {} |", cells.join(" | "))
 }
@@ -147,6 +204,21 @@ const fn merges(agents: &Outcome, plain: &Outcome) -> &'static str {
         (Some(true), Some(true)) => " The clusters merge with both.",
         _ => "",
     }
+}
+
+const fn partitions(agents: &Outcome, plain: &Outcome) -> &'static str {
+    match (agents.partitioned, plain.partitioned) {
+        (Some(false), Some(false)) => " Mnesia stays whole with both.",
+        (Some(true), Some(false)) => " **Mnesia is partitioned with agents only ‡**.",
+        (Some(false), Some(true)) => " Mnesia is partitioned with plain dialling only.",
+        (Some(true), Some(true)) => " Mnesia is partitioned with both.",
+        _ => "",
+    }
+}
+
+fn whole(outcome: &Outcome) -> String {
+    let time = outcome.whole;
+    time.map_or_else(|| "**never**".to_owned(), |time| seconds(time) + " s")
 }
 
 fn wait(wait: Option<Wait>) -> String {
@@ -206,6 +278,28 @@ mod tests {
         let cells = "| 0 | 0 | 1.3 † | 0.0 | 2 | **not in 30.0 s ‡** | 0.1 s | 2 s |";
         assert!(row.contains(cells), "{row}");
         assert_eq!(row.matches('|').count() * 2, HEAD.matches('|').count());
+    }
+
+    #[test]
+    fn cold_start_may_take_twice_as_long_as_with_plain_dialling() {
+        let mut it = comparison(&COLD_STARTS[0], 0);
+        it.plain.whole = Some(Duration::from_secs(6));
+        for (seconds, cell) in [
+            (Some(12), "12.0 s †"),
+            (Some(13), "**13.0 s ‡**"),
+            (None, "**never ‡**"),
+        ] {
+            it.agents.whole = seconds.map(Duration::from_secs);
+            let row = row(&it);
+            assert!(
+                row.ends_with(&format!("| {cell} | – | 6.0 s | 0 | – | 0 |")),
+                "{row}"
+            );
+            assert_eq!(
+                row.matches('|').count() * 2,
+                COLD_START_HEAD.matches('|').count()
+            );
+        }
     }
 
     #[test]

@@ -22,10 +22,10 @@ pub enum Kind {
     Up(u8),
     /// `nodedown` of the node on this host, with OTP's reason.
     Down(u8, String),
-    /// Its node sees a `global` name for the first time.
+    /// Its node sees a `global` name for the first time, or has registered one.
     Name,
-    /// Its node is up and looks for a cluster that has a `global` name.
-    Arrives,
+    /// Its node begins to wait for a `global` name: it has arrived, or it registers one.
+    Waits,
     /// Its node begins or ceases to live and respond.
     Responds(bool),
     /// Its node enters or leaves the list.
@@ -74,9 +74,11 @@ fn event(on: u8, line: &str) -> Option<Event> {
     Some(Event { at, on, kind })
 }
 
-/// `app@10.20.0.7` is on host 7.
+/// `app@10.20.0.7` is on host 7. Where nodes share a host, `app7@10.20.0.1` has that number.
 fn host(node: &str) -> Option<u8> {
-    node.rsplit_once('.')?.1.parse().ok()
+    let basename = node.split_once('@')?.0;
+    let own = basename.trim_start_matches(char::is_alphabetic).parse();
+    own.ok().or_else(|| node.rsplit_once('.')?.1.parse().ok())
 }
 
 /// The `nodedown`s of links that no fault broke: both nodes lived and reached each other for as long as the link was up.
@@ -152,7 +154,7 @@ mod tests {
 
     #[test]
     fn recorder_lines_are_parsed() {
-        let text = "5 start\n6 up app@10.20.0.3\n7 down app@10.20.0.3 {a, b}\n8 dow";
+        let text = "5 start\n6 up app@10.20.0.3\n7 down app3@10.20.0.1 {a, b}\n8 dow";
         let kinds: Vec<Kind> = parse(2, text).into_iter().map(|event| event.kind).collect();
         assert_eq!(
             kinds,

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::cold_starts;
 use super::faults::Fault;
 use super::figures::{Wait, apart_at, longest_wait, node_seconds_apart};
 use super::lists::POLLING_INTERVAL;
-use super::mesh::{Mesh, Player, Setup, now};
+use super::mesh::{Mesh, now};
 use super::record::{Event, Kind, wrongful};
+use super::setup::{Player, Setup};
 use crate::otp::Release;
 use crate::workspace;
 
@@ -39,10 +41,12 @@ pub struct Outcome {
     pub apart: Duration,
     /// How many nodes were apart just before the fault ended.
     pub still_apart: usize,
-    /// The longest time until an arriving node saw a `global` name; `None` when no node arrived.
+    /// The longest time until an arriving node saw a `global` name, or a member registered one; `None` when no node waited.
     pub name: Option<Wait>,
     /// Whether the cluster merged with another one; `None` when there was no other.
     pub merged: Option<bool>,
+    /// Whether Mnesia was partitioned in the end; `None` when it didn't run.
+    pub partitioned: Option<bool>,
     /// How many times a member's node started.
     pub starts: u32,
     /// From the end of the fault until all nodes saw each other; `None` when that took too long.
@@ -62,14 +66,18 @@ impl Trial {
             fault: *fault,
             setup: Setup {
                 nodes: fault.nodes,
+                one_host: fault.cold_start,
                 release: Release::Otp25,
                 rust_member: fault.rust_member,
                 connect_all: true,
                 player: Player::Agents,
                 source: fault.source,
+                omitted: fault.omitted.to_vec(),
                 tick: fault.tick,
                 engine: fault.engine.to_owned(),
                 topology: String::new(),
+                tls: false,
+                other_agent: None,
             },
             // OTP notices a dead host after up to 75 s.
             patience: Duration::from_secs(80),
@@ -82,10 +90,15 @@ impl Trial {
     /// # Errors
     /// When the fleet does not start, or the fault can't be applied.
     pub fn run(&self) -> Result<Outcome> {
+        if self.fault.cold_start {
+            let (outcome, mesh) = cold_starts::run(self)?;
+            self.keep_logs(&mesh)?;
+            return Ok(outcome);
+        }
         Ok(self.run_and_look(|_| Ok(()))?.0)
     }
 
-    /// As [`Trial::run`], and calls `look` just before the fault ends.
+    /// As [`Trial::run`], and calls `look` just before the fault ends. It is not for cold starts.
     ///
     /// # Errors
     /// As [`Trial::run`], and those of `look`.
@@ -101,11 +114,7 @@ impl Trial {
         (self.fault.end)(&mut mesh)?;
         let whole = mesh.until_whole(self.patience);
         let (events, over) = (mesh.events(), now());
-        mesh.keep_logs(
-            &workspace::target()
-                .join("reliability")
-                .join(self.to_string()),
-        )?;
+        self.keep_logs(&mesh)?;
 
         let lost = wrongful(&events, &mesh.breaks);
         let lost_while_forming = lost.iter().filter(|event| event.at < begun).count();
@@ -121,6 +130,7 @@ impl Trial {
             still_apart: apart_at(&events, ended),
             name: longest_wait(&events, over),
             merged: mesh.merged(),
+            partitioned: mesh.partitioned()?,
             starts: starts.count() as u32,
             whole: whole.map(|at| Duration::from_millis(at.saturating_sub(back))),
             lines: mesh.log().lines().count() - lines,
@@ -128,6 +138,11 @@ impl Trial {
             lost_while_forming,
         };
         Ok((outcome, seen))
+    }
+
+    fn keep_logs(&self, mesh: &Mesh) -> Result<()> {
+        let all = workspace::target().join("reliability");
+        mesh.keep_logs(&all.join(self.to_string()))
     }
 }
 
@@ -140,10 +155,13 @@ impl fmt::Display for Trial {
         if !setup.connect_all {
             f.write_str("-connect_all-false")?;
         }
-        match setup.player {
-            Player::Agents => write!(f, "-agents-{}", self.run),
-            Player::PlainDialling => write!(f, "-plain-{}", self.run),
+        if setup.tls {
+            f.write_str("-tls")?;
         }
+        if setup.other_agent.is_some() {
+            f.write_str("-mixed")?;
+        }
+        write!(f, "-{}-{}", setup.player.name(), self.run)
     }
 }
 

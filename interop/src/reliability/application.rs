@@ -1,0 +1,123 @@
+//! What the applications on the nodes of a [`Mesh`] do: load, Mnesia, `global` names and dials.
+
+use std::net::{Ipv4Addr, UdpSocket};
+
+use anyhow::Result;
+
+use super::machine::name;
+use super::mesh::Mesh;
+use super::record::Kind;
+
+/// Where `recorder:hog/1` and `recorder:crowd/1` wait for their datagrams.
+const LOAD_PORT: u16 = 7000;
+
+impl Mesh {
+    /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and runs no process of normal priority.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn overload(&mut self, n: u8) -> Result<()> {
+        self.machine(n)
+            .eval(&format!("recorder:hog({LOAD_PORT})"))?;
+        self.silent(n);
+        self.signal_load(n)
+    }
+
+    /// Ends [`Mesh::overload`].
+    ///
+    /// # Errors
+    /// When the datagram can't be sent.
+    pub fn relieve(&mut self, n: u8) -> Result<()> {
+        self.responds(n);
+        self.signal_load(n)
+    }
+
+    /// On these hosts a process of normal priority waits half a second for each turn. The nodes still count as responding.
+    ///
+    /// # Errors
+    /// When a node does not answer.
+    pub fn crowd(&self, hosts: &[u8]) -> Result<()> {
+        for n in hosts {
+            self.machine(*n)
+                .eval(&format!("recorder:crowd({LOAD_PORT})"))?;
+        }
+        hosts.iter().try_for_each(|n| self.signal_load(*n))
+    }
+
+    /// Ends [`Mesh::crowd`].
+    ///
+    /// # Errors
+    /// When a datagram can't be sent.
+    pub fn disperse(&self, hosts: &[u8]) -> Result<()> {
+        hosts.iter().try_for_each(|n| self.signal_load(*n))
+    }
+
+    /// As [`Mesh::register_name`], and the trial reports how long it took. `global` takes a lock on every connected node for it.
+    ///
+    /// # Errors
+    /// When that takes two minutes.
+    pub fn time_registration(&mut self, n: u8) -> Result<()> {
+        self.note(n, Kind::Waits);
+        self.register_name(n)?;
+        self.note(n, Kind::Name);
+        Ok(())
+    }
+
+    /// How often the running BEAM nodes have called `erlang:disconnect_node/1` or `global:disconnect/0`. OTP calls neither by itself.
+    ///
+    /// # Errors
+    /// When a node does not answer.
+    pub fn disconnects(&self) -> Result<usize> {
+        let beams = self.machines.values();
+        let beams = beams.filter(|it| it.lives() && it.rust_member.is_none());
+        beams
+            .map(|it| Ok(it.eval("recorder:disconnects()")?.parse::<usize>()?))
+            .sum()
+    }
+
+    /// Mnesia runs on these hosts' nodes as one cluster.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn start_mnesia(&mut self, hosts: &[u8]) -> Result<()> {
+        self.mnesia = hosts.to_vec();
+        for n in hosts {
+            self.machine(*n).eval("ok = mnesia:start()")?;
+        }
+        if let [first, others @ ..] = hosts {
+            let names: Vec<String> = others.iter().map(|n| format!("'{}'", name(*n))).collect();
+            let names = names.join(", ");
+            self.machine(*first).eval(&format!(
+                "{{ok, [_|_]}} = mnesia:change_config(extra_db_nodes, [{names}])"
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// Whether Mnesia on any node misses another one; `None` when it doesn't run. Mnesia stays partitioned when the links return.
+    pub(super) fn partitioned(&self) -> Result<Option<bool>> {
+        let all = self.mnesia.len();
+        let call = format!("length(mnesia:system_info(running_db_nodes)) < {all}");
+        let answers = self.mnesia.iter().map(|n| self.machine(*n).eval(&call));
+        let answers = answers.collect::<Result<Vec<_>>>()?;
+        Ok(answers.iter().map(|answer| answer == "true").max())
+    }
+
+    /// From now on the application on each node sends to every node, connected or not.
+    ///
+    /// # Errors
+    /// When a node does not answer.
+    pub fn applications_dial(&self) -> Result<()> {
+        let names: Vec<String> = self.living().map(|n| format!("'{}'", name(n))).collect();
+        let call = format!("recorder:dial([{}])", names.join(", "));
+        self.living()
+            .try_for_each(|n| self.machine(n).eval(&call).map(drop))
+    }
+
+    fn signal_load(&self, n: u8) -> Result<()> {
+        let loopback = Ipv4Addr::LOCALHOST;
+        let send = || UdpSocket::bind((loopback, 0))?.send_to(b"load", (loopback, LOAD_PORT));
+        self.machine(n).host.inside(send)??;
+        Ok(())
+    }
+}
