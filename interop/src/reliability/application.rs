@@ -1,4 +1,4 @@
-//! What the applications on the nodes of a [`Mesh`] do: load, Mnesia, `global` names and dials.
+//! What the applications on the nodes of a [`Mesh`] do: load, Mnesia, `global` locks and dials.
 
 use std::net::{Ipv4Addr, UdpSocket};
 
@@ -52,13 +52,14 @@ impl Mesh {
         hosts.iter().try_for_each(|n| self.signal_load(*n))
     }
 
-    /// As [`Mesh::register_name`], and the trial reports how long it took. `global` takes a lock on every connected node for it.
+    /// The node on this host takes a `global` lock, which needs every connected node. The trial reports that time like the wait for a name.
     ///
     /// # Errors
     /// When that takes two minutes.
-    pub fn time_registration(&mut self, n: u8) -> Result<()> {
+    pub fn time_lock(&mut self, n: u8) -> Result<()> {
         self.note(n, Kind::Waits);
-        self.register_name(n)?;
+        self.machine(n)
+            .eval("true = global:set_lock({lock, self()})")?;
         self.note(n, Kind::Name);
         Ok(())
     }

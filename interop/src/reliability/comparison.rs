@@ -12,9 +12,9 @@ use super::trial::Outcome;
 pub enum Margin {
     /// 2 s for an arrival.
     Arrival,
-    /// One polling interval more for a node that only the others can dial.
+    /// One polling interval more for a node without an agent.
     WithoutAgent,
-    /// 5 s where the agent's test is slow or fails, or OTP throws a node out.
+    /// 5 s where an agent's test is slow or fails, a newcomer's agent can't dial, or OTP throws a node out.
     Path,
     /// The same and a quarter of `net_ticktime`, where OTP's tick ends a link. OTP checks a link only that often.
     Tick,

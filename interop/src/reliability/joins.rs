@@ -53,16 +53,16 @@ pub const JOINS: &[Fault] = &[
     Fault {
         name: "arrival-with-empty-list",
         what: "A listed node arrives whose own source lists no node.",
-        margin: Margin::WithoutAgent,
+        margin: Margin::Path,
         omitted: &[(4, 1), (4, 2), (4, 3), (4, 4)],
         begin: |mesh| mesh.arrive(4),
         ..JOIN
     },
     Fault {
         name: "arrival-with-late-cookie",
-        what: "A node arrives with another cookie. Its application sets the right one a second later.",
-        margin: Margin::WithoutAgent,
-        begin: |mesh| mesh.arrive_and_set_cookie(4, Duration::from_secs(1)),
+        what: "A node arrives with another cookie. Its application sets the right one 3 s later.",
+        margin: Margin::Path,
+        begin: |mesh| mesh.arrive_and_set_cookie(4, Duration::from_secs(3)),
         ..JOIN
     },
     Fault {

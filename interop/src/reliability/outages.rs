@@ -8,7 +8,7 @@ use anyhow::Result;
 use super::comparison::Margin;
 use super::faults::Fault;
 use super::joins::{JOIN, stop_visitor};
-use super::lists::Source;
+use super::lists::{POLLING_INTERVAL, Source};
 use super::machine::VISITOR;
 use super::mesh::Mesh;
 
@@ -19,17 +19,16 @@ const OUTAGE: Fault = Fault {
     ..JOIN
 };
 
-/// Host 4 loses its network for less than `net_ticktime`.
+/// A host loses its network for less than `net_ticktime`.
 const BLIP: Fault = Fault {
     lasts: Duration::from_secs(6),
-    begin: |mesh| mesh.blip(4),
     ..OUTAGE
 };
 
 /// Hosts die, and a survivor needs `global`'s lock.
 const DEAD: Fault = Fault {
     nodes: 5,
-    end: |mesh| mesh.time_registration(3),
+    end: |mesh| mesh.time_lock(3),
     ..OUTAGE
 };
 
@@ -43,6 +42,9 @@ const DEAD_AND_LISTED: Fault = Fault {
 
 /// Both players have read a changed list after this time.
 const LIST_READ: Duration = Duration::from_secs(8);
+
+/// From the start of a fault until shortly before the next poll.
+const BEFORE_POLL: Duration = Duration::from_millis(1500);
 
 /// Short enough for each link to count as flapping.
 const BETWEEN_RESETS: Duration = Duration::from_secs(12);
@@ -66,12 +68,12 @@ pub const OUTAGES: &[Fault] = &[
     },
     Fault {
         name: "blip-of-runner",
-        what: "A visible node without an agent, which no source lists, is connected to three members. It loses its network for 6 s.",
+        what: "A visible node without an agent, which no source lists, is connected to three members. It loses its network for 6 s while a new host boots.",
         nodes: 3,
         begin: |mesh| {
             mesh.start_visitor(&[], &[])?;
             mesh.visitor_connects()?;
-            mesh.blip(VISITOR)
+            blip_while_a_host_boots(mesh, VISITOR)
         },
         end: |mesh| {
             mesh.repair()?;
@@ -83,15 +85,23 @@ pub const OUTAGES: &[Fault] = &[
     },
     Fault {
         name: "blip-of-other-tier",
-        what: "A worker lists three web nodes, which list only each other. The worker loses its network for 6 s.",
+        what: "A worker lists three web nodes, which list only each other. The worker loses its network for 6 s while a new host boots.",
         omitted: &[(1, 4), (2, 4), (3, 4)],
+        begin: |mesh| blip_while_a_host_boots(mesh, 4),
         ..BLIP
     },
     Fault {
         name: "blip-of-member-not-in-dns",
-        what: "The DNS answers for the first of four members lack the last one, which loses its network for 6 s.",
+        what: "One DNS answer to the first of four members lacks the last one, which loses its network for 6 s.",
         source: Source::Dns,
-        omitted: &[(1, 4)],
+        begin: |mesh| {
+            thread::sleep(BEFORE_POLL);
+            mesh.blip(4)?;
+            mesh.omit(&[(1, 4)])?;
+            thread::sleep(POLLING_INTERVAL);
+            mesh.omit(&[])
+        },
+        lasts: BLIP.lasts.saturating_sub(POLLING_INTERVAL),
         ..BLIP
     },
     Fault {
@@ -146,6 +156,14 @@ pub const OUTAGES: &[Fault] = &[
         ..DEAD_AND_LISTED
     },
 ];
+
+/// A listed host without a node makes the agents look at their mesh during the blip.
+fn blip_while_a_host_boots(mesh: &mut Mesh, n: u8) -> Result<()> {
+    mesh.prepare(5)?;
+    mesh.set_listed(5, true)?;
+    thread::sleep(BEFORE_POLL);
+    mesh.blip(n)
+}
 
 fn lose_first_two_hosts(mesh: &mut Mesh) -> Result<()> {
     mesh.lose_host(1)?;

@@ -91,10 +91,11 @@ impl Table {
         }
     }
 
-    const fn head(self) -> &'static str {
+    fn head(self) -> String {
         match self {
-            Self::ColdStarts => COLD_START_HEAD,
-            _ => HEAD,
+            Self::ColdStarts => COLD_START_HEAD.to_owned(),
+            Self::Outages => HEAD.replace("name after", "lock after"),
+            _ => HEAD.to_owned(),
         }
     }
 }

@@ -22,9 +22,9 @@ pub enum Kind {
     Up(u8),
     /// `nodedown` of the node on this host, with OTP's reason.
     Down(u8, String),
-    /// Its node sees a `global` name for the first time, or has registered one.
+    /// Its node sees a `global` name for the first time, or gets a lock.
     Name,
-    /// Its node begins to wait for a `global` name: it has arrived, or it registers one.
+    /// Its node begins to wait for `global`: for a name after its arrival, or for a lock.
     Waits,
     /// Its node begins or ceases to live and respond.
     Responds(bool),

@@ -62,8 +62,8 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Whether a node that leaves the list keeps its links. Plain dialling then disconnects none, as `dns_cluster` doesn't.
+    /// Whether plain dialling leaves a node connected that has left the list, as `dns_cluster` does.
     pub(super) fn keeps_unlisted(&self) -> bool {
-        self.engine.contains("on_removed = \"keep\"")
+        self.source == Source::Dns || self.engine.contains("on_removed = \"keep\"")
     }
 }

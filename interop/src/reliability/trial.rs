@@ -41,7 +41,7 @@ pub struct Outcome {
     pub apart: Duration,
     /// How many nodes were apart just before the fault ended.
     pub still_apart: usize,
-    /// The longest time until an arriving node saw a `global` name, or a member registered one; `None` when no node waited.
+    /// The longest time until an arriving node saw a `global` name, or a member got a lock; `None` when no node waited.
     pub name: Option<Wait>,
     /// Whether the cluster merged with another one; `None` when there was no other.
     pub merged: Option<bool>,
