@@ -1,7 +1,7 @@
 //! The table of outages: hosts that lose their network for a moment or for good, in small fleets at OTP's default `net_ticktime`.
 
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
@@ -71,8 +71,11 @@ pub const OUTAGES: &[Fault] = &[
         what: "A visible node without an agent, which no source lists, is connected to three members. It loses its network for 6 s while a new host boots.",
         nodes: 3,
         begin: |mesh| {
+            let begun = Instant::now();
             mesh.start_visitor(&[], &[])?;
             mesh.visitor_connects()?;
+            // The blip begins at the same distance from a poll as the others.
+            thread::sleep(POLLING_INTERVAL.saturating_sub(begun.elapsed()));
             blip_while_a_host_boots(mesh, VISITOR)
         },
         end: |mesh| {
@@ -92,14 +95,14 @@ pub const OUTAGES: &[Fault] = &[
     },
     Fault {
         name: "blip-of-member-not-in-dns",
-        what: "One DNS answer to the first of four members lacks the last one, which loses its network for 6 s.",
+        what: "The last of four members loses its network for 6 s while a new host boots. It is in no DNS answer to host 1, and one answer to host 2 lacks it.",
         source: Source::Dns,
+        omitted: &[(1, 4)],
         begin: |mesh| {
-            thread::sleep(BEFORE_POLL);
-            mesh.blip(4)?;
-            mesh.omit(&[(1, 4)])?;
+            blip_while_a_host_boots(mesh, 4)?;
+            mesh.omit(&[(1, 4), (2, 4)])?;
             thread::sleep(POLLING_INTERVAL);
-            mesh.omit(&[])
+            mesh.omit(&[(1, 4)])
         },
         lasts: BLIP.lasts.saturating_sub(POLLING_INTERVAL),
         ..BLIP

@@ -1,11 +1,13 @@
 //! A sample of the reliability laboratory, with agents only and with fixed bounds. `cargo xtask reliability` runs all
-//! faults, and compares the agents with plain dialling.
+//! faults, and compares the agents with plain dialling. The ignored tests belong to the long tier.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::otp::Release::{self, Otp25, Otp29};
-use trunkline_interop::reliability::{Fault, Mesh, Outcome, Source, Trial, Wait, fault, name};
+use trunkline_interop::reliability::{
+    Event, Fault, Kind, Mesh, Outcome, Player, Source, Trial, Wait, fault, name,
+};
 use trunkline_interop::wait::{self, Took};
 
 /// Enough for a broken path and others that reach both its ends.
@@ -23,9 +25,6 @@ const TOPOLOGY: &str = "polling_interval = \"500ms\"";
 
 /// Far more than a join takes on a busy machine, and far less than OTP takes to notice a dead host.
 const SOON: Duration = Duration::from_secs(20);
-
-/// The visitor of the faults `visitor` and `laptop`.
-const VISITOR: &str = "admin@10.20.0.200";
 
 #[test]
 fn arrival_joins_and_costs_no_link() {
@@ -92,25 +91,144 @@ fn node_joins_while_a_member_is_busy() {
 }
 
 #[test]
-fn node_joins_although_a_visitor_cannot_reach_it() {
-    let outcome = join("visitor", Otp29);
-    assert_eq!(outcome.still_apart, 0, "{outcome:?}");
-    // Both ends of the visitor's three links.
-    assert!(outcome.wrongful <= 6, "{outcome:?}");
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn node_joins_while_all_members_are_overloaded() {
+    joins_before_the_fault_ends("overloaded-members");
 }
 
 #[test]
-fn laptop_that_redials_keeps_at_most_one_member_out() {
-    // Host 1 carries the laptop. It is in the mesh, or says why not.
-    let explains = |status: &str| {
-        let whole = status.contains("3 of 3 peers connected");
-        whole || status.contains(VISITOR) && !status.contains("being connected")
-    };
-    let trial = trial("laptop", Otp25);
-    let (outcome, status) = finish(&trial, |mesh| status_until(mesh, 1, explains));
-    // One member for the whole fault, and the others for some seconds after a tear.
-    assert!(outcome.apart <= trial.fault.lasts + SOON, "{outcome:?}");
-    assert!(explains(&status), "{status}");
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn halves_meet_while_a_member_is_frozen() {
+    joins_before_the_fault_ends("halves-with-frozen-member");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn arrival_whose_source_lists_no_node_is_taken_in() {
+    let outcome = join("arrival-with-empty-list", Otp25);
+    assert!(
+        saw_name_soon(&outcome) && outcome.wrongful == 0,
+        "{outcome:?}"
+    );
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn arrival_that_sets_its_cookie_at_run_time_joins() {
+    let outcome = join("arrival-with-late-cookie", Otp29);
+    assert!(
+        saw_name_soon(&outcome) && outcome.wrongful == 0,
+        "{outcome:?}"
+    );
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn start_with_a_broken_path_keeps_one_node_out_and_costs_no_link() {
+    let outcome = join("start-with-broken-path", Otp25);
+    assert_eq!(
+        (outcome.still_apart, outcome.wrongful),
+        (1, 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn cold_start_on_one_host_costs_no_link() {
+    for player in [Player::Agents, Player::Direct] {
+        let mut trial = trial("cold-start-64", Otp25);
+        // Other tests run beside it.
+        trial.setup.nodes = 16;
+        trial.setup.player = player;
+        let outcome = trial.run().expect("a fleet that starts");
+        assert!(
+            outcome.whole.is_some() && outcome.wrongful == 0,
+            "{player:?}: {outcome:?}"
+        );
+    }
+}
+
+/// A race decides which nodes `global` throws out, so the test counts no `nodedown`s.
+#[test]
+fn visitor_that_cannot_reach_an_arrival_is_not_disconnected() {
+    no_agent_disconnects("visitor", Otp29);
+}
+
+#[test]
+fn laptop_that_redials_makes_no_agent_disconnect() {
+    no_agent_disconnects("laptop", Otp25);
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn runner_with_a_late_path_is_not_disconnected() {
+    no_agent_disconnects("late-path-to-runner", Otp25);
+}
+
+#[test]
+fn blip_of_an_unlisted_node_with_keep_does_not_partition_mnesia() {
+    let outcome = join("blip-with-mnesia", Otp25);
+    assert_eq!(
+        (outcome.partitioned, outcome.wrongful),
+        (Some(false), 0),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn blip_of_a_runner_costs_no_link() {
+    blip_costs_no_link("blip-of-runner");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn blip_of_another_tier_costs_no_link() {
+    blip_costs_no_link("blip-of-other-tier");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn blip_of_a_member_that_dns_lacks_costs_no_link() {
+    blip_costs_no_link("blip-of-member-not-in-dns");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn host_that_is_cut_off_drops_none_of_its_links() {
+    let trial = trial("cut-off-and-unlisted", Otp25);
+    let (outcome, events) = finish(&trial, |mesh| Ok(mesh.events()));
+    let mut lost = events.iter().filter(|it| matches!(it.kind, Kind::Down(..)));
+    assert!(lost.all(|it| it.on != 4), "{events:?}");
+    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn link_that_is_reset_returns_before_the_next_reset() {
+    let (_, events) = finish(&trial("link-resets", Otp25), |mesh| Ok(mesh.events()));
+    let ups = events
+        .iter()
+        .filter(|it| it.on == 2 && it.kind == Kind::Up(3));
+    // The first link, and one after each reset but the last.
+    assert!(ups.count() >= 5, "{events:?}");
+}
+
+#[test]
+fn dead_hosts_that_leave_the_list_are_dropped_before_the_tick() {
+    assert_eq!(links_ended_by_the_tick("dead-hosts"), 0);
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn dead_zone_with_the_agent_that_asks_is_dropped_before_the_tick() {
+    assert_eq!(links_ended_by_the_tick("dead-zone"), 0);
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn dead_host_that_is_listed_is_left_to_the_tick() {
+    assert_eq!(links_ended_by_the_tick("dead-and-listed-tick-10"), 3);
 }
 
 #[test]
@@ -189,9 +307,40 @@ fn replaced_host_joins_after_a_burst_limit() {
     costs_nothing("burst-limit");
 }
 
-/// Runs a fault around a join.
+/// Runs a fault of a small fleet at OTP's default tick time.
 fn join(name: &str, release: Release) -> Outcome {
     finish(&trial(name, release), |_| Ok(())).0
+}
+
+fn joins_before_the_fault_ends(name: &str) {
+    let outcome = join(name, Otp25);
+    assert_eq!(
+        (outcome.still_apart, outcome.wrongful),
+        (0, 0),
+        "{outcome:?}"
+    );
+}
+
+fn no_agent_disconnects(name: &str, release: Release) {
+    let (outcome, disconnects) = finish(&trial(name, release), Mesh::disconnects);
+    assert_eq!(disconnects, 0, "{outcome:?}");
+}
+
+fn blip_costs_no_link(name: &str) {
+    let outcome = join(name, Otp25);
+    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+}
+
+/// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep their own links.
+fn links_ended_by_the_tick(name: &str) -> usize {
+    let trial = trial(name, Otp25);
+    let (outcome, events) = finish(&trial, |mesh| {
+        mesh.until_whole(trial.patience);
+        Ok(mesh.events())
+    });
+    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+    let by_tick = |it: &&Event| matches!(&it.kind, Kind::Down(_, why) if why == "net_tick_timeout");
+    events.iter().filter(by_tick).count()
 }
 
 fn saw_name_soon(outcome: &Outcome) -> bool {
