@@ -1,4 +1,4 @@
-//! A sample of the reliability laboratory, with agents only and with fixed bounds. `cargo xtask reliability` runs all
+//! A sample of the reliability laboratory, mostly with agents only and with fixed bounds. `cargo xtask reliability` runs all
 //! faults, and compares the agents with plain dialling. The ignored tests belong to the long tier.
 
 use std::time::Duration;
@@ -205,13 +205,13 @@ fn host_that_is_cut_off_drops_none_of_its_links() {
 
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn link_that_is_reset_returns_before_the_next_reset() {
-    let (_, events) = finish(&trial("link-resets", Otp25), |mesh| Ok(mesh.events()));
-    let ups = events
-        .iter()
-        .filter(|it| it.on == 2 && it.kind == Kind::Up(3));
-    // The first link, and one after each reset but the last.
-    assert!(ups.count() >= 5, "{events:?}");
+fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
+    let [agents, plain] = [Player::Agents, Player::PlainDialling].map(|player| {
+        let mut trial = trial("link-resets", Otp25);
+        trial.setup.player = player;
+        finish(&trial, |_| Ok(())).0
+    });
+    assert!(agents.apart <= plain.apart * 3 / 2, "{agents:?} {plain:?}");
 }
 
 #[test]
