@@ -309,6 +309,7 @@ impl Builder {
         self.add(Duration::ZERO, Fault::Broken(broken));
         self.add(begins, Fault::Laptop(laptop, member));
         self.case.unhealthy.push(member);
+        self.case.apart_margin += TESTED;
     }
 
     /// One member ends, or half of them.

@@ -114,12 +114,14 @@ impl Healing {
         Phase::Looking(open, later(self.now, self.scaled(LOOK)))
     }
 
-    /// The waiting peers to read next.
+    /// The waiting peers to read next. Close to a deadline there is no time for a second batch.
     fn next_batch(&self) -> BTreeSet<NodeName> {
         let unread = self.waiting.keys().filter(|it| self.is_unread(it));
         let next = unread.filter(|peer| !self.reading.contains(*peer));
         let room = SAMPLE.saturating_sub(self.reading.len());
-        next.take(BATCH.min(room)).cloned().collect()
+        let is_late = self.everyones_turn().is_some_and(|at| at <= self.now);
+        let is_whole = is_late && self.waiting.len() <= SAMPLE;
+        next.take(if is_whole { room } else { BATCH.min(room) }).cloned().collect()
     }
 
     fn is_unread(&self, peer: &NodeName) -> bool {

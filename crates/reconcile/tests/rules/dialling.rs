@@ -126,7 +126,8 @@ fn flapping_link_backs_off() {
         world.run(1);
     }
     let dials = world.dials(2).len();
-    assert!(dials < 60, "{dials} dials in ten minutes");
+    // One every 2.5 to 5 s, and the link lasts up to a second.
+    assert!((100..=240).contains(&dials), "{dials} dials in ten minutes");
 }
 
 #[test]

@@ -259,6 +259,19 @@ fn agent_that_reaches_no_member_drops_one_node_but_not_two() {
 }
 
 #[test]
+fn knock_does_not_end_a_link_that_was_made_after_it_began() {
+    let mut agent = Agent::new(&[1, 2], |_| None);
+    agent.departed(&[1]);
+    let Some((_, Output::Start(number, job))) = agent.outputs.pop() else {
+        panic!("no knock");
+    };
+    agent.tell(Input::Down(node(1)));
+    agent.tell(Input::Up(node(1)));
+    agent.tell(Input::Done(number, knock(&[(5, false), (2, false)])(&job).unwrap()));
+    assert_eq!(agent.drops(), []);
+}
+
+#[test]
 fn direct_joins_drop_no_node() {
     let mut agent = Agent::new(&[1, 2], knock(&[(5, false), (2, false)]));
     agent.tell(Input::Direct(true));

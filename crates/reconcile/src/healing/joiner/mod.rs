@@ -226,6 +226,8 @@ impl Joiner {
     fn down(&mut self, peer: &NodeName) {
         if self.healing.links.contains(peer) {
             self.healing.link_down(self.healing.now, peer);
+            // A knock that is under way says nothing about the next link.
+            self.healing.listing.departed.remove(peer);
         }
     }
 
