@@ -1,11 +1,13 @@
 //! The first round of connects: it has ended when every source has answered or failed, and every listed peer is connected or has been
 //! tried once. An application that starts afterwards sees the peers that run.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{sleep, timeout};
@@ -57,10 +59,12 @@ async fn next_attachment(events: &mut UnboundedReceiver<ClusterEvent>) -> Option
 /// earlier when only such hosts are left.
 async fn end(status: &LiveStatus) {
     let mut peers = awaited(status);
+    let mut answered = BTreeSet::new();
     while !peers.as_ref().is_some_and(Vec::is_empty) {
+        let many = peers.as_ref().map_or(0, Vec::len).min(MAX_TESTED) / 4;
         let changed = async {
             loop {
-                sleep(POLL_INTERVAL).await;
+                sleep(POLL_INTERVAL * many.max(1) as u32).await;
                 let now = awaited(status);
                 if now != peers {
                     return now;
@@ -69,7 +73,7 @@ async fn end(status: &LiveStatus) {
         };
         let silent = async {
             sleep(STALLED).await;
-            all_are_silent(peers.as_deref()?, status)
+            all_are_silent(peers.as_deref()?, status, &mut answered)
                 .await
                 .then_some(())
         };
@@ -122,15 +126,29 @@ fn is_untried(peer: &PeerStatus) -> bool {
     }
 }
 
-async fn all_are_silent(peers: &[Dial], status: &LiveStatus) -> bool {
+/// Each host is tested until it has `answered` once. In a cold start more tests would flood EPMD.
+async fn all_are_silent(
+    peers: &[Dial],
+    status: &LiveStatus,
+    answered: &mut BTreeSet<String>,
+) -> bool {
     // A peer that waits for its join has answered.
     let holds = status.cluster.held_back();
-    if peers.len() > MAX_TESTED || peers.iter().any(|peer| holds.contains_key(&peer.node)) {
+    let is_there = |it: &Dial| holds.contains_key(&it.node) || answered.contains(it.node.host());
+    if peers.len() > MAX_TESTED || peers.iter().any(is_there) {
         return false;
     }
     let port = status.port.unwrap_or(status.epmd_port);
-    let tests = peers.iter().map(|peer| is_silent(peer, port));
-    join_all(tests).await.into_iter().all(|silent| silent)
+    let hosts = BTreeMap::from_iter(peers.iter().map(|peer| (peer.node.host(), peer)));
+    let mut tests = FuturesUnordered::new();
+    for (host, peer) in hosts {
+        tests.push(async move { (!is_silent(peer, port).await).then(|| host.to_owned()) });
+    }
+    let before = answered.len();
+    while let Some(host) = tests.next().await {
+        answered.extend(host);
+    }
+    answered.len() == before
 }
 
 /// Whether the peer's host neither accepts nor refuses a connection. Its kernel does one of the two even when the node is busy.
@@ -148,7 +166,7 @@ async fn is_silent(peer: &Dial, default_port: u16) -> bool {
     !results.is_empty() && results.iter().all(Result::is_err)
 }
 
-/// How often the state is read during a round.
+/// How often the state is read during a round, for each 4 peers that it waits for.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The remaining hosts are tested after this time without progress. Most rounds have ended by then.
@@ -162,8 +180,6 @@ const MAX_TESTED: usize = 64;
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use trunkline_proto::{Instant, Step};
     use trunkline_reconcile::evidence::{Answer, Kind, Peer, SourceId, TopologyId, Unknown};
     use trunkline_reconcile::{Config, Engine, HealthRule, TopologyRules};

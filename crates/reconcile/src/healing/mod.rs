@@ -76,6 +76,8 @@ pub struct Healing {
     /// The nodes that hold a claim of ours, each with the node that it is asked through. `None` for
     /// a driver that reports with [`Healing::looked`], which knows no claims.
     claims: Option<BTreeMap<NodeName, NodeName>>,
+    /// Whether the driver dials a peer directly when no round waits for it any more.
+    has_queue: bool,
     findings: Findings,
     /// The visitors of the last join, by the node of the other mesh that should test them.
     visitors: BTreeMap<NodeName, BTreeSet<NodeName>>,
@@ -109,6 +111,7 @@ impl Healing {
             ask_others: Instant::ZERO,
             phase: Phase::Idle(None),
             claims: None,
+            has_queue: false,
             visitors: BTreeMap::new(),
             asks: VecDeque::new(),
         }

@@ -16,6 +16,10 @@ const BATCH: usize = 2;
 /// more than these are read at once, so that slow answers don't cause more load.
 const SAMPLE: usize = 6;
 
+/// This many waiting peers outside the meshes that were read are a cold start. Their tests would take
+/// several times as long as their handshakes, and their time-outs would look like broken paths.
+pub(super) const CROWD: usize = 16;
+
 /// One mesh of a round.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Side {
@@ -121,7 +125,9 @@ impl Healing {
         let room = SAMPLE.saturating_sub(self.reading.len());
         let is_late = self.everyones_turn().is_some_and(|at| at <= self.now);
         let is_whole = is_late && self.waiting.len() <= SAMPLE;
-        next.take(if is_whole { room } else { BATCH.min(room) }).cloned().collect()
+        next.take(if is_whole { room } else { BATCH.min(room) })
+            .cloned()
+            .collect()
     }
 
     fn is_unread(&self, peer: &NodeName) -> bool {
@@ -178,12 +184,18 @@ impl Healing {
         }
         let others = self.others(&mine);
         let unread = self.waiting.keys().filter(|it| self.is_unread(it)).count();
+        let is_crowd = unread >= CROWD && others.first().is_some_and(|it| it.size() < unread);
+        if is_crowd && self.has_queue && self.knows_no_fault() {
+            self.waiting.clear();
+            self.holds.clear();
+            return self.rest();
+        }
         let is_absent = |it: &&NodeName| self.is_unread(it) && !self.waiting.contains_key(*it);
         let absent = self.listing.listed.iter().filter(is_absent).count();
         let best = others.iter().find(|it| self.is_open(&mine, it));
         // Without claims only the best mesh may act, and one unread peer can be a member of it.
         let is_enough = best.filter(|_| self.claims.is_some()).is_some_and(|best| {
-            let is_sampled = self.views.len() > SAMPLE && self.is_unhindered(best);
+            let is_sampled = self.views.len() > SAMPLE && self.is_unhindered(&best.via);
             best.size() >= mine.size()
                 && (unread.saturating_add(absent) < best.size() || is_sampled)
         });
@@ -238,9 +250,14 @@ impl Healing {
         others
     }
 
-    /// Whether the agents of this mesh know of no path that keeps it out of another one.
-    fn is_unhindered(&self, side: &Side) -> bool {
-        let view = self.views.get(&side.via);
+    /// Whether the agents in the mesh of `via` know of no path that keeps it out of another one.
+    fn is_unhindered(&self, via: &NodeName) -> bool {
+        let view = self.views.get(via);
         view.is_none_or(|view| view.mesh.broken.is_empty() && view.refused.is_empty())
+    }
+
+    fn knows_no_fault(&self) -> bool {
+        let is_held = self.waiting.values().any(|it| it.held_until > self.now);
+        !is_held && self.views.keys().all(|via| self.is_unhindered(via))
     }
 }

@@ -160,6 +160,29 @@ fn queue_dials_one_peer_at_a_time_and_failed_ones_last() {
 }
 
 #[test]
+fn crowd_of_single_nodes_is_dialled_without_a_test_and_a_large_mesh_is_tested() {
+    let peers = Vec::from_iter(10..40);
+    for is_one_mesh in [false, true] {
+        let mesh = peers.clone();
+        let mut agent = Agent::new(&[], |_| None);
+        agent.greet(&peers);
+        agent.answer = Box::new(move |job| {
+            let is_asked = |it: &&u8| *job == Job::Ask(Ask::Look { node: node(**it) });
+            let alone = Vec::from_iter(mesh.iter().filter(is_asked).copied());
+            look(job, if is_one_mesh { &mesh } else { &alone })
+        });
+        for (_, output) in agent.outputs.clone() {
+            if let Output::Start(number, job) = output {
+                agent.tell(Input::Done(number, (agent.answer)(&job).unwrap()));
+            }
+        }
+        let tests = agent.when(|it| matches!(it, Output::Start(_, Job::Ask(Ask::Test { .. }))));
+        assert_eq!(tests.is_empty(), !is_one_mesh);
+        assert_eq!(agent.dials(10).is_empty(), is_one_mesh);
+    }
+}
+
+#[test]
 fn peer_that_is_given_up_linked_or_has_left_is_not_dialled() {
     let has_left = |job: &Job| {
         let is_asked = *job == Job::Ask(Ask::Look { node: node(1) });
@@ -267,7 +290,10 @@ fn knock_does_not_end_a_link_that_was_made_after_it_began() {
     };
     agent.tell(Input::Down(node(1)));
     agent.tell(Input::Up(node(1)));
-    agent.tell(Input::Done(number, knock(&[(5, false), (2, false)])(&job).unwrap()));
+    agent.tell(Input::Done(
+        number,
+        knock(&[(5, false), (2, false)])(&job).unwrap(),
+    ));
     assert_eq!(agent.drops(), []);
 }
 

@@ -9,6 +9,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use trunkline_proto::{Instant, NodeName, Reason};
 
 use super::{Answer, CLOSED, Joiner, Output};
+use crate::healing::round::CROWD;
 use crate::healing::times::{DEADLINE, DEADLINE_TESTING, later};
 
 #[derive(Clone, Debug, Default)]
@@ -40,7 +41,8 @@ impl Joiner {
         if self.healing.links.contains(&peer) {
             return (self.outputs).push_back(Output::Answer(peer, Answer::Over(Ok(()))));
         }
-        if !self.is_direct {
+        // The rest of a cold start follows its first part into the queue.
+        if !self.is_direct && self.dials.queued.len() < CROWD {
             self.healing.wanted(now, &peer);
         }
         (self.dials.withheld).insert(peer, (now, later(now, DEADLINE)));

@@ -135,7 +135,7 @@ impl Joiner {
     /// A joiner for the agent of `me`.
     pub fn new(me: NodeName, seed: u64) -> Self {
         let mut healing = Healing::new(me, seed);
-        healing.claims = Some(BTreeMap::new());
+        (healing.claims, healing.has_queue) = (Some(BTreeMap::new()), true);
         Self {
             healing,
             is_direct: false,
