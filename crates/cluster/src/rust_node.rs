@@ -16,7 +16,7 @@ use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
-use crate::joining::{Board, JoinTask, Joining, Native, Own, Programs, Steps};
+use crate::joining::{Board, JoinTask, Joining, Native, Own, Programs, Steps, Turn};
 use crate::own_name::probe;
 use crate::planned::{self, Notice};
 use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
@@ -133,7 +133,7 @@ impl RustNode {
             }
         };
         match joining.join(&self.probing, target, creation).await {
-            (Answer::Dial, _turn) => self.dial(target, Some(creation)).await,
+            (Answer::Dial, turn) => self.dial(target, Some((creation, turn))).await,
             (Answer::Over(result), _) => Attempt {
                 result,
                 creation: Some(creation),
@@ -144,8 +144,9 @@ impl RustNode {
 
     /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor does
     /// it dial another incarnation than `greeted`, or a peer that is too slow to be dialled twice.
-    async fn dial(&self, target: &Target, greeted: Option<Creation>) -> Attempt {
-        if self.is_visible() {
+    async fn dial(&self, target: &Target, greeted: Option<(Creation, Turn<'_>)>) -> Attempt {
+        let (greeted, turn) = greeted.unzip();
+        if self.is_visible() && !turn.as_ref().is_some_and(Turn::is_checked) {
             match membership::check_peer(&self.probing, target, greeted).await {
                 Ok(true) => return Err(CLOSED).into(),
                 Err(
@@ -156,6 +157,9 @@ impl RustNode {
                 ) => return Err(why).into(),
                 _ => {}
             }
+        }
+        if turn.as_ref().is_some_and(Turn::is_given_up) {
+            return Err(CLOSED).into();
         }
         let connected = self.node.connect(target).await;
         Attempt {

@@ -5,8 +5,9 @@ use core::time::Duration;
 /// The options. `Default` has the documented defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Config {
-    /// How many dials our node makes at once. A dial inside a BEAM lasts until the peer answers.
-    /// The engine only passes this value on to the driver. Default 64.
+    /// How many dials our node makes at once, to hidden peers or in a partial mesh. Others go one at
+    /// a time. A dial inside a BEAM lasts until the peer answers. The engine only passes this value
+    /// on to the driver. Default 64.
     pub max_connects: usize,
     /// How many attempts run at once. Most are our own probes that wait for dead peers. The limit
     /// is high so that dead peers don't delay live ones, and is half of the 1024 sockets that a

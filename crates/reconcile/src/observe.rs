@@ -130,10 +130,11 @@ impl Engine {
         let drops_peer = topology.members.iter().any(|(name, member)| {
             !named.contains(name) && member.presence.now().any(|it| it == source)
         });
-        let mut old = false;
+        let (mut old, mut is_good) = (false, false);
         if let Some(state) = topology.sources.get_mut(source) {
             state.holds = own.len().saturating_add(named.len());
             old = core::mem::take(&mut state.old);
+            is_good = state.holds > 0 && state.error.is_none();
             if kind == Kind::Sampling {
                 let sample = &mut state.sample;
                 sample.observe(self.now, state.holds, drops_peer, !own.is_empty());
@@ -167,7 +168,7 @@ impl Engine {
         for listed in &added {
             self.add_member(id, listed, late);
         }
-        if !named.is_empty() || !own.is_empty() {
+        if is_good {
             absent.iter().for_each(|listed| self.departs(id, listed));
         }
         for listed in named.iter().chain(&missing) {

@@ -22,6 +22,7 @@ impl Engine {
         let before = self.config.on_removed;
         self.config = config;
         if self.config.on_removed != before {
+            self.departed.clear();
             self.say_keep_all();
         }
         if sooner && self.timers.get(&Timer::Audit).is_some() {
@@ -135,7 +136,14 @@ impl Topology {
     /// Resets everything but the members. Nodes that the old sources listed count as listed by the
     /// new ones until those answer.
     fn ask_anew(&mut self, kinds: &BTreeMap<SourceId, Kind>, grace_end: Instant) {
-        let new = |(id, kind): (&SourceId, &Kind)| (id.clone(), Source::new(*kind));
+        let new = |(id, kind): (&SourceId, &Kind)| {
+            let mut source = Source::new(*kind);
+            source.skips_until = self
+                .sources
+                .get(id)
+                .map_or(Instant::ZERO, |it| it.skips_until);
+            (id.clone(), source)
+        };
         self.sources = kinds.iter().map(new).collect();
         // Our node must not leave because the operator changed the query.
         self.own = Presence::default();

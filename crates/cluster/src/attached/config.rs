@@ -20,7 +20,8 @@ pub struct AttachConfig {
     pub epmd_port: u16,
     /// How long one probe of a peer may take, all steps together. Default 5 s.
     pub connect_timeout: Duration,
-    /// How many dials the node makes at once for us; each is a process there. Default 64.
+    /// How many dials the node makes at once for us, to hidden peers or in a partial mesh. Each is a
+    /// process there. Default 64.
     pub max_connects: usize,
     /// Resolves the host parts of names. If it finds nothing, the node is asked. Default: the
     /// operating system.

@@ -72,30 +72,32 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         }
     }
     let probing = &probing;
+    let is_checked = joined.as_ref().is_some_and(|(_, turn)| turn.is_checked());
     let refused = match seen.result {
-        Ok(_) if is_visible => match Box::pin(check_peer(probing, &target, attempt.creation)).await
-        {
-            // The engine decides whether the new incarnation is wanted too.
-            Ok(true) => {
-                attempt.result = Err(CLOSED);
-                return attempt;
+        Ok(_) if is_visible && !is_checked => {
+            match Box::pin(check_peer(probing, &target, attempt.creation)).await {
+                // The engine decides whether the new incarnation is wanted too.
+                Ok(true) => {
+                    attempt.result = Err(CLOSED);
+                    return attempt;
+                }
+                Err(Reason::Left) => {
+                    attempt.result = Err(Reason::Left);
+                    return attempt;
+                }
+                // The caller repeats the attempt with the node's cookie.
+                Err(Reason::CookieMismatch) if session.cookie_is_outdated().await => {
+                    attempt.result = Err(Reason::CookieMismatch);
+                    return attempt;
+                }
+                // The node dials all the same, because it may have a cookie of its own for this peer.
+                Err(Reason::CookieMismatch) => {
+                    attempt.proved = true;
+                    Some(Reason::CookieMismatch)
+                }
+                _ => None,
             }
-            Err(Reason::Left) => {
-                attempt.result = Err(Reason::Left);
-                return attempt;
-            }
-            // The caller repeats the attempt with the node's cookie.
-            Err(Reason::CookieMismatch) if session.cookie_is_outdated().await => {
-                attempt.result = Err(Reason::CookieMismatch);
-                return attempt;
-            }
-            // The node dials all the same, because it may have a cookie of its own for this peer.
-            Err(Reason::CookieMismatch) => {
-                attempt.proved = true;
-                Some(Reason::CookieMismatch)
-            }
-            _ => None,
-        },
+        }
         Ok(_) => None,
         // `net_kernel:allow/1` on the peer may allow the node and not its probe.
         Err(why @ Reason::NotAllowed { .. }) => Some(why),
@@ -109,6 +111,10 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             };
         }
     };
+    if joined.as_ref().is_some_and(|(_, turn)| turn.is_given_up()) {
+        attempt.result = Err(CLOSED);
+        return attempt;
+    }
     attempt.result = match beam.connect_node(&target.name).await {
         Ok(true) => Ok(()),
         Ok(false) => match (refused, proof) {

@@ -23,6 +23,9 @@ use crate::planned::{Notice, RECEIVER};
 
 const KEY: &str = "membership";
 
+/// How long a dial waits for the membership of its peer. Other dials wait behind it.
+const CHECK_LIMIT: Duration = Duration::from_secs(2);
+
 /// Stores `membership` in the BEAM node `node`, which `caller` is connected to, and tells its agent
 /// and those of its peers.
 /// [`Membership::Left`] also ends the node's visible links. Returns the visible nodes that it was
@@ -115,7 +118,7 @@ pub(crate) async fn check_peer(
             break connected.map(|peer| (caller, peer.creation))?;
         }
     };
-    match read(&caller, &target.name, probing.timeout).await {
+    match read(&caller, &target.name, probing.timeout.min(CHECK_LIMIT)).await {
         Some(Membership::Left) => Err(Reason::Left),
         _ => Ok(greeted.is_some_and(|greeted| greeted != creation)),
     }

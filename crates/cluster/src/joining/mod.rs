@@ -31,7 +31,7 @@ use trunkline_reconcile::healing::{Hold, Listing, Path};
 pub(crate) use joiner::JoinTask;
 pub(crate) use native::Native;
 pub(crate) use programs::Programs;
-pub(crate) use request::Joining;
+pub(crate) use request::{Joining, Turn};
 pub(crate) use steps::{Own, Steps};
 
 use crate::MemberEvent;

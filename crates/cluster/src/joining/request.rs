@@ -1,30 +1,34 @@
 //! Requests to join peers, and how a member makes them.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
-use trunkline_node::Target;
+use tokio::time::{Instant, sleep};
 use trunkline_node::probe::{Depth, ProbeConfig};
+use trunkline_node::{Node, Target};
 use trunkline_proto::{Creation, NodeName};
 use trunkline_reconcile::healing::joiner::{Answer, Input};
 
 use crate::MemberEvent;
+use crate::cluster::lock;
 use crate::own_name::probe;
 
 /// How often a peer that can't join yet is probed, because it may be gone. That is for each 16
 /// peers that wait, so that the probes of a cold start don't grow with the square of the fleet.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
+/// A direct dial doesn't repeat a question that a look has asked this recently. An overloaded peer
+/// takes seconds to answer, and the queue would wait for each in turn.
+const ASKED_LATELY: Duration = Duration::from_secs(5);
+
 /// Accepts peers that should join the mesh of our node.
 #[derive(Clone, Debug)]
 pub(crate) struct Joining {
     requests: mpsc::UnboundedSender<Request>,
-    /// How many calls of [`join`](Self::join) run.
-    waiting: Arc<AtomicU32>,
+    /// The peers of the running attempts that were not given up.
+    wanted: Arc<Mutex<BTreeSet<NodeName>>>,
 }
 
 /// The other end of a [`Joining`].
@@ -36,6 +40,8 @@ pub(crate) struct Requests(pub(super) mpsc::UnboundedReceiver<Request>);
 pub(super) struct Greeted {
     pub(super) target: Target,
     pub(super) creation: Creation,
+    /// When a look last found that it hasn't left, and the node that has the connection to it.
+    pub(super) asked: Arc<Mutex<Option<(Instant, Node)>>>,
 }
 
 #[derive(Debug)]
@@ -49,7 +55,7 @@ impl Joining {
         let (sender, requests) = mpsc::unbounded_channel();
         let joining = Self {
             requests: sender,
-            waiting: Arc::default(),
+            wanted: Arc::default(),
         };
         (joining, Requests(requests))
     }
@@ -67,17 +73,19 @@ impl Joining {
             ..probing.clone()
         };
         let (answer, answered) = oneshot::channel();
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        let turn = Turn(self, target.name.clone());
+        lock(&self.wanted).insert(target.name.clone());
         let greeted = Greeted {
             target: target.clone(),
             creation,
+            asked: Arc::default(),
         };
+        let turn = Turn(self, greeted.clone());
         self.requests.send(Request::Join(greeted, answer)).ok();
         let gone = async {
             loop {
                 sleep(PROBE_AGAIN).await;
-                sleep(PROBE_AGAIN * (self.waiting.load(Ordering::Relaxed) / 16)).await;
+                let times = lock(&self.wanted).len() / 16;
+                sleep(PROBE_AGAIN * times as u32).await;
                 probe(&probing, target).await.result?;
             }
         };
@@ -91,6 +99,7 @@ impl Joining {
 
     /// Ends a waiting [`join`](Self::join).
     pub(crate) fn give_up(&self, peer: &NodeName) {
+        lock(&self.wanted).remove(peer);
         self.send(Input::GiveUp(peer.clone()));
     }
 
@@ -119,11 +128,31 @@ impl Joining {
 }
 
 /// Lasts as long as the attempt at one peer.
-pub(crate) struct Turn<'a>(&'a Joining, NodeName);
+pub(crate) struct Turn<'a>(&'a Joining, Greeted);
+
+impl Turn<'_> {
+    /// Whether the engine has given the attempt up. A dial now could undo a `leave`.
+    pub(crate) fn is_given_up(&self) -> bool {
+        !lock(&self.0.wanted).contains(&self.1.target.name)
+    }
+
+    /// Whether the peer has just said that it hasn't left, and is still the one that greeted us.
+    pub(crate) fn is_checked(&self) -> bool {
+        let Greeted {
+            target,
+            creation,
+            asked,
+        } = &self.1;
+        lock(asked).as_ref().is_some_and(|(at, caller)| {
+            let connected = caller.connection(&target.name).map(|it| it.creation);
+            at.elapsed() < ASKED_LATELY && connected == Some(*creation)
+        })
+    }
+}
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
-        self.0.send(Input::Ended(self.1.clone()));
+        lock(&self.0.wanted).remove(&self.1.target.name);
+        self.0.send(Input::Ended(self.1.target.name.clone()));
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt as _, join_all};
-use tokio::time::timeout;
+use futures_util::future::{FutureExt as _, TryFutureExt as _, join_all};
+use tokio::time::{Instant, timeout};
 use trunkline_etf::Term;
 use trunkline_node::{Node, Target};
 use trunkline_proto::{NodeName, Reason, Step};
@@ -21,6 +21,7 @@ use crate::MemberError;
 use crate::attached::beam::Beam;
 use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::{TwoCookies, databases, membership};
+use crate::cluster::lock;
 use crate::eval::{Route, node_atom, node_names};
 
 /// The time limits of the programs.
@@ -112,20 +113,21 @@ impl Steps {
         let Some(peer) = peer else {
             return self.read(node).await.map_err(|_| Reason::Timeout { step });
         };
-        let caller = match self.reach(&peer.target).await {
-            // A Rust node may have a cookie of its own for this peer.
-            Err(Reason::CookieMismatch) if matches!(self.own, Own::Rust(_)) => return Ok(None),
-            caller => caller?,
-        };
+        let caller = self.reach(&peer.target).await?;
         // The engine decides whether another incarnation is wanted too.
         if caller.connection(node).map(|it| it.creation) != Some(peer.creation) {
             return Err(Reason::Closed { step });
         }
-        let membership = membership::read(caller, node, LOOK_LIMIT);
-        match tokio::join!(membership, self.read(node)) {
-            (Some(Membership::Left), _) => Err(Reason::Left),
-            (_, seen) => seen.map_err(|_| Reason::Timeout { step }),
-        }
+        let membership = async {
+            match membership::read(caller, node, LOOK_LIMIT).await {
+                Some(Membership::Left) => return Err(Reason::Left),
+                Some(_) => *lock(&peer.asked) = Some((Instant::now(), caller.clone())),
+                None => {}
+            }
+            Ok(())
+        };
+        let seen = self.read(node).map_err(|_| Reason::Timeout { step });
+        Ok(tokio::try_join!(membership, seen)?.1)
     }
 
     /// Connects the agent to a peer. With two cookies, every pair of both meshes has a common one afterwards.

@@ -69,8 +69,10 @@ impl Hold {
             Self::Broken(_) | Self::Larger(_) => {
                 "open the distribution port and EPMD's (4369) between these hosts"
             }
-            Self::Silent(_) => "look at that node's load; it is dialled within 5 s all the same",
-            Self::Queued(_) => "wait; the peer is dialled within 5 s",
+            Self::Silent(_) => {
+                "look at that node's load; the dial is queued within 5 s all the same"
+            }
+            Self::Queued(_) => "wait; the dial is queued within 5 s",
         }
     }
 }

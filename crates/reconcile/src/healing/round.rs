@@ -44,7 +44,7 @@ impl Side {
 
     /// The member whose agent acts for the mesh, or else its first one. It keeps the claims.
     pub(super) fn leader(&self) -> &NodeName {
-        let first = self.agents.first().or(self.nodes.first());
+        let first = self.agents.first().or_else(|| self.nodes.first());
         first.unwrap_or(&self.via)
     }
 
@@ -185,7 +185,9 @@ impl Healing {
         let others = self.others(&mine);
         let unread = self.waiting.keys().filter(|it| self.is_unread(it)).count();
         let is_crowd = unread >= CROWD && others.first().is_some_and(|it| it.size() < unread);
-        if is_crowd && self.has_queue && self.knows_no_fault() {
+        // The first batch may be two newcomers beside a running cluster.
+        let is_sure = self.views.len() > BATCH.saturating_add(1) && self.knows_no_fault();
+        if is_crowd && is_sure && self.has_queue {
             self.waiting.clear();
             self.holds.clear();
             return self.rest();

@@ -92,9 +92,13 @@ fn reload_is_no_departure() {
 
 #[test]
 fn no_node_departs_with_keep() {
-    let mut config = Config::default();
-    config.on_removed = OnRemoved::KeepAll;
+    let config = Config {
+        on_removed: OnRemoved::KeepAll,
+        ..Config::default()
+    };
     let mut world = fleet(Kind::Authoritative, config);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
+    world.engine.set_config(world.at(), Config::default());
     assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
 }
 

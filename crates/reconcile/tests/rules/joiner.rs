@@ -15,12 +15,14 @@ fn nodes(numbers: &[u8]) -> BTreeSet<NodeName> {
     numbers.iter().copied().map(node).collect()
 }
 
+type Script = dyn Fn(&Job) -> Option<Outcome>;
+
 /// The agent of node 5. The nodes 1 to 6 are listed.
 struct Agent {
     joiner: Joiner,
     millis: u64,
     /// Answers a job at once, or never.
-    answer: Box<dyn Fn(&Job) -> Option<Outcome>>,
+    answer: Box<Script>,
     /// Each output, with its millisecond.
     outputs: Vec<(u64, Output)>,
 }
@@ -157,6 +159,19 @@ fn queue_dials_one_peer_at_a_time_and_failed_ones_last() {
         [vec![0, 7200], vec![7000], vec![7100]]
     );
     assert_eq!(agent.when(|it| matches!(it, Output::Start(..))), []);
+}
+
+#[test]
+fn peer_that_refuses_only_the_agent_is_dialled_at_once() {
+    let here = false;
+    for reason in [Reason::NotAllowed { here }, Reason::CookieMismatch] {
+        let mut agent = Agent::new(&[], move |job| {
+            let is_asked = *job == Job::Ask(Ask::Look { node: node(1) });
+            is_asked.then(|| Outcome::Looked(Err(reason.clone())))
+        });
+        agent.greet(&[1]);
+        assert_eq!(agent.dials(1), [0]);
+    }
 }
 
 #[test]

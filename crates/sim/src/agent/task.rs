@@ -116,6 +116,7 @@ impl Agent {
                 return self.end(number, Err(CLOSED), shared);
             }
             (Seen::Greets(_), Some(peer)) if shared.otp.responds(peer) => shared.load[peer],
+            (Seen::Greets(_), _) => Duration::from_secs(2),
             (Seen::Refuses(_), _) => Duration::ZERO,
             _ => PROBES[PROBES.len() - 1],
         };

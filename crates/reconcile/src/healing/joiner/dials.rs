@@ -55,11 +55,14 @@ impl Joiner {
             dials.failed.remove(peer);
             dials.dialling.take_if(|it| it == peer);
         }
+        // A test or join may still run for a peer that is being dialled.
+        if result.is_err() && dials.has(peer) {
+            self.healing.unwanted(self.healing.now, peer);
+        }
         if dials.withheld.remove(peer).is_none() && !dials.queued.remove(peer) {
             return;
         }
         if result.is_err() {
-            self.healing.unwanted(self.healing.now, peer);
             // The next attempt must not find a connection that is stuck.
             self.outputs
                 .extend(self.called.take(peer).map(Output::HangUp));

@@ -135,9 +135,16 @@ impl Joiner {
 
     /// A peer without a view leaves the rounds, and is dialled directly unless its attempt has ended.
     fn looked(&mut self, node: &NodeName, seen: Result<Option<View>, Reason>) {
+        // The look may have connected after the agent hung up.
+        if *node != self.healing.me {
+            self.called.insert(node.clone());
+        }
         let view = seen.unwrap_or_else(|reason| {
-            // The peer may refuse only the agent, and accept our node.
-            let is_ours = matches!(reason, Reason::NotAllowed { .. } | Reason::AlreadyConnected);
+            // The peer may refuse only the agent. Our node may be allowed, or have a cookie for it.
+            let is_ours = matches!(
+                reason,
+                Reason::NotAllowed { .. } | Reason::AlreadyConnected | Reason::CookieMismatch
+            );
             if !is_ours && self.withholds(node) {
                 self.answer(node, Err(reason));
             }

@@ -59,7 +59,8 @@ impl Joiner {
         let is_dead = keeps.contains_key(me) && !keeps.values().any(|keeps| *keeps);
         // Our node may be the one that is cut off.
         let is_alone = keeps.keys().all(|it| it == me || listing.lacks(it));
-        let are_several = (listing.departed.iter()).any(|it| *it != node && self.may_drop(it));
+        let are_several = (listing.departed.iter())
+            .any(|it| *it != node && !keeps.contains_key(it) && self.may_drop(it));
         if is_dead && !(is_alone && are_several) && self.may_drop(&node) {
             self.knocks.due.remove(&node);
             self.jobs.add(Job::Disconnect(node.clone()));

@@ -71,7 +71,7 @@ pub enum Output {
 /// How an attempt goes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Dial the peer directly. No other peer gets this answer before [`Input::Ended`].
+    /// Dial the peer directly. No other peer gets this answer before its link is up, or its attempt has ended.
     Dial,
     /// The peer is linked, or can't be.
     Over(Result<(), Reason>),
