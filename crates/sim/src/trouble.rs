@@ -309,7 +309,8 @@ impl Builder {
         self.add(Duration::ZERO, Fault::Broken(broken));
         self.add(begins, Fault::Laptop(laptop, member));
         self.case.unhealthy.push(member);
-        self.case.apart_margin += TESTED;
+        // `global` tears the mesh every few seconds, and chance decides who dials first each time.
+        self.case.apart_margin += (self.end - begins) / 10;
     }
 
     /// One member ends, or half of them.

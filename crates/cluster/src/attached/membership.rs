@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::time::timeout;
 use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Node, NodeBuilder, Target};
@@ -22,6 +23,9 @@ use crate::own_name::OwnName;
 use crate::planned::{Notice, RECEIVER};
 
 const KEY: &str = "membership";
+
+/// How long a notice waits for a link that a burst has filled. A frozen peer delays it that long.
+const NOTICE_LIMIT: Duration = Duration::from_secs(2);
 
 /// How long a dial waits for the membership of its peer. Other dials wait behind it.
 const CHECK_LIMIT: Duration = Duration::from_secs(2);
@@ -55,6 +59,11 @@ pub async fn set(
     beam.ask("erlang", "send", order).await?;
     tell(&beam, &Notice::new(node, membership.into()), &links).await;
     if membership == Membership::Left {
+        // The end of a link drops what is still queued on it. An answer shows that the notice is through.
+        let calls = links
+            .iter()
+            .map(|it| beam.ask_at(it, "erlang", "node", vec![]));
+        timeout(NOTICE_LIMIT, join_all(calls)).await.ok();
         beam.global_disconnect().await?;
     }
     Ok(links)
@@ -64,10 +73,10 @@ pub async fn set(
 pub(super) async fn tell(beam: &Beam, notice: &Notice, peers: &BTreeSet<NodeName>) {
     let sends = peers.iter().map(|peer| {
         let receiver = Term::tuple([Term::atom(RECEIVER), node_atom(peer)]);
-        let options = Term::list(["noconnect", "nosuspend"].map(Term::atom));
+        let options = Term::list([Term::atom("noconnect")]);
         beam.ask("erlang", "send", vec![receiver, notice.to_term(), options])
     });
-    join_all(sends).await;
+    timeout(NOTICE_LIMIT, join_all(sends)).await.ok();
 }
 
 /// Checks that no database on `node` would be partitioned if the node left.

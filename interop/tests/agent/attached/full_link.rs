@@ -60,7 +60,9 @@ async fn disconnect_idle_and_full(release: Release) -> Result<()> {
         app.eval("nodes(hidden)")?,
         "['rem-trunkline-app@127.0.0.1']"
     );
-    assert!(!app.output().contains("REPORT"), "{}", app.output());
+    // A probe of another test may have reached the node's port, which TLS logs as a notice.
+    let output = app.output().replace("NOTICE REPORT", "");
+    assert!(!output.contains("REPORT"), "{output}");
     Ok(())
 }
 
