@@ -10,7 +10,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
 use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
 use trunkline_node::{Message, Node, NodeEvent, NodeEvents, NodeType, Process, Target};
-use trunkline_proto::{Creation, Flags, NodeName, Reason};
+use trunkline_proto::{Flags, NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -133,7 +133,7 @@ impl RustNode {
             }
         };
         match joining.join(&self.probing, target, creation).await {
-            (Answer::Dial, turn) => self.dial(target, Some((creation, turn))).await,
+            (Answer::Dial, turn) => self.dial(target, Some(turn)).await,
             (Answer::Over(result), _) => Attempt {
                 result,
                 creation: Some(creation),
@@ -143,11 +143,14 @@ impl RustNode {
     }
 
     /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor does
-    /// it dial another incarnation than `greeted`, or a peer that is too slow to be dialled twice.
-    async fn dial(&self, target: &Target, greeted: Option<(Creation, Turn<'_>)>) -> Attempt {
-        let (greeted, turn) = greeted.unzip();
-        if self.is_visible() && !turn.as_ref().is_some_and(Turn::is_checked) {
-            match membership::check_peer(&self.probing, target, greeted).await {
+    /// it dial another incarnation than the one that greeted, or a peer that is too slow to be dialled twice.
+    async fn dial(&self, target: &Target, turn: Option<Turn<'_>>) -> Attempt {
+        if self.is_visible() {
+            let checked = match &turn {
+                Some(turn) => turn.check(&self.probing).await,
+                None => membership::check_peer(&self.probing, target, None).await,
+            };
+            match checked {
                 Ok(true) => return Err(CLOSED).into(),
                 Err(
                     why @ (Reason::Left

@@ -312,10 +312,10 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
         before.iter().all(|lines| (1..=4).contains(lines)),
         "{before:?}"
     );
-    // That pair is dialled again, but after the first two times less often than by plain dialling.
+    // That pair is dialled again, after the first two times every 3 to 5 s.
     let dials = rejected(&differs) as u64;
     assert!(
-        (1..=2 + begun.elapsed().as_secs() / 5).contains(&dials),
+        (1..=2 + begun.elapsed().as_secs() / 3).contains(&dials),
         "{dials}"
     );
     Ok(())

@@ -72,10 +72,15 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         }
     }
     let probing = &probing;
-    let is_checked = joined.as_ref().is_some_and(|(_, turn)| turn.is_checked());
+    let check = async {
+        match &joined {
+            Some((_, turn)) => turn.check(probing).await,
+            None => check_peer(probing, &target, attempt.creation).await,
+        }
+    };
     let refused = match seen.result {
-        Ok(_) if is_visible && !is_checked => {
-            match Box::pin(check_peer(probing, &target, attempt.creation)).await {
+        Ok(_) if is_visible => {
+            match Box::pin(check).await {
                 // The engine decides whether the new incarnation is wanted too.
                 Ok(true) => {
                     attempt.result = Err(CLOSED);

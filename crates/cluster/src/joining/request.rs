@@ -8,10 +8,11 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_node::{Node, Target};
-use trunkline_proto::{Creation, NodeName};
+use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, Input};
 
 use crate::MemberEvent;
+use crate::attached::membership::check_peer;
 use crate::cluster::lock;
 use crate::own_name::probe;
 
@@ -40,9 +41,12 @@ pub(crate) struct Requests(pub(super) mpsc::UnboundedReceiver<Request>);
 pub(super) struct Greeted {
     pub(super) target: Target,
     pub(super) creation: Creation,
-    /// When a look last found that it hasn't left, and the node that has the connection to it.
-    pub(super) asked: Arc<Mutex<Option<(Instant, Node)>>>,
+    pub(super) asked: Arc<Mutex<Option<Asked>>>,
 }
+
+/// When a look last asked a peer whether it has left. Has the node that is connected to it, if it
+/// hasn't, or why it couldn't be asked.
+type Asked = (Instant, Result<Node, Reason>);
 
 #[derive(Debug)]
 pub(super) enum Request {
@@ -136,17 +140,25 @@ impl Turn<'_> {
         !lock(&self.0.wanted).contains(&self.1.target.name)
     }
 
-    /// Whether the peer has just said that it hasn't left, and is still the one that greeted us.
-    pub(crate) fn is_checked(&self) -> bool {
+    /// As [`check_peer`], unless a look has just had an answer from the incarnation that greeted us.
+    pub(crate) async fn check(&self, probing: &ProbeConfig) -> Result<bool, Reason> {
         let Greeted {
             target,
             creation,
             asked,
         } = &self.1;
-        lock(asked).as_ref().is_some_and(|(at, caller)| {
-            let connected = caller.connection(&target.name).map(|it| it.creation);
-            at.elapsed() < ASKED_LATELY && connected == Some(*creation)
-        })
+        let asked = lock(asked)
+            .take()
+            .filter(|(at, _)| at.elapsed() < ASKED_LATELY);
+        let is_same = |caller: &Node| {
+            caller.connection(&target.name).map(|it| it.creation) == Some(*creation)
+        };
+        match asked {
+            Some((_, Ok(caller))) if is_same(&caller) => Ok(false),
+            // The peer logs each refused handshake.
+            Some((_, Err(reason @ Reason::CookieMismatch))) => Err(reason),
+            _ => check_peer(probing, target, Some(*creation)).await,
+        }
     }
 }
 

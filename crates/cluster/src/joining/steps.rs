@@ -113,7 +113,9 @@ impl Steps {
         let Some(peer) = peer else {
             return self.read(node).await.map_err(|_| Reason::Timeout { step });
         };
-        let caller = self.reach(&peer.target).await?;
+        let note = |answer| *lock(&peer.asked) = Some((Instant::now(), answer));
+        let caller = self.reach(&peer.target).await;
+        let caller = caller.inspect_err(|why| note(Err(why.clone())))?;
         // The engine decides whether another incarnation is wanted too.
         if caller.connection(node).map(|it| it.creation) != Some(peer.creation) {
             return Err(Reason::Closed { step });
@@ -121,7 +123,7 @@ impl Steps {
         let membership = async {
             match membership::read(caller, node, LOOK_LIMIT).await {
                 Some(Membership::Left) => return Err(Reason::Left),
-                Some(_) => *lock(&peer.asked) = Some((Instant::now(), caller.clone())),
+                Some(_) => note(Ok(caller.clone())),
                 None => {}
             }
             Ok(())

@@ -9,7 +9,6 @@ use trunkline_proto::{Instant, NodeName};
 use super::round::Side;
 use super::times::{REDIAL, REMEMBERED, REPORTED_AFTER, later};
 use super::{HealingEvent, Hold, Path, Refusal, View};
-use crate::backoff::Jitter;
 
 /// What our agent and others found.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -148,7 +147,7 @@ impl Findings {
     }
 
     /// The first failure may be a race with a restart, so that dial is repeated at once.
-    pub(super) fn dial_failed(&mut self, path: &Path, now: Instant, jitter: &mut Jitter) {
+    pub(super) fn dial_failed(&mut self, path: &Path, now: Instant) {
         let known = self.refused.get(path);
         let failed = self.failed.entry(path.clone()).or_insert_with(|| Failed {
             times: u32::from(known.is_some()),
@@ -156,7 +155,7 @@ impl Findings {
             due: now,
         });
         if failed.times > 0 {
-            failed.due = later(now, jitter.spread(REDIAL));
+            failed.due = later(now, REDIAL);
         }
         failed.times = failed.times.saturating_add(1);
     }

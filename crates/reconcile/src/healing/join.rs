@@ -266,7 +266,7 @@ impl Healing {
             if let (Some(false), Some(one), Some(other)) =
                 (is_linked, trial.vias.get(one), trial.vias.get(other))
             {
-                self.findings.dial_failed(&path, now, &mut self.jitter);
+                self.findings.dial_failed(&path, now);
                 let vias = [one.clone(), other.clone()];
                 self.asks.push_back(Ask::CompareCookies { path, vias });
             }
