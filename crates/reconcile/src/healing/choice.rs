@@ -94,10 +94,10 @@ impl Healing {
         }
     }
 
-    /// Whether our agent doesn't lead, and another one repeats a failed test or dial between these
-    /// meshes.
+    /// Whether our agent doesn't lead, and another one of our mesh repeats a failed test or dial
+    /// between these meshes. An end of the path that is in our mesh learns of it only from there.
     fn is_handed_over(&self, mine: &Side, other: &Side) -> bool {
-        let views = self.views.values();
+        let views = self.views.get(&self.me).into_iter();
         let mut paths = views.flat_map(|it| it.mesh.broken.iter().chain(it.refused.keys()));
         self.place(mine, other) > 0 && paths.any(|path| mine.crosses(other, path))
     }

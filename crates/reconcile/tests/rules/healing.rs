@@ -37,6 +37,8 @@ struct Cluster {
     broken: BTreeSet<Path>,
     /// The broken paths that other agents have found.
     found: BTreeSet<Path>,
+    /// Those that agents of our own mesh have found.
+    found_here: BTreeSet<Path>,
     /// Pairs with different cookies for each other.
     mismatched: BTreeSet<Path>,
     /// The claims that are ahead of ours at other nodes.
@@ -63,6 +65,7 @@ impl Cluster {
             silent: BTreeSet::new(),
             broken: BTreeSet::new(),
             found: BTreeSet::new(),
+            found_here: BTreeSet::new(),
             mismatched: BTreeSet::new(),
             earlier: Vec::new(),
             asks: Vec::new(),
@@ -151,9 +154,12 @@ impl Cluster {
         };
         view.silent = self.peers(node).into_iter().filter(is_silent).collect();
         view.mesh.agents = &(&view.mesh.nodes - &view.silent) - &self.without_agent;
-        if *node != self.me {
-            view.mesh.broken.clone_from(&self.found);
-        }
+        let found = if *node == self.me {
+            &self.found_here
+        } else {
+            &self.found
+        };
+        view.mesh.broken.clone_from(found);
         view
     }
 
@@ -247,10 +253,11 @@ fn every_agent_acts_after_half_a_second() {
 }
 
 #[test]
-fn only_a_leader_repeats_the_test_of_a_path_that_another_agent_found_broken() {
-    for (me, tests) in [(1, true), (2, false)] {
+fn only_a_leader_repeats_the_test_of_a_path_that_another_agent_of_its_mesh_found_broken() {
+    for (me, is_here, tests) in [(1, true, true), (2, true, false), (2, false, true)] {
         let mut cluster = Cluster::new(me, &[&[1, 2, 3], &[4]]);
         (cluster.broken, cluster.found) = ([path(3, 4)].into(), [path(3, 4)].into());
+        cluster.found_here.extend(is_here.then(|| path(3, 4)));
         cluster.run(20_000);
         assert_eq!(cluster.hold(4), Some(Hold::Broken(path(3, 4))));
         assert_eq!(
