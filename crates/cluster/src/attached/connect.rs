@@ -71,11 +71,11 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             }
         }
     }
-    let probing = &probing;
+    let (probing, greeted) = (&probing, attempt.creation);
     let check = async {
         match &joined {
             Some((_, turn)) => turn.check(probing).await,
-            None => check_peer(probing, &target, attempt.creation).await,
+            None => check_peer(probing, &target, greeted).await,
         }
     };
     let refused = match seen.result {
