@@ -197,10 +197,16 @@ fn blip_of_a_member_that_dns_lacks_costs_no_link() {
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn host_that_is_cut_off_drops_none_of_its_links() {
     let trial = trial("cut-off-and-unlisted", Otp25);
-    let (outcome, events) = finish(&trial, |mesh| Ok(mesh.events()));
-    let mut lost = events.iter().filter(|it| matches!(it.kind, Kind::Down(..)));
-    assert!(lost.all(|it| it.on != 4), "{events:?}");
-    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+    let (_, log) = finish(&trial, |mesh| Ok(mesh.log()));
+    let drops = Vec::from_iter(log.lines().filter(|it| it.contains(" disconnected ")));
+    // The others drop it, as libcluster would.
+    assert_eq!(drops.len(), 3, "{log}");
+    assert!(
+        drops
+            .iter()
+            .all(|it| it.contains("disconnected app@10.20.0.4")),
+        "{log}"
+    );
 }
 
 #[test]
