@@ -185,9 +185,8 @@ impl Healing {
         let others = self.others(&mine);
         let unread = self.waiting.keys().filter(|it| self.is_unread(it)).count();
         let is_crowd = unread >= CROWD && others.first().is_some_and(|it| it.size() < unread);
-        // The first batch may be two newcomers beside a running cluster.
-        let is_sure = self.views.len() > BATCH.saturating_add(1) && self.knows_no_fault();
-        if is_crowd && is_sure && self.has_queue {
+        // The first batch decides, because further looks would come too late for a crowded host.
+        if is_crowd && self.has_queue && self.knows_no_fault() {
             self.waiting.clear();
             self.holds.clear();
             return self.rest();
