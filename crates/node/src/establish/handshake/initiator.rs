@@ -30,6 +30,9 @@ pub(crate) async fn connect(
 ) -> Result<(Connected, Framed), Reason> {
     let mut framed = route.walk(target, deadline).await?;
     let greeted = greet(&mut framed, me, &target.name, on_alive).await?;
+    // One poll can run through the whole handshake if its thread is preempted. The caller can cancel a dial only between
+    // two polls, and after the proof the peer has a connection.
+    tokio::task::yield_now().await;
     let connected = prove(&mut framed, greeted, cookie).await?;
     Ok((connected, framed))
 }
