@@ -11,6 +11,7 @@ use trunkline_discovery::config::BuildCx;
 use trunkline_interop::process::run;
 use trunkline_interop::workspace;
 
+use crate::registries::PATIENCE;
 use crate::registries::member::Member;
 use crate::registries::server::{Server, conda, free_ports};
 
@@ -112,5 +113,8 @@ fn look(options: &str, url: &str, keys: &[(&'static str, String)]) -> Result<Vec
     let mut env: Env = keys.iter().cloned().collect();
     env.set("AWS_EC2_METADATA_DISABLED", "true");
     let options = format!("{options}region = 'eu-west-1'\nendpoint = '{url}'\n");
-    Member::start_in("app@192.0.2.1", &options, &BuildCx::new(env)).first()
+    let mut cx = BuildCx::new(env);
+    // On a busy machine moto needs more than the default of 10 s for a page of 500 instances.
+    cx.timeout = PATIENCE;
+    Member::start_in("app@192.0.2.1", &options, &cx).first()
 }
