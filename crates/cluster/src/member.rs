@@ -43,7 +43,7 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
     fn find_agents(&self, among: Vec<NodeName>) -> BoxFuture<'_, BTreeMap<NodeName, bool>>;
 
     /// A waiting [`connect`](Self::connect) to this peer should end, because the peer isn't wanted
-    /// any more.
+    /// any more. The cluster also drops that future.
     fn give_up(&self, _peer: &NodeName) {}
 
     /// Pairs of living nodes that can't connect, as far as the member's mesh knows.

@@ -161,9 +161,6 @@ impl RustNode {
                 _ => {}
             }
         }
-        if turn.as_ref().is_some_and(Turn::is_given_up) {
-            return Err(CLOSED).into();
-        }
         let connected = self.node.connect(target).await;
         Attempt {
             creation: connected.as_ref().ok().map(|peer| peer.creation),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
 use trunkline_discovery::HealthCheck;
 use trunkline_discovery::health::Verdict;
 use trunkline_discovery::strategies::Topology;
@@ -24,6 +24,8 @@ pub(crate) struct Work {
     checks: HashMap<TopologyId, Arc<HealthCheck>>,
     resolver: Arc<dyn Resolve>,
     gates: HashMap<NodeName, Arc<Mutex<()>>>,
+    /// A running attempt ends when its sender is dropped.
+    attempts: HashMap<NodeName, oneshot::Sender<()>>,
 }
 
 /// The result of an action, for the engine.
@@ -62,6 +64,7 @@ impl Work {
             checks: checks.collect(),
             resolver,
             gates: HashMap::new(),
+            attempts: HashMap::new(),
         }
     }
 
@@ -81,9 +84,19 @@ impl Work {
             Action::Connect { target, proof } => {
                 let (gate, name) = (self.gate(&target.node), target.node.clone());
                 let lost = Done::Connect(name.clone(), gave_up().into());
-                let work = async move {
+                let (wanted, given_up) = oneshot::channel();
+                self.attempts.retain(|_, wanted| !wanted.is_closed());
+                self.attempts.insert(name.clone(), wanted);
+                let attempt = async move {
                     let _one_at_a_time = gate.lock().await;
-                    Done::Connect(name, member.connect(target, proof).await)
+                    member.connect(target, proof).await
+                };
+                let work = async move {
+                    tokio::select! {
+                        biased;
+                        _ = given_up => Done::Connect(name, gave_up().into()),
+                        attempt = attempt => Done::Connect(name, attempt),
+                    }
                 };
                 caught(work, lost)
             }
@@ -131,8 +144,9 @@ impl Work {
         }
     }
 
-    /// Ends a waiting attempt.
-    pub(crate) fn give_up(&self, peer: &NodeName) {
+    /// Ends an attempt in whatever step it is. A later dial could undo a `leave`.
+    pub(crate) fn give_up(&mut self, peer: &NodeName) {
+        self.attempts.remove(peer);
         self.member.give_up(peer);
     }
 

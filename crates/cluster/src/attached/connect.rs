@@ -116,10 +116,6 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             };
         }
     };
-    if joined.as_ref().is_some_and(|(_, turn)| turn.is_given_up()) {
-        attempt.result = Err(CLOSED);
-        return attempt;
-    }
     attempt.result = match beam.connect_node(&target.name).await {
         Ok(true) => Ok(()),
         Ok(false) => match (refused, proof) {

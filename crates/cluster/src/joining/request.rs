@@ -1,6 +1,7 @@
 //! Requests to join peers, and how a member makes them.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -28,8 +29,8 @@ const ASKED_LATELY: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Joining {
     requests: mpsc::UnboundedSender<Request>,
-    /// The peers of the running attempts that were not given up.
-    wanted: Arc<Mutex<BTreeSet<NodeName>>>,
+    /// The number of running attempts.
+    turns: Arc<AtomicU32>,
 }
 
 /// The other end of a [`Joining`].
@@ -45,7 +46,7 @@ pub(super) struct Greeted {
 }
 
 /// When a look last asked a peer whether it has left. Has the node that is connected to it, if it
-/// hasn't, or why it couldn't be asked.
+/// hasn't. Otherwise it has [`Reason::Left`], or why the peer couldn't be asked.
 type Asked = (Instant, Result<Node, Reason>);
 
 #[derive(Debug)]
@@ -59,7 +60,7 @@ impl Joining {
         let (sender, requests) = mpsc::unbounded_channel();
         let joining = Self {
             requests: sender,
-            wanted: Arc::default(),
+            turns: Arc::default(),
         };
         (joining, Requests(requests))
     }
@@ -77,7 +78,7 @@ impl Joining {
             ..probing.clone()
         };
         let (answer, answered) = oneshot::channel();
-        lock(&self.wanted).insert(target.name.clone());
+        self.turns.fetch_add(1, Ordering::Relaxed);
         let greeted = Greeted {
             target: target.clone(),
             creation,
@@ -88,8 +89,7 @@ impl Joining {
         let gone = async {
             loop {
                 sleep(PROBE_AGAIN).await;
-                let times = lock(&self.wanted).len() / 16;
-                sleep(PROBE_AGAIN * times as u32).await;
+                sleep(PROBE_AGAIN * (self.turns.load(Ordering::Relaxed) / 16)).await;
                 probe(&probing, target).await.result?;
             }
         };
@@ -103,7 +103,6 @@ impl Joining {
 
     /// Ends a waiting [`join`](Self::join).
     pub(crate) fn give_up(&self, peer: &NodeName) {
-        lock(&self.wanted).remove(peer);
         self.send(Input::GiveUp(peer.clone()));
     }
 
@@ -135,11 +134,6 @@ impl Joining {
 pub(crate) struct Turn<'a>(&'a Joining, Greeted);
 
 impl Turn<'_> {
-    /// Whether the engine has given the attempt up. A dial now could undo a `leave`.
-    pub(crate) fn is_given_up(&self) -> bool {
-        !lock(&self.0.wanted).contains(&self.1.target.name)
-    }
-
     /// As [`check_peer`], unless a look has just had an answer from the incarnation that greeted us.
     pub(crate) async fn check(&self, probing: &ProbeConfig) -> Result<bool, Reason> {
         let Greeted {
@@ -147,24 +141,31 @@ impl Turn<'_> {
             creation,
             asked,
         } = &self.1;
-        let asked = lock(asked)
-            .take()
-            .filter(|(at, _)| at.elapsed() < ASKED_LATELY);
+        let lately = || {
+            lock(asked)
+                .take()
+                .filter(|it| it.0.elapsed() < ASKED_LATELY)
+        };
         let is_same = |caller: &Node| {
             caller.connection(&target.name).map(|it| it.creation) == Some(*creation)
         };
-        match asked {
-            Some((_, Ok(caller))) if is_same(&caller) => Ok(false),
+        let checked = match lately() {
+            Some((_, Ok(caller))) if is_same(&caller) => return Ok(false),
             // The peer logs each refused handshake.
-            Some((_, Err(reason @ Reason::CookieMismatch))) => Err(reason),
+            Some((_, Err(reason @ (Reason::CookieMismatch | Reason::Left)))) => return Err(reason),
             _ => check_peer(probing, target, Some(*creation)).await,
+        };
+        // An overloaded peer may answer the look, which has asked earlier, and not the check.
+        match lately() {
+            Some((_, Err(Reason::Left))) => Err(Reason::Left),
+            _ => checked,
         }
     }
 }
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        lock(&self.0.wanted).remove(&self.1.target.name);
+        self.0.turns.fetch_sub(1, Ordering::Relaxed);
         self.0.send(Input::Ended(self.1.target.name.clone()));
     }
 }

@@ -122,7 +122,10 @@ impl Steps {
         }
         let membership = async {
             match membership::read(caller, node, LOOK_LIMIT).await {
-                Some(Membership::Left) => return Err(Reason::Left),
+                Some(Membership::Left) => {
+                    note(Err(Reason::Left));
+                    return Err(Reason::Left);
+                }
                 Some(_) => note(Ok(caller.clone())),
                 None => {}
             }

@@ -199,6 +199,21 @@ async fn dead_host_delays_the_warning_for_another_peer_only_by_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn leave_ends_an_attempt_that_is_under_way() {
+    let stage = Stage::new();
+    stage.member.set_dead_host("b@h");
+    stage.attach();
+    stage.list(&["b@h"]).await;
+    for membership in [Membership::Left, Membership::Joined] {
+        sleep(Duration::from_secs(1)).await;
+        stage.tell(MemberEvent::Membership(membership));
+    }
+    sleep(Duration::from_secs(1)).await;
+    // The second attempt can begin only when the first one has ended.
+    assert_eq!(stage.member.dialled(), ["b@h", "b@h"].map(name));
+}
+
+#[tokio::test(start_paused = true)]
 async fn draining_hides_no_alarm_but_leaving_and_stopping_do() {
     for (word, membership, expected) in [
         (Word::Draining, Membership::Draining, [false; 3]),

@@ -320,3 +320,32 @@ fn direct_joins_drop_no_node() {
     agent.run(60_000);
     assert_eq!(agent.knocks(), []);
 }
+
+/// The peer may have left since it answered the first look.
+#[test]
+fn look_from_before_a_lost_link_starts_no_join() {
+    let at_peer = |job: &Job| matches!(job, Job::Ask(Ask::Look { node: it }) if *it == node(1));
+    let mut agent = Agent::new(&[], move |job| look(job, &[1]).filter(|_| !at_peer(job)));
+    let looks = |agent: &Agent| {
+        Vec::from_iter(agent.outputs.iter().filter_map(|(_, it)| match it {
+            Output::Start(number, job) if at_peer(job) => Some((*number, job.clone())),
+            _ => None,
+        }))
+    };
+    agent.greet(&[1]);
+    agent.run(500);
+    agent.tell(Input::Up(node(1)));
+    agent.tell(Input::Down(node(1)));
+    agent.greet(&[1]);
+    agent.run(1000);
+    let (first, job) = looks(&agent).remove(0);
+    agent.tell(Input::Done(first, look(&job, &[1]).unwrap()));
+    agent.run(500);
+    let (second, _) = looks(&agent).pop().unwrap();
+    agent.tell(Input::Done(second, Outcome::Looked(Err(Reason::Left))));
+    agent.run(10_000);
+    let has_left = |it: &Output| matches!(it, Output::Answer(_, Answer::Over(Err(Reason::Left))));
+    assert_eq!(agent.when(has_left), [2000]);
+    let joins = |it: &Output| matches!(it, Output::Start(_, Job::Ask(Ask::Claim { .. })));
+    assert_eq!((agent.when(joins), agent.dials(1)), (vec![], vec![]));
+}

@@ -2,6 +2,7 @@
 
 mod databases;
 mod dials;
+mod direct_dials;
 mod full_link;
 mod leaving;
 mod links;

@@ -21,7 +21,7 @@ pub(super) struct Jobs {
 struct Entry {
     job: Job,
     runs: bool,
-    /// No round waits for it: it tests visitors, or is a claim that was released meanwhile.
+    /// No round waits for it: it tests visitors, is a claim that was released meanwhile, or an outdated look.
     is_aside: bool,
 }
 
@@ -33,7 +33,8 @@ impl Jobs {
     fn insert(&mut self, job: Job, is_aside: bool) {
         // A look or a test that is under way serves both requests.
         let is_shared = matches!(job, Job::Ask(Ask::Look { .. })) || is_aside;
-        if !(is_shared && self.all.values().any(|it| it.job == job)) {
+        let serves = |it: &Entry| it.job == job && it.is_aside == is_aside;
+        if !(is_shared && self.all.values().any(serves)) {
             self.number = self.number.wrapping_add(1);
             let runs = false;
             (self.all).insert(
@@ -45,6 +46,13 @@ impl Jobs {
                 },
             );
         }
+    }
+
+    /// A link to this peer has ended, so what a running look has read is outdated. The peer may have left.
+    pub(super) fn outdate_look(&mut self, peer: &NodeName) {
+        let look = Job::Ask(Ask::Look { node: peer.clone() });
+        let looks = self.all.values_mut().filter(|it| it.job == look);
+        looks.for_each(|look| look.is_aside = true);
     }
 
     /// Whether a job needs the agent's connection to this peer.
@@ -107,6 +115,12 @@ impl Joiner {
             return;
         };
         let (now, healing) = (self.healing.now, &mut self.healing);
+        // A look may have connected after the agent hung up.
+        if let Job::Ask(Ask::Look { node }) = &job
+            && *node != healing.me
+        {
+            self.called.insert(node.clone());
+        }
         match (job, outcome) {
             (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
@@ -135,10 +149,6 @@ impl Joiner {
 
     /// A peer without a view leaves the rounds, and is dialled directly unless its attempt has ended.
     fn looked(&mut self, node: &NodeName, seen: Result<Option<View>, Reason>) {
-        // The look may have connected after the agent hung up.
-        if *node != self.healing.me {
-            self.called.insert(node.clone());
-        }
         let view = seen.unwrap_or_else(|reason| {
             // The peer may refuse only the agent. Our node may be allowed, or have a cookie for it.
             let is_ours = matches!(

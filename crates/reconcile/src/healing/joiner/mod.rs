@@ -226,6 +226,7 @@ impl Joiner {
     fn down(&mut self, peer: &NodeName) {
         if self.healing.links.contains(peer) {
             self.healing.link_down(self.healing.now, peer);
+            self.jobs.outdate_look(peer);
             // A knock that is under way says nothing about the next link.
             self.healing.listing.departed.remove(peer);
         }
