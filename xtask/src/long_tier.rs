@@ -20,6 +20,7 @@ const STEPS: &[Step] = &[
     ("crates", &[], "test --no-fail-fast"),
     ("topics", &[], "xtask test"),
     ("repeats", &[], "xtask test fleet --run-ignored only"),
+    ("repeats", &[], "xtask test verbs --run-ignored only"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),
     ("platforms", &[], "xtask platforms"),

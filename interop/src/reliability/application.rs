@@ -95,6 +95,16 @@ impl Mesh {
         Ok(())
     }
 
+    /// The node on this host seems to run Ra, but its table of clusters can't be read.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn hide_database(&self, n: u8) -> Result<()> {
+        let table = "ets:new(ra_leaderboard, [named_table, private])";
+        let call = format!("ets:give_away({table}, spawn(timer, sleep, [infinity]), [])");
+        self.machine(n).eval(&call).map(drop)
+    }
+
     /// Whether Mnesia on any node misses another one; `None` when it doesn't run. Mnesia stays partitioned when the links return.
     pub(super) fn partitioned(&self) -> Result<Option<bool>> {
         let all = self.mnesia.len();

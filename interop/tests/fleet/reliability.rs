@@ -26,6 +26,9 @@ const TOPOLOGY: &str = "polling_interval = \"500ms\"";
 /// Far more than a join takes on a busy machine, and far less than OTP takes to notice a dead host.
 const SOON: Duration = Duration::from_secs(20);
 
+/// The lists of the first three hosts lack the fourth.
+const DEPARTED: &[(u8, u8)] = &[(1, 4), (2, 4), (3, 4)];
+
 #[test]
 fn arrival_joins_and_costs_no_link() {
     let outcome = join("arrival", Otp29);
@@ -174,6 +177,40 @@ fn blip_of_an_unlisted_node_with_keep_does_not_partition_mnesia() {
         (Some(false), 0),
         "{outcome:?}"
     );
+}
+
+#[test]
+fn blip_of_a_departed_node_does_not_partition_mnesia() {
+    let outcome = departure_costs_no_link(None, |mesh| {
+        // The agent of host 3 learns of the database from the members.
+        mesh.start_mnesia(&[1, 2, 4])?;
+        mesh.blip(4)?;
+        mesh.omit(DEPARTED)
+    });
+    assert_eq!(outcome.partitioned, Some(false), "{outcome:?}");
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn departed_node_stays_when_the_own_database_cannot_be_asked() {
+    departure_costs_no_link(None, |mesh| {
+        (1..=3).try_for_each(|n| mesh.hide_database(n))?;
+        mesh.blip(4)?;
+        mesh.omit(DEPARTED)
+    });
+}
+
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn departed_node_that_answers_only_over_its_links_stays() {
+    // A member that can't reach it relies on the one that can: a BEAM node, or a Rust node.
+    for rust_member in [None, Some(1)] {
+        departure_costs_no_link(rust_member, |mesh| {
+            mesh.refuse_dials(1, 4)?;
+            mesh.cut(&[(2, 4), (3, 4)])?;
+            mesh.omit(DEPARTED)
+        });
+    }
 }
 
 #[test]
@@ -335,6 +372,18 @@ fn no_agent_disconnects(name: &str, release: Release) {
 fn blip_costs_no_link(name: &str) {
     let outcome = join(name, Otp25);
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+}
+
+/// Runs a fault of four hosts that lasts as long as the knocks at a departed node.
+fn departure_costs_no_link(rust_member: Option<u8>, begin: fn(&mut Mesh) -> Result<()>) -> Outcome {
+    let mut trial = trial("cut-off-and-unlisted", Otp25);
+    trial.setup.rust_member = rust_member;
+    trial.fault.name = "departure";
+    trial.fault.begin = begin;
+    let (outcome, log) = finish(&trial, |mesh| Ok(mesh.log()));
+    assert!(!log.contains(" disconnected "), "{log}");
+    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
+    outcome
 }
 
 /// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep their own links.

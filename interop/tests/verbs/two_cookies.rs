@@ -216,3 +216,28 @@ fn status_shows_who_has_which_cookie_and_verbs_get_both_from_the_agent() -> Resu
     until_status("keep the old cookie");
     Ok(())
 }
+
+#[test]
+fn direct_dial_joins_a_mesh_with_the_old_cookie() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let start = |name, cookie| Otp::start(&epmd, name, cookie, &[]);
+    let (a, b, c) = (start(A, NEW)?, start(B, OLD)?, start(C, OLD)?);
+    b.eval(&format!(
+        "true = net_kernel:connect_node('{C}'), global:sync()"
+    ))?;
+    let host = desk(&epmd)?;
+    // `global` dials `c`, which no source lists.
+    configure(&host, &[A, B])?;
+    let file = host.dir().join("trunkline.toml");
+    fs::write(
+        &file,
+        fs::read_to_string(&file)? + "[engine]\njoins = 'direct'\n",
+    )?;
+    let agent = host.start(&["run"], "run.log")?;
+    for node in [&a, &b, &c] {
+        let is_whole = || (node.eval("length(nodes())").ok()? == "2").then_some(());
+        let whole = wait::within(PATIENCE, is_whole);
+        assert!(whole.is_some(), "{}: {}", node.name(), agent.output());
+    }
+    Ok(())
+}

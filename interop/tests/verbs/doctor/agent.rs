@@ -150,3 +150,20 @@ fn direct_joins_dial_a_peer_that_a_broken_path_holds_back() -> Result<()> {
     until_logged(&agent, connected);
     Ok(())
 }
+
+#[test]
+#[ignore = "on a busy machine the deadline may come before the test of the path: cargo xtask test --all repeats"]
+fn broken_path_to_a_visitor_is_reported_and_holds_no_join_back() -> Result<()> {
+    let mut site = Site::new()?;
+    let ([host, visitor, third], _nodes) = two_and_one(&mut site)?;
+    visitor.firewall(&["ip saddr 10.20.0.3 tcp dport 9100 reject with tcp reset"])?;
+    third.firewall(&["ip saddr 10.20.0.2 tcp dport 9100 reject with tcp reset"])?;
+    let agent = agent(&host, "10.20.0.1\n10.20.0.3\n")?;
+    until_logged(&agent, "connected · app@10.20.0.3");
+    let line = "can't connect to the visible node app@10.20.0.2, which no source lists";
+    until_logged(&agent, line);
+    let hint = "start app@10.20.0.2 with -hidden: no source lists it";
+    let doctor = site.doctor(&[])?;
+    assert!(doctor.out.contains(hint), "{doctor:?}");
+    Ok(())
+}
