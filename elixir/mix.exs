@@ -1,19 +1,25 @@
 defmodule Trunkline.MixProject do
   use Mix.Project
 
+  @version "0.1.0"
+
+  # Only the package for Hex has this file. It holds the repository's address, or nothing while that is unknown.
+  @packed Path.join(__DIR__, "packed.txt")
+
   def project do
     [
       app: :trunkline,
-      version: "0.1.0",
+      version: @version,
       elixir: "~> 1.14",
       description: "Puts Trunkline into releases: their nodes find each other and form one cluster",
+      source_url: repository(),
       package: [
         licenses: ["MIT", "Apache-2.0"],
-        links: %{},
-        # priv/SHA256SUMS pins the binaries of a published package.
-        files: ~w(lib priv mix.exs README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
+        links: if(repository(), do: %{"Source" => repository()}, else: %{}),
+        files: ~w(lib mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
       ],
-      deps: []
+      docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
+      deps: if(File.exists?(@packed), do: deps(), else: [])
     ]
   end
 
@@ -23,5 +29,31 @@ defmodule Trunkline.MixProject do
       extra_applications: [:logger, crypto: :optional, inets: :optional, public_key: :optional, ssl: :optional],
       mod: {Trunkline.Application, []}
     ]
+  end
+
+  # Hex has no dependency by platform. It fetches all three binaries, and a release gets the one for this machine.
+  defp deps do
+    binaries = [:trunkline_linux_amd64, :trunkline_linux_arm64, :trunkline_macos_arm64]
+    ex_doc = {:ex_doc, "~> 0.34", only: :docs, runtime: false}
+    [ex_doc | for(app <- binaries, do: {app, "== #{@version}", runtime: app == binary_here()})]
+  end
+
+  defp binary_here do
+    case {:os.type(), to_string(:erlang.system_info(:system_architecture))} do
+      {{:unix, :linux}, "x86_64" <> _} -> :trunkline_linux_amd64
+      {{:unix, :linux}, "aarch64" <> _} -> :trunkline_linux_arm64
+      {{:unix, :darwin}, "aarch64" <> _} -> :trunkline_macos_arm64
+      _ -> nil
+    end
+  end
+
+  defp repository do
+    address = if File.exists?(@packed), do: String.trim(File.read!(@packed))
+    if address != "", do: address
+  end
+
+  # The package is a folder of the repository.
+  defp source_url_pattern do
+    if repository(), do: "#{repository()}/blob/v#{@version}/elixir/%{path}#L%{line}"
   end
 end

@@ -41,7 +41,7 @@ fn check(mix: impl Fn() -> Command, build: &str) {
 #[test]
 fn its_version_is_that_of_the_command() {
     let project = fs::read_to_string(package().join("mix.exs")).unwrap();
-    let version = format!("version: \"{}\",", env!("CARGO_PKG_VERSION"));
+    let version = format!("@version \"{}\"", env!("CARGO_PKG_VERSION"));
     assert!(project.contains(&version), "mix.exs has no {version}");
 }
 
