@@ -1,9 +1,9 @@
-# A tag v1.2.3 becomes a release: each machine makes the files for its own system and processor with `cargo xtask dist`.
-# The last machine has the files of the others, so that its checksums and install script cover all. It publishes only after the long tier has passed.
+# A tag v1.2.3 becomes a release (RELEASING.md). A run that is started by hand does everything except the job `publish`.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions:
   contents: read
 env:
@@ -11,42 +11,112 @@ env:
 jobs:
   long:
     uses: ./.github/workflows/long.yml
-  x86-64:
-    runs-on: ubuntu-24.04
+  linux:
+    name: ${{ matrix.processor }}
+    strategy:
+      matrix:
+        include:
+          - { processor: x86_64, runner: ubuntu-24.04 }
+          - { processor: aarch64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    # The tests install Debian 12's packages, and make namespaces and containers as root.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - run: rustup update stable
+      - uses: ./.github/actions/prepare
+        with:
+          cache: release
+      # Without this target `dist` links glibc, and publishing refuses that binary.
+      - run: rustup target add ${{ matrix.processor }}-unknown-linux-musl
+      - run: apt-get update && apt-get install -y --no-install-recommends musl-tools
       - run: cargo xtask dist
+      - run: dist/trunkline demo --once
+      - if: matrix.processor == 'x86_64'
+        run: REAL_DIST=1 NEXTEST_PROFILE=long cargo xtask test packaging
       - uses: actions/upload-artifact@v7
         with:
-          name: x86-64
+          name: built-${{ matrix.processor }}
           path: dist/release/trunkline-*
           if-no-files-found: error
   macos:
     runs-on: macos-15
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
-      - run: rustup update stable
+      - run: rustup default 1.95
       - run: cargo xtask dist
       - run: dist/trunkline demo --once
       - uses: actions/upload-artifact@v7
         with:
-          name: macos
+          name: built-macos
           path: dist/release/trunkline-*
           if-no-files-found: error
-  arm64:
-    needs: [long, x86-64, macos]
-    runs-on: ubuntu-24.04-arm
-    permissions:
-      contents: write
+  dry-run:
+    needs: [linux, macos]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/packers
       - uses: actions/download-artifact@v8
         with:
+          pattern: built-*
           path: dist/release
           merge-multiple: true
-      - run: rustup update stable
-      - run: cargo xtask dist
-      - run: gh release create --verify-tag --generate-notes "$GITHUB_REF_NAME" dist/release/*
+      - run: cargo xtask release --dry-run --built
+      - uses: actions/upload-artifact@v7
+        with:
+          name: release
+          path: dist/release
+          if-no-files-found: error
+  publish:
+    if: github.event_name == 'push'
+    needs: [long, dry-run]
+    runs-on: ubuntu-24.04
+    # The first release waits 40 minutes for the rate limit of crates.io.
+    timeout-minutes: 120
+    permissions:
+      attestations: write
+      contents: write
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/packers
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: dist/release
+      # This step comes first, because it refuses a release that is not ready.
+      - run: cargo xtask release --publish
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
+          HEX_API_KEY: ${{ secrets.HEX_API_KEY }}
+      - name: Push one image for both processors
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,} version=${GITHUB_REF_NAME#v}
+          echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          for processor in amd64 arm64; do
+            docker load --input "dist/release/trunkline-$processor.image.tar"
+            docker tag "trunkline:$version" "$image:$version-$processor"
+            docker push "$image:$version-$processor"
+          done
+          tags=(--tag "$image:$version")
+          [[ $version == *-* ]] || tags+=(--tag "$image:latest")
+          docker buildx imagetools create "${tags[@]}" "$image:$version-amd64" "$image:$version-arm64"
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - uses: actions/attest@v4
+        with:
+          subject-path: dist/release/*
+      - name: Publish the files, with the changelog's entry
+        run: |
+          version=${GITHUB_REF_NAME#v} flags=(--verify-tag)
+          [[ $version != *-* ]] || flags+=(--prerelease)
+          awk -v version="$version" '/^## / { inside = $2 == version; next } inside' CHANGELOG.md |
+            gh release create "${flags[@]}" --notes-file - "$GITHUB_REF_NAME" dist/release/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -4,6 +4,7 @@ mod binary;
 mod deb;
 mod image;
 mod install;
+mod notices;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use std::process::Command;
 use anyhow::Result;
 
 pub(crate) use self::binary::compile;
+pub(crate) use self::notices::GLIBC;
 use crate::run::{find, output, root};
 
 /// How the binary is compiled. It is static and is packaged in the same way with either.
@@ -23,40 +25,54 @@ pub(crate) enum Profile {
     Debug,
 }
 
+impl Profile {
+    /// The folder of the binary, with the release files in `release` and the Hex packages in `hex`.
+    pub(crate) fn folder(self) -> Result<PathBuf> {
+        Ok(match self {
+            Self::Dist => root().join("dist"),
+            Self::Debug => binary::target_folder()?.join("dist-debug"),
+        })
+    }
+}
+
 /// Makes `dist/trunkline` and the release files for this machine, and returns the binary's path.
 ///
 /// The release files of other machines may be in `dist/release` already. The checksums and the install script cover all.
 pub(crate) fn run(profile: Profile) -> Result<PathBuf> {
-    let dist = match profile {
-        Profile::Dist => root().join("dist"),
-        Profile::Debug => binary::target_folder()?.join("dist-debug"),
-    };
+    let dist = profile.folder()?;
     let binary = binary::build(profile, &dist)?;
     let processor = processor();
     let release = dist.join("release");
     fs::create_dir_all(&release)?;
     // Tests run this command side by side, so each run works in a folder of its own and moves finished files.
     let work = tempfile::tempdir_in(&dist)?;
-    let new = |kind: &str| work.path().join(format!("trunkline-{processor}{kind}"));
+    let is_mac = cfg!(target_os = "macos");
+    let system = if is_mac { "macos-" } else { "" };
+    let name = format!("trunkline-{system}{processor}");
+    let new = |kind: &str| work.path().join(format!("{name}{kind}"));
 
-    if cfg!(target_os = "macos") {
-        fs::copy(
-            &binary,
-            work.path().join(format!("trunkline-macos-{processor}")),
-        )?;
-    } else {
-        fs::copy(&binary, new(""))?;
-        image::make(&binary, processor, &new(".image.tar"))?;
+    fs::copy(&binary, new(""))?;
+    let notices = new(".notices.txt");
+    fs::write(&notices, notices::text(&binary::target()?.0)?)?;
+    if !is_mac {
+        image::make(&binary, &notices, processor, &new(".image.tar"))?;
         if find("dpkg-deb").is_some() {
-            deb::make(&binary, processor, &new(".deb"))?;
+            deb::make(&binary, &notices, processor, &new(".deb"))?;
         } else {
             eprintln!("xtask: skipping the .deb: dpkg-deb is not installed");
         }
     }
     finish(work.path(), &release)?;
-    install::write(&release, work.path())?;
-    finish(work.path(), &release)?;
+    write_checksums(profile)?;
     Ok(binary)
+}
+
+/// Writes the checksums and the install script for the release files that are there.
+pub(crate) fn write_checksums(profile: Profile) -> Result<()> {
+    let dist = profile.folder()?;
+    let (release, work) = (dist.join("release"), tempfile::tempdir_in(&dist)?);
+    install::write(&release, work.path())?;
+    finish(work.path(), &release)
 }
 
 /// Moves all files.

@@ -3,10 +3,12 @@
 mod bench;
 mod check;
 mod dist;
+mod hex;
 mod layers;
 mod lint;
 mod long_tier;
 mod platforms;
+mod release;
 mod reliability;
 mod rules;
 mod run;
@@ -31,7 +33,10 @@ usage: cargo xtask VERB
   bench   measure, and write the tables of docs/performance.md (or one step: codec, wire, agent, counted)
   sim     play faults in 10,000 simulated clusters [--seeds N] [--seed S] [--rule lead|redial]
   reliability   break a fleet of OTP nodes, and write docs/reliability.md (or only the named faults)
-  dist    build the static binary into dist/, and what users install into dist/release/ [--debug: unoptimized, into target/dist-debug/]";
+  dist    build the static binary into dist/, and what users install into dist/release/ [--debug: unoptimized, into target/dist-debug/]
+  hex     pack the Hex packages from the files that dist made, into dist/hex/ [--debug]
+  release --dry-run   make and check all that a release publishes [--debug] [--built: take dist/release/ as it is]
+  release --publish   publish the crates and the Hex packages (RELEASING.md)";
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1);
@@ -48,6 +53,8 @@ fn main() -> ExitCode {
         Some("sim") => sim::run(&rest),
         Some("reliability") => reliability::run(&rest),
         Some("dist") => dist(&rest),
+        Some("hex") => profile(&rest).and_then(hex::pack).map(drop),
+        Some("release") => release::run(&rest),
         _ => {
             eprintln!("{USAGE}");
             return ExitCode::from(2);
@@ -68,11 +75,14 @@ fn setup(args: &[String]) -> Result<()> {
 }
 
 fn dist(args: &[String]) -> Result<()> {
-    let profile = match args {
-        [] => Profile::Dist,
-        [flag] if flag == "--debug" => Profile::Debug,
-        _ => bail!("usage: cargo xtask dist [--debug]"),
-    };
-    println!("{}", dist::run(profile)?.display());
+    println!("{}", dist::run(profile(args)?)?.display());
     Ok(())
+}
+
+fn profile(args: &[String]) -> Result<Profile> {
+    match args {
+        [] => Ok(Profile::Dist),
+        [flag] if flag == "--debug" => Ok(Profile::Debug),
+        _ => bail!("unknown arguments {args:?}; expected none, or --debug"),
+    }
 }

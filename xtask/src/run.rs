@@ -30,8 +30,12 @@ pub(crate) fn cargo() -> Command {
 
 /// Names the checks that could not run without micromamba. In CI that is a failure.
 pub(crate) fn report_not_run(checks: &[impl AsRef<str>]) -> Result<()> {
-    let is_ci = std::env::var_os("CI").is_some_and(|it| !it.is_empty());
-    not_run(checks, is_ci)
+    not_run(checks, is_ci())
+}
+
+/// Whether a check that can't run is a failure.
+pub(crate) fn is_ci() -> bool {
+    std::env::var_os("CI").is_some_and(|it| !it.is_empty())
 }
 
 fn not_run(checks: &[impl AsRef<str>], is_ci: bool) -> Result<()> {

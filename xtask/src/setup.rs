@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, bail};
 
+use crate::hex;
 use crate::run::{find, root, shown};
 
 /// A program in PATH or a file, the Debian package that has it, and the topics that need it.
@@ -56,7 +57,7 @@ const DEBIAN: &[Need] = &[
     ("avahi-daemon", "avahi-daemon", "strategies"),
     ("avahi-browse", "avahi-utils", "strategies"),
     ("dbus-daemon", "dbus-daemon", "strategies"),
-    ("/usr/include/ei.h", "erlang-dev", "node"),
+    ("/usr/include/ei.h", "erlang-dev", "node packaging"),
     ("/usr/share/java/OtpErlang.jar", "erlang-jinterface", "node"),
     ("javac", "default-jdk-headless", "node"),
     ("perf", "linux-perf", "bench"),
@@ -95,6 +96,13 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
         Some(topic) => topics == "all" || topics.split(' ').any(|it| it == topic),
         None => topics != "bench",
     })?;
+    // A pruned cache leaves the folder without its files.
+    let has_hex = || hex::archives().exists() && hex::is_installed();
+    if matches!(topic, None | Some("packaging")) && !has_hex() {
+        let mut install = Command::new("sh");
+        let script = root().join("xtask/install-hex.sh");
+        shown(install.arg(script).arg(hex::archives()))?;
+    }
     conda(topic)
 }
 

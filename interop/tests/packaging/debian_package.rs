@@ -52,6 +52,8 @@ fn the_package_leaves_the_configuration_to_the_administrator() {
     root.dpkg("--install", &package);
     assert_eq!(root.dpkg("--verify", "trunkline"), "");
     assert_eq!(fs::read_dir(root.path("etc/trunkline")).unwrap().count(), 0);
+    let notices = fs::read_to_string(root.path("usr/share/doc/trunkline/copyright")).unwrap();
+    assert!(notices.contains("\nring v"));
     root.trunkline(&[
         "config",
         "check",

@@ -56,7 +56,7 @@ pub(super) fn target_folder() -> Result<PathBuf> {
 }
 
 /// The target triple and its `RUSTFLAGS`.
-fn target() -> Result<(String, String)> {
+pub(super) fn target() -> Result<(String, String)> {
     let verbose = output(Command::new("rustc").arg("-vV"))?;
     let host = verbose
         .lines()

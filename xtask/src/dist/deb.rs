@@ -39,17 +39,18 @@ const FILES: &[(&str, &str, &str)] = &[
         "usr/lib/systemd/system/trunkline-epmd.socket",
         "0644",
     ),
-    ("LICENSE-MIT", "usr/share/doc/trunkline/copyright", "0644"),
 ];
 
 /// Writes the package to `to`.
-pub(super) fn make(binary: &Path, processor: &str, to: &Path) -> Result<()> {
+pub(super) fn make(binary: &Path, notices: &Path, processor: &str, to: &Path) -> Result<()> {
     let work = tempfile::tempdir()?;
     let tree = work.path().join("trunkline");
     for (from, path, mode) in FILES {
         place(&root().join(from), &tree.join(path), mode)?;
     }
     place(binary, &tree.join("usr/bin/trunkline"), "0755")?;
+    let copyright = tree.join("usr/share/doc/trunkline/copyright");
+    place(notices, &copyright, "0644")?;
     output(
         Command::new("sh")
             .args(["-ec", GENERATED])

@@ -1,4 +1,4 @@
-//! The container image: the binary and nothing else, as an archive for `docker load` and `podman load`.
+//! The container image: the binary and its notices, as an archive for `docker load` and `podman load`.
 
 use std::fs;
 use std::path::Path;
@@ -10,11 +10,16 @@ use super::{date, place};
 use crate::run::output;
 
 /// Writes the archive to `to`. Its form is that of `docker save`: a manifest, a configuration, and one layer.
-pub(super) fn make(binary: &Path, processor: &str, to: &Path) -> Result<()> {
+pub(super) fn make(binary: &Path, notices: &Path, processor: &str, to: &Path) -> Result<()> {
     let work = tempfile::tempdir()?;
     let file = |name: &str| work.path().join(name);
     place(binary, &file("trunkline"), "0755")?;
-    pack(work.path(), &["trunkline"], &file("layer.tar"))?;
+    place(notices, &file("NOTICES.txt"), "0644")?;
+    pack(
+        work.path(),
+        &["trunkline", "NOTICES.txt"],
+        &file("layer.tar"),
+    )?;
     let sum = output(Command::new("sha256sum").arg(file("layer.tar")))?;
     let sum = sum.split(' ').next().unwrap_or_default();
     // Podman 4 doesn't load an archive that is compressed as a whole.

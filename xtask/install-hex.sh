@@ -1,0 +1,26 @@
+#!/bin/sh
+# Installs Hex into a folder for MIX_ARCHIVES, in place of what it holds: sh install-hex.sh FOLDER
+#
+# Debian 12 has no Hex, so this compiles the source of Debian 13's. That is Hex 2.0, which unpacks at most 8 MiB.
+set -eu
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+
+# shellcheck disable=SC2016 # apt expands it
+mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m1 '/debian/$' || echo http://deb.debian.org/debian)
+echo "deb-src $mirror trixie main" > sources.list
+mkdir -p lists/partial source
+for verb in update 'source --download-only erlang-hex'; do
+    # shellcheck disable=SC2086 # several words
+    apt-get -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
+        -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work" -o APT::Sandbox::User="$(id -un)" $verb
+done
+
+tar -xf erlang-hex_*.orig.tar.* -C source --strip-components=1
+cd source
+LANG=C.UTF-8 MIX_ENV=prod MIX_ARCHIVES="$work/archives" mix 'do' archive.build + archive.install --force
+rm -rf "$1"
+mkdir -p "$(dirname "$1")"
+mv "$work/archives" "$1"
