@@ -90,6 +90,21 @@ pub fn optimized() -> PathBuf {
     root().join("dist/trunkline")
 }
 
+/// The folder of the Hex packages that `cargo xtask hex` packs from [`dist`].
+///
+/// # Panics
+/// When they don't pack, or one is too large for older versions of Hex.
+pub fn hex_tarballs() -> PathBuf {
+    let binary = dist();
+    let mut pack = cargo();
+    pack.args(["xtask", "hex"]);
+    if std::env::var_os("REAL_DIST").is_none() {
+        pack.arg("--debug");
+    }
+    once_in_this_run("hex", pack).expect("the Hex packages pack");
+    binary.with_file_name("hex/tarballs")
+}
+
 fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(root()).env("CARGO_TARGET_DIR", target());

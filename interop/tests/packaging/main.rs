@@ -5,6 +5,7 @@
 mod debian_package;
 mod docker_guide;
 mod hex_package;
+mod hex_registry;
 mod install_script;
 mod rabbitmq_and_ejabberd;
 mod release_boot;
