@@ -19,6 +19,7 @@ defmodule Trunkline.MixProject do
         files: ~w(lib mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
       ],
       docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
+      compilers: Mix.compilers() ++ if(File.exists?(@packed), do: [], else: [:trunkline]),
       deps: if(File.exists?(@packed), do: deps(), else: [])
     ]
   end

@@ -2,13 +2,13 @@ defmodule Trunkline do
   @moduledoc """
   Puts the command `trunkline` into a release, so that its nodes find each other and form one cluster.
 
-      # mix.exs
-      releases: [my_app: [steps: [:assemble, &Trunkline.release/1]]]
+      # config/runtime.exs
+      config :trunkline, topologies: [web: [strategy: Cluster.Strategy.DNSPoll, config: [query: "my-app.internal"]]]
 
-  The README of this package shows the configuration.
+  The application starts the agent. A node that has no name yet also needs the step `release/1`. The README of this package shows both.
   """
 
-  alias Trunkline.Binary
+  alias Trunkline.{Binary, Steps, Topologies}
 
   @path ~S'export PATH="$RELEASE_ROOT/bin:$PATH"'
   # Mix also takes a cookie that the script assigns without exporting it. `--with-cookie` would replace that one.
@@ -35,25 +35,29 @@ defmodule Trunkline do
   end
 
   @doc """
-  The release step. It comes after `:assemble`.
+  The release step. It comes after `:assemble`, and before `:tar`.
 
     * The binary becomes `bin/trunkline` of the release, and `env.sh` puts that folder on the `PATH`.
     * `env.sh` ends with `eval "$(trunkline env --with-cookie)"`, which names the node, and gives `remote`, `rpc` and `stop`
       its cookie. If the project's `rel/env.sh.eex` calls `trunkline env`, that line stays the only one. It gets `--with-cookie`
       unless the script sets `RELEASE_COOKIE`.
     * `trunkline.toml` in the release (`rel/overlays/trunkline.toml` in the project) becomes the configuration.
+    * With `config :trunkline, topologies: …` and without `RELEASE_NODE`, a start runs `runtime.exs` once more, to find the name.
 
   A release that is built on macOS or Windows stays as it is, unless `config :trunkline, target: …` names a binary.
   """
   @spec release(Mix.Release.t()) :: Mix.Release.t()
   def release(%Mix.Release{} = release) do
+    Steps.check!(release)
+
     if target = Binary.target() do
       binary = Binary.install(target)
       if release.applications[:trunkline], do: refuse_old(binary)
       File.cp!(binary, Path.join(release.path, "bin/trunkline"))
+      remove_copies(release)
       env_sh = Path.join(release.version_path, "env.sh")
       config = if File.exists?(Path.join(release.path, "trunkline.toml")), do: [@config], else: []
-      File.write!(env_sh, complete(File.read!(env_sh), config))
+      File.write!(env_sh, complete(File.read!(env_sh), config ++ ask(release)))
     else
       Mix.shell().info(
         "trunkline: nothing is added to this release: on this system, set `config :trunkline, target: …`"
@@ -61,6 +65,20 @@ defmodule Trunkline do
     end
 
     release
+  end
+
+  defp remove_copies(release) do
+    for app <- Binary.applications(), properties = release.applications[app] do
+      File.rm(Path.join(release.path, "lib/#{app}-#{properties[:vsn]}/priv/trunkline"))
+    end
+  end
+
+  # The line that lets `trunkline env` ask the release for its topologies. Other releases run runtime.exs only once.
+  defp ask(release) do
+    runtime = Path.join(release.version_path, "runtime.exs")
+    may_have = Topologies.configured?() or (File.exists?(runtime) and File.read!(runtime) =~ ~r/^[^#\n]*:trunkline\b/m)
+    line = ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/#{release.name}"'
+    if may_have and release.applications[:trunkline] != nil, do: [line], else: []
   end
 
   # The node would start, and stay without a cluster.

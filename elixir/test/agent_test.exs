@@ -10,8 +10,8 @@ defmodule Trunkline.AgentTest do
     path = Path.join(System.tmp_dir!(), "trunkline-agent-#{System.pid()}")
     File.write!(path, "#!/bin/sh\n" <> script)
     File.chmod!(path, mode)
-    on_exit(fn -> File.rm!(path) end)
-    start_supervised!({Trunkline.Agent, path}, shutdown: 60_000)
+    on_exit(fn -> File.rm(path) end)
+    start_supervised!({Trunkline.Agent, {path, []}}, shutdown: 60_000)
   end
 
   defp echo(term), do: "echo term:#{Base.encode64(:erlang.term_to_binary(term))}\n"
@@ -40,11 +40,37 @@ defmodule Trunkline.AgentTest do
     log =
       capture_log(fn ->
         start_agent("echo 'trunkline: unknown key' >&2; exit 2")
+        assert Trunkline.Agent.call(:start, :infinity) == {:error, {:refused, "unknown key"}}
         assert Trunkline.await(:infinity) == {:error, :no_agent}
       end)
 
     assert log =~ "[error] trunkline: unknown key"
     assert log =~ "ended with status 2, this node goes on without it"
+  end
+
+  test "only status 2 with a message, before the start, is a refusal" do
+    error = "echo 'trunkline: no' >&2\n"
+
+    for script <- ["exit 2", error <> "exit 1", echo(:started) <> error <> "exit 2", echo(:other_agent) <> "exit 1"] do
+      start_agent(script)
+      assert Trunkline.await(:infinity) == {:error, :no_agent}
+      assert Trunkline.Agent.call(:start, :infinity) in [:ok, {:error, :no_agent}]
+      stop_supervised!(Trunkline.Agent)
+    end
+  end
+
+  test "topologies go through the pipe, and are in no argument and not in the server's state" do
+    Application.put_env(:trunkline, :topologies, web: [config: [token: "hush"]])
+    on_exit(fn -> Application.delete_env(:trunkline, :topologies) end)
+
+    log =
+      capture_log(fn ->
+        server = start_agent(~s'read line; echo "trunkline: $* then $line"\n' <> echo(:started) <> "read stop")
+        assert Trunkline.Agent.call(:start, :infinity) == :ok
+        refute inspect(:sys.get_state(server)) =~ "hush"
+      end)
+
+    assert log =~ "text elixir-port --topologies -- #{node()} then #{Trunkline.Topologies.line()}"
   end
 
   test "a binary that can't be executed ends the wait" do

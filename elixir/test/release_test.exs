@@ -45,6 +45,22 @@ defmodule Trunkline.ReleaseTest do
     assert_raise Mix.Error, ~r/is older than this package/, fn -> env_sh(release, "") end
   end
 
+  test "the binary is in the release once, and only a release that may have topologies is asked", %{release: release} do
+    File.write!(Path.join(release.path, "trunkline-test"), "elixir-port")
+    Application.put_env(:trunkline, :sha256, test: Base.encode16(:crypto.hash(:sha256, "elixir-port"), case: :lower))
+    release = %{release | name: :app, applications: %{trunkline: [vsn: ~c"1"], trunkline_linux_arm64: [vsn: ~c"1"]}}
+    copy = Path.join(release.path, "lib/trunkline_linux_arm64-1/priv/trunkline")
+    File.mkdir_p!(Path.dirname(copy))
+    File.write!(copy, "")
+    runtime = Path.join(release.version_path, "runtime.exs")
+    File.write!(runtime, "# config :trunkline, topologies: []\n")
+    assert env_sh(release, @name) == @path <> @name
+    refute File.exists?(copy)
+
+    File.write!(runtime, "config :trunkline, topologies: []\n")
+    assert env_sh(release, @name) == @path <> ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/app"\n' <> @name
+  end
+
   test "env.sh names the node after the project's own lines", %{release: release} do
     own = "#!/bin/sh\n# eval \"$(trunkline env)\"\nexport RELEASE_DISTRIBUTION=name\n"
     assert env_sh(release, own) == @path <> own <> "\n" <> @name

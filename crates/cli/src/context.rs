@@ -1,12 +1,12 @@
 //! The input of every verb: global flags, environment, configuration file.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::env::current_exe;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use trunkline_agent::ConfigError;
-use trunkline_agent::config::{AgentConfig, NodeOptions, text_of};
+use trunkline_agent::config::{AgentConfig, Fallback, NodeOptions, check, text_of};
 use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, NameOptions};
 
@@ -49,6 +49,8 @@ pub(crate) struct Context {
     /// Whether a mistake in the file is only a warning.
     lenient: Cell<bool>,
     warned: RefCell<Option<Failure>>,
+    /// The topologies for a configuration that has none.
+    fallback: OnceCell<Fallback>,
 }
 
 /// How the configuration file was found.
@@ -73,6 +75,7 @@ impl Context {
             lenient: Cell::new(lenient && is_agents),
             file,
             warned: RefCell::default(),
+            fallback: OnceCell::new(),
         }
     }
 
@@ -88,6 +91,31 @@ impl Context {
         }
     }
 
+    /// From now on these topologies are used where the file has none.
+    pub(crate) fn fall_back_on(&self, fallback: Fallback) {
+        self.fallback.get_or_init(|| fallback);
+    }
+
+    /// The topologies of [`fall_back_on`](Self::fall_back_on).
+    pub(crate) fn fallback(&self) -> Option<Fallback> {
+        self.fallback.get().cloned()
+    }
+
+    /// The configuration file, if it can be read and has a topology.
+    pub(crate) fn file_with_topologies(&self) -> Option<&Path> {
+        let file = self.config_file().ok()??;
+        let config = AgentConfig::load_for_name(file, &self.env).ok()?;
+        config.has_written_topology().then_some(file)
+    }
+
+    /// The first mistake that `config check` finds in the file.
+    pub(crate) fn mistake(&self) -> Option<Failure> {
+        let file = self.config_file().ok()??;
+        let checked = check(Some((file, &text_of(file).ok()?)), &self.env);
+        let first = checked.mistakes.into_iter().next()?;
+        Some(Failure::usage(first.what, first.place, first.cure))
+    }
+
     /// The flag `--log-level`, for child processes.
     pub(crate) fn log_level(&self) -> Option<&str> {
         self.globals.log_level.as_deref()
@@ -95,7 +123,7 @@ impl Context {
 
     /// The configuration of an agent in the environment `env`.
     pub(crate) fn agent_config(&self, env: &Env) -> Result<AgentConfig, Failure> {
-        let config = AgentConfig::load(self.config_file()?, env)?;
+        let config = AgentConfig::load(self.config_file()?, env)?.with_fallback(self.fallback());
         if let Some((what, cure)) = config.unconfigured() {
             let place = match &config.file {
                 Some(file) => file.display().to_string(),
@@ -120,6 +148,7 @@ impl Context {
             }
             Some(file) => Some(AgentConfig::load_available(file, &env)?),
         };
+        let config = config.map(|config| config.with_fallback(self.fallback()));
         Ok(config.map_or_else(NameOptions::default, |config| config.own_name(&env)))
     }
 

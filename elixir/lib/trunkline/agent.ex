@@ -6,7 +6,7 @@ defmodule Trunkline.Agent do
 
   require Logger
 
-  alias Trunkline.{Events, Output}
+  alias Trunkline.{Events, Launch, Output, Topologies}
 
   @verb "elixir-port"
 
@@ -16,17 +16,19 @@ defmodule Trunkline.Agent do
   @sync_limit 3_000
 
   # `line` is the part of a long line that has arrived. `callers` maps each waiting caller to its request.
-  defstruct [:binary, :port, line: [], callers: %{}, asked: false, first_round_ended: false]
+  # `start` is the answer to `:start`, once it is known. `error` is the agent's last error.
+  defstruct [:launch, :port, :start, :error, line: [], callers: %{}, asked: false, first_round_ended: false]
 
-  @spec start_link(Path.t()) :: GenServer.on_start()
-  def start_link(binary), do: GenServer.start_link(__MODULE__, binary, name: __MODULE__)
+  @spec start_link(Launch.t()) :: GenServer.on_start()
+  def start_link(launch), do: GenServer.start_link(__MODULE__, launch, name: __MODULE__)
 
   @doc "Whether `binary` has the agent's verb. It may be for another system, so it can't be asked."
   @spec in?(Path.t()) :: boolean()
   def in?(binary), do: String.contains?(File.read!(binary), @verb)
 
-  @doc "Never exits the caller."
-  @spec call(:status | :await, timeout()) :: :ok | {:ok, map()} | {:error, :no_agent | :timeout}
+  @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
+  @spec call(:start | :status | :await, timeout()) ::
+          :ok | {:ok, map()} | {:error, :no_agent | :timeout | {:refused, String.t()}}
   def call(request, timeout) do
     # Also with a timeout of 0 the server needs a moment to answer.
     GenServer.call(__MODULE__, {request, timeout}, if(timeout == 0, do: 1_000, else: timeout))
@@ -36,16 +38,17 @@ defmodule Trunkline.Agent do
   end
 
   @impl true
-  def init(binary) do
+  def init(launch) do
     # For terminate/2.
     Process.flag(:trap_exit, true)
-    {:ok, binary, {:continue, :open}}
+    {:ok, launch, {:continue, :open}}
   end
 
   @impl true
-  def handle_continue(:open, binary), do: {:noreply, open(binary)}
+  def handle_continue(:open, launch), do: {:noreply, open(launch)}
 
   @impl true
+  def handle_call({:start, _}, _from, %{start: start} = state) when start != nil, do: {:reply, start, state}
   def handle_call(_request, _from, %{port: nil} = state), do: {:reply, {:error, :no_agent}, state}
   def handle_call({:await, _}, _from, %{first_round_ended: true} = state), do: {:reply, :ok, state}
 
@@ -72,7 +75,7 @@ defmodule Trunkline.Agent do
 
   def handle_info(:open, %{port: nil} = state) do
     # systemd sends SIGTERM to the node and its agent together.
-    {:noreply, if(match?({:stopping, _}, :init.get_status()), do: state, else: open(state.binary))}
+    {:noreply, if(match?({:stopping, _}, :init.get_status()), do: state, else: open(state.launch))}
   end
 
   def handle_info(_message, state), do: {:noreply, state}
@@ -102,31 +105,48 @@ defmodule Trunkline.Agent do
   end
 
   # The agent ends when its input closes, so also when the node is killed.
-  defp open(binary) do
-    args = ["--log-format", "text", @verb, "--", Atom.to_string(node())]
-    options = [:binary, :exit_status, :stderr_to_stdout, line: 4096, args: args]
-    %__MODULE__{binary: binary, port: Port.open({:spawn_executable, binary}, options)}
+  defp open({binary, options} = launch) do
+    flags = [{"--topologies", Topologies.configured?()}, {"--without-step", options[:without_step]}]
+    args = ["--log-format", "text", @verb] ++ for({flag, true} <- flags, do: flag) ++ ["--", Atom.to_string(node())]
+    variables = [TRUNKLINE_CONFIG: options[:config], RELEASE_COOKIE: options[:cookie] && Node.get_cookie()]
+    env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
+    settings = [:binary, :exit_status, :stderr_to_stdout, line: 4096, args: args, env: env]
+    port = Port.open({:spawn_executable, binary}, settings)
+    if "--topologies" in args, do: write(port, Topologies.line())
+    %__MODULE__{launch: launch, port: port}
   catch
     :error, reason ->
       Logger.error("trunkline: cannot start the agent: #{inspect(reason)} · #{binary} · this node goes on without it")
-      %__MODULE__{binary: binary}
+      %__MODULE__{launch: launch}
   end
 
-  defp ended(state, status) do
+  # A binary whose loader is missing also ends with 2, but names no mistake.
+  defp ended(%{start: nil, error: mistake} = state, 2) when mistake != nil do
+    refused = started(state, {:error, {:refused, mistake}})
+    if Launch.booted?(), do: ended(refused, 2), else: without_agent(refused)
+  end
+
+  defp ended(%{start: {:error, :no_agent}} = state, _status), do: without_agent(state)
+
+  defp ended(%{launch: {binary, _}} = state, status) do
     # 1 and 2 are lasting mistakes, like a wrong configuration. 8 is ENOEXEC, from a binary for another system.
     if status in [1, 2, 8] do
-      Logger.error(
-        "trunkline: the agent has ended with status #{status}, this node goes on without it · #{state.binary}"
-      )
+      Logger.error("trunkline: the agent has ended with status #{status}, this node goes on without it · #{binary}")
     else
       level = if status == 0, do: :info, else: :warning
       Logger.log(level, "trunkline: the agent has ended with status #{inspect(status)}, restarting it")
       Process.send_after(self(), :open, @pause)
     end
 
-    answer(state, [:status, :await], {:error, :no_agent})
-    %__MODULE__{binary: state.binary}
+    without_agent(state)
   end
+
+  defp without_agent(state) do
+    answer(state, [:start, :status, :await], {:error, :no_agent})
+    %__MODULE__{launch: state.launch, start: state.start}
+  end
+
+  defp started(state, result), do: answer(%{state | start: result}, [:start], result)
 
   # One request at a time: the pipe of an agent that blocks would fill, and suspend this process.
   defp ask(state) do
@@ -145,7 +165,14 @@ defmodule Trunkline.Agent do
 
   defp take({:log, level, text}, state) do
     Logger.log(level, ["trunkline: ", text])
-    state
+    if level == :error, do: %{state | error: text}, else: state
+  end
+
+  defp take(:started, state), do: started(state, :ok)
+
+  defp take(:other_agent, state) do
+    Launch.leave_to("another agent")
+    started(state, {:error, :no_agent})
   end
 
   # `:global` learns the names of new peers a moment after their links are up. Without them a singleton would still start twice.
@@ -158,7 +185,8 @@ defmodule Trunkline.Agent do
       send(server, synced)
     end)
 
-    state
+    # An older agent doesn't send `:started`.
+    started(state, :ok)
   end
 
   defp take({:status, status}, state) do

@@ -4,6 +4,9 @@ defmodule Trunkline.Binary do
 
   alias Trunkline.Download
 
+  # The Hex packages that have a binary as priv/trunkline.
+  @packages [amd64: :trunkline_linux_amd64, arm64: :trunkline_linux_arm64, "macos-arm64": :trunkline_macos_arm64]
+
   @example """
       config :trunkline,
         release: "the URL or the folder of the release files",
@@ -32,18 +35,35 @@ defmodule Trunkline.Binary do
     end
   end
 
+  @doc "The applications that may have a binary as `priv/trunkline`. That of a clone has it itself."
+  @spec applications() :: [atom()]
+  def applications, do: [:trunkline | Keyword.values(@packages)]
+
+  @doc "The binary for this machine in one of `applications/0`, if there is one. It needs no Mix."
+  @spec bundled() :: Path.t() | nil
+  def bundled do
+    folders = for app <- [:trunkline, @packages[here()]], app, do: :code.priv_dir(app)
+    Enum.find(for(folder when is_list(folder) <- folders, do: Path.join(folder, "trunkline")), &File.exists?/1)
+  end
+
+  @doc "The file for `target`, if the release files are in a folder with an absolute path and have it."
+  @spec local(atom()) :: Path.t() | nil
+  def local(target) do
+    path = Path.join(setting() || clone(), "trunkline-#{target}")
+    if Path.type(path) == :absolute and File.exists?(path), do: path
+  end
+
   @doc "The path of the binary for `target`. It is fetched unless the one there has the right checksum."
   def install(target) do
     file = "trunkline-#{target}"
-    from = address()
-    sum = checksum(target, file, from)
+    {source, sum} = source(target, file)
     path = Path.join(Path.dirname(Mix.Project.build_path()), file)
 
     unless File.exists?(path) and sha256(File.read!(path)) == sum do
-      binary = if url?(from), do: Download.get!(Path.join(from, file)), else: read!(Path.join(from, file))
+      binary = if url?(source), do: Download.get!(source), else: read!(source)
 
       if sha256(binary) != sum do
-        Mix.raise("trunkline: #{from}/#{file} has another checksum than the pinned one, so it is not installed")
+        Mix.raise("trunkline: #{source} has another checksum than the pinned one, so it is not installed")
       end
 
       write!(path, binary)
@@ -53,18 +73,34 @@ defmodule Trunkline.Binary do
     path
   end
 
-  # A clone of Trunkline has the release files in dist/release, beside this package.
-  defp address do
-    package = Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!())
-    clone = Path.expand("../dist/release", package)
-    settings = [System.get_env("TRUNKLINE_RELEASE"), Application.get_env(:trunkline, :release)]
+  # The binary's URL or path, and its checksum. mix.lock pins the binary of a package.
+  defp source(target, file) do
+    package = Mix.Project.deps_paths()[@packages[target]]
 
+    if package && !setting() do
+      path = Path.join(package, "priv/trunkline")
+      {path, Application.get_env(:trunkline, :sha256, [])[target] || sha256(read!(path))}
+    else
+      from = address()
+      {Path.join(from, file), checksum(target, file, from)}
+    end
+  end
+
+  defp address do
     cond do
-      address = Enum.find(settings, &(&1 not in [nil, ""])) -> address
-      File.exists?(clone) -> clone
+      address = setting() -> address
+      File.exists?(clone()) -> clone()
       true -> Mix.raise("trunkline: config/config.exs doesn't say where the release files are:\n\n" <> @example)
     end
   end
+
+  defp setting do
+    settings = [System.get_env("TRUNKLINE_RELEASE"), Application.get_env(:trunkline, :release)]
+    Enum.find(settings, &(&1 not in [nil, ""]))
+  end
+
+  # A clone of Trunkline has the release files in dist/release, beside this package.
+  defp clone, do: Path.expand("../dist/release", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
 
   # What a URL answers is checked against the project or this package, never against the same server.
   defp checksum(target, file, from) do

@@ -14,6 +14,7 @@ mod release_image;
 mod release_move;
 mod release_with_package;
 mod release_without_epmd;
+mod release_without_step;
 mod releases;
 mod sources;
 mod static_binary;

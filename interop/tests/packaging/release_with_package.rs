@@ -16,7 +16,7 @@ use trunkline_interop::{hex, release, wait, workspace};
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Longer than [`PATIENCE`], so that only the end of the round can start the application.
-const NO_LIMIT: (&str, &str) = ("AWAIT", "600000");
+pub(crate) const NO_LIMIT: (&str, &str) = ("AWAIT", "600000");
 
 /// Host 4 drops all packets, and an attempt at it outlasts the test.
 #[test]
@@ -136,7 +136,7 @@ fn source_that_hangs_costs_the_limit_and_wait_outlasts_it() -> Result<()> {
 }
 
 #[test]
-fn application_does_not_wait_without_a_topology_or_for_an_agent_that_fails() -> Result<()> {
+fn application_does_not_wait_without_a_topology() -> Result<()> {
     let lab = Lab::new()?;
     for (n, flags) in [(1, ""), (3, "-start_epmd false -erl_epmd_port 6789")] {
         let alone = App::install(&lab, n)?;
@@ -150,13 +150,61 @@ fn application_does_not_wait_without_a_topology_or_for_an_agent_that_fails() -> 
             assert!(!log.contains(sign), "{log}");
         }
     }
-
-    let failing = App::install(&lab, 2)?;
-    failing.configure("[node]\nmode = 'member'\n")?;
-    let node = failing.start(&[NO_LIMIT])?;
-    line(&node, "init: peers []");
-    line(&node, "[error] trunkline: mode = \"member\" is for");
     Ok(())
+}
+
+#[test]
+fn mistake_stops_the_first_start_and_no_later_one() -> Result<()> {
+    let lab = Lab::new()?;
+    let app = App::install(&lab, 1)?;
+    let unset = "[topologies.web]\nstrategy = 'dns'\nquery = 'localhost'\nnode_basename = { env = 'BASE' }\n";
+    for (config, name) in [(unset, "BASE"), ("[node]\nmode = 'member'\n", "member")] {
+        app.configure(config)?;
+        assert_refused(app.start(&[NO_LIMIT])?, name);
+    }
+
+    app.configure(&list(1))?;
+    let node = app.start(&[NO_LIMIT])?;
+    line(&node, "init: peers []");
+    app.configure(unset)?;
+    run(app.script().arg("restart"))?;
+    line(&node, "this node goes on without it");
+    let restarted = wait::within(PATIENCE, || {
+        (node.output().matches("init: peers []").count() == 2).then_some(())
+    });
+    assert!(restarted.is_some(), "{}", node.output());
+    Ok(())
+}
+
+/// The topologies list the node, so they name it.
+#[test]
+fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> {
+    let lab = Lab::new()?;
+    let app = App::install(&lab, 1)?;
+    let mut script = app.host.command(app.root.join("bin/app"));
+    script.arg("start").envs([NO_LIMIT, TOPOLOGIES]);
+    let node = app.host.start(script, "app.log")?;
+    line(&node, "init: peers [], singleton on app@10.20.0.1");
+    line(
+        &node,
+        "topology lab (epmd), because config :trunkline says so",
+    );
+    assert_eq!(app.trunkline(&["reload"])?.trim(), "nothing changed");
+    Ok(())
+}
+
+/// `runtime.exs` of the project evaluates this variable.
+pub(crate) const TOPOLOGIES: (&str, &str) = (
+    "TOPOLOGIES",
+    r#"[lab: [strategy: Cluster.Strategy.Epmd, config: [hosts: [:"app@10.20.0.1", :"app@10.20.0.2"]]]]"#,
+);
+
+/// The boot stops before the application starts, and the reason has `name`.
+pub(crate) fn assert_refused(mut node: Process, name: &str) {
+    assert!(!node.wait(PATIENCE).success());
+    let reason = line(&node, "the configuration of Trunkline has a mistake");
+    assert!(reason.contains(name), "{}", node.output());
+    assert!(!node.output().contains("init: peers"), "{}", node.output());
 }
 
 /// A topology with the first hosts of the lab.
@@ -166,7 +214,7 @@ fn list(hosts: u8) -> String {
 }
 
 /// Waits for the first line of the node's output that contains `part`.
-fn line(node: &Process, part: &str) -> String {
+pub(crate) fn line(node: &Process, part: &str) -> String {
     let found = wait::within(PATIENCE, || {
         let output = node.output();
         let mut whole = output.split_inclusive('\n').filter(|it| it.ends_with('\n'));

@@ -82,6 +82,26 @@ pub struct AgentConfig {
     pub(crate) peer_metrics: bool,
     pub(crate) hooks: HookOptions,
     document: Option<Document>,
+    pub(crate) fallback: Option<Fallback>,
+}
+
+/// Topologies that take the place of the environment's choice. No part of the promise of compatibility.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Fallback {
+    topologies: Vec<TopologyOptions>,
+    chosen: &'static str,
+}
+
+impl Fallback {
+    /// `tables` is like `[topologies]`, and not empty. `chosen` becomes [`AgentConfig::chosen`].
+    ///
+    /// # Errors
+    /// A topology with a bad name.
+    pub fn new(tables: Table, chosen: &'static str) -> Result<Self, ConfigError> {
+        let topologies = topologies(tables).map_err(|error| locate(None, error))?;
+        Ok(Self { topologies, chosen })
+    }
 }
 
 /// One `[topologies.NAME]`.
@@ -147,7 +167,7 @@ impl AgentConfig {
     /// The consequence and the fix, when the environment has chosen a topology that is rarely intended.
     pub fn unconfigured(&self) -> Option<(&'static str, &'static str)> {
         let written = |document: &Document| document.root.contains_key("topologies");
-        if self.document.as_ref().is_some_and(written) {
+        if self.fallback.is_some() || self.document.as_ref().is_some_and(written) {
             return None;
         }
         let mut rows = self.topologies.iter().filter_map(TopologyOptions::row);
@@ -160,6 +180,18 @@ impl AgentConfig {
         let root = self.document.as_ref().map(|document| &document.root);
         let written = root.and_then(|root| root.get("topologies")?.as_table());
         written.is_some_and(|topologies| !topologies.is_empty())
+    }
+
+    /// Uses `fallback` while the file has no topology, also after a reload. No part of the promise of compatibility.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_fallback(mut self, fallback: Option<Fallback>) -> Self {
+        if let Some(fallback) = fallback.as_ref().filter(|_| !self.has_written_topology()) {
+            self.topologies.clone_from(&fallback.topologies);
+            fallback.chosen.clone_into(&mut self.chosen);
+        }
+        self.fallback = fallback;
+        self
     }
 
     /// The second place in `[node] cookie = [new, old]`. No part of the promise of compatibility.
@@ -198,6 +230,7 @@ impl AgentConfig {
             file: file.map(Path::to_owned),
             flags: ErlFlags::of(env),
             document,
+            fallback: None,
         })
     }
 
@@ -213,10 +246,12 @@ impl AgentConfig {
     /// # Errors
     /// The first wrong option, with its line.
     pub fn build(&self, cx: &BuildCx) -> Result<Vec<Topology>, ConfigError> {
+        let is_fallback = self.fallback.is_some() && !self.has_written_topology();
+        let document = self.document.as_ref().filter(|_| !is_fallback);
         let each = self.topologies.iter();
         each.map(|options| {
             let built = options.build(cx);
-            built.map_err(|error| locate(self.document.as_ref(), error))
+            built.map_err(|error| locate(document, error))
         })
         .collect()
     }

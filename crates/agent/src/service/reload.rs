@@ -158,6 +158,7 @@ impl Reloader {
 
     async fn apply(&self, running: &mut Running) -> Result<Reloaded, ConfigError> {
         let new = AgentConfig::load(running.config.file.as_deref(), &self.env)?;
+        let new = new.with_fallback(running.config.fallback.clone());
         self.if_missing.check_hooks(&new)?;
         let mut built = new.build(&identity::build_cx(&self.env)?)?;
         let both = rotation::configured(&new, &self.env)?;

@@ -1,5 +1,6 @@
 //! Translates what libcluster or dns_cluster do on a node, or what an Elixir file configures them to do, into topologies.
 
+pub(crate) mod application;
 mod data;
 mod elixir;
 mod environment;

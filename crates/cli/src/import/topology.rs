@@ -7,7 +7,7 @@ use std::path::Path;
 use toml::{Table, Value};
 use trunkline_agent::config::{Finding, check};
 use trunkline_discovery::Env;
-use trunkline_discovery::config::{Field, Millis};
+use trunkline_discovery::config::{Field, Millis, check_keys};
 use trunkline_discovery::strategies::{COMMON, Strategy, find, instead, renamed};
 
 use super::data::Data;
@@ -45,6 +45,10 @@ pub(super) struct Topology {
     pub(super) notes: Vec<Note>,
     /// Options whose values are needed and are not here. Without them the topology would find other nodes, so it is switched off.
     lost: Vec<String>,
+    /// Why it can't run as it is written. The other notes are harmless.
+    pub(super) refusals: Vec<Note>,
+    /// Whether it runs at once and is written nowhere. It then keeps its secrets, and takes our own options too.
+    is_live: bool,
 }
 
 /// An option with its value.
@@ -58,6 +62,15 @@ pub(super) struct Setting {
 impl Topology {
     /// The topology that does the same as `original`. It passes `config check`.
     pub(super) fn of(original: &Original, variables: &mut Variables) -> Self {
+        Self::new(original, variables, false)
+    }
+
+    /// The same for an agent that runs it at once. Its settings hold the secrets themselves.
+    pub(super) fn live(original: &Original) -> Self {
+        Self::new(original, &mut Variables::default(), true)
+    }
+
+    fn new(original: &Original, variables: &mut Variables, is_live: bool) -> Self {
         let module = original.module.as_str();
         let strategy = find(module);
         let mut topology = Self {
@@ -67,10 +80,14 @@ impl Topology {
             settings: Vec::new(),
             notes: Vec::new(),
             lost: Vec::new(),
+            refusals: Vec::new(),
+            is_live,
         };
         let Some(row) = strategy else {
             let cure = instead(module).unwrap_or(UNKNOWN);
-            topology.note(format!("the strategy {module} is not built in"), cure);
+            let what = format!("the strategy {module} is not built in");
+            topology.refuse(&what, cure);
+            topology.note(what, cure);
             return topology;
         };
         for (key, value) in &postgrex::flattened(row.name, &original.options) {
@@ -79,6 +96,7 @@ impl Topology {
         }
         for (key, cure) in FUNCTIONS {
             if original.functions.iter().any(|function| function == key) {
+                topology.refuse(&format!("{key} is not supported: {cure}"), "remove it");
                 topology.note(format!("left out: {key}"), *cure);
             }
         }
@@ -149,7 +167,7 @@ impl Topology {
             let what = format!("left out: config, {}", given.code());
             return self.lose(key, what, "set its options");
         }
-        if !forms::has_effect(&self.module, key) {
+        if !self.is_live && !forms::has_effect(&self.module, key) {
             let why = format!("it has no effect in {}", self.module);
             return self.note(format!("left out: {key}"), why);
         }
@@ -159,6 +177,7 @@ impl Topology {
             if forms::is_dispensable(key) {
                 return self.note(format!("left out: {key}"), why);
             }
+            self.refuse_unknown(row, key, retired.map(|(_, why)| *why));
             let what = format!(
                 "switched off: {key} may change which nodes it finds, and is left out ({why})"
             );
@@ -219,6 +238,15 @@ impl Topology {
 
     /// Names a variable in place of a secret.
     fn hide(&mut self, field: &Field, given: &Data, variables: &mut Variables) {
+        if self.is_live {
+            return match given.toml() {
+                Ok(value) => self.set(field.name, value, None),
+                Err(what) => self.refuse(
+                    &format!("{} holds {what}", field.name),
+                    "set it to a string",
+                ),
+            };
+        }
         let (name, is_new) = variables.of(field, given);
         let value = environment::variable(&name, None);
         self.set(field.name, value, is_new.then_some(name));
@@ -243,10 +271,12 @@ impl Topology {
                     variables,
                 );
             }
-            _ => self.note(
-                format!("left out: user and password in {key}"),
-                "this strategy sends no credentials: use an address that works without them",
-            ),
+            _ => {
+                let cure =
+                    "this strategy sends no credentials: use an address that works without them";
+                self.refuse(&format!("{key} has a user and a password"), cure);
+                self.note(format!("left out: user and password in {key}"), cure);
+            }
         }
     }
 
@@ -263,8 +293,23 @@ impl Topology {
         self.notes.push(Note::new(what, cure));
     }
 
+    fn refuse(&mut self, what: &str, cure: &str) {
+        self.refusals.push(Note::new(what, cure));
+    }
+
+    /// Refuses an option that `row` lacks. `why` is known for an option of the original.
+    fn refuse_unknown(&mut self, row: &Strategy, key: &str, why: Option<&str>) {
+        let table = Table::from_iter([(key.to_owned(), true.into())]);
+        match (why, check_keys("", &table, &[row.fields, COMMON].concat())) {
+            (Some(why), _) => self.refuse(&format!("{key} is not supported"), why),
+            (None, Err(error)) => self.refuse(error.what(), error.cure()),
+            (None, Ok(())) => {}
+        }
+    }
+
     /// Notes that the value of an option is missing.
     fn lose(&mut self, key: &str, what: String, cure: &str) {
+        self.refuse(what.trim_start_matches("left out: "), cure);
         let field = self.strategy.and_then(|row| field(row, key));
         if field.is_some_and(|field| !chooses_nodes(field)) {
             return self.note(what, cure);
@@ -290,6 +335,7 @@ impl Topology {
                 for missing in mistakes {
                     let key = missing.key.unwrap_or_default();
                     if !self.lost.contains(&key) {
+                        self.refuse(&missing.what, &missing.cure);
                         self.note(
                             missing.what,
                             format!("{}, and remove the key enabled", missing.cure),

@@ -46,6 +46,7 @@ enum NoCluster {
 
 fn no_cluster(env: &Env, naming: &NameArgs, cx: &Context) -> Option<NoCluster> {
     let config = trunkline_agent::AgentConfig::load(cx.config_file().ok()?, env).ok()?;
+    let config = config.with_fallback(cx.fallback());
     // A cloud's metadata service may fail for a moment, and the cloud's token may be set only for the agent.
     let platform = naming
         .platform
@@ -53,7 +54,8 @@ fn no_cluster(env: &Env, naming: &NameArgs, cx: &Context) -> Option<NoCluster> {
     if platform.is_some_and(|it| it != Platform::Kubernetes) {
         return None;
     }
-    if !config.has_written_topology() && default_strategy(env).choice == StrategyChoice::LocalEpmd {
+    let has_topology = config.has_written_topology() || cx.fallback().is_some();
+    if !has_topology && default_strategy(env).choice == StrategyChoice::LocalEpmd {
         return Some(NoCluster::Unconfigured);
     }
     let topologies = config.build(&build_cx(env).ok()?).ok()?;

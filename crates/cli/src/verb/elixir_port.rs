@@ -2,10 +2,12 @@
 //!
 //! The node writes the line `status` to get the status. Any other line ends the agent, and so does the end of the input, as when the
 //! node is killed. The node reads stderr: the log, and between its lines each [`Message`] as `term:` and the Base64 of its external format.
+//! With `--topologies` the node's first line has its topologies, in the same form.
 
-use std::io::stdin;
+use std::io::{BufRead as _, Read as _, stdin};
 use std::pin::pin;
 use std::process::ExitCode;
+use std::sync::Once;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,17 +16,22 @@ use futures_util::FutureExt as _;
 use serde::Serialize;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc;
+use toml::toml;
 use trunkline::ClusterEvent;
-use trunkline_agent::config::Mode;
+use trunkline_agent::config::{Fallback, MAX_FILE, Mode};
 use trunkline_agent::identity::cookie::Asker;
+use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::status::AgentStatus;
 use trunkline_agent::{Agent, Identity};
+use trunkline_discovery::platform::{StrategyChoice, default_strategy};
+use trunkline_proto::{NameForm, Reason};
 use trunkline_reconcile::Event;
 
 use super::run::listen;
 use crate::console::failure::Failure;
 use crate::console::{output, stderr};
 use crate::context::Context;
+use crate::import::application;
 use crate::open_files;
 use crate::reach::cookies;
 use crate::reach::node_arg;
@@ -35,12 +42,22 @@ pub(crate) struct Args {
     /// The node that has started this command
     #[arg(value_name = "NODE")]
     node: String,
+    /// Read `config :trunkline, topologies:` from the first line of stdin
+    #[arg(long)]
+    topologies: bool,
+    /// The release was built without the package's step
+    #[arg(long)]
+    without_step: bool,
 }
 
 /// What the agent tells the node. Only names of variants and fields become atoms, so their number is bounded.
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Message {
+    /// The configuration is accepted.
+    Started,
+    /// Another agent serves the node, and this one ends.
+    OtherAgent,
     FirstRoundEnded,
     Status(Box<AgentStatus>),
     Connected {
@@ -59,11 +76,21 @@ enum Message {
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     open_files::raise_limit();
+    let topologies = args.topologies.then(first_line);
     let mut requests = read_requests()?;
     block_on(async {
         let mut terminate = listen(SignalKind::terminate())?;
         let mut hangup = listen(SignalKind::hangup())?;
-        let agent = start(args, cx).await?;
+        let agent = match start(args, topologies.as_deref(), cx).await {
+            Ok(agent) => agent,
+            // The configuration may be that agent's, and name secrets that the node doesn't have.
+            Err(_) if has_other_agent(&args.node, cx).await => {
+                stderr::write_answer(Message::OtherAgent.line());
+                return Ok(ExitCode::FAILURE);
+            }
+            Err(failure) => return Err(failure),
+        };
+        stderr::write_answer(Message::Started.line());
         let mut events = agent.events();
         {
             let mut first_round = pin!(agent.first_round().fuse());
@@ -71,7 +98,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 tokio::select! {
                     biased;
                     _ = terminate.recv() => break,
-                    Some(event) = events.recv() => report(event),
+                    Some(event) = events.recv() => report(event, args),
                     () = &mut first_round => stderr::write_answer(Message::FirstRoundEnded.line()),
                     request = requests.recv() => match request {
                         Some(()) => stderr::write_answer(Message::Status(agent.status().into()).line()),
@@ -88,11 +115,16 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 /// The environment is the node's own, so it has the cookie, the flags and the path of `vm.args`.
-async fn start(args: &Args, cx: &Context) -> Result<Agent, Failure> {
+async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Agent, Failure> {
     let identity = Identity {
         node: node_arg::resolve(&args.node, None, cx).await?,
         source: "its release".to_owned(),
     };
+    match topologies {
+        Some(line) => application::take(line, cx)?.iter().for_each(Failure::warn),
+        None if args.without_step => narrow_default(cx)?,
+        None => {}
+    }
     let config = cx.agent_config(&cx.env)?;
     if config.node.mode == Mode::Member {
         let what = "mode = \"member\" is for trunkline run: here the release is the node";
@@ -101,6 +133,33 @@ async fn start(args: &Args, cx: &Context) -> Result<Agent, Failure> {
     let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
     let cookie = cookie.ok_or_else(cookies::none)?;
     Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
+}
+
+/// The dependency alone must not join all machines that a token or a platform shows. Only Fly's variables and `DNS_CLUSTER_QUERY` name peers.
+fn narrow_default(cx: &Context) -> Result<(), Failure> {
+    if let StrategyChoice::Fly | StrategyChoice::Dns { .. } = default_strategy(&cx.env).choice {
+        return Ok(());
+    }
+    let off = toml! { none = { strategy = "local_epmd", enabled = false } };
+    cx.fall_back_on(Fallback::new(off, "nothing else is configured")?);
+    if let (Some(file), None) = (cx.config_file()?, cx.file_with_topologies()) {
+        tracing::warn!(
+            "no topology is configured, so the agent looks for no peers · {} · write one, or set DNS_CLUSTER_QUERY",
+            file.display()
+        );
+    }
+    Ok(())
+}
+
+async fn has_other_agent(node: &str, cx: &Context) -> bool {
+    let agents = LocalAgent::all(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await;
+    agents.iter().any(|agent| agent.node.as_str() == node)
+}
+
+/// Empty if it can't be read.
+fn first_line() -> String {
+    let mut lines = stdin().lock().take(MAX_FILE).lines();
+    lines.next().and_then(Result::ok).unwrap_or_default()
 }
 
 /// The node's requests for the status. The channel closes when the agent must end.
@@ -127,7 +186,10 @@ fn read_requests() -> Result<mpsc::Receiver<()>, Failure> {
     }
 }
 
-fn report(event: ClusterEvent) {
+fn report(event: ClusterEvent, args: &Args) {
+    if args.without_step {
+        suggest_step(&event);
+    }
     let message = match event {
         ClusterEvent::Engine(Event::Connected { peer }) => Message::Connected {
             node: peer.to_string(),
@@ -144,6 +206,27 @@ fn report(event: ClusterEvent) {
         _ => return,
     };
     stderr::write(message.line());
+}
+
+/// Mix gives a release a short name by default, and most topologies list long ones.
+fn suggest_step(event: &ClusterEvent) {
+    static ONCE: Once = Once::new();
+    if let ClusterEvent::Engine(Event::CannotConnect { reason, .. }) = event
+        && matches!(
+            reason,
+            Reason::NameForm {
+                ours: NameForm::Short,
+                ..
+            }
+        )
+    {
+        ONCE.call_once(|| {
+            tracing::warn!(
+                "this node has a short name, and its peers have long ones · mix.exs · add the release step &Trunkline.release/1, \
+                 or set RELEASE_DISTRIBUTION=name and RELEASE_NODE"
+            );
+        });
+    }
 }
 
 impl Message {

@@ -15,6 +15,7 @@ use trunkline_proto::Cookie;
 use crate::console::failure::Failure;
 use crate::console::output;
 use crate::context::Context;
+use crate::import::application;
 use crate::reach::cookies;
 use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, image};
 use crate::runtime;
@@ -66,6 +67,11 @@ impl Args {
         starts_node(env) && (self.release.force || !alone::is_undistributed(env))
     }
 
+    /// Whether the name may depend on the topologies.
+    fn derives_name(&self, env: &Env) -> bool {
+        self.naming.name.is_none() && (self.release.force || env.get("RELEASE_NODE").is_none())
+    }
+
     /// Everybody who has an image can read its variables.
     fn refuse_cookie(&self) -> Result<(), Failure> {
         if !self.with_cookie {
@@ -100,6 +106,12 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         let image = image::exports(platform, args.naming.name.as_ref(), &args.release);
         return format.render(&args.refuse_cookie().and(image)?);
     }
+    if application::is_being_asked(&cx.env) {
+        return Ok(Vec::new());
+    }
+    if args.needs_name(&cx.env) && args.derives_name(&cx.env) {
+        application::ask_release(cx)?;
+    }
     let agent = agent_of_release(&cx.env).await;
     let asker = name::Asker::Env(agent.as_ref().map(|agent| &agent.node));
     let named = match args.naming.find(asker, args.release.force, None, cx).await {
@@ -113,7 +125,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         Err(error) => {
             let release = cx.env.get("RELEASE_NAME");
             let alone = release.and_then(|it| alone::name(it, &args.naming, cx));
-            alone.ok_or(error)?
+            alone.ok_or_else(|| cx.mistake().unwrap_or(error))?
         }
     };
     if args.needs_name(&cx.env) {

@@ -96,7 +96,10 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         (Naming::CmdOrOff, None, _) => {}
         _ => agent.check()?,
     }
-    let child = Child::start(&program, &without_our_state_folder(&agent.env))?;
+    let mut env = without_our_state_folder(&agent.env);
+    // The hex package then starts no second agent.
+    env.set("TRUNKLINE_EXEC", "true");
+    let child = Child::start(&program, &env)?;
     open_files::raise_limit();
     tracing::info!("started {} · pid {}", program.path.display(), child.pid());
     let follower = Follower {
@@ -249,7 +252,7 @@ async fn find_name(
         }
         Err(failure) if !failure.is_usage() && !program.starts_no_node() => {
             let alone = release.and_then(|it| alone::name(&it, &args.naming, cx));
-            Some(alone.ok_or(failure)?)
+            Some(alone.ok_or_else(|| cx.mistake().unwrap_or(failure))?)
         }
         found => Some(found?),
     };

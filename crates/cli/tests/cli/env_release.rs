@@ -1,13 +1,17 @@
 //! `trunkline env` as the script of a mix release calls it, and the command in a release's `bin/`.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use tempfile::TempDir;
+use trunkline_etf::Term;
 
 use crate::support::host::Host;
-use crate::support::{TRUNKLINE, seen, trunkline};
+use crate::support::{Metadata, TRUNKLINE, seen, trunkline, write_program};
 
 const DNS: &str = "[topologies.web]\nstrategy = 'dns'\nquery = 'localhost'\n";
 
@@ -46,6 +50,15 @@ impl Release {
             .env("TRUNKLINE_CONFIG", self.path("trunkline.toml"))
             .env("XDG_RUNTIME_DIR", self.0.path());
         seen(env.envs(vars.iter().copied()))
+    }
+
+    /// The same for a release whose `eval` runs these lines of a shell.
+    fn env_with_eval(&self, command: &str, eval: &str, vars: &[(&str, &str)]) -> String {
+        let script = self.path("hello");
+        write_program(&script, &format!("#!/bin/sh\n{eval}\n"));
+        fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+        let ask = [("TRUNKLINE_ASK_RELEASE", script.to_str().unwrap())];
+        self.env(command, &[&ask, vars].concat())
     }
 
     /// `bin/trunkline ARGS` in another folder.
@@ -276,4 +289,61 @@ fn command_in_a_release_reads_its_file_from_any_folder() {
         none.contains("no file, ") && none.contains(&searched),
         "{none}"
     );
+}
+
+#[test]
+fn misspelt_key_is_named_when_nothing_names_the_node() {
+    let seen = Release::new(&format!("{ELSEWHERE}pollin_interval = 5000\n")).env("start", &[]);
+    assert!(seen.starts_with("exit 2"), "{seen}");
+    assert!(seen.contains("pollin_interval"), "{seen}");
+}
+
+/// The lines with which `eval` prints a topology of Droplets, between other output.
+fn print_droplets(options: &str) -> String {
+    let topologies = format!(
+        "[{{web, [{{strategy, 'Elixir.Cluster.Strategy.Droplet'}}, {{config, [{{token, <<\"hush\">>}}, {options}]}}]}}]"
+    );
+    let term = STANDARD.encode(topologies.parse::<Term>().unwrap().to_vec());
+    format!("echo hello; trunkline env; echo term:{term}; echo bye")
+}
+
+#[test]
+fn topologies_of_the_application_name_the_node_or_stop_the_start() {
+    let metadata = Metadata::droplet();
+    let options = format!(
+        "{{node_basename, shop}}, {{metadata_url, <<{:?}>>}}",
+        metadata.url
+    );
+    let release = Release::new("");
+    let seen = release.env_with_eval("start", &print_droplets(&options), &[]);
+    assert_starts_as(&seen, "shop@10.132.255.113");
+    assert!(!seen.contains("hush"), "{seen}");
+
+    let seen = release.env_with_eval(
+        "start",
+        &print_droplets(&format!("{options}, {{tag_nme, web}}")),
+        &[],
+    );
+    assert!(
+        seen.starts_with("exit 2") && seen.contains("tag_nme"),
+        "{seen}"
+    );
+    let seen = release.env_with_eval("start", "exit 3", &[]);
+    assert!(
+        seen.starts_with("exit 1") && seen.contains("cannot read the release's topologies"),
+        "{seen}"
+    );
+}
+
+#[test]
+fn release_is_asked_for_its_topologies_only_when_they_name_the_node() {
+    let named = [("RELEASE_NODE", "a@127.0.0.1")];
+    for (config, command, vars) in [
+        (DNS, "start", &[][..]),
+        ("", "start", &named),
+        ("", "version", &[]),
+    ] {
+        let seen = Release::new(config).env_with_eval(command, "exit 3", vars);
+        assert!(seen.starts_with("exit 0"), "{seen}");
+    }
 }

@@ -173,20 +173,22 @@ impl Beam {
         Ok(node_names(&answer))
     }
 
-    /// Tools in the application that connect nodes themselves.
+    /// What is known of tools in the application that connect nodes themselves, a clause for each.
     pub(super) async fn cluster_tools(&self) -> Result<Vec<&'static str>, MemberError> {
         let mut tools = Vec::new();
         if self.is_registered("Elixir.DNSCluster").await? {
-            tools.push("dns_cluster");
+            tools.push(
+                "dns_cluster also runs in the application; the agent leaves its connections alone",
+            );
         }
-        // The application can give its supervisor any name.
+        // The application can give its supervisor any name, or start none.
         if self
             .applications()
             .await?
             .iter()
             .any(|name| name == "libcluster")
         {
-            tools.push("libcluster");
+            tools.push("libcluster is loaded in the application; if it makes connections, the agent leaves them alone");
         }
         Ok(tools)
     }

@@ -392,10 +392,7 @@ impl Keeper {
                     .unwrap_or_else(PoisonError::into_inner)
                     .insert(tool)
                 {
-                    let note = format!(
-                        "{tool} also runs in the application; the agent leaves its connections alone · {}",
-                        beam.name
-                    );
+                    let note = format!("{tool} · {}", beam.name);
                     say(&self.events, MemberEvent::Note(note));
                 }
             }

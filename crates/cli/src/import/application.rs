@@ -1,0 +1,211 @@
+//! `config :trunkline, topologies:` of an Elixir application. `elixir/lib/trunkline/topologies.ex` sends it.
+//!
+//! The topologies may hold tokens, so they come through a pipe and stay in memory. What the import would leave out is refused here.
+
+use std::process::{Command, Stdio};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use toml::Table;
+use trunkline_agent::config::Fallback;
+use trunkline_discovery::Env;
+use trunkline_etf::{Limits, Term};
+
+use super::data::Data;
+use super::original::{MAX_TOPOLOGIES, Original};
+use super::topology::{Note, Topology};
+use crate::console::failure::Failure;
+use crate::context::Context;
+
+/// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration file take precedence.
+pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
+    if let Some(file) = cx.file_with_topologies() {
+        let what = format!("ignoring these topologies: {} has its own", file.display());
+        let warning = Failure::usage(what, PLACE, "keep them in one place");
+        return Ok(vec![warning]);
+    }
+    let bytes = line
+        .strip_prefix(MARK)
+        .and_then(|it| STANDARD.decode(it).ok());
+    let term = bytes.and_then(|bytes| Term::decode(&bytes.into(), &Limits::default()).ok());
+    let term = term.ok_or_else(|| Failure::usage("the topologies can't be read", PLACE, SHAPE))?;
+    let (tables, warnings) = translate(&Data::from(&term))?;
+    if !tables.is_empty() {
+        cx.fall_back_on(Fallback::new(tables, "config :trunkline says so")?);
+    }
+    Ok(warnings)
+}
+
+/// Gives `cx` the topologies of the release whose `env.sh` calls this command. That script runs before `runtime.exs`, so the release
+/// evaluates its configuration once for this.
+pub(crate) fn ask_release(cx: &Context) -> Result<(), Failure> {
+    let script = cx.env.path(SCRIPT);
+    let Some(script) = script.filter(|_| cx.file_with_topologies().is_none()) else {
+        return Ok(());
+    };
+    let failed = |why: String| {
+        let what = format!("cannot read the release's topologies: {why}");
+        let cure = "correct the release's configuration, or set RELEASE_NODE";
+        Failure::operation(what, format!("{} eval", script.display()), cure)
+    };
+    let mut eval = Command::new(script);
+    eval.args(["eval", "Trunkline.Topologies.print()"]);
+    eval.env(ASKED, "true").stderr(Stdio::inherit());
+    let output = eval.output().map_err(|error| failed(error.to_string()))?;
+    if !output.status.success() {
+        return Err(failed(output.status.to_string()));
+    }
+    // `runtime.exs` may print too.
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let line = printed.lines().rfind(|line| line.starts_with(MARK));
+    let line = line.ok_or_else(|| failed("it printed none".into()))?;
+    // The agent logs the warnings.
+    take(line, cx).map(drop)
+}
+
+/// Whether [`ask_release`] runs the `env.sh` that calls this command.
+pub(crate) fn is_being_asked(env: &Env) -> bool {
+    env.get(ASKED).is_some()
+}
+
+/// `[topologies]` for a keyword list in libcluster's shape, and the warnings.
+fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
+    let wrong = |what: &str, cure| Failure::usage(what, PLACE, cure);
+    let pairs = topologies.pairs();
+    let pairs = pairs.ok_or_else(|| wrong("the topologies are not a keyword list", SHAPE))?;
+    if pairs.len() > MAX_TOPOLOGIES {
+        let what = format!("there are more than {MAX_TOPOLOGIES} topologies");
+        return Err(wrong(&what, "remove some"));
+    }
+    let (mut tables, mut warnings) = (Table::new(), Vec::new());
+    for (name, spec) in pairs {
+        let failure =
+            |note: &Note| Failure::usage(&note.what, format!("{PLACE} {name}"), &note.cure);
+        let topology = Topology::live(&original(name, spec).map_err(|note| failure(&note))?);
+        if let Some(refusal) = topology.refusals.first() {
+            return Err(failure(refusal));
+        }
+        warnings.extend(topology.notes.iter().map(failure));
+        let strategy = topology.strategy.map(|row| ("strategy", row.name.into()));
+        let settings = topology.settings.into_iter().map(|it| (it.key, it.value));
+        let table = settings
+            .chain(strategy)
+            .map(|(key, value)| (key.to_owned(), value));
+        if tables
+            .insert(topology.name, table.collect::<Table>().into())
+            .is_some()
+        {
+            return Err(failure(&Note::new(
+                "two topologies have this name",
+                "rename one",
+            )));
+        }
+    }
+    Ok((tables, warnings))
+}
+
+fn original(name: &str, spec: &Data) -> Result<Original, Note> {
+    let pairs = spec.pairs().unwrap_or_default();
+    if let Some((key, _)) = pairs.iter().find(|(key, _)| !KEYS.contains(key)) {
+        return Err(Note::new(format!("unknown key `{key}`"), SHAPE));
+    }
+    Original::of(name, spec).map_err(|note| Note::new(note.what, SHAPE))
+}
+
+/// The keys of a topology in libcluster 3.5.
+const KEYS: [&str; 6] = [
+    "strategy",
+    "config",
+    "connect",
+    "disconnect",
+    "list_nodes",
+    "child_spec",
+];
+
+const PLACE: &str = "config :trunkline, topologies:";
+
+const SHAPE: &str = "write topologies: [NAME: [strategy: MODULE, config: [OPTIONS]]]";
+
+/// The start of the line. The Base64 of the term's external format follows.
+const MARK: &str = "term:";
+
+/// The variable with the release's script. The package's step sets it where the release's configuration may have topologies.
+const SCRIPT: &str = "TRUNKLINE_ASK_RELEASE";
+
+/// The variable that is set while that script runs for [`ask_release`].
+const ASKED: &str = "TRUNKLINE_ASKED";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The tables and the warnings, or the refusal, for one topology that is written as Erlang.
+    fn translated(spec: &str) -> String {
+        let term: Term = format!("[{{web, [{spec}]}}]").parse().unwrap();
+        match translate(&Data::from(&term)) {
+            Ok((tables, warnings)) => {
+                let warnings = Vec::from_iter(warnings.iter().map(Failure::to_string));
+                format!("{}{}", tables["web"], warnings.concat())
+            }
+            Err(failure) => format!("refused: {failure}"),
+        }
+    }
+
+    fn of(module: &str, options: &str) -> String {
+        translated(&format!(
+            "{{strategy, 'Elixir.Cluster.Strategy.{module}'}}, {{config, [{options}]}}"
+        ))
+    }
+
+    #[test]
+    fn droplet_topology_keeps_its_token() {
+        let options =
+            r#"{token, <<"hush">>}, {health_check, {tcp, [{port, 80}]}}, {tag_name, <<"foobar">>}"#;
+        let expected = r#"{ health_check = { port = 80, type = "tcp" }, strategy = "digitalocean", tag_name = "foobar", token = "hush" }"#;
+        assert_eq!(of("Droplet", options), expected);
+    }
+
+    #[test]
+    fn our_own_options_are_taken_and_harmless_ones_are_warnings() {
+        let seen = of(
+            "Epmd",
+            "{hosts, ['a@h']}, {enabled, false}, {timeout, 1000}",
+        );
+        let table = r#"{ enabled = false, hosts = ["a@h"], strategy = "epmd" }left out: timeout"#;
+        assert!(seen.starts_with(table), "{seen}");
+    }
+
+    #[test]
+    fn what_cannot_be_translated_is_refused_by_name_without_secrets() {
+        let dns = |option: &str| of("DNSPoll", &format!(r#"{{query, <<"a.test">>}}, {option}"#));
+        for (seen, name) in [
+            (of("Mine", ""), "Cluster.Strategy.Mine"),
+            (of("DNSPoll", "{query, nil}"), "query"),
+            (dns("{pollin_interval, 5000}"), "polling_interval"),
+            (dns("{polling_interval, soon}"), "polling_interval"),
+            (dns("{resolver, fun inet:getaddrs/2}"), "resolver"),
+            (of("Droplet", r#"{token, {system, <<"hush">>}}"#), "token"),
+            (of("Droplet", r#"{token, [<<"hush">>]}"#), "token"),
+            (of("Droplet", r#"{tokn, <<"hush">>}"#), "tokn"),
+            (
+                translated("{strategy, local_epmd}, {connect, {my, connect, []}}"),
+                "connect",
+            ),
+            (translated("{strategy, local_epmd}, {confg, []}"), "confg"),
+            (translated("{config, []}"), "strategy"),
+        ] {
+            assert!(
+                seen.starts_with("refused: ") && seen.contains(name),
+                "{seen}"
+            );
+            assert!(
+                seen.contains("config :trunkline, topologies: web"),
+                "{seen}"
+            );
+            assert!(
+                !seen.contains("hush") && !seen.contains("key enabled"),
+                "{seen}"
+            );
+        }
+    }
+}

@@ -1,0 +1,80 @@
+defmodule Trunkline.Launch do
+  @moduledoc false
+  # Whether the application starts an agent, and with which binary.
+
+  require Logger
+
+  alias Trunkline.{Binary, Topologies}
+
+  @typedoc "The binary, and its options for `Trunkline.Agent`."
+  @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil, cookie: boolean()]}
+
+  @doc "`nil` where no agent starts. `mix phx.server` and `bin/my_app eval` have no node name, so they get none."
+  @spec find() :: t() | nil
+  def find do
+    cond do
+      not Node.alive?() or Application.get_env(:trunkline, :agent) == false -> nil
+      set?("TRUNKLINE_EXEC") -> leave_to("trunkline exec")
+      root = release_root() -> in_release(root)
+      Topologies.configured?() -> bundled(cookie: true)
+      true -> nil
+    end
+  end
+
+  @doc "Logs that the node has `other` as its agent."
+  @spec leave_to(String.t()) :: nil
+  def leave_to(other) do
+    if Topologies.configured?() do
+      Logger.warning(
+        "trunkline: ignoring these topologies: #{other} serves this node · config :trunkline, topologies: · " <>
+          "move them to its trunkline.toml"
+      )
+    else
+      Logger.info("trunkline: #{other} serves this node, so the application starts no agent")
+    end
+
+    nil
+  end
+
+  @doc "Notes the first start in the environment, which survives `bin/my_app restart`."
+  @spec note_boot() :: :ok
+  def note_boot, do: System.put_env("TRUNKLINE_BOOTED", System.pid())
+
+  @doc "Whether the application has started before in this process of the system."
+  @spec booted?() :: boolean()
+  def booted?, do: System.get_env("TRUNKLINE_BOOTED") == System.pid()
+
+  # A program that a release has started inherits the variable.
+  defp release_root do
+    root = System.get_env("RELEASE_ROOT", "")
+    if root != "" and String.starts_with?(Application.app_dir(:trunkline), root), do: root
+  end
+
+  defp in_release(root) do
+    [of_step, config] = for file <- ["bin/trunkline", "trunkline.toml"], do: Path.join(root, file)
+    has_variable = Enum.any?(~w(TRUNKLINE_CONFIG FLY_APP_NAME DNS_CLUSTER_QUERY), &set?/1)
+
+    cond do
+      File.exists?(of_step) -> {of_step, []}
+      File.exists?(config) and not set?("TRUNKLINE_CONFIG") -> bundled(without_step: true, config: config)
+      has_variable or Topologies.configured?() -> bundled(without_step: true)
+      true -> nil
+    end
+  end
+
+  defp bundled(options) do
+    if binary = Binary.bundled() do
+      {binary, options}
+    else
+      Logger.warning(
+        "trunkline: there is no binary for this system, so this node starts no agent · " <>
+          "#{:erlang.system_info(:system_architecture)} · with a clone of Trunkline, run `cargo xtask dist` there " <>
+          "and compile again; `config :trunkline, agent: false` hides this warning"
+      )
+
+      nil
+    end
+  end
+
+  defp set?(variable), do: System.get_env(variable, "") != ""
+end
