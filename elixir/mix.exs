@@ -20,7 +20,7 @@ defmodule Trunkline.MixProject do
       ],
       docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
       compilers: Mix.compilers() ++ if(File.exists?(@packed), do: [], else: [:trunkline]),
-      deps: if(File.exists?(@packed), do: deps(), else: [])
+      deps: if(File.exists?(@packed), do: deps(Mix.env()), else: [])
     ]
   end
 
@@ -32,11 +32,13 @@ defmodule Trunkline.MixProject do
     ]
   end
 
+  # The docs are built before the binaries of this version are published.
+  defp deps(:docs), do: [{:ex_doc, "~> 0.34", only: :docs, runtime: false}]
+
   # Hex has no dependency by platform. It fetches all three binaries, and a release gets the one for this machine.
-  defp deps do
+  defp deps(_env) do
     binaries = [:trunkline_linux_amd64, :trunkline_linux_arm64, :trunkline_macos_arm64]
-    ex_doc = {:ex_doc, "~> 0.34", only: :docs, runtime: false}
-    [ex_doc | for(app <- binaries, do: {app, "== #{@version}", runtime: app == binary_here()})]
+    for app <- binaries, do: {app, "== #{@version}", runtime: app == binary_here()}
   end
 
   defp binary_here do
