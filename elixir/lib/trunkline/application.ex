@@ -41,7 +41,8 @@ defmodule Trunkline.Application do
       :ok
     else
       Logger.flush()
-      {:error, "the configuration of Trunkline has a mistake: " <> mistake}
+      # OTP prints its last line as a list of numbers unless it is ASCII.
+      {:error, "the configuration of Trunkline has a mistake: " <> String.replace(mistake, " · ", "; ")}
     end
   end
 

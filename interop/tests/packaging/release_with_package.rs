@@ -156,13 +156,17 @@ fn application_does_not_wait_without_a_topology() -> Result<()> {
 #[test]
 fn mistake_stops_the_first_start_and_no_later_one() -> Result<()> {
     let lab = Lab::new()?;
-    let app = App::install(&lab, 1)?;
     let unset = "[topologies.web]\nstrategy = 'dns'\nquery = 'localhost'\nnode_basename = { env = 'BASE' }\n";
-    for (config, name) in [(unset, "BASE"), ("[node]\nmode = 'member'\n", "member")] {
+    for (n, config, name) in [
+        (2, unset, "BASE"),
+        (3, "[node]\nmode = 'member'\n", "member"),
+    ] {
+        let app = App::install(&lab, n)?;
         app.configure(config)?;
         assert_refused(app.start(&[NO_LIMIT])?, name);
     }
 
+    let app = App::install(&lab, 1)?;
     app.configure(&list(1))?;
     let node = app.start(&[NO_LIMIT])?;
     line(&node, "init: peers []");

@@ -25,7 +25,8 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
     assert!(!release.root.join("bin/trunkline").exists());
 
     // One node is the release, and the other runs from the sources, with the cookie in its arguments.
-    let first = release.start(&lab.host(1)?, &[TOPOLOGIES])?;
+    let host = lab.host(1)?;
+    let first = release.start(&host, &[TOPOLOGIES])?;
     line(&first, "init: peers []");
     let host = lab.host(2)?;
     let mut elixir = mix(host.command("elixir"), &project);
@@ -39,7 +40,8 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
 
     let misspelt = TOPOLOGIES.1.replace("hosts:", "host:");
     let vars = [(TOPOLOGIES.0, misspelt.as_str()), ("AWAIT", "0")];
-    assert_refused(release.start(&lab.host(3)?, &vars)?, "`host`");
+    let host = lab.host(3)?;
+    assert_refused(release.start(&host, &vars)?, "did you mean hosts?");
     starts_no_agent_that_is_not_wanted(&release)
 }
 
@@ -145,7 +147,8 @@ impl Release<'_> {
 
     /// The log of a node on host `n` that is stopped when its application has started.
     fn log_of_boot(&self, n: u8, vars: &[(&str, &str)]) -> Result<String> {
-        let node = self.start(&self.lab.host(n)?, vars)?;
+        let host = self.lab.host(n)?;
+        let node = self.start(&host, vars)?;
         line(&node, "init: peers []");
         // Logger keeps the order, so all lines of the boot come before the one for this signal.
         node.signal(Signal::TERM);

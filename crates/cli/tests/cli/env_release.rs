@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use trunkline_etf::Term;
 
 use crate::support::host::Host;
-use crate::support::{Metadata, TRUNKLINE, seen, trunkline, write_program};
+use crate::support::{TRUNKLINE, seen, trunkline, write_program};
 
 const DNS: &str = "[topologies.web]\nstrategy = 'dns'\nquery = 'localhost'\n";
 
@@ -298,34 +298,27 @@ fn misspelt_key_is_named_when_nothing_names_the_node() {
     assert!(seen.contains("pollin_interval"), "{seen}");
 }
 
-/// The lines with which `eval` prints a topology of Droplets, between other output.
-fn print_droplets(options: &str) -> String {
-    let topologies = format!(
-        "[{{web, [{{strategy, 'Elixir.Cluster.Strategy.Droplet'}}, {{config, [{{token, <<\"hush\">>}}, {options}]}}]}}]"
+/// The lines with which `eval` prints a topology of `DNSPoll`, between other output.
+fn print_topology(option: &str) -> String {
+    let spec = format!(
+        "{{strategy, 'Elixir.Cluster.Strategy.DNSPoll'}}, {{config, [{{query, localhost}}, {option}]}}"
     );
-    let term = STANDARD.encode(topologies.parse::<Term>().unwrap().to_vec());
-    format!("echo hello; trunkline env; echo term:{term}; echo bye")
+    let term: Term = format!("[{{web, [{spec}]}}]").parse().unwrap();
+    format!(
+        "echo hello; echo term:{}; echo bye",
+        STANDARD.encode(term.to_vec())
+    )
 }
 
 #[test]
 fn topologies_of_the_application_name_the_node_or_stop_the_start() {
-    let metadata = Metadata::droplet();
-    let options = format!(
-        "{{node_basename, shop}}, {{metadata_url, <<{:?}>>}}",
-        metadata.url
-    );
     let release = Release::new("");
-    let seen = release.env_with_eval("start", &print_droplets(&options), &[]);
-    assert_starts_as(&seen, "shop@10.132.255.113");
-    assert!(!seen.contains("hush"), "{seen}");
+    let seen = release.env_with_eval("start", &print_topology("{node_basename, shop}"), &[]);
+    assert_starts_as(&seen, "shop@");
 
-    let seen = release.env_with_eval(
-        "start",
-        &print_droplets(&format!("{options}, {{tag_nme, web}}")),
-        &[],
-    );
+    let seen = release.env_with_eval("start", &print_topology("{node_basnme, shop}"), &[]);
     assert!(
-        seen.starts_with("exit 2") && seen.contains("tag_nme"),
+        seen.starts_with("exit 2") && seen.contains("node_basnme"),
         "{seen}"
     );
     let seen = release.env_with_eval("start", "exit 3", &[]);

@@ -100,9 +100,11 @@ async fn other_clustering_tools_are_logged_once_and_left_alone() -> Result<()> {
     let epmd = Epmd::start()?;
     let a = start(&epmd, 1, NO_MESH)?;
     a.eval("register('Elixir.DNSCluster', spawn(fun() -> receive stop -> ok end end))")?;
+    a.eval("application:load({application, libcluster, []}), application:start(libcluster)")?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent
         .until_said("dns_cluster also runs in the application")
         .await;
+    agent.until_said("libcluster is loaded").await;
     Ok(())
 }
