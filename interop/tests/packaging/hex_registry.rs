@@ -150,8 +150,12 @@ fn install(built: &Path, host: &Host, env_sh: &str) -> Result<Command> {
 
 fn form_a_cluster(nodes: Vec<(Host, Command)>) -> Result<()> {
     let _turn = Turn::of(nodes.len())?;
-    let start = |(host, start): (Host, Command)| host.start(start, "shop.log");
-    let nodes = nodes.into_iter().map(start).collect::<Result<Vec<_>>>()?;
+    // A host that is dropped ends its processes.
+    let (hosts, commands): (Vec<_>, Vec<_>) = nodes.into_iter().unzip();
+    let mut nodes = Vec::new();
+    for (host, start) in hosts.iter().zip(commands) {
+        nodes.push(host.start(start, "shop.log")?);
+    }
     let has_peer = |node: &Process| node.output().contains("peers: 1");
     let formed = wait::within(PATIENCE, || nodes.iter().all(has_peer).then_some(()));
     formed.with_context(|| {
