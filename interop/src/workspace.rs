@@ -93,7 +93,7 @@ pub fn optimized() -> PathBuf {
 /// The folder of the Hex packages that `cargo xtask hex` packs from [`dist`].
 ///
 /// # Panics
-/// When they don't pack, or one is too large for older versions of Hex.
+/// When they don't pack, or one is too large for Hex.
 pub fn hex_tarballs() -> PathBuf {
     let binary = dist();
     let mut pack = cargo();

@@ -19,8 +19,8 @@ pub(crate) const BINARIES: [(&str, &str, &str); 3] = [
     ("trunkline_macos_arm64", "trunkline-macos-arm64", "macOS on ARM64"),
 ];
 
-/// Hex up to 2.1.1 and rebar3 3.19 refuse to unpack a larger package.
-const LARGEST: u64 = 8 * 1024 * 1024;
+/// The limit of hex.pm, and of Hex 2.2.0, which the README names as the oldest.
+const LARGEST: u64 = 16 * 1024 * 1024;
 
 /// Packs all packages into `hex/tarballs`, and returns their folders in the order in which they are published.
 pub(crate) fn pack(profile: Profile) -> Result<Vec<PathBuf>> {
@@ -150,7 +150,7 @@ fn build(hex: &Path, name: &str) -> Result<PathBuf> {
     eprintln!("xtask: {} has {size} bytes", tarball.display());
     ensure!(
         size <= LARGEST,
-        "{name} has {size} bytes, and older Hex and rebar3 unpack at most {LARGEST}: see [profile.dist.package] in Cargo.toml"
+        "{name} has {size} bytes, and Hex takes at most {LARGEST}: see [profile.dist.package] in Cargo.toml"
     );
     Ok(folder)
 }
