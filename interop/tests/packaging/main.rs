@@ -5,6 +5,7 @@
 mod debian_package;
 mod docker_guide;
 mod hex_package;
+mod hex_registry;
 mod install_script;
 mod rabbitmq_and_ejabberd;
 mod release_boot;
@@ -14,6 +15,7 @@ mod release_image;
 mod release_move;
 mod release_with_package;
 mod release_without_epmd;
+mod release_without_step;
 mod releases;
 mod sources;
 mod static_binary;
