@@ -37,6 +37,8 @@ pub(crate) struct Follower<'a> {
     pub(crate) expected: Option<&'a Identity>,
     /// Whether the name is an argument of `iex`, `rebar3` or the like.
     pub(crate) is_typed: bool,
+    /// Whether a BEAM without a name is expected, because its application starts distribution.
+    pub(crate) awaits_distribution: bool,
     pub(crate) tool: Tool,
 }
 
@@ -135,7 +137,7 @@ impl Follower<'_> {
     }
 
     async fn settle_nameless(&self, beam: &Beam, age: Duration) -> bool {
-        if self.is_typed || beam.boots_clean() {
+        if self.is_typed || self.awaits_distribution || beam.boots_clean() {
             // `rebar3 shell --sname a` starts distribution itself.
             return self.serve_expected().await;
         }

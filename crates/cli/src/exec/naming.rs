@@ -19,12 +19,17 @@ pub(crate) enum Naming {
 }
 
 impl Naming {
-    /// `named` is the name that `exec` has found, and `env` the environment of `exec`.
-    pub(crate) fn of(program: &Program, named: Option<&Identity>, env: &Env) -> Self {
+    /// `named` is the name that `exec` has found, `has_flag` whether `--name` gave it, and `env` the environment of `exec`.
+    pub(crate) fn of(
+        program: &Program,
+        named: Option<&Identity>,
+        has_flag: bool,
+        env: &Env,
+    ) -> Self {
         let launch = program.launch();
         let env_sh = launch.env_sh(env);
         let wrapper = program.wrapper_code();
-        if env_sh.as_ref().is_some_and(|it| it.may_switch_off()) {
+        if !has_flag && env_sh.as_ref().is_some_and(|it| it.may_switch_off()) {
             return Self::CmdOrOff;
         }
         let Some(Identity { node, .. }) = named else {
@@ -57,4 +62,9 @@ pub(crate) fn is_off(launch: Launch<'_>, env: &Env) -> bool {
     alone::is_undistributed(env)
         && !env_sh.is_some_and(|it| it.sets("RELEASE_DISTRIBUTION"))
         && !launch.has_name_flag(env)
+}
+
+/// Whether the environment or `env.sh` may let the BEAM start without distribution.
+pub(crate) fn may_be_off(launch: Launch<'_>, env: &Env) -> bool {
+    alone::is_undistributed(env) || launch.env_sh(env).is_some_and(|it| it.may_switch_off())
 }

@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::exec::agent::{self, ExecAgent, Target};
 use crate::exec::child::{Action, Child, Ended, Program, RepeatedStop, Signals, StopSignal};
 use crate::exec::follow::Follower;
-use crate::exec::naming::{Naming, is_off};
+use crate::exec::naming::{Naming, is_off, may_be_off};
 use crate::reach::cookies;
 use crate::release::{
     Exports, NameArgs, Plan, ReleaseArgs, Tool, alone, conflicts, env_sh_line, relx,
@@ -48,6 +48,14 @@ pub(crate) struct Args {
     /// The program and its arguments, like bin/my_app start
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<OsString>,
+}
+
+impl Args {
+    /// Whether the application may start distribution itself, as Livebook does: `--name` asks for a node although
+    /// `RELEASE_DISTRIBUTION` may be `none`.
+    fn awaits_distribution(&self, program: &Program, env: &Env) -> bool {
+        self.naming.name.is_some() && may_be_off(program.launch(), env)
+    }
 }
 
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
@@ -105,6 +113,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         naming,
         expected: named.as_ref(),
         is_typed: program.launch().typed_name().is_some(),
+        awaits_distribution: args.awaits_distribution(&program, &cx.env),
         tool,
     };
     let stop = args.stop_signal.unwrap_or_default();
@@ -165,7 +174,8 @@ struct Prepared {
 /// Names the node, and adds the variables of `trunkline env` and the cookie to CMD's environment.
 async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepared, Failure> {
     let launch = program.launch();
-    let is_off = !args.release.force && is_off(launch, &cx.env);
+    let awaits_distribution = args.awaits_distribution(program, &cx.env);
+    let is_off = !args.release.force && !awaits_distribution && is_off(launch, &cx.env);
     let (named, naming) = match is_off {
         true => (None, Naming::CmdOrOff),
         false => find_name(args, program, cx).await?,
@@ -180,6 +190,12 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
     let typed = launch.typed_name();
     let cookie = match cookie {
         Err(_) if is_off => None,
+        Ok(None) if awaits_distribution => {
+            tracing::info!(
+                "there is no cookie yet: the agent starts when the node has written ~/.erlang.cookie"
+            );
+            None
+        }
         Ok(None) if typed.is_none() && naming != Naming::CmdOrOff => return Err(cookies::none()),
         found => found?,
     };
@@ -241,7 +257,12 @@ async fn find_name(
     let (asker, force) = (name::Asker::Exec(launch), args.release.force);
     let release = launch.release_name();
     let found = args.naming.find(asker, force, release.as_deref(), cx).await;
-    let naming = Naming::of(program, found.as_ref().ok(), env);
+    let naming = Naming::of(
+        program,
+        found.as_ref().ok(),
+        args.naming.name.is_some(),
+        env,
+    );
     let named = match found {
         Err(failure) if naming != Naming::Exec && !failure.is_usage() => {
             tracing::debug!("CMD has to name its node: {failure}");

@@ -147,6 +147,37 @@ fn release_without_distribution_starts_without_name_cookie_or_agent() {
 }
 
 #[test]
+fn name_flag_makes_the_agent_wait_although_distribution_is_off() {
+    let off = "export RELEASE_DISTRIBUTION=none\n";
+    let renames = format!("{off}export RELEASE_NODE=$(echo other)\n");
+    for (variable, env_sh) in [("none", ""), ("", off), ("", &renames)] {
+        let host = host_with(env_sh);
+        let mut command = host.exec(&format!("--name {}", host.node), &RELEASE);
+        command
+            .env_remove("RELEASE_NODE")
+            .env("RELEASE_DISTRIBUTION", variable);
+        let (_running, flags) = start(&host, command);
+        assert_eq!(flags, "");
+        assert_serves(&host, &host.node);
+    }
+}
+
+#[test]
+fn application_that_starts_distribution_may_write_the_cookie() {
+    let host = host_with("");
+    let mut command = host.exec(&format!("--name {}", host.node), &RELEASE);
+    command
+        .env_remove("RELEASE_COOKIE")
+        .env("HOME", host.dir.path())
+        .env("RELEASE_DISTRIBUTION", "none");
+    let (_running, _) = start(&host, command);
+    host.script(".erlang.cookie", "QWERTZUIOPASDFGHJKLY");
+    assert_serves(&host, &host.node);
+    let log = read(&host, "log");
+    assert!(!log.contains("the BEAM has no distribution"), "{log}");
+}
+
+#[test]
 fn short_name_in_the_command_wins_and_the_users_cookie_is_used() {
     let own = stdout(&mut crate::support::sh("uname -n | cut -d. -f1"));
     for (tool, flag, more) in [
