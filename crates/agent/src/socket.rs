@@ -5,6 +5,7 @@
 //! - `$XDG_RUNTIME_DIR/trunkline`
 //! - `/run/trunkline` (systemd: `RuntimeDirectory=trunkline`)
 //! - `/tmp/trunkline-<uid>`, mode 0700
+//! - `$RELEASE_TMP/trunkline-<uid>`, mode 0700. Other commands find this one in `/proc/net/unix`
 //!
 //! Further routes are `GET /api/v1/records` for `events`,
 //! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`, `GET /api/v1/cookies` and

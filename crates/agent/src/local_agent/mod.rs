@@ -15,7 +15,7 @@ use trunkline_proto::{Cookie, NodeName};
 use zeroize::Zeroizing;
 
 pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
-use crate::os::{Folders, path_in};
+use crate::os::{Folders, is_foreign, path_in};
 use crate::status::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 
@@ -327,6 +327,12 @@ async fn ask(
 ) -> io::Result<(u16, Zeroizing<Vec<u8>>)> {
     let exchange = async {
         let mut stream = UnixStream::connect(socket).await?;
+        if stream
+            .peer_cred()
+            .is_ok_and(|server| is_foreign(socket, server.uid()))
+        {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
         let request = format!("{method} {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut answer = Zeroizing::new(Vec::new());

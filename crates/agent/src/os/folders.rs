@@ -5,10 +5,14 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use super::MAX_SOCKET_PATH;
+use trunkline_discovery::platform::Env;
+
+use super::{MAX_SOCKET_PATH, bound_paths};
 
 const SHARED: &str = "/run/trunkline";
-const PRIVATE: &str = "/tmp/trunkline-";
+
+/// The name of a user's own folder, before the uid.
+const PRIVATE: &str = "trunkline-";
 
 /// The folders of one user, in order of preference.
 #[derive(Clone, Debug)]
@@ -26,8 +30,22 @@ impl Folders {
             own.push(dir.join("trunkline"));
         }
         own.push(SHARED.into());
-        own.push(format!("{PRIVATE}{uid}").into());
+        own.push(format!("/tmp/{PRIVATE}{uid}").into());
         Self { own, uid }
+    }
+
+    /// The folders in which an agent may open its socket. The last is in the release's temporary folder, which may be the only
+    /// writable one. Other commands need not know it: [`sockets`](Self::sockets) asks the kernel.
+    pub(crate) fn of_agent(env: &Env) -> Self {
+        let mut folders = Self::new(env.path("XDG_RUNTIME_DIR"));
+        let default = || Some(env.path("RELEASE_ROOT")?.join("tmp"));
+        let tmp = env.path("RELEASE_TMP").map(Path::to_owned).or_else(default);
+        if let Some(tmp) = tmp.and_then(|it| std::path::absolute(it).ok()) {
+            folders
+                .own
+                .push(tmp.join(format!("{PRIVATE}{}", folders.uid)));
+        }
+        folders
     }
 
     /// A folder that can't be created, because `file` isn't a folder.
@@ -64,16 +82,28 @@ impl Folders {
         dirs.map(|dir| dir.display().to_string()).collect()
     }
 
-    /// All sockets in these folders. Root also finds those of other users.
+    /// All sockets in these folders, and in this user's folder of any release. Root also finds those of other users.
     pub(crate) fn sockets(&self) -> Vec<PathBuf> {
         let mut dirs = self.own.clone();
         if self.uid == 0 {
             dirs.extend(folders_of_other_users());
         }
+        let is_allowed = |dir: &&Path| {
+            user_of(dir).is_some_and(|uid| (self.uid == 0 || self.uid == uid) && owned_by(dir, uid))
+        };
+        let bound = bound_paths();
+        dirs.extend(
+            bound
+                .iter()
+                .filter_map(|it| it.parent())
+                .filter(is_allowed)
+                .map(Path::to_owned),
+        );
+        dirs.sort();
+        dirs.dedup();
         let mut found: Vec<_> = dirs.iter().flat_map(|dir| list(dir)).collect();
         found.retain(|path| path.extension().is_some_and(|ext| ext == "sock"));
         found.sort();
-        found.dedup();
         found
     }
 }
@@ -91,6 +121,22 @@ pub(crate) fn path_in(dir: &Path, node: &str, extension: &str) -> PathBuf {
     dir.join(format!("{hash:016x}.{extension}"))
 }
 
+/// Whether another user, `server`, answers on a socket in a private folder. That user may control the folders above it. Root
+/// asks the agents of all users.
+pub(crate) fn is_foreign(socket: &Path, server: u32) -> bool {
+    let uid = rustix::process::getuid().as_raw();
+    uid != 0 && uid != server && socket.parent().and_then(user_of).is_some()
+}
+
+/// The uid in the name of a private folder.
+fn user_of(dir: &Path) -> Option<u32> {
+    dir.file_name()?
+        .to_str()?
+        .strip_prefix(PRIVATE)?
+        .parse()
+        .ok()
+}
+
 /// Creates `dir`. Refuses a folder in which another user could replace our socket.
 fn prepare(dir: &Path, uid: u32) -> io::Result<()> {
     let mode = if dir == Path::new(SHARED) {
@@ -98,7 +144,13 @@ fn prepare(dir: &Path, uid: u32) -> io::Result<()> {
     } else {
         0o700
     };
-    match fs::DirBuilder::new().mode(mode).create(dir) {
+    // A release creates its temporary folder only when it needs it.
+    let with_parents = user_of(dir).is_some() && dir.parent() != Some(Path::new("/tmp"));
+    match fs::DirBuilder::new()
+        .mode(mode)
+        .recursive(with_parents)
+        .create(dir)
+    {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
     }
@@ -116,7 +168,7 @@ fn prepare(dir: &Path, uid: u32) -> io::Result<()> {
 /// The folders of other users. A folder is used only when the user in its name owns it.
 fn folders_of_other_users() -> Vec<PathBuf> {
     let in_tmp = list(Path::new("/tmp")).into_iter().filter_map(|path| {
-        let uid = path.to_str()?.strip_prefix(PRIVATE)?.parse::<u32>().ok()?;
+        let uid = user_of(&path)?;
         owned_by(&path, uid).then_some(path)
     });
     let in_run = list(Path::new("/run/user")).into_iter().filter_map(|path| {
@@ -148,6 +200,27 @@ mod tests {
         let (a, b) = ("a".repeat(200) + "@h", "a".repeat(200) + "@i");
         assert!(path_in(dir, &a, "sock").as_os_str().len() <= MAX_SOCKET_PATH);
         assert_ne!(path_in(dir, &a, "sock"), path_in(dir, &b, "sock"));
+    }
+
+    #[test]
+    fn temporary_folder_of_the_release_is_the_agents_last_choice() {
+        let last = |variables: &[(&str, &str)]| {
+            let mut folders = Folders::of_agent(&variables.iter().copied().collect());
+            folders.own.pop().unwrap().parent().unwrap().to_owned()
+        };
+        let root = ("RELEASE_ROOT", "/app");
+        assert_eq!(last(&[]), Path::new("/tmp"));
+        assert_eq!(last(&[root]), Path::new("/app/tmp"));
+        assert_eq!(last(&[root, ("RELEASE_TMP", "/data")]), Path::new("/data"));
+    }
+
+    #[test]
+    fn private_socket_of_another_user_is_only_for_root() {
+        let uid = rustix::process::getuid().as_raw();
+        let socket = PathBuf::from(format!("/data/trunkline-{uid}/a@h.sock"));
+        assert!(!is_foreign(&socket, uid));
+        assert_eq!(is_foreign(&socket, uid + 1), uid != 0);
+        assert!(!is_foreign(Path::new("/run/trunkline/a@h.sock"), uid + 1));
     }
 
     #[test]

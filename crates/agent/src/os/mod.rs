@@ -11,7 +11,7 @@ use std::path::Path;
 use rustix::fs::{FlockOperation, flock};
 
 pub use self::folders::Folders;
-pub(crate) use self::folders::path_in;
+pub(crate) use self::folders::{is_foreign, path_in};
 pub(crate) use self::imp::*;
 
 /// Opens or creates a file, and says whether this call has locked it.
@@ -32,6 +32,7 @@ mod imp {
     use std::os::fd::OwnedFd;
     use std::os::linux::net::SocketAddrExt as _;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
+    use std::path::PathBuf;
 
     /// The longest path or abstract name in a socket address, without the NUL (unix(7)).
     pub(crate) const MAX_SOCKET_PATH: usize = 107;
@@ -51,9 +52,20 @@ mod imp {
 
     /// The names that are locked. The last column of `/proc/net/unix` has them, with `@` in place of the leading NUL.
     pub(crate) fn locked_names() -> Vec<String> {
-        let table = std::fs::read_to_string("/proc/net/unix").unwrap_or_default();
         let name = |line: &str| Some(line.rsplit_once(" @")?.1.to_owned());
-        table.lines().filter_map(name).collect()
+        unix_sockets().lines().filter_map(name).collect()
+    }
+
+    /// The absolute paths of all unix sockets in this network namespace.
+    pub(crate) fn bound_paths() -> Vec<PathBuf> {
+        let path = |line: &str| Some(format!("/{}", line.split_once(" /")?.1).into());
+        unix_sockets().lines().filter_map(path).collect()
+    }
+
+    /// Any program may give its socket a name that isn't UTF-8.
+    fn unix_sockets() -> String {
+        let table = std::fs::read("/proc/net/unix").unwrap_or_default();
+        String::from_utf8_lossy(&table).into_owned()
     }
 
     pub(crate) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
@@ -66,6 +78,7 @@ mod imp {
     use std::io;
     use std::os::fd::OwnedFd;
     use std::os::unix::net::SocketAddr;
+    use std::path::PathBuf;
 
     use crate::os::{Folders, try_lock};
 
@@ -83,6 +96,11 @@ mod imp {
 
     /// Empty: to test a lock would make it fail for the process that takes it at that moment.
     pub(crate) fn locked_names() -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Empty: there is no `/proc`.
+    pub(crate) fn bound_paths() -> Vec<PathBuf> {
         Vec::new()
     }
 

@@ -97,7 +97,7 @@ impl Agent {
         if_missing.check_hooks(&config)?;
         let topologies = config.build(&identity::build_cx(env)?)?;
         let both = rotation::configured(&config, env)?;
-        let folders = Folders::new(env.path("XDG_RUNTIME_DIR"));
+        let folders = Folders::of_agent(env);
         let (tls, tls_files) = crate::tls::of_node(&config.node, &config.flags)?.unzip();
         let (claim, unix) = Claim::take(&identity.node, epmd_port, &folders)?;
         if let Err(error) = &unix {

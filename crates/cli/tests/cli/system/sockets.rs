@@ -52,6 +52,19 @@ fn release_starts_on_a_read_only_root() {
     ");
 }
 
+/// The asking shell has none of the release's variables.
+#[test]
+#[ignore = "needs unshare: cargo xtask test system"]
+fn status_finds_the_socket_when_only_release_tmp_is_writable() {
+    for variable in ["RELEASE_TMP='/mnt/not yet/there'", "RELEASE_TMP=tmp"] {
+        let script = format!(
+            "{variable} trunkline --log-level warn exec -- /bin/sh -c '\
+             cd /; env -i /opt/trunkline status --json | grep -o $RELEASE_NODE | head -1'"
+        );
+        assert_eq!(alone(&Host::new(), "ro", &script), "exit 0\nstdout: NODE\n");
+    }
+}
+
 #[test]
 #[ignore = "needs unshare: cargo xtask test system"]
 fn hanging_agent_is_reported() {
