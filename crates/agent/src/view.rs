@@ -32,6 +32,11 @@ pub trait View: Send + Sync + 'static {
     fn unready_when_silent(&self) -> bool {
         false
     }
+    /// Whether the node was told to stop. `/readyz` fails from then on.
+    #[doc(hidden)]
+    fn was_told_to_stop(&self) -> bool {
+        false
+    }
     /// The answer to `/metrics`, in Prometheus' text format.
     fn metrics(&self) -> String {
         metrics::page(
@@ -100,6 +105,10 @@ impl View for LiveView {
 
     fn unready_when_silent(&self) -> bool {
         self.status.unready_when_silent.load(Ordering::Relaxed)
+    }
+
+    fn was_told_to_stop(&self) -> bool {
+        self.status.cluster.was_told_to_stop()
     }
 
     fn metrics(&self) -> String {

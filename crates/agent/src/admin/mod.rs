@@ -71,6 +71,10 @@ async fn metrics(State(view): State<Arc<dyn View>>) -> Response {
 }
 
 async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
+    if view.was_told_to_stop() {
+        let text = "the node was told to stop\n".to_owned();
+        return (StatusCode::SERVICE_UNAVAILABLE, text);
+    }
     let (mut status, health) = (view.status(), view.health().unwrap_or_default());
     show_planned(&mut status, &health);
     let answer = readiness(&status, view.min_nodes());
@@ -124,7 +128,10 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    let mut text = format!("{nodes} of {wanted} nodes\n");
+    let mut text = match nodes > wanted {
+        true => format!("{nodes} nodes, at least {wanted} required\n"),
+        false => format!("{nodes} of {wanted} nodes\n"),
+    };
     for topology in of_state("left") {
         let name = &topology.name;
         text.push_str(&format!(
@@ -177,12 +184,12 @@ mod tests {
             let health =
                 serde_json::json!({ "silent_ms": silent_ms, "alarms": [{ "code": code }] });
             let health = serde_json::from_value(health).unwrap();
-            let ready = (StatusCode::OK, "2 of 1 nodes\n".to_owned());
+            let ready = (StatusCode::OK, "2 of 2 nodes\n".to_owned());
             let (code, text) = with_silence(ready, &health, is_unready);
             format!("{} {text}", code.as_u16())
         };
         let text =
-            |code, time| format!("{code} the node has not answered for {time}\n2 of 1 nodes\n");
+            |code, time| format!("{code} the node has not answered for {time}\n2 of 2 nodes\n");
         assert_eq!(said(32_000, "node_silent", false), text(200, "32 s"));
         assert_eq!(said(32_000, "node_silent", true), text(503, "32 s"));
         assert_eq!(said(3000, "link_stalled", true), text(200, "3 s"));
@@ -247,7 +254,7 @@ mod tests {
         };
         assert_eq!(
             said(&peers, true),
-            "2 of 1 nodes\nnot connected to c@h (cookie_mismatch)\nnot connected to d@h (checking)\n"
+            "2 nodes, at least 1 required\nnot connected to c@h (cookie_mismatch)\nnot connected to d@h (checking)\n"
         );
         assert_eq!(said(&peers, false), "1 of 1 nodes\n");
         peers.extend((10..40).map(|n| peer(&format!("x{n}@h"), "waiting", None)));

@@ -263,7 +263,7 @@ impl Agent {
     }
 
     /// Dials no more peers and keeps the existing links: for an application that drains before it ends.
-    /// The peers' agents learn that its end is planned.
+    /// The peers' agents learn that its end is planned, and `/readyz` fails.
     pub fn stop_dialling(&self) {
         self.cluster.announce_stop();
     }

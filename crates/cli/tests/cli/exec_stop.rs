@@ -44,6 +44,24 @@ fn socket(host: &Host) -> PathBuf {
     host.path(&format!("trunkline/{}.sock", host.node))
 }
 
+#[test]
+fn readyz_fails_from_the_signal_on() {
+    let host = Host::new();
+    let readyz = || {
+        let mut agent = UnixStream::connect(socket(&host)).unwrap();
+        agent.write_all(b"GET /readyz HTTP/1.0\r\n\r\n").unwrap();
+        io::read_to_string(agent).unwrap()
+    };
+    let running = host.started("", DRAINS);
+    assert!(readyz().ends_with(" of 1 nodes\n"));
+    running.signal("TERM");
+    assert_eq!(running.next_line(), "term");
+    let answer = readyz();
+    fs::write(host.path("go"), "").unwrap();
+    assert!(answer.starts_with("HTTP/1.0 503"), "{answer}");
+    assert!(answer.ends_with("the node was told to stop\n"), "{answer}");
+}
+
 /// A server that accepts connections and never answers, and its address.
 fn silent() -> (TcpListener, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

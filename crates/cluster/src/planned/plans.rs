@@ -29,6 +29,8 @@ pub(crate) struct Plans {
     membership: Membership,
     /// Set when our own node stops: until when that explains anything.
     own_stop: Option<Instant>,
+    /// Whether our own node got the signal to stop. A node that is still starting attaches after that.
+    is_signalled: bool,
     peers: BTreeMap<NodeName, Plan>,
     /// Nodes that came back, and the end of their [`WARM_UP`].
     back: BTreeMap<NodeName, Instant>,
@@ -62,6 +64,7 @@ impl Plans {
             me,
             membership: Membership::Joined,
             own_stop: None,
+            is_signalled: false,
             peers: BTreeMap::new(),
             back: BTreeMap::new(),
         }
@@ -83,6 +86,11 @@ impl Plans {
     /// Whether our own node stops, or has stopped on purpose.
     pub(crate) fn is_stopping(&self) -> bool {
         self.own_stop.is_some_and(is_ahead)
+    }
+
+    /// As [`is_stopping`](Self::is_stopping), however long the stop takes.
+    pub(super) const fn was_told_to_stop(&self) -> bool {
+        self.is_signalled || self.own_stop.is_some()
     }
 
     /// Why the link to this peer has ended or will end, if that is planned. Draining ends no link.
@@ -150,6 +158,12 @@ impl Plans {
     /// Our own node begins to stop.
     pub(crate) fn stop(&mut self) {
         self.own_stop.get_or_insert_with(limit);
+    }
+
+    /// Our own node got the signal to stop, and won't start again.
+    pub(super) fn signalled(&mut self) {
+        self.is_signalled = true;
+        self.stop();
     }
 
     /// Our own node runs, perhaps again.

@@ -34,10 +34,16 @@ impl Cluster {
         self.shared.plans().shown()
     }
 
+    /// Whether our own node was told to stop, and has not started again.
+    #[doc(hidden)]
+    pub fn was_told_to_stop(&self) -> bool {
+        self.shared.plans().was_told_to_stop()
+    }
+
     /// As [`stop_dialling`](Self::stop_dialling), and tells the peers that our node stops on purpose.
     #[doc(hidden)]
     pub fn announce_stop(&self) {
-        self.shared.plans().stop();
+        self.shared.plans().signalled();
         self.stop_dialling();
     }
 }

@@ -216,6 +216,24 @@ async fn draining_hides_no_alarm_but_leaving_and_stopping_do() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn own_stop_lasts_until_the_node_is_back_and_a_signal_for_good() {
+    let scene = Scene::whole().await;
+    let after = async |seconds| {
+        sleep(Duration::from_secs(seconds)).await;
+        scene.stage.cluster.was_told_to_stop()
+    };
+    scene.says("a@h", Word::Stopping);
+    assert!(!after(1).await);
+    scene.says("me@h", Word::Stopping);
+    assert!(after(1).await && after(3600).await);
+    scene.stage.attach();
+    assert!(!after(1).await);
+    scene.stage.cluster.announce_stop();
+    scene.stage.attach();
+    assert!(after(1).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn node_repeats_that_it_drains_and_tells_its_return_at_once() {
     let Scene { stage, .. } = Scene::whole().await;
     stage.member.take_told();
