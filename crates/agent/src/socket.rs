@@ -7,7 +7,7 @@
 //! - `/tmp/trunkline-<uid>`, mode 0700
 //! - `$RELEASE_TMP/trunkline-<uid>`, mode 0700. Other commands find this one in `/proc/net/unix`
 //!
-//! Further routes are `GET /api/v1/records` for `events`,
+//! Further routes are `GET /api/v1/records` for `events`, `GET /api/v1/flags` for `env`,
 //! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`, `GET /api/v1/cookies` and
 //! `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie nor TLS options in their environment. Only the socket's
 //! owner and root can open it. These users could also read the agent's environment in `/proc`.
@@ -26,6 +26,7 @@ use crate::http;
 use crate::identity::rotation::NodeCookie;
 pub use crate::local_agent::{Claim, ClaimError, LocalAgent, LocalError, all_use_defaults, served};
 pub use crate::os::Folders;
+use crate::release::RemoteFlags;
 use crate::tls::TlsFiles;
 use crate::view::View;
 
@@ -83,6 +84,11 @@ pub(crate) fn cookies_route(cookie: Arc<NodeCookie>) -> Router {
         Json(Vec::from_iter(all.iter().map(|it| it.expose().to_vec())))
     };
     Router::new().route("/api/v1/cookies", get(answer))
+}
+
+/// `GET /api/v1/flags`: the flags for `bin/my_app rpc`.
+pub(crate) fn flags_route(flags: RemoteFlags) -> Router {
+    Router::new().route("/api/v1/flags", get(async move || Json(flags)))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod release_boot;
 mod release_guides;
 mod release_hello;
 mod release_image;
+mod release_in_service;
 mod release_move;
 mod release_with_package;
 mod release_without_epmd;

@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 
 pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
 use crate::os::{Folders, is_foreign, path_in};
+use crate::release::RemoteFlags;
 use crate::status::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 
@@ -253,6 +254,13 @@ impl LocalAgent {
             serde_json::from_slice(&body).map_err(|_| io::ErrorKind::InvalidData)?;
         let cookie = |bytes| Cookie::new(bytes).map_err(io::Error::other);
         all.into_iter().map(cookie).collect()
+    }
+
+    /// The flags with which another BEAM reaches its node. Empty from an older agent.
+    #[doc(hidden)]
+    pub async fn remote_flags(&self) -> RemoteFlags {
+        let body = get(&self.socket, "/api/v1/flags").await.unwrap_or_default();
+        serde_json::from_slice(&body).unwrap_or_default()
     }
 
     /// Sends a GET request and returns status and body.

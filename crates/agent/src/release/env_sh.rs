@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use trunkline_discovery::platform::{Env, Named};
 
+use super::erl_flags::VARIABLES;
+
 /// The script without its comments, and the environment in which it will run.
 pub struct EnvSh {
     /// The file.
@@ -34,6 +36,20 @@ impl EnvSh {
     pub fn calls_trunkline(&self) -> bool {
         self.lines_with("trunkline")
             .any(|line| line.contains(" env"))
+    }
+
+    /// Whether a line after its call of `trunkline env` may change the flags for `erl`: it names their variables, or reads a script.
+    pub fn may_add_flags_later(&self) -> bool {
+        let is_call = |line: &str| line.contains("trunkline") && line.contains(" env");
+        let later = self
+            .secret_code
+            .lines()
+            .skip_while(|it| !is_call(it))
+            .skip(1);
+        later.flat_map(str::split_whitespace).any(|word| {
+            let mut variables = VARIABLES.iter().chain(&["RELEASE_REMOTE_VM_ARGS"]);
+            matches!(word, "." | "source") || variables.any(|name| word.contains(name))
+        })
     }
 
     /// Whether it gives `remote` and `rpc` a cookie.
@@ -145,6 +161,15 @@ mod tests {
 
     fn script(code: &str) -> EnvSh {
         EnvSh::new(Path::new(""), code, Env::from_iter([("", "")]))
+    }
+
+    #[test]
+    fn flags_after_the_call_of_trunkline_env_are_noticed() {
+        let call = "eval \"$(trunkline env)\"";
+        for line in ["export ERL_FLAGS=-a", "test -e more && . ./more"] {
+            assert!(script(&format!("{call}\n{line}")).may_add_flags_later());
+            assert!(!script(&format!("{line}\n{call}\nexport A=b")).may_add_flags_later());
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod env_sh;
 pub mod erl_flags;
 pub mod gleam;
 pub mod relx;
+mod remote_flags;
 
 use std::ffi::OsString;
 use std::fs;
@@ -21,6 +22,7 @@ use trunkline_proto::NodeName;
 pub use self::beam::Beam;
 pub use self::env_sh::EnvSh;
 use self::erl_flags::{ErlFlags, VARIABLES, release_folder, variable, vm_args, words};
+pub use self::remote_flags::RemoteFlags;
 
 /// The commands of a release that start its node (`RELEASE_COMMAND`).
 pub const STARTING: [&str; 4] = ["start", "start_iex", "daemon", "daemon_iex"];

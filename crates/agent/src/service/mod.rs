@@ -31,6 +31,7 @@ use crate::identity::rotation::{self, NodeCookie};
 use crate::identity::{self, Identity};
 use crate::metrics::LinkCounters;
 use crate::names::hosts::HostResolver;
+use crate::release::RemoteFlags;
 use crate::socket::{self, Claim, Folders, Secrets};
 use crate::state::{LiveStatus, OwnNode, first_round, strategies};
 use crate::status::AgentStatus;
@@ -169,6 +170,7 @@ impl Agent {
         let view = Arc::clone(&live) as Arc<dyn View>;
         let guard = guard(&config.admin);
         let has_token = config.admin.token.is_some();
+        let flags = socket::flags_route(RemoteFlags::of(&config.flags));
         let reloader = Reloader::new(
             config,
             env,
@@ -208,7 +210,9 @@ impl Agent {
             }
         }));
         if let Ok(unix) = unix {
-            let orders = orders.merge(socket::cookies_route(Arc::clone(&cookie)));
+            let orders = orders
+                .merge(socket::cookies_route(Arc::clone(&cookie)))
+                .merge(flags);
             let cookie = move || cookie.current();
             let secrets = Secrets { cookie, tls_files };
             let unix = socket::serve_with(unix, view, secrets, orders.merge(records), stop.clone());

@@ -315,6 +315,15 @@ impl Exports {
         }
     }
 
+    /// Also exports `ERL_AFLAGS` of `env`, unless there is a value for it.
+    pub(crate) fn keep_erl_flags(&mut self, env: &Env) {
+        const NAME: &str = "ERL_AFLAGS";
+        if self.always.iter().all(|(name, _)| *name != NAME) {
+            self.always
+                .extend(env.get(NAME).map(|it| (NAME, it.to_owned())));
+        }
+    }
+
     /// The same variables without the cookie.
     pub(crate) fn without_cookie(&self) -> Self {
         let mut exports = self.clone();

@@ -6,7 +6,7 @@ pub(crate) mod conflicts;
 mod env_sh_line;
 mod exports;
 mod file;
-mod flags;
+pub(crate) mod flags;
 mod format;
 pub(crate) mod image;
 pub(crate) mod relx;

@@ -16,7 +16,7 @@ use crate::console::failure::Failure;
 use crate::console::output;
 use crate::context::Context;
 use crate::reach::cookies;
-use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, image};
+use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image};
 use crate::runtime;
 
 #[derive(clap::Args)]
@@ -131,9 +131,14 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         let port = agent.status.node.epmd_port;
         release.epmd_port = port.filter(|port| *port != DEFAULT_PORT);
     }
+    let with_flags = match agent.filter(|it| it.node == named.node) {
+        Some(agent) => with_flags_of_node(&agent, &cx.env).await,
+        None => None,
+    };
+    let env = with_flags.as_ref().unwrap_or(&cx.env);
     let plan = Plan {
-        env: &cx.env,
-        flags: &ErlFlags::of(&cx.env),
+        env,
+        flags: &ErlFlags::of(env),
         node: Some(&named.node),
         named_by_flag: args.naming.name.is_some(),
         platform: args.naming.platform(&cx.env),
@@ -141,7 +146,26 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         tool: release.tool(&cx.env),
         args: &release,
     };
-    format.render(&plan.exports()?)
+    let mut exports = plan.exports()?;
+    if let Some(env) = &with_flags {
+        exports.keep_erl_flags(env);
+    }
+    format.render(&exports)
+}
+
+/// `env` with the flags that the calling command of a mix release lacks to reach the agent's node, such as those for TLS.
+/// `None` when there are none to add.
+async fn with_flags_of_node(agent: &LocalAgent, env: &Env) -> Option<Env> {
+    let env_sh = Release::of_env(env)?.env_sh(env.clone())?;
+    // An agent that isn't attached may have wrong flags itself. OTP ignores a `-proto_dist` that is there twice.
+    if !agent.status.node.attached || env_sh.may_add_flags_later() {
+        return None;
+    }
+    let missing = agent.remote_flags().await.missing_in(&ErlFlags::of(env))?;
+    let there = env.get("ERL_AFLAGS").unwrap_or_default();
+    let mut longer = env.clone();
+    longer.set("ERL_AFLAGS", flags::appended(there, &missing));
+    Some(longer)
 }
 
 /// The agent of the release that calls `env`, when its command connects to the running node. The agent knows the node's name, cookie and
