@@ -39,6 +39,7 @@ defmodule Trunkline.Agent do
   def init(binary) do
     # For terminate/2.
     Process.flag(:trap_exit, true)
+    Trunkline.Sigterm.listen()
     {:ok, binary, {:continue, :open}}
   end
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::Result;
+use rustix::process::Signal;
 use trunkline_interop::certificates::{self, Certificates};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::{Process, run};
@@ -26,6 +27,28 @@ fn rpc_in_a_plain_shell_gets_the_flags_of_the_node() -> Result<()> {
             rpc(&host, "IO.puts(node())")?.trim(),
             format!("app@{address}")
         );
+    }
+    Ok(())
+}
+
+/// The first application drains in a handler of its own, before OTP begins to stop. The second is slow to stop.
+#[test]
+fn readyz_fails_from_sigterm_on() -> Result<()> {
+    let drains = ":gen_event.delete_handler(:erl_signal_server, :erl_signal_handler, [])";
+    let is_slow = "Process.whereis(:telemetry_handler_table) |> Process.info(:links) |> elem(1) |> hd() \
+                   |> Supervisor.start_child(%{id: :slow, shutdown: :infinity, start: {Task, :start_link, [fn -> \
+                   Process.flag(:trap_exit, true); Process.sleep(:infinity) end]}})";
+    let lab = Lab::new()?;
+    for (n, code) in [(1, drains), (2, is_slow)] {
+        let host = lab.host(n)?;
+        let node = start(&host, "")?;
+        wait::until("the application", PATIENCE, || {
+            node.output().contains("init: ").then_some(())
+        });
+        rpc(&host, code)?;
+        until_readyz(&host, &node, "1 of 1 nodes\n200");
+        node.signal(Signal::TERM);
+        until_readyz(&host, &node, "the node was told to stop\n503");
     }
     Ok(())
 }
