@@ -41,6 +41,7 @@ defmodule Trunkline.Agent do
   def init(launch) do
     # For terminate/2.
     Process.flag(:trap_exit, true)
+    Trunkline.Sigterm.listen()
     {:ok, launch, {:continue, :open}}
   end
 

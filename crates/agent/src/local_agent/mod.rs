@@ -15,7 +15,8 @@ use trunkline_proto::{Cookie, NodeName};
 use zeroize::Zeroizing;
 
 pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
-use crate::os::{Folders, path_in};
+use crate::os::{Folders, is_foreign, path_in};
+use crate::release::RemoteFlags;
 use crate::status::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 
@@ -255,6 +256,13 @@ impl LocalAgent {
         all.into_iter().map(cookie).collect()
     }
 
+    /// The flags with which another BEAM reaches its node. Empty from an older agent.
+    #[doc(hidden)]
+    pub async fn remote_flags(&self) -> RemoteFlags {
+        let body = get(&self.socket, "/api/v1/flags").await.unwrap_or_default();
+        serde_json::from_slice(&body).unwrap_or_default()
+    }
+
     /// Sends a GET request and returns status and body.
     pub(crate) async fn request(&self, path: &str) -> io::Result<(u16, Zeroizing<Vec<u8>>)> {
         ask(&self.socket, "GET", path, TIMEOUT).await
@@ -327,6 +335,12 @@ async fn ask(
 ) -> io::Result<(u16, Zeroizing<Vec<u8>>)> {
     let exchange = async {
         let mut stream = UnixStream::connect(socket).await?;
+        if stream
+            .peer_cred()
+            .is_ok_and(|server| is_foreign(socket, server.uid()))
+        {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
         let request = format!("{method} {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut answer = Zeroizing::new(Vec::new());
