@@ -227,6 +227,7 @@ impl Joiner {
         if self.healing.links.contains(peer) {
             self.healing.link_down(self.healing.now, peer);
             self.jobs.outdate_look(peer);
+            self.healing.reading.remove(peer);
             // A knock that is under way says nothing about the next link.
             self.healing.listing.departed.remove(peer);
         }
