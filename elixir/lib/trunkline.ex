@@ -76,7 +76,9 @@ defmodule Trunkline do
   # The line that lets `trunkline env` ask the release for its topologies. Other releases run runtime.exs only once.
   defp ask(release) do
     runtime = Path.join(release.version_path, "runtime.exs")
-    may_have = Topologies.configured?() or (File.exists?(runtime) and File.read!(runtime) =~ ~r/^[^#\n]*:trunkline\b/m)
+    # `topologies` stands after `:trunkline`, and before the next call of `config`.
+    call = ~r/^[^#\n]*:trunkline\b((?!\bconfig[ (]).)*?\btopologies\b/ms
+    may_have = Topologies.configured?() or (File.exists?(runtime) and File.read!(runtime) =~ call)
     line = ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/#{release.name}"'
     if may_have and release.applications[:trunkline] != nil, do: [line], else: []
   end

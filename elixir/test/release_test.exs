@@ -57,7 +57,10 @@ defmodule Trunkline.ReleaseTest do
     assert env_sh(release, @name) == @path <> @name
     refute File.exists?(copy)
 
-    File.write!(runtime, "config :trunkline, topologies: []\n")
+    File.write!(runtime, "config :trunkline, await: 0\nconfig :libcluster, topologies: []\n")
+    assert env_sh(release, @name) == @path <> @name
+
+    File.write!(runtime, "config :trunkline,\n  await: 0,\n  topologies: []\n")
     assert env_sh(release, @name) == @path <> ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/app"\n' <> @name
   end
 

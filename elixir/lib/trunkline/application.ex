@@ -42,7 +42,8 @@ defmodule Trunkline.Application do
     else
       Logger.flush()
       # OTP prints its last line as a list of numbers unless it is ASCII.
-      {:error, "the configuration of Trunkline has a mistake: " <> String.replace(mistake, " · ", "; ")}
+      ascii = mistake |> String.replace(" · ", "; ") |> String.replace("…", "...") |> String.replace(~r/[^ -~]+/, "?")
+      {:error, "the configuration of Trunkline has a mistake: " <> ascii}
     end
   end
 

@@ -17,5 +17,9 @@ defmodule Trunkline.Topologies do
     IO.puts(["\n", line()])
   end
 
-  defp get, do: Application.get_env(:trunkline, :topologies) || []
+  defp get do
+    if Application.get_env(:trunkline, :agent) == false,
+      do: [],
+      else: Application.get_env(:trunkline, :topologies) || []
+  end
 end

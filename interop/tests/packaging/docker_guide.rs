@@ -80,7 +80,8 @@ fn build(podman: &Podman) {
     .unwrap();
     fs::rename(copied.join("bin/fleet_app"), copied.join("bin/hello")).unwrap();
 
-    let builder = "FROM scratch AS builder\nCOPY hello /app/_build/prod/rel/hello\n";
+    // The second `COPY` fails if our image lacks the notices of its libraries.
+    let builder = "FROM scratch AS builder\nCOPY hello /app/_build/prod/rel/hello\nCOPY --from=trunkline /NOTICES.txt /\n";
     let dockerfile = format!("{builder}{}", file("FROM debian"));
     fs::write(context.join("Dockerfile"), dockerfile).unwrap();
     fs::write(context.join("trunkline.toml"), file("[topologies.compose]")).unwrap();

@@ -197,6 +197,21 @@ fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> 
     Ok(())
 }
 
+#[test]
+fn topologies_of_runtime_exs_take_over_when_the_file_loses_its_own() -> Result<()> {
+    let lab = Lab::new()?;
+    let app = App::install(&lab, 1)?;
+    app.configure(&list(1).replace("topologies.lab", "topologies.file"))?;
+    let node = app.start(&[NO_LIMIT, TOPOLOGIES])?;
+    line(&node, "ignoring these topologies");
+    line(&node, "init: peers []");
+    app.configure("")?;
+    app.trunkline(&["reload"])?;
+    let status = app.trunkline(&["status", "--json"])?;
+    assert!(status.contains("\"lab\""), "{status}");
+    Ok(())
+}
+
 /// `runtime.exs` of the project evaluates this variable.
 pub(crate) const TOPOLOGIES: (&str, &str) = (
     "TOPOLOGIES",
@@ -208,7 +223,10 @@ pub(crate) fn assert_refused(mut node: Process, name: &str) {
     assert!(!node.wait(PATIENCE).success());
     let reason = line(&node, "the configuration of Trunkline has a mistake");
     assert!(reason.contains(name), "{}", node.output());
-    assert!(!node.output().contains("init: peers"), "{}", node.output());
+    // OTP prints a reason that is not ASCII as a list of numbers.
+    for part in ["init: peers", "<<116,104,101"] {
+        assert!(!node.output().contains(part), "{}", node.output());
+    }
 }
 
 /// A topology with the first hosts of the lab.

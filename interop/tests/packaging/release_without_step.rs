@@ -42,12 +42,32 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
     let vars = [(TOPOLOGIES.0, misspelt.as_str()), ("AWAIT", "0")];
     let host = lab.host(3)?;
     assert_refused(release.start(&host, &vars)?, "did you mean hosts?");
+    let without_query = "[web: [strategy: Cluster.Strategy.DNSPoll, config: [query: nil]]]";
+    let vars = [(TOPOLOGIES.0, without_query)];
+    assert_refused(release.start(&lab.host(10)?, &vars)?, "query");
+    boots_without_a_cluster(&release)?;
     starts_no_agent_that_is_not_wanted(&release)
 }
 
+/// What doesn't stop CMD under `exec` doesn't stop the boot.
+fn boots_without_a_cluster(release: &Release<'_>) -> Result<()> {
+    let empty_query = r#"[web: [strategy: Cluster.Strategy.DNSPoll, config: [query: ""]]]"#;
+    release.log_of_boot(11, &[(TOPOLOGIES.0, empty_query)])?;
+    let unknown = (TOPOLOGIES.0, "[web: [strategy: Mine]]");
+    release.log_of_boot(12, &[unknown, ("RELEASE_DISTRIBUTION", "none")])?;
+    let log = release.log_of_boot(13, &[(TOPOLOGIES.0, "%{}"), TOKEN])?;
+    assert!(!log.contains("digitalocean"), "{log}");
+
+    let config = release.root.join("trunkline.toml");
+    let text = "[admin]\nlisten = '192.0.2.1:4370'\ntoken = 'tr7nkl1neTestToken9'\n[hooks]\nwebhook = { env = 'UNSET' }\n";
+    fs::write(&config, text)?;
+    let log = release.log_of_boot(14, &[TOPOLOGIES])?;
+    assert!(log.contains("UNSET"), "{log}");
+    Ok(fs::remove_file(config)?)
+}
+
 fn starts_no_agent_that_is_not_wanted(release: &Release<'_>) -> Result<()> {
-    let token = ("DIGITALOCEAN_TOKEN", "tr7nkl1neTestToken9");
-    for (n, vars) in [(4, &[token][..]), (5, &[TOPOLOGIES, ("NO_AGENT", "1")])] {
+    for (n, vars) in [(4, &[TOKEN][..]), (5, &[TOPOLOGIES, ("NO_AGENT", "1")])] {
         let log = release.log_of_boot(n, vars)?;
         assert!(!log.contains("trunkline: "), "{log}");
     }
@@ -92,7 +112,7 @@ fn starts_no_agent_that_is_not_wanted(release: &Release<'_>) -> Result<()> {
     drop((node, service));
 
     fs::write(&config, "[engine]\n")?;
-    let log = release.log_of_boot(8, &[token])?;
+    let log = release.log_of_boot(8, &[TOKEN])?;
     assert!(log.contains("the agent looks for no peers"), "{log}");
     assert!(!log.contains("digitalocean"), "{log}");
 
@@ -156,5 +176,7 @@ impl Release<'_> {
         Ok(node.output())
     }
 }
+
+const TOKEN: (&str, &str) = ("DIGITALOCEAN_TOKEN", "tr7nkl1neTestToken9");
 
 const COOKIE: &str = "tr7nkl1neTestCookie9";

@@ -19,11 +19,15 @@ use crate::context::Context;
 
 /// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration file take precedence.
 pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
-    if let Some(file) = cx.file_with_topologies() {
-        let what = format!("ignoring these topologies: {} has its own", file.display());
-        let warning = Failure::usage(what, PLACE, "keep them in one place");
-        return Ok(vec![warning]);
-    }
+    let taken = fall_back_on(line, cx);
+    let Some(file) = cx.file_with_topologies() else {
+        return taken;
+    };
+    let what = format!("ignoring these topologies: {} has its own", file.display());
+    Ok(vec![Failure::usage(what, PLACE, "keep them in one place")])
+}
+
+fn fall_back_on(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
     let bytes = line
         .strip_prefix(MARK)
         .and_then(|it| STANDARD.decode(it).ok());
@@ -182,6 +186,7 @@ mod tests {
             (of("Mine", ""), "Cluster.Strategy.Mine"),
             (of("DNSPoll", "{query, nil}"), "query"),
             (dns("{pollin_interval, 5000}"), "polling_interval"),
+            (dns("{poll_interval, 5000}"), "polling_interval"),
             (dns("{polling_interval, soon}"), "polling_interval"),
             (dns("{resolver, fun inet:getaddrs/2}"), "resolver"),
             (of("Droplet", r#"{token, {system, <<"hush">>}}"#), "token"),

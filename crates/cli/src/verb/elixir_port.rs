@@ -118,12 +118,13 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Agent, Failure> {
     let identity = Identity {
         node: node_arg::resolve(&args.node, None, cx).await?,
-        source: "its release".to_owned(),
+        source: "its application".to_owned(),
     };
-    match topologies {
-        Some(line) => application::take(line, cx)?.iter().for_each(Failure::warn),
-        None if args.without_step => narrow_default(cx)?,
-        None => {}
+    if let Some(line) = topologies {
+        application::take(line, cx)?.iter().for_each(Failure::warn);
+    }
+    if (args.without_step || args.topologies) && cx.fallback().is_none() {
+        narrow_default(cx)?;
     }
     let config = cx.agent_config(&cx.env)?;
     if config.node.mode == Mode::Member {
