@@ -174,7 +174,7 @@ impl Topology {
         let Some(field) = field(row, key) else {
             let retired = row.retired.iter().find(|(name, _)| *name == key);
             let why = retired.map_or("there is no such option here", |(_, why)| why);
-            if key == "poll_interval" && self::field(row, "polling_interval").is_some() {
+            if key == "poll_interval" && field(row, "polling_interval").is_some() {
                 self.refuse_unknown(row, key, None);
             }
             if forms::is_dispensable(key) {
