@@ -19,6 +19,8 @@ pub(super) type Probing = ProbeConfig;
 /// First gets the peer's greeting. If `global` keeps the node's mesh complete, the joiner then joins
 /// the peer, or says when to dial it. The node dials no peer that has left or was replaced meanwhile.
 /// If the dial fails and `proof` allows it, one full handshake of ours finds the reason.
+///
+/// The steps after the greeting are boxed, because hundreds of attempts may wait for dead hosts.
 pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
@@ -44,7 +46,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     let joining = session.joining.as_ref();
     let joined = match (joining, attempt.creation) {
         (Some(joining), Some(creation)) if is_visible => {
-            Some(joining.join(probing, &target, creation).await)
+            Some(Box::pin(joining.join(probing, &target, creation)).await)
         }
         _ => None,
     };
@@ -72,7 +74,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         }
     }
     let (probing, greeted) = (&probing, attempt.creation);
-    let check = async {
+    let check = || async {
         match &joined {
             Some((_, turn)) => turn.check(probing).await,
             None => check_peer(probing, &target, greeted).await,
@@ -80,7 +82,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     };
     let refused = match seen.result {
         Ok(_) if is_visible => {
-            match Box::pin(check).await {
+            match Box::pin(check()).await {
                 // The engine decides whether the new incarnation is wanted too.
                 Ok(true) => {
                     attempt.result = Err(CLOSED);
@@ -124,7 +126,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             (None, Proof::First) => Err(differs()),
             (None, Proof::WhenItFails) => {
                 attempt.proved = true;
-                prove(beam, probing, &target).await
+                Box::pin(prove(beam, probing, &target)).await
             }
         },
         Err(why) => Err(unanswered(&why)),

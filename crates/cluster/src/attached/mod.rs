@@ -76,7 +76,7 @@ impl Session {
     /// Follows the node's cookie. Returns whether the probes of this copy of the session have
     /// another one.
     async fn cookie_is_outdated(&self) -> bool {
-        self.cookie.follow_node(&self.beam).await;
+        Box::pin(self.cookie.follow_node(&self.beam)).await;
         self.probing.cookie != Some(self.cookie.in_use())
     }
 }
