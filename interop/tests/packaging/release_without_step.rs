@@ -59,9 +59,9 @@ fn boots_without_a_cluster(release: &Release<'_>) -> Result<()> {
     assert!(!log.contains("digitalocean"), "{log}");
 
     let config = release.root.join("trunkline.toml");
-    let text = "[admin]\nlisten = '192.0.2.1:4370'\ntoken = 'tr7nkl1neTestToken9'\n[hooks]\nwebhook = { env = 'UNSET' }\n";
+    let text = "[admin]\nlisten = '192.0.2.1:4370'\ntoken = { env = 'ADMIN_TOKEN' }\n[hooks]\nwebhook = { env = 'UNSET' }\n";
     fs::write(&config, text)?;
-    let log = release.log_of_boot(14, &[TOPOLOGIES])?;
+    let log = release.log_of_boot(14, &[TOPOLOGIES, ("ADMIN_TOKEN", "tr7nkl1neTestToken9")])?;
     assert!(log.contains("UNSET"), "{log}");
     Ok(fs::remove_file(config)?)
 }
