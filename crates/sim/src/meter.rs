@@ -81,7 +81,9 @@ impl Meter {
     pub(crate) fn read(&mut self, otp: &Otp, listed: &[bool]) {
         self.add(otp.time().saturating_since(self.read_at));
         self.read_at = otp.time();
-        self.figures.nodedowns = otp.losses().len() - self.losses;
+        // A case ends in the moment when its frozen node wakes, and finds its links closed.
+        let losses = &otp.losses()[self.losses..];
+        self.figures.nodedowns = losses.partition_point(|loss| loss.at < otp.time());
 
         let all = || 0..otp.len();
         let counted = set(all().filter(|node| listed[*node] && otp.responds(*node)));

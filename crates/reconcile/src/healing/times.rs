@@ -21,7 +21,7 @@ pub(super) const EVIDENCE: Duration = ms(10_000);
 /// The time between the knocks at a departed node.
 pub(super) const KNOCK: Duration = ms(5000);
 /// No knock begins this long after the departure. So there are three.
-pub(super) const KNOCKING: Duration = ms(12_000);
+pub(super) const KNOCKING: Duration = ms(10_500);
 
 /// The leader of the smaller mesh has this time alone. Then it is every agent's turn.
 pub(super) const TURN: Duration = ms(500);

@@ -57,6 +57,14 @@ impl JoinTask {
             return;
         }
         let (now, otp) = (shared.now, &shared.otp);
+        // An agent that was frozen gets its own overdue timer first.
+        if self.timer.is_some_and(|timer| timer < now) {
+            return self.wake(
+                Duration::from_millis(1),
+                Done::Withheld(peer, greeted),
+                shared,
+            );
+        }
         let ends = [self.node].into_iter().chain(shared.number_of(&peer));
         let members = Vec::from_iter(ends.flat_map(|end| otp.links(end).chain([end])));
         let is_recent = |at: Instant| now.saturating_since(at) <= RECENT;

@@ -228,5 +228,5 @@ fn knock(
     if !reaches(node) {
         shared.unreached.insert((node, peer), shared.now);
     }
-    Progress::Done(took - age, Outcome::Knocked(keeps))
+    Progress::Done(took.saturating_sub(age), Outcome::Knocked(keeps))
 }
