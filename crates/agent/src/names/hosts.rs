@@ -6,12 +6,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use trunkline_discovery::dns::Resolver;
+use trunkline_discovery::platform::is_own_name;
 use trunkline_node::Resolve;
 
 use super::caller::short_host_name;
 
 /// Asks `/etc/hosts`, then DNS. It doesn't use the C library, so that it works the same in the static binary. This
-/// host's name always resolves, to the loopback address.
+/// host's name always resolves, to the loopback address: in full, short, and as `NAME.local`.
 #[derive(Clone, Debug, Default)]
 pub struct HostResolver {
     resolver: Resolver,
@@ -54,5 +55,7 @@ impl Resolve for HostResolver {
 }
 
 fn is_this_host(host: &str) -> bool {
-    host.eq_ignore_ascii_case(&short_host_name()) || host.eq_ignore_ascii_case("localhost")
+    is_own_name(host)
+        || host.eq_ignore_ascii_case(&short_host_name())
+        || host.eq_ignore_ascii_case("localhost")
 }

@@ -47,12 +47,16 @@ pub fn is_own_address(ip: IpAddr) -> bool {
     ip.is_loopback() || address_towards(ip).is_ok_and(|from| from == ip)
 }
 
-/// Whether this host has the name, either in full or up to the first dot.
-fn is_own_name(name: &str) -> bool {
-    let uname = rustix::system::uname();
-    let own = uname.nodename().to_string_lossy();
-    let short = own.split('.').next().unwrap_or_default();
-    [&*own, short]
+/// Whether this host has the name. For Trunkline's own crates.
+#[doc(hidden)]
+pub fn is_own_name(name: &str) -> bool {
+    is_name_of(&rustix::system::uname().nodename().to_string_lossy(), name)
+}
+
+/// Whether `name` is `host` in full, up to the first dot, or as mDNS has it (RFC 6762).
+fn is_name_of(host: &str, name: &str) -> bool {
+    let short = host.split('.').next().unwrap_or_default();
+    [host, short, &format!("{short}.local")]
         .iter()
         .any(|own| own.eq_ignore_ascii_case(name))
 }
@@ -234,6 +238,20 @@ mod tests {
         let list = names(&[&format!("app@{own}"), &format!("api@{own}")]);
         assert_eq!(listed_here(&list, None).await, None);
         assert_eq!(listed_here(&list, Some("api")).await, Some(list[1].clone()));
+    }
+
+    #[test]
+    fn host_has_its_full_its_short_and_its_mdns_name() {
+        for (host, name, expected) in [
+            ("Anns-Mac.local", "anns-mac.local", true),
+            ("mac.lan", "mac.lan", true),
+            ("mac.lan", "mac", true),
+            ("mac.lan", "mac.local", true),
+            ("mac.lan", "mac.example", false),
+            ("mac.local", "other.local", false),
+        ] {
+            assert_eq!(is_name_of(host, name), expected, "{host} {name}");
+        }
     }
 
     #[test]
