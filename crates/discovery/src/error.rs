@@ -133,6 +133,24 @@ pub enum DiscoverError {
 /// Is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the server.
 pub(crate) const CLIENT_CERTIFICATE: &str = "client certificate";
 
+/// Is in the text of a TLS error that names an algorithm which we lack.
+pub(crate) const SIGNED_WITH: &str = "its certificate is signed with";
+
+/// Is in the text of a TLS error when the server accepts nothing of what we offer.
+pub(crate) const NO_HANDSHAKE: &str = "it refuses the handshake (HandshakeFailure)";
+
+/// The fix for a TLS error with this text, if algorithms are or may be its cause.
+pub(crate) fn algorithm_cure(text: &str) -> Option<&'static str> {
+    if text.contains(NO_HANDSHAKE) {
+        return Some(
+            "the server's log says why: it may demand a client certificate, or have a P-521, RSA-PSS or Ed448 key, which is not supported",
+        );
+    }
+    text.contains(SIGNED_WITH).then_some(
+        "sign it with SHA-256 or SHA-384, by a CA whose key is RSA, P-256, P-384 or Ed25519",
+    )
+}
+
 /// Why a DNS query failed. A name without records of the requested type is not a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -186,10 +204,9 @@ impl DiscoverError {
                 "use a certificate from a CA that the server trusts, as with client_cert_file"
                     .into()
             }
-            Self::Tls { .. } => {
-                "check the clock and the certificates of this host, or name the CA with api_ca_file"
-                    .into()
-            }
+            Self::Tls { why, .. } => algorithm_cure(why)
+                .unwrap_or("check the clock and the certificates of this host, or name the CA with api_ca_file")
+                .into(),
             Self::Timeout { .. } => "retrying; check that no firewall drops the packets".into(),
             Self::PortMapper { why, .. } => why.cure().into(),
             Self::Status { cure, .. }

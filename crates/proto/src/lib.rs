@@ -65,6 +65,8 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+#[doc(hidden)]
+pub mod algorithms;
 pub mod conn;
 pub mod control;
 #[doc(hidden)]

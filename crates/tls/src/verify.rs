@@ -12,6 +12,7 @@ use rustls::{
     SignatureScheme,
 };
 use thiserror::Error;
+use trunkline_proto::algorithms::unsupported;
 use webpki::{EndEntityCert, KeyUsage};
 
 use crate::names::Names;
@@ -32,6 +33,8 @@ pub(crate) enum Refused {
         "its chain has more than {depth} intermediate authorities, the limit that the TLS option depth sets"
     )]
     Deep { depth: usize },
+    #[error("it is signed with {0}")]
+    Algorithm(String),
 }
 
 impl From<Refused> for rustls::Error {
@@ -101,6 +104,13 @@ fn refusal(why: webpki::Error) -> rustls::Error {
         }
         E::UnknownIssuer => CertificateError::UnknownIssuer.into(),
         E::InvalidSignatureForPublicKey => CertificateError::BadSignature.into(),
+        E::UnsupportedSignatureAlgorithmContext(it) => {
+            Refused::Algorithm(unsupported(&it.signature_algorithm_id, None)).into()
+        }
+        E::UnsupportedSignatureAlgorithmForPublicKeyContext(it) => {
+            let key = Some(&it.public_key_algorithm_id[..]);
+            Refused::Algorithm(unsupported(&it.signature_algorithm_id, key)).into()
+        }
         _ => other(why),
     }
 }
@@ -170,4 +180,43 @@ impl ClientCertVerifier for Verifier {
     }
 
     signatures!(verify_tls12_signature verify_tls13_signature);
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+
+    use super::*;
+
+    #[test]
+    fn unsupported_signature_algorithm_is_named() {
+        let (mut ca, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        ca.distinguished_name.push(DnType::CommonName, "root");
+        ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let mut roots = RootCertStore::empty();
+        roots.add(ca.self_signed(&key).unwrap().into()).unwrap();
+        let own = CertificateParams::new(["db".into()]).unwrap();
+        let own = own.signed_by(&KeyPair::generate().unwrap(), &Issuer::new(ca, key));
+        let mut der = own.unwrap().der().to_vec();
+        // rcgen lacks SHA-224, whose identifier differs from this one in the last byte.
+        let sha256 = b"\x2a\x86\x48\xce\x3d\x04\x03\x02";
+        while let Some(at) = der.windows(8).position(|it| it == sha256) {
+            der[at + 7] = 1;
+        }
+        let verifier = Verifier {
+            trusted: Some(roots),
+            check_host: false,
+            mandatory: true,
+            depth: None,
+            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+        };
+        let refused = verifier.verify_client_cert(&der.into(), &[], UnixTime::now());
+        let Err(rustls::Error::InvalidCertificate(CertificateError::Other(why))) = refused else {
+            panic!("{refused:?}");
+        };
+        assert_eq!(
+            why.to_string(),
+            "it is signed with ECDSA with SHA-224, which is not supported"
+        );
+    }
 }

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use rustls::{AlertDescription, CertificateError};
 use trunkline_proto::FileLimit;
+use trunkline_proto::algorithms::unsupported;
 
 use super::Proxy;
 use crate::DiscoverError;
-use crate::error::{CLIENT_CERTIFICATE, DnsFailure};
+use crate::error::{CLIENT_CERTIFICATE, DnsFailure, NO_HANDSHAKE, SIGNED_WITH};
 
 /// Finds the cause of `error`, which reqwest hides in a chain of sources.
 pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) -> DiscoverError {
@@ -146,6 +147,10 @@ fn tls_text(error: &rustls::Error) -> String {
             | AlertDescription::CertificateUnknown
             | AlertDescription::UnsupportedCertificate),
         ) => return format!("it has got no {CLIENT_CERTIFICATE} that it accepts ({alert:?})"),
+        // The server doesn't say why, and shows no certificate.
+        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => {
+            return NO_HANDSHAKE.into();
+        }
         _ => return error.to_string(),
     };
     match reason {
@@ -161,6 +166,14 @@ fn tls_text(error: &rustls::Error) -> String {
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             "its certificate is for another name".into()
         }
+        CertificateError::UnsupportedSignatureAlgorithmContext {
+            signature_algorithm_id: signature,
+            ..
+        } => format!("{SIGNED_WITH} {}", unsupported(signature, None)),
+        CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext {
+            signature_algorithm_id: signature,
+            public_key_algorithm_id: key,
+        } => format!("{SIGNED_WITH} {}", unsupported(signature, Some(key))),
         // These are the errors of webpki for which rustls has no variant.
         CertificateError::Other(other) => match other.to_string().as_str() {
             "UnsupportedCertVersion" => {

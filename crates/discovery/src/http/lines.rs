@@ -49,7 +49,7 @@ impl Client {
         request: Request,
         longest: Duration,
     ) -> Result<Opened, DiscoverError> {
-        let from = self.server(request.url());
+        let (from, secrets) = (self.server(request.url()), request.secrets());
         let request = request.timeout(longest);
         let server = from.clone();
         let late = |_| DiscoverError::Timeout {
@@ -60,7 +60,7 @@ impl Client {
             .await
             .map_err(late)??;
         if response.status() != 200 {
-            let reply = timeout(self.timeout, self.read(response, from)).await;
+            let reply = timeout(self.timeout, self.read(response, from, secrets)).await;
             return reply.map_err(late)?.map(Opened::Refused);
         }
         Ok(Opened::Lines(Lines {

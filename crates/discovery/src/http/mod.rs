@@ -11,6 +11,7 @@ mod lines;
 mod page;
 mod proxy;
 mod request;
+mod secrets;
 mod server_name;
 mod tls;
 
@@ -29,6 +30,7 @@ pub use lines::{Lines, Opened};
 pub use page::same_origin;
 pub(crate) use proxy::Proxy;
 pub use request::Request;
+pub(crate) use secrets::Secrets;
 pub(crate) use server_name::TlsName;
 pub use tls::TlsError;
 pub(crate) use tls::config as tls_config;
@@ -128,6 +130,7 @@ pub struct Reply {
     pub location: Option<String>,
     headers: HeaderMap,
     from: String,
+    secrets: Secrets,
 }
 
 impl Client {
@@ -216,7 +219,12 @@ impl Client {
     }
 
     /// Reads the whole answer.
-    async fn read(&self, mut response: Response, from: String) -> Result<Reply, DiscoverError> {
+    async fn read(
+        &self,
+        mut response: Response,
+        from: String,
+        secrets: Secrets,
+    ) -> Result<Reply, DiscoverError> {
         let classify = |error| errors::classify(&error, &from, self.timeout);
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(classify)? {
@@ -237,6 +245,7 @@ impl Client {
             headers: headers.clone(),
             body,
             from,
+            secrets,
         })
     }
 }
@@ -246,9 +255,19 @@ impl Reply {
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, DiscoverError> {
         serde_json::from_slice(&self.body).map_err(|error| DiscoverError::BadBody {
             from: self.from.clone(),
-            // The error quotes texts of the body.
-            why: clip(&error.to_string()),
+            why: self.quote(&error.to_string()),
         })
+    }
+
+    /// Hides the request's `Authorization` header in the body, whose entries notes may quote.
+    pub(crate) fn without_authorization(mut self) -> Self {
+        self.body = self.secrets.hide_in_body(self.body);
+        self
+    }
+
+    /// A text from this answer for a message: on one short line, without the request's secrets.
+    pub(crate) fn quote(&self, text: &str) -> String {
+        clip(&self.secrets.hide(text))
     }
 
     /// The body as text without surrounding white space; `None` if it is not UTF-8.

@@ -9,7 +9,7 @@ use reqwest::header::{
 use reqwest::{Method, RequestBuilder, Response, Url};
 use zeroize::Zeroizing;
 
-use super::{Client, Reply, errors, secret_value};
+use super::{Client, Reply, Secrets, errors, secret_value};
 use crate::DiscoverError;
 use crate::config::SecretText;
 use crate::usage;
@@ -23,6 +23,8 @@ pub struct Request {
     body: Option<Zeroizing<Vec<u8>>>,
     timeout: Option<Duration>,
     is_secret: bool,
+    /// Those in the body.
+    secrets: Secrets,
 }
 
 impl Request {
@@ -35,6 +37,7 @@ impl Request {
             body: None,
             timeout: None,
             is_secret: false,
+            secrets: Secrets::default(),
         }
     }
 
@@ -96,6 +99,18 @@ impl Request {
         self
     }
 
+    /// Marks a request whose body has `secret`, which errors must not quote from the answer.
+    pub(crate) fn carrying(mut self, secret: &SecretText) -> Self {
+        self.secrets.add(secret.expose());
+        self.secret()
+    }
+
+    pub(super) fn secrets(&self) -> Secrets {
+        let mut secrets = self.secrets.clone();
+        secrets.add_headers(&self.headers);
+        secrets
+    }
+
     /// Sets the limit for the request and its whole answer, instead of the client's.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
@@ -107,9 +122,9 @@ impl Request {
 impl Client {
     /// Sends a request, and reads its whole answer.
     pub async fn send(&self, request: Request) -> Result<Reply, DiscoverError> {
-        let from = self.server(&request.url);
+        let (from, secrets) = (self.server(&request.url), request.secrets());
         let response = self.begin(request).await?;
-        self.read(response, from).await
+        self.read(response, from, secrets).await
     }
 
     /// Sends a request, and waits until its answer begins.

@@ -71,7 +71,7 @@ impl Api {
             url_key: "base_url",
             fixes: &[(401, rights), (403, rights)],
         };
-        Err(advice.refused(&reply, Some(self.agent.token().as_ref().as_slice())))
+        Err(advice.refused(&reply))
     }
 
     pub(crate) async fn send(&self, request: Request) -> Result<Reply, DiscoverError> {

@@ -82,7 +82,7 @@ impl Api {
         if [200, 201, 204].contains(&reply.status) {
             return Ok(reply);
         }
-        let message = status::message(&reply, Some(self.token.as_ref().as_slice()));
+        let message = status::message(&reply);
         Err(ApiError::Refused(format!("{}: {message}", reply.status)))
     }
 }

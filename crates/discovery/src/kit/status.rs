@@ -3,8 +3,6 @@
 use serde_json::Value;
 
 use crate::DiscoverError;
-use crate::clip::clip;
-use crate::config::SecretText;
 use crate::http::Reply;
 
 /// What the users of one API can do when it refuses a request.
@@ -16,25 +14,17 @@ pub(crate) struct Advice<'a> {
     pub(crate) fixes: &'a [(u16, &'a str)],
 }
 
-/// All secrets of a request, which a server may quote. `None` if the caller doesn't have them all.
-pub(crate) type Secrets<'a> = Option<&'a [&'a SecretText]>;
-
 impl Advice<'_> {
     /// The error for `reply`, with the server's [`message`]. Its text must not change from poll to
     /// poll, so that one outage is one line in the log.
-    pub(crate) fn refused(&self, reply: &Reply, secrets: Secrets<'_>) -> DiscoverError {
-        self.refused_as(reply.status, reply, secrets)
+    pub(crate) fn refused(&self, reply: &Reply) -> DiscoverError {
+        self.refused_as(reply.status, reply)
     }
 
     /// The same for an API that means another `status` than it sends.
-    pub(crate) fn refused_as(
-        &self,
-        status: u16,
-        reply: &Reply,
-        secrets: Secrets<'_>,
-    ) -> DiscoverError {
+    pub(crate) fn refused_as(&self, status: u16, reply: &Reply) -> DiscoverError {
         let check = format!("check {}", self.url_key);
-        let to = clip(reply.location.as_deref().unwrap_or("another address"));
+        let to = reply.quote(reply.location.as_deref().unwrap_or("another address"));
         let redirects = format!("redirects to {to}");
         let (class, what, general) = match status {
             300..=399 => (
@@ -54,7 +44,7 @@ impl Advice<'_> {
         };
         let fix = |wanted| self.fixes.iter().find(|(status, _)| *status == wanted);
         let fix = fix(status).or_else(|| fix(class));
-        let said = message(reply, secrets);
+        let said = message(reply);
         let colon = if said.is_empty() { "" } else { ": " };
         DiscoverError::Status {
             status,
@@ -67,15 +57,17 @@ impl Advice<'_> {
 
 const SLOWER: &str = "retrying when the API allows; raise polling_interval if it happens again";
 
-/// The server's own message on one line, without `secrets`: that in its JSON. Else it is the body, unless
-/// that is HTML or may have a secret that can't be hidden.
-pub(crate) fn message(reply: &Reply, secrets: Secrets<'_>) -> String {
+/// The server's own message on one line: that in its JSON, or else the body unless it is HTML.
+pub(crate) fn message(reply: &Reply) -> String {
     let json: Value = reply.json().unwrap_or_default();
     let said = [&json["message"], &json["error"]["message"]];
-    let said = said.into_iter().find_map(Value::as_str);
-    let is_shown = |text: &&str| secrets.is_some() && !text.starts_with('<');
-    let said = said.or_else(|| reply.text().filter(is_shown));
-    let hide = |said: String, secret: &&SecretText| said.replace(secret.expose(), "(hidden)");
-    let said = said.unwrap_or_default().trim().to_owned();
-    clip(&secrets.unwrap_or_default().iter().fold(said, hide))
+    if let Some(said) = said.into_iter().find_map(Value::as_str) {
+        return reply.quote(said.trim());
+    }
+    match reply.text().unwrap_or_default() {
+        text if text.starts_with('<') => String::new(),
+        // A server's own escapes, such as `\/`, would disguise a secret.
+        text if text.contains('\\') && !json.is_null() => reply.quote(&json.to_string()),
+        text => reply.quote(text),
+    }
 }

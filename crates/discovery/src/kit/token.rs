@@ -12,7 +12,6 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::DiscoverError;
-use crate::clip::clip;
 use crate::config::{SecretText, short_text};
 use crate::http::{Client, Reply, Request};
 use crate::platform::PlatformError;
@@ -52,14 +51,10 @@ impl Token {
         }
     }
 
-    /// The token in the reply of an OAuth 2.0 server to `proof`.
-    pub(crate) fn issued(
-        reply: &Reply,
-        proof: &SecretText,
-        cure: &str,
-    ) -> Result<Self, DiscoverError> {
+    /// The token in the reply of an OAuth 2.0 server.
+    pub(crate) fn issued(reply: &Reply, cure: &str) -> Result<Self, DiscoverError> {
         let token = Self::read(&reply.body).filter(|_| reply.status == 200);
-        token.ok_or_else(|| not_issued(reply, proof, cure))
+        token.ok_or_else(|| not_issued(reply, cure))
     }
 
     /// `None` if it can't be read. The text may be secret, so there is no reason.
@@ -128,8 +123,8 @@ impl<L: Login> Session<L> {
     }
 }
 
-/// `POST` of a form that has a secret, for a new token.
-pub(crate) fn form(url: &Url, fields: &[(&str, &str)]) -> Request {
+/// `POST` of a form that exchanges `proof` for a new token.
+pub(crate) fn form(url: &Url, fields: &[(&str, &str)], proof: &SecretText) -> Request {
     // A form is written like a query.
     let mut written = url.clone();
     written.query_pairs_mut().clear().extend_pairs(fields);
@@ -137,17 +132,19 @@ pub(crate) fn form(url: &Url, fields: &[(&str, &str)]) -> Request {
     let request = Request::new(Method::POST, url.clone());
     request
         .body("application/x-www-form-urlencoded", body)
-        .secret()
+        .carrying(proof)
 }
 
-/// The error for a reply without a token, with the server's reason. The server may quote `proof`.
-pub(crate) fn not_issued(reply: &Reply, proof: &SecretText, cure: &str) -> DiscoverError {
+/// The error for a reply without a token, with the server's reason.
+pub(crate) fn not_issued(reply: &Reply, cure: &str) -> DiscoverError {
     let fault: Value = reply.json().unwrap_or_default();
     let why = [&fault["error_description"], &fault["error"]["message"]];
     let why = why.into_iter().find_map(Value::as_str).unwrap_or_default();
-    let why = why.replace(proof.expose(), "(hidden)");
     // Azure has the reason in the first line, and times and ids in the others.
-    let why = why.lines().next().map(|why| format!(": {}", clip(why)));
+    let why = why
+        .lines()
+        .next()
+        .map(|why| format!(": {}", reply.quote(why)));
     let (from, status) = (reply.from(), reply.status);
     DiscoverError::Status {
         status,

@@ -24,7 +24,7 @@ use crate::DiscoverError;
 use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Millis, Renewable, Secret};
 use crate::dns::Resolver;
-use crate::http::{self, io_text};
+use crate::http::{self, Secrets, io_text};
 use crate::kit::client;
 use crate::kit::options::{Options as _, POLLING_INTERVAL, SECRET, TTL, options, takes};
 use crate::kit::own_entry::OwnEntry;
@@ -164,10 +164,10 @@ impl Server {
             Err(error) => error,
         };
         let Some((host, port)) = self.moved_to(&error) else {
-            return Err(refusal(&self.host, self.port, &error));
+            return Err(refusal(&self.host, self.port, &self.login(), &error));
         };
         let done = self.at(host, port, &work).await?;
-        done.map_err(|error| refusal(host, port, &error))
+        done.map_err(|error| refusal(host, port, &self.login(), &error))
     }
 
     /// The server that has the key. `MOVED` leaves out the host if it is the same:
@@ -273,8 +273,20 @@ fn login_in(url: &Url) -> Result<RedisConnectionInfo, &'static str> {
     Ok(login)
 }
 
-fn refusal(host: &str, port: u16, error: &RedisError) -> DiscoverError {
-    let said = error.to_string();
+fn refusal(
+    host: &str,
+    port: u16,
+    login: &RedisConnectionInfo,
+    error: &RedisError,
+) -> DiscoverError {
+    let mut secrets = Secrets::default();
+    secrets.add(login.password().unwrap_or_default());
+    let said = secrets.hide(&error.to_string());
+    // A server that lacks AUTH repeats the first 128 bytes of its arguments.
+    let said = said
+        .split(", with args beginning")
+        .next()
+        .unwrap_or_default();
     let cure = match error.code() {
         // The crate drops the code of a refused SELECT.
         _ if said.contains("refused to switch database") => {
@@ -288,7 +300,7 @@ fn refusal(host: &str, port: u16, error: &RedisError) -> DiscoverError {
         _ => "check that the address is that of a Redis server, and look at its log",
     };
     DiscoverError::NotReady {
-        what: format!("Redis at {host}:{port}: {}", clip(&said)),
+        what: format!("Redis at {host}:{port}: {}", clip(said)),
         cure: cure.into(),
     }
 }

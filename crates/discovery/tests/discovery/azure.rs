@@ -309,3 +309,37 @@ fn mistakes_are_found_before_anything_is_sent() {
         assert!(error.to_string().contains(said), "{error}");
     }
 }
+
+#[tokio::test]
+async fn login_of_app_service_is_named_as_not_supported_if_the_machine_has_no_identity() {
+    let mut cx = support::cx();
+    cx.env
+        .set("IDENTITY_ENDPOINT", "http://127.0.0.1:1/msi/token");
+    cx.env.set("IDENTITY_HEADER", "hush");
+    let first = async |server: &HttpServer, more: &str| {
+        let url = server.url();
+        let options =
+            format!("strategy = 'azure'\napi_url = '{url}'\nmetadata_url = '{url}'\n{more}");
+        support::start_with(&options, Some("app@10.0.0.9"), &cx)
+            .next()
+            .await
+    };
+    let without = HttpServer::start(|_| status(404, "")).await;
+    for more in ["", "subscription_id = 'sub'"] {
+        let said = line(&first(&without, more).await);
+        assert!(
+            said.contains("$IDENTITY_ENDPOINT is not supported"),
+            "{said}"
+        );
+        assert!(
+            said.contains("federated_token_file") && !said.contains("hush"),
+            "{said}"
+        );
+    }
+    let with =
+        HttpServer::start(|_| ok(r#"{"access_token":"it","expires_in":3599,"value":[]}"#)).await;
+    first(&with, "subscription_id = 'sub'")
+        .await
+        .answer
+        .unwrap();
+}

@@ -18,6 +18,7 @@ pub(crate) struct Member {
     runtime: Runtime,
     sources: Vec<SourceHandle>,
     heard: Arc<Mutex<Vec<Listed>>>,
+    notes: Arc<Mutex<Vec<String>>>,
     _me: watch::Sender<Option<NodeName>>,
 }
 
@@ -38,11 +39,18 @@ impl Member {
         let (reports, mut received) = mpsc::channel::<Report>(8);
         let (me, seen) = watch::channel(Some(name.parse().expect("a node's name")));
         let heard = Arc::new(Mutex::new(Vec::new()));
-        let log = Arc::clone(&heard);
+        let notes = Arc::new(Mutex::new(Vec::new()));
+        let (log, noted) = (Arc::clone(&heard), Arc::clone(&notes));
         runtime.spawn(async move {
             while let Some(report) = received.recv().await {
                 let names = |peer: &trunkline_reconcile::evidence::Peer| peer.node.to_string();
                 let answer = report.answer.map_err(|error| error.to_string());
+                if let Ok(answer) = &answer {
+                    noted
+                        .lock()
+                        .expect("no test panicked")
+                        .clone_from(&answer.notes);
+                }
                 let listed = answer.map(|answer| answer.peers.iter().map(names).collect());
                 log.lock().expect("no test panicked").push(listed);
             }
@@ -54,6 +62,7 @@ impl Member {
             sources: sources.collect(),
             runtime,
             heard,
+            notes,
             _me: me,
         }
     }
@@ -65,6 +74,11 @@ impl Member {
             heard.first().cloned()
         });
         first.expect("a report in time")
+    }
+
+    /// The notes of the last good answer.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.notes.lock().expect("no test panicked").clone()
     }
 
     pub(crate) fn until_lists(&self, expected: &[&str]) {

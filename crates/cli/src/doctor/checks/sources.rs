@@ -138,6 +138,12 @@ impl Sources {
             match answer {
                 Ok(Answer { peers, notes }) => {
                     listed.extend(peers.into_iter().map(|peer| (peer.node, peer.port)));
+                    let (with_fix, notes): (Vec<_>, Vec<_>) =
+                        notes.into_iter().partition(|note| note.contains(" · "));
+                    for (what, fix) in with_fix.iter().filter_map(|note| note.split_once(" · ")) {
+                        let finding = SOURCE.warn("left_out", format!("{id}: {what}"), fix);
+                        self.findings.push(finding);
+                    }
                     if !notes.is_empty() {
                         self.findings.push(SOURCE.warn(
                             "left_out",

@@ -34,10 +34,9 @@ use trunkline_reconcile::sharing::Question;
 pub(crate) use machine::Machine;
 pub(crate) use options::{Access, half_a_key};
 
-use crate::clip::clip;
 use crate::config::SecretText;
 use crate::error::DnsFailure;
-use crate::http::{Client, Reply, Request};
+use crate::http::{Client, Reply, Request, secret_value};
 use crate::kit::basename::Basenames;
 use crate::kit::entries::{self, Entry, Listed};
 use crate::source::PollCx;
@@ -173,8 +172,9 @@ impl Aws {
             .body(content.r#type, content.body.clone())
             .secret_header(AUTHORIZATION, &signature)?;
         for (name, value) in own {
-            let name = HeaderName::from_static(name);
-            request = request.secret_header(name, &SecretText::new(value))?;
+            let mut value = secret_value(value)?;
+            value.set_sensitive(name == TOKEN);
+            request = request.header(HeaderName::from_static(name), value);
         }
         let sent = self.client.send(request).await;
         sent.map_err(|error| self.without_region(error, region))
@@ -206,7 +206,7 @@ fn xml<T: DeserializeOwned>(reply: &Reply) -> Result<T, DiscoverError> {
     let text = reply.text().unwrap_or_default();
     quick_xml::de::from_str(text).map_err(|error| DiscoverError::BadBody {
         from: reply.from().to_owned(),
-        why: clip(&error.to_string()),
+        why: reply.quote(&error.to_string()),
     })
 }
 

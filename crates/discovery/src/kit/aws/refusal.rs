@@ -7,7 +7,6 @@ use quick_xml::events::Event;
 use serde::Deserialize;
 
 use crate::DiscoverError;
-use crate::clip::clip;
 use crate::http::Reply;
 
 /// AWS refuses signatures that are older or newer.
@@ -89,7 +88,7 @@ impl Refusal {
     /// The error for the action `ec2:DescribeInstances` with the keys from `origin`. Its text is the
     /// same for each repetition.
     pub(super) fn error(&self, reply: &Reply, action: &str, origin: &str) -> DiscoverError {
-        let (api, code) = (reply.from(), clip(&self.code));
+        let (api, code) = (reply.from(), reply.quote(&self.code));
         let kind = match self.kind() {
             Kind::Keys if is_skewed(reply) => Kind::Clock,
             kind => kind,
@@ -129,7 +128,7 @@ impl Refusal {
             Kind::Other => (
                 format!(
                     "{api} answers {action} with {status} ({code}: {})",
-                    clip(&self.message)
+                    reply.quote(&self.message)
                 ),
                 match status {
                     500.. => "retrying".into(),

@@ -52,7 +52,7 @@ pub(super) fn endpoint(
     }
     let own = format!("AWS_ENDPOINT_URL_{}", service.to_uppercase());
     for name in [own.as_str(), "AWS_ENDPOINT_URL"] {
-        if env.get(name).is_some() {
+        if env.get(name).is_some() && !settings.ignores_endpoints {
             return url_in(env, name, "");
         }
     }
@@ -97,6 +97,20 @@ pub(super) fn unknown(region: &str) -> DiscoverError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn option_is_used_when_the_variables_are_ignored() {
+        let env = Env::from_iter([("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true")]);
+        let given: Url = "https://aws.example".parse().unwrap();
+        let url = endpoint(
+            &env,
+            &Settings::read(&env),
+            Some(&given),
+            "ec2",
+            "eu-west-1",
+        );
+        assert_eq!(url, Ok(given));
+    }
 
     #[test]
     fn endpoints() {

@@ -178,7 +178,7 @@ impl WebIdentity {
             ("WebIdentityToken", token.expose()),
         ]);
         let request = Request::new(Method::POST, url).body(super::FORM, body);
-        let reply = machine.api_client().send(request.secret()).await?;
+        let reply = machine.api_client().send(request.carrying(&token)).await?;
         if reply.status != 200 {
             let action = "sts:AssumeRoleWithWebIdentity";
             return Err(refusal::Refusal::read(&reply).error(&reply, action, &self.role));

@@ -15,6 +15,8 @@ pub(super) struct Settings {
     ca_bundle: Option<(&'static str, PathBuf)>,
     pub(super) fips: bool,
     pub(super) dual_stack: bool,
+    /// Whether `AWS_ENDPOINT_URL` and the variables for single services are ignored.
+    pub(super) ignores_endpoints: bool,
 }
 
 impl Settings {
@@ -34,6 +36,10 @@ impl Settings {
             ca_bundle,
             fips: is_on("AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"),
             dual_stack: is_on("AWS_USE_DUALSTACK_ENDPOINT", "use_dualstack_endpoint"),
+            ignores_endpoints: is_on(
+                "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
+                "ignore_configured_endpoint_urls",
+            ),
         }
     }
 

@@ -185,7 +185,7 @@ impl Api {
                 cx.note_quota(quota);
             }
             if reply.status != 200 {
-                return Err(ADVICE.refused(&reply, None));
+                return Err(ADVICE.refused(&reply));
             }
             let page: Page<T> = reply.json()?;
             let next = pages.follow(page.value.len(), &url, page.next_link)?;

@@ -10,6 +10,7 @@ use crate::DiscoverError;
 use crate::config::Renewable;
 use crate::http::Client;
 use crate::kit::token::{self, Login, Token, form, no_metadata};
+use crate::platform::Env;
 use crate::platform::metadata::{Said, Service};
 
 const ELSEWHERE: &str = "give this machine a managed identity with the role Reader, \
@@ -18,6 +19,9 @@ const CHECK_SECRET: &str =
     "check tenant_id, client_id and secret_access_key, which ends after a time";
 const CHECK_FEDERATION: &str = "check tenant_id and client_id, and that the identity has a federated \
     credential with the token's issuer and subject";
+const SUPPORTED: &str = "log in with an application's secret (tenant_id, client_id and \
+    secret_access_key), a workload identity (federated_token_file), or the managed identity of a \
+    virtual machine";
 const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 /// Who asks the API.
@@ -31,6 +35,14 @@ pub(super) struct Account {
     /// The managed identity, if this machine has several.
     pub(super) identity: Option<String>,
     pub(super) metadata: Service,
+    /// See [`other_endpoint`].
+    pub(super) other_endpoint: Option<&'static str>,
+}
+
+/// The variable with which App Service, Container Apps or Arc name their own service for tokens.
+pub(super) fn other_endpoint(env: &Env) -> Option<&'static str> {
+    let mut names = ["IDENTITY_ENDPOINT", "MSI_ENDPOINT"].into_iter();
+    names.find(|name| env.get(name).is_some())
 }
 
 /// An application that is registered in a tenant.
@@ -55,7 +67,10 @@ impl Login for Account {
         Box::pin(async {
             match &self.application {
                 Some(application) => self.token_of(application).await,
-                None => self.token_of_machine().await,
+                None => self
+                    .token_of_machine()
+                    .await
+                    .map_err(|error| self.explain(error)),
             }
         })
     }
@@ -66,7 +81,18 @@ impl Account {
     pub(super) async fn own(&self, what: &str, cure: &str) -> Result<String, DiscoverError> {
         let path = format!("instance/compute/{what}?api-version=2021-02-01&format=text");
         let asked = self.metadata.required(&path).await;
-        asked.map_err(|error| no_metadata(&error, cure))
+        asked.map_err(|error| self.explain(no_metadata(&error, cure)))
+    }
+
+    /// Adds to an error of the metadata service that this host offers another login.
+    fn explain(&self, error: DiscoverError) -> DiscoverError {
+        match self.other_endpoint.filter(|_| self.application.is_none()) {
+            Some(name) => DiscoverError::NotReady {
+                what: format!("the login through ${name} is not supported, and {error}"),
+                cure: SUPPORTED.into(),
+            },
+            None => error,
+        }
     }
 
     async fn token_of_machine(&self) -> Result<Token, DiscoverError> {
@@ -103,7 +129,10 @@ impl Account {
             }
         };
         fields.push((field, proof.expose()));
-        let reply = self.client.send(form(&application.url, &fields)).await?;
-        Token::issued(&reply, &proof, cure)
+        let reply = self
+            .client
+            .send(form(&application.url, &fields, &proof))
+            .await?;
+        Token::issued(&reply, cure)
     }
 }

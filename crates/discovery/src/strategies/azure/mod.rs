@@ -90,6 +90,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         application: config.application(path, cx)?,
         identity: config.client_id.clone(),
         metadata,
+        other_endpoint: login::other_endpoint(&cx.env),
     };
     let basename = config.node_basename.as_deref();
     let machines = Machines {

@@ -171,7 +171,7 @@ impl Api {
             cx.note_quota(quota);
         }
         if reply.status != 200 {
-            return Err(ADVICE.refused(&reply, Some(&[&token])));
+            return Err(ADVICE.refused(&reply));
         }
         match reply.json::<Page<Droplet>>() {
             Ok(page) => {

@@ -48,7 +48,7 @@ impl Engine {
         let reply = self.client.get(&url, None).await?;
         match reply.status {
             200 => reply.json(),
-            _ => Err(ADVICE.refused(&reply, Some(&[]))),
+            _ => Err(ADVICE.refused(&reply)),
         }
     }
 
@@ -57,7 +57,7 @@ impl Engine {
         let url = self.filtered("events", filters).await?;
         match self.client.lines(&url, None, EVENTS).await? {
             Opened::Lines(lines) => Ok(lines),
-            Opened::Refused(reply) => Err(ADVICE.refused(&reply, Some(&[]))),
+            Opened::Refused(reply) => Err(ADVICE.refused(&reply)),
         }
     }
 
@@ -84,7 +84,7 @@ impl Engine {
             .await;
         let reply = reply.map_err(|error| error.or_connect(CONNECT))?;
         if reply.status != 200 {
-            return Err(ADVICE.refused(&reply, Some(&[])));
+            return Err(ADVICE.refused(&reply));
         }
         let version = reply.header("api-version").and_then(|text| {
             let (major, minor) = text.split_once('.')?;

@@ -143,12 +143,12 @@ impl Api {
         body: Value,
     ) -> Result<T, DiscoverError> {
         let Some(login) = &self.login else {
-            return refusal::read(&self.send(method, &body, None).await?, &[]);
+            return refusal::read(&self.send(method, &body, None).await?);
         };
         let mut token = self.token.lock().await;
         if let Some(known) = token.as_ref() {
             let reply = self.send(method, &body, Some(known)).await?;
-            match refusal::read(&reply, &[known]) {
+            match refusal::read(&reply) {
                 Err(error) if reply.status == 401 || is_stale_login(&error.to_string()) => {}
                 done => return done,
             }
@@ -156,11 +156,10 @@ impl Api {
         let password = login.password.current();
         let asked = json!({ "name": login.name, "password": password.expose() });
         let reply = self.send("auth/authenticate", &asked, None).await?;
-        // A proxy may quote the request, in which the password is escaped.
-        let sent = SecretText::new(asked["password"].to_string());
-        let new = SecretText::new(refusal::read::<Token>(&reply, &[&sent, &password])?.token);
+        let new = SecretText::new(refusal::read::<Token>(&reply)?.token);
         let reply = self.send(method, &body, Some(&new)).await?;
-        refusal::read(&reply, &[&*token.insert(new)])
+        *token = Some(new);
+        refusal::read(&reply)
     }
 
     /// Asks one member after the other until one answers.
@@ -195,10 +194,10 @@ impl Api {
     ) -> Result<Request, DiscoverError> {
         let url = client::below(&self.nodes[index], &format!("v3/{method}"));
         let request = Request::new(Method::POST, url).json(body);
-        match token {
-            Some(token) => request.secret_header(AUTHORIZATION, token),
-            None if self.login.is_some() => Ok(request.secret()),
-            None => Ok(request),
+        match (token, &self.login) {
+            (Some(token), _) => request.secret_header(AUTHORIZATION, token),
+            (None, Some(login)) => Ok(request.carrying(&login.password.current())),
+            (None, None) => Ok(request),
         }
     }
 }

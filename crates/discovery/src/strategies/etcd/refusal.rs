@@ -4,7 +4,6 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::DiscoverError;
-use crate::config::SecretText;
 use crate::http::Reply;
 use crate::kit::status::Advice;
 
@@ -13,11 +12,8 @@ pub(super) fn is_stale_login(reason: &str) -> bool {
     reason.contains("revision of auth store is old") || reason.contains("invalid auth token")
 }
 
-/// The answer in `reply`, or an error with etcd's own reason. `secrets` are those of the request.
-pub(super) fn read<T: DeserializeOwned>(
-    reply: &Reply,
-    secrets: &[&SecretText],
-) -> Result<T, DiscoverError> {
+/// The answer in `reply`, or an error with etcd's own reason.
+pub(super) fn read<T: DeserializeOwned>(reply: &Reply) -> Result<T, DiscoverError> {
     let status = match reply.status {
         200 => match reply.json::<FailedStream>() {
             Ok(failed) => failed.error.http_code.unwrap_or(500),
@@ -25,7 +21,7 @@ pub(super) fn read<T: DeserializeOwned>(
         },
         status => status,
     };
-    let mut error = ADVICE.refused_as(status, reply, Some(secrets));
+    let mut error = ADVICE.refused_as(status, reply);
     if let DiscoverError::Status { what, cure, .. } = &mut error
         && let Some((_, fix)) = FIXES.iter().find(|(reason, _)| what.contains(*reason))
     {

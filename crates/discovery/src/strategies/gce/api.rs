@@ -246,7 +246,7 @@ fn refused(mut reply: Reply, project: &str) -> DiscoverError {
     // Google answers 403 when a quota is used up.
     if reply.status == 429 || is("rateLimitExceeded") || is("quotaExceeded") {
         reply.retry_after.get_or_insert(MINUTE);
-        return advice.refused_as(429, &reply, None);
+        return advice.refused_as(429, &reply);
     }
-    advice.refused(&reply, None)
+    advice.refused(&reply)
 }

@@ -62,10 +62,12 @@ impl Account<'_> {
             ("subject_token", subject.expose()),
         ];
         fields.extend(options.as_deref().map(|options| ("options", options)));
-        let reply = client.send(form(&self.url("token_url")?, &fields)).await?;
+        let reply = client
+            .send(form(&self.url("token_url")?, &fields, &subject))
+            .await?;
         let cure =
             "check that the pool's provider accepts the token's issuer, audience and attributes";
-        Token::issued(&reply, &subject, cure)
+        Token::issued(&reply, cure)
     }
 
     /// Asks `generateAccessToken` of the IAM Service Account Credentials API.
@@ -88,7 +90,7 @@ impl Account<'_> {
             Some(token) if reply.status == 200 => Ok(Token::new(token.to_owned(), lifetime)),
             _ => {
                 let cure = "give the external identity the role Workload Identity User on the service account";
-                Err(not_issued(&reply, federated, cure))
+                Err(not_issued(&reply, cure))
             }
         }
     }

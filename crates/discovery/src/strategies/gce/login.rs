@@ -123,7 +123,7 @@ impl Google {
             ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
             ("assertion", signed.expose()),
         ];
-        let reply = self.client.send(form(&url, &fields)).await?;
+        let reply = self.client.send(form(&url, &fields, &signed)).await?;
         match Token::read(&reply.body) {
             Some(token) if reply.status == 200 => Ok(token),
             _ => Err(DiscoverError::Status {

@@ -164,7 +164,7 @@ impl Api {
         }
         match reply.status {
             200 => Ok(reply),
-            _ => Err(ADVICE.refused(&reply, Some(&[&token]))),
+            _ => Err(ADVICE.refused(&reply)),
         }
     }
 }

@@ -93,11 +93,10 @@ impl Api {
 
     async fn page(&self, url: &Url, cx: &PollCx) -> Result<Value, DiscoverError> {
         let mut request = Request::new(Method::GET, url.clone());
-        let values: Vec<_> = self.headers.iter().map(Header::value).collect();
-        for (header, value) in self.headers.iter().zip(&values) {
-            request = request.secret_header(header.name.clone(), value)?;
+        for header in &self.headers {
+            request = request.secret_header(header.name.clone(), &header.value())?;
         }
-        let reply = self.client.send(request).await?;
+        let reply = self.client.send(request).await?.without_authorization();
         if let Some(quota) = reply.quota.filter(|_| reply.retry_after.is_none()) {
             cx.note_quota(quota);
         }
@@ -109,8 +108,7 @@ impl Api {
             url_key: "url",
             fixes: &[(401, fix), (403, fix)],
         };
-        let secrets: Vec<_> = values.iter().collect();
-        Err(advice.refused(&reply, Some(&secrets)))
+        Err(advice.refused(&reply))
     }
 
     fn unreadable(&self, why: &str) -> DiscoverError {

@@ -9,7 +9,7 @@ use crate::kit::status::Advice;
 /// The error for this reply to a question for `resource` in `namespace`.
 pub(super) fn refused(reply: &Reply, resource: Resource, namespace: &str) -> DiscoverError {
     if reply.status == 403 {
-        let said = status::message(reply, None);
+        let said = status::message(reply);
         return DiscoverError::Status {
             status: 403,
             what: format!("the Role does not allow it: {said} (403)"),
@@ -17,7 +17,7 @@ pub(super) fn refused(reply: &Reply, resource: Resource, namespace: &str) -> Dis
             retry_after: reply.retry_after,
         };
     }
-    ADVICE.refused(reply, None)
+    ADVICE.refused(reply)
 }
 
 const ADVICE: Advice<'_> = Advice {

@@ -18,6 +18,7 @@ use super::url::Url;
 use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Secret};
 use crate::dns::Resolver;
+use crate::error::algorithm_cure;
 use crate::kit::options::{FLAG, PEM_FILE, SECRET, options, takes};
 use crate::kit::{client, tcp};
 use crate::{DiscoverError, http};
@@ -158,26 +159,45 @@ pub(super) struct Server {
 }
 
 impl Database {
-    /// Connects and logs in.
+    /// Connects and logs in. The text is a warning that TLS has failed, and that the login was sent
+    /// without it.
     pub(super) async fn connect(
         &self,
         server: &Server,
-    ) -> Result<(Client, Connection), DiscoverError> {
+    ) -> Result<(Client, Connection, Option<String>), DiscoverError> {
         let (first, second) = self.mode.attempts();
-        let mut error = match self.attempt(server, first).await? {
-            Ok(opened) => return Ok(opened),
+        let error = match self.attempt(server, first).await? {
+            Ok((client, connection)) => return Ok((client, connection, None)),
             Err(error) => error,
         };
-        if let Some(second) = second.filter(|_| error.code() != Some(&SqlState::INVALID_PASSWORD)) {
-            // This code is for a way to connect that `pg_hba.conf` lacks. Then the first error says more.
-            let is_news = |code: &SqlState| *code != SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
-            match self.attempt(server, second).await? {
-                Ok(opened) => return Ok(opened),
-                Err(other) if other.code().is_some_and(is_news) => error = other,
-                Err(_) => {}
+        let Some(second) = second.filter(|_| error.code() != Some(&SqlState::INVALID_PASSWORD))
+        else {
+            return Err(server.error(&error));
+        };
+        let fell_back = is_of_tls(&error).then(|| {
+            let why = clip(&http::chain(&error));
+            format!("the login was sent as plain text, after an {why}")
+        });
+        // This code is for a way to connect that `pg_hba.conf` lacks. Then the first error says more.
+        let is_news = |code: &SqlState| *code != SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
+        match self.attempt(server, second).await? {
+            Ok((client, connection)) => {
+                let cure = server.error(&error).cure();
+                let warning = fell_back.map(|what| {
+                    format!("Postgres at {server}: {what} · {cure}; sslmode = \"require\" forbids plain text")
+                });
+                Ok((client, connection, warning))
             }
+            Err(other) if other.code().is_some_and(is_news) => {
+                let mut error = server.error(&other);
+                if let (DiscoverError::NotReady { what, .. }, Some(more)) = (&mut error, fell_back)
+                {
+                    *what = format!("{what}; {more}");
+                }
+                Err(error)
+            }
+            Err(_) => Err(server.error(&error)),
         }
-        Err(server.error(&error))
     }
 
     /// The outer error is that of the network, the inner one that of the login.
@@ -230,21 +250,23 @@ impl Server {
             let said = clip(said.message());
             (format!("Postgres at {self} refuses: {said}"), cure)
         } else {
-            // The driver has no other way to tell the kind of an error.
-            let cure = match error.to_string().contains("TLS") {
-                true => {
-                    "name the server's CA with cacertfile, or check sslmode: verify-ca accepts any host name"
-                }
+            let said = http::chain(error);
+            let cure = match is_of_tls(error) {
+                true => algorithm_cure(&said).unwrap_or(
+                    "name the server's CA with cacertfile, or check sslmode: verify-ca accepts any host name",
+                ),
                 false => "check hostname, port and sslmode, and look at the database's log",
             };
-            (
-                format!("Postgres at {self}: {}", clip(&http::chain(error))),
-                cure,
-            )
+            (format!("Postgres at {self}: {}", clip(&said)), cure)
         };
         let cure = cure.into();
         DiscoverError::NotReady { what, cure }
     }
+}
+
+/// The driver has no other way to tell the kind of an error.
+fn is_of_tls(error: &tokio_postgres::Error) -> bool {
+    error.as_db_error().is_none() && error.to_string().contains("TLS")
 }
 
 impl fmt::Display for Server {

@@ -1,6 +1,7 @@
 //! `postgres`: each node tells its name on a channel of a Postgres database (`LISTEN` and `NOTIFY`).
 //! It has the options of libcluster_postgres, and nodes with either find each other.
 
+mod authorities;
 mod database;
 mod heard;
 mod session;
@@ -138,7 +139,10 @@ impl Postgres {
         if let Some(me) = me.as_ref().filter(|_| !hears) {
             names.retain(|name| name != me.as_str());
         }
-        let answer = registry::nodes(names.iter().map(String::as_str), cx.me());
+        let mut answer = registry::nodes(names.iter().map(String::as_str), cx.me());
+        if let Some(session) = &*self.session.lock().await {
+            answer.notes.extend(session.warning.clone());
+        }
         if me.is_none() && !hears {
             return Err(DiscoverError::OwnEntryHidden {
                 what: format!("{} accepts NOTIFY, but does not deliver it", self.database),

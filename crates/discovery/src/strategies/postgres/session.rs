@@ -26,6 +26,8 @@ pub(super) struct Session {
     server: Server,
     channel: String,
     opened: Instant,
+    /// Says that the login fell back to plain text.
+    pub(super) warning: Option<String>,
     /// The name that was told last.
     told: Option<NodeName>,
     /// Whether the last statement has failed, or still lacks its answer.
@@ -60,7 +62,7 @@ impl Session {
         channel: &str,
         heard: &Arc<Heard>,
     ) -> Result<Self, DiscoverError> {
-        let (client, connection) = database.connect(server).await?;
+        let (client, connection, warning) = database.connect(server).await?;
         let token = format!("probe {:016x}", rand::random::<u64>());
         let hears = watch::Sender::new(false);
         let reader = Reader {
@@ -74,6 +76,7 @@ impl Session {
             server: server.clone(),
             channel: channel.into(),
             opened: Instant::now(),
+            warning,
             told: None,
             is_stuck: false,
             token,
@@ -109,7 +112,7 @@ impl Session {
     /// arrives between two statements.
     pub(super) async fn probe(&self, database: &Database, limit: Duration) {
         let send = async {
-            let (client, connection) = database.connect(&self.server).await?;
+            let (client, connection, _) = database.connect(&self.server).await?;
             let notify = self.notify(LEFT, &self.token);
             // The connection ends when the client is dropped.
             let send = async move { client.batch_execute(&notify).await };

@@ -9,7 +9,8 @@ use serde::Deserialize;
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::verifier::{Authorities, Verifier};
+use super::authorities::Authorities;
+use super::verifier::Verifier;
 use crate::http::{self, TlsError};
 
 pub(super) const MODES: &str =

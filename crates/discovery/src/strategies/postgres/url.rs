@@ -22,6 +22,9 @@ pub(super) struct Url {
     pub(super) hosts: Vec<(String, Option<u16>)>,
     pub(super) mode: Option<Mode>,
     pub(super) ca_file: Option<PathBuf>,
+    /// The parameters `host` and `port`: lists that replace those before the path.
+    host_parameter: Option<String>,
+    port_parameter: Option<String>,
 }
 
 impl Url {
@@ -44,17 +47,18 @@ impl Url {
         let login = login.unwrap_or_default().replace('@', "%40");
         let config = format!("postgres://{login}@{place}?{query}").parse::<Config>();
         url.login = config.map_err(|error| format!("is an {}", http::chain(&error)))?;
-        url.hosts = hosts(&url.login)?;
+        url.hosts = url.hosts()?;
         Ok(url)
     }
 
-    /// Reads the parameters for TLS, and returns those that the driver reads.
+    /// Reads the parameters for TLS and the hosts, and returns those that the driver reads.
     fn take_parameters(&mut self, query: &str) -> Result<String, String> {
         let mut kept = Vec::new();
         let (mut ssl, mut system) = (None, false);
         for pair in query.split('&') {
             let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value = percent_decode_str(value).decode_utf8_lossy();
+            let [key, value] = [key, value].map(|it| percent_decode_str(it).decode_utf8_lossy());
+            let key = &*key;
             match (key, &*value) {
                 ("sslmode", mode) => {
                     let mode = Mode::deserialize(StrDeserializer::<value::Error>::new(mode));
@@ -67,7 +71,13 @@ impl Url {
                 ("sslrootcert", path) if !path.is_empty() => self.ca_file = Some(path.into()),
                 // Every server also takes the usual handshake.
                 ("sslnegotiation" | "sslsni" | "sslcompression", _) => {}
-                ("user" | "password" | "dbname" | "host" | "port", _) => kept.push(pair),
+                ("gssencmode", "disable" | "prefer") => {}
+                ("gssencmode", _) => {
+                    return Err("has a gssencmode other than disable or prefer: GSSAPI encryption is not supported".into());
+                }
+                ("host", list) => self.host_parameter = Some(list.into()),
+                ("port", list) => self.port_parameter = Some(list.into()),
+                ("user" | "password" | "dbname", _) => kept.push(pair),
                 ("options" | "channel_binding", _) => kept.push(pair),
                 _ if key.starts_with("ssl") || UNSUPPORTED.contains(&key) => {
                     return Err(format!(
@@ -86,6 +96,37 @@ impl Url {
         }
         Ok(kept.join("&"))
     }
+
+    /// As in libpq, there is one port for all hosts or one for each. An empty host is the default.
+    fn hosts(&self) -> Result<Vec<(String, Option<u16>)>, String> {
+        let name = |host: &Host| match host {
+            Host::Tcp(name) => name.clone(),
+            Host::Unix(path) => path.display().to_string(),
+        };
+        let mut hosts: Vec<_> = match &self.host_parameter {
+            Some(list) => list.split(',').map(str::to_owned).collect(),
+            None => self.login.get_hosts().iter().map(name).collect(),
+        };
+        if hosts.iter().any(|host| host.starts_with(['/', '@'])) {
+            return Err("names a unix socket, but the connection is over TCP".into());
+        }
+        if hosts.is_empty() {
+            hosts.push(String::new());
+        }
+        let port = |text: &str| (!text.is_empty()).then(|| text.parse()).transpose();
+        let ports: Result<Vec<_>, _> = match &self.port_parameter {
+            Some(list) => list.split(',').map(port).collect(),
+            None => Ok(self.login.get_ports().iter().copied().map(Some).collect()),
+        };
+        let mut ports = ports.map_err(|_| "has a port that is not a number up to 65535")?;
+        if ports.len() <= 1 {
+            ports = vec![ports.pop().flatten(); hosts.len()];
+        }
+        if ports.len() != hosts.len() {
+            return Err("needs one port for all hosts, or one for each".into());
+        }
+        Ok(hosts.into_iter().zip(ports).collect())
+    }
 }
 
 /// Without these the connection would go elsewhere, or be less safe than the address demands.
@@ -98,22 +139,6 @@ const UNSUPPORTED: [&str; 7] = [
     "socket",
     "socket_dir",
 ];
-
-fn hosts(config: &Config) -> Result<Vec<(String, Option<u16>)>, String> {
-    let (hosts, ports) = (config.get_hosts(), config.get_ports());
-    let with_port = |(at, host): (usize, &Host)| {
-        let Host::Tcp(host) = host else {
-            return Err("names a unix socket, but the connection is over TCP".to_owned());
-        };
-        // The parameter `port` comes last, and is for all hosts.
-        let port = match ports.len() == hosts.len() {
-            true => ports.get(at),
-            false => ports.last(),
-        };
-        Ok((host.clone(), port.copied()))
-    };
-    hosts.iter().enumerate().map(with_port).collect()
-}
 
 #[cfg(test)]
 mod tests {
@@ -146,6 +171,18 @@ mod tests {
                 "postgres://db/shop?user=me@corp&password=x&port=7&channel_binding=require",
                 r#"me@corp x shop [("db", Some(7))] None"#,
             ),
+            (
+                "postgres://me@db:7/shop?host=first&%68ost=other&gssencmode=prefer",
+                r#"me  shop [("other", Some(7))] None"#,
+            ),
+            (
+                "postgres://me@db/shop?host=a,fdaa::3&port=1,",
+                r#"me  shop [("a", Some(1)), ("fdaa::3", None)] None"#,
+            ),
+            (
+                "postgres://me@/shop?port=7",
+                r#"me  shop [("", Some(7))] None"#,
+            ),
         ] {
             assert_eq!(read(text), expected);
         }
@@ -162,6 +199,9 @@ mod tests {
             ("postgres://db/shop?sslmod=verify-full", "parameter sslmod,"),
             ("postgres://db/shop?sslkey=hush", "parameter sslkey,"),
             ("postgres:///shop?host=/run/hush", "unix socket"),
+            ("postgres://db/shop?gssencmode=require", "GSSAPI"),
+            ("postgres://a:1,b:2/shop?host=hush", "one port for all"),
+            ("postgres://db/shop?port=hush", "not a number"),
             (
                 "postgres://db/shop?sslrootcert=system&sslmode=require",
                 "needs sslmode=verify-full",

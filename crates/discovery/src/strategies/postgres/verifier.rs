@@ -7,20 +7,21 @@
 use std::net::IpAddr;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::crypto::{
     WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
     verify_tls13_signature_with_raw_key,
 };
-use rustls::pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
-use x509_cert::der::oid::AssociatedOid as _;
+use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
+use x509_cert::TbsCertificate;
+use x509_cert::der::Encode as _;
 use x509_cert::der::oid::db::rfc4519::COMMON_NAME;
-use x509_cert::der::{AnyRef, Decode as _, Encode as _, Reader as _, SliceReader};
+use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
-use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
-use x509_cert::{Certificate, TbsCertificate, Version};
+
+use super::authorities::{Authorities, has_signed, limits_names, read};
 
 #[derive(Debug)]
 pub(super) struct Verifier {
@@ -28,59 +29,6 @@ pub(super) struct Verifier {
     pub(super) trusted: Option<Authorities>,
     pub(super) checks_host: bool,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
-}
-
-/// The certificates of a file.
-#[derive(Debug)]
-pub(super) struct Authorities {
-    certificates: Vec<CertificateDer<'static>>,
-    roots: RootCertStore,
-}
-
-impl Authorities {
-    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates.iter().cloned());
-        Self {
-            certificates,
-            roots,
-        }
-    }
-
-    /// Checks a certificate that rustls has refused with `refusal`.
-    fn reconsider(
-        &self,
-        der: &CertificateDer<'_>,
-        refusal: Error,
-        now: UnixTime,
-        algorithms: &[&dyn SignatureVerificationAlgorithm],
-    ) -> Result<(), Error> {
-        let certificate = read(der)?;
-        let own = &certificate.tbs_certificate;
-        let is_trusted = if own.issuer == own.subject {
-            self.certificates.iter().any(|known| known[..] == der[..])
-        } else if own.version == Version::V1 {
-            let signed = signed_part(der).ok_or(CertificateError::BadEncoding)?;
-            let signature = certificate.signature.raw_bytes();
-            let all = self.certificates.iter().filter_map(|der| read(der).ok());
-            all.map(|ca| ca.tbs_certificate)
-                .filter(|ca| ca.subject == own.issuer && !limits_names(ca))
-                .any(|ca| has_signed(&ca, signed, signature, algorithms))
-        } else {
-            return Err(refusal);
-        };
-        let fault = match now.as_secs() {
-            _ if !is_trusted => CertificateError::UnknownIssuer,
-            now if now < own.validity.not_before.to_unix_duration().as_secs() => {
-                CertificateError::NotValidYet
-            }
-            now if now > own.validity.not_after.to_unix_duration().as_secs() => {
-                CertificateError::Expired
-            }
-            _ => return Ok(()),
-        };
-        Err(fault.into())
-    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -95,15 +43,12 @@ impl ServerCertVerifier for Verifier {
         let Some(trusted) = &self.trusted else {
             return Ok(ServerCertVerified::assertion());
         };
-        let (roots, all) = (&trusted.roots, self.algorithms.all);
-        ParsedCertificate::try_from(der)
-            .and_then(|it| verify_server_cert_signed_by_trust_anchor(&it, roots, others, now, all))
-            .or_else(|refusal| trusted.reconsider(der, refusal, now, all))?;
+        trusted.verify(der, others, now, self.algorithms.all)?;
         let by_name =
             || ParsedCertificate::try_from(der).and_then(|it| verify_server_name(&it, host));
         if self.checks_host && by_name().is_err() {
             // rustls applies a CA's limits only to the alternative names.
-            let mut chain = trusted.certificates.iter().chain(others);
+            let mut chain = trusted.certificates().chain(others);
             let is_limited =
                 chain.any(|ca| read(ca).is_ok_and(|ca| limits_names(&ca.tbs_certificate)));
             if is_limited || !is_for(&read(der)?.tbs_certificate, &host.to_str()) {
@@ -151,35 +96,6 @@ impl ServerCertVerifier for Verifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
     }
-}
-
-fn read(der: &[u8]) -> Result<Certificate, CertificateError> {
-    Certificate::from_der(der).map_err(|_| CertificateError::BadEncoding)
-}
-
-/// The first field of a certificate, as its issuer encoded it.
-fn signed_part(der: &[u8]) -> Option<&[u8]> {
-    let fields = AnyRef::from_der(der).ok()?.value();
-    SliceReader::new(fields).ok()?.tlv_bytes().ok()
-}
-
-fn has_signed(
-    signer: &TbsCertificate,
-    message: &[u8],
-    signature: &[u8],
-    algorithms: &[&dyn SignatureVerificationAlgorithm],
-) -> bool {
-    let key = signer
-        .subject_public_key_info
-        .subject_public_key
-        .raw_bytes();
-    let mut algorithms = algorithms.iter();
-    algorithms.any(|it| it.verify_signature(key, message, signature).is_ok())
-}
-
-fn limits_names(ca: &TbsCertificate) -> bool {
-    let mut extensions = ca.extensions.iter().flatten();
-    extensions.any(|extension| extension.extn_id == NameConstraints::OID)
 }
 
 /// The rule of libpq's `fe-secure-openssl.c`: an address may be written as a DNS name, and the
@@ -283,6 +199,28 @@ mod tests {
         });
         assert!(accepts(ca.clone(), &params("x", &["db.lab"]), "db.lab"));
         assert!(!accepts(ca, &params("db.corp", &[]), "db.corp"));
+    }
+
+    #[test]
+    fn expired_root_is_refused_also_behind_a_valid_ca_unless_it_is_renewed() {
+        let (root_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+        let mut root = authority("root");
+        let renewed = root.self_signed(&root_key).unwrap();
+        root.not_after = date_time_ymd(2020, 1, 1);
+        let expired = root.self_signed(&root_key).unwrap();
+        let middle = authority("middle").signed_by(&key, &Issuer::new(root, root_key));
+        let (middle, issuer) = (middle.unwrap(), Issuer::new(authority("middle"), key));
+        let shown = params("db", &[]).signed_by(&KeyPair::generate().unwrap(), &issuer);
+        let (shown, provider) = (shown.unwrap(), rustls::crypto::ring::default_provider());
+        let verify = |file: &[&rcgen::Certificate]| {
+            let file = Authorities::new(file.iter().map(|it| it.der().clone()).collect());
+            let all = provider.signature_verification_algorithms.all;
+            file.verify(shown.der(), &[], UnixTime::now(), all)
+        };
+        let error = crate::http::chain(&verify(&[&middle, &expired]).unwrap_err());
+        assert!(error.ends_with("the CA CN=root has expired"), "{error}");
+        assert_eq!(verify(&[&middle, &expired, &renewed]), Ok(()));
+        assert_eq!(verify(&[&middle]), Ok(()));
     }
 
     #[test]

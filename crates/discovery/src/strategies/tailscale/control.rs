@@ -55,15 +55,19 @@ struct Account {
 impl Login for Account {
     fn token(&self) -> BoxFuture<'_, Result<Token, DiscoverError>> {
         Box::pin(async {
-            let secret = self.secret.current();
-            let secret = secret.expose();
+            let proof = self.secret.current();
+            let secret = proof.expose();
             let id = secret.trim_start_matches(OAUTH).split('-').next();
             let login = BASE64.encode(format!("{}:{secret}", id.unwrap_or_default()));
-            let request = form(&self.tokens, &[("grant_type", "client_credentials")])
-                .secret_header(AUTHORIZATION, &SecretText::new(format!("Basic {login}")))?;
+            let request = form(
+                &self.tokens,
+                &[("grant_type", "client_credentials")],
+                &proof,
+            )
+            .secret_header(AUTHORIZATION, &SecretText::new(format!("Basic {login}")))?;
             let reply = self.client.send(request).await?;
             if reply.status != 200 {
-                return Err(ADVICE.refused(&reply, None));
+                return Err(ADVICE.refused(&reply));
             }
             Token::read(&reply.body).ok_or_else(|| DiscoverError::BadBody {
                 from: reply.from().into(),
@@ -119,7 +123,7 @@ impl Control {
             false => client.get(&self.devices, Some(&secret)).await?,
         };
         if reply.status != 200 {
-            return Err(ADVICE.refused(&reply, None));
+            return Err(ADVICE.refused(&reply));
         }
         let listed: Listed = reply.json()?;
         let online = |it: &Device| it.authorized != Some(false) && it.connected != Some(false);

@@ -84,7 +84,7 @@ impl Daemon {
                 url_key: "socket",
                 fixes: &[],
             };
-            return Err(advice.refused(&reply, Some(&[])));
+            return Err(advice.refused(&reply));
         }
         let status: Status = reply.json()?;
         if status.backend_state == "Running" {

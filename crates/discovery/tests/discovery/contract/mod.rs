@@ -6,6 +6,7 @@ mod draining;
 mod line_ends;
 mod own_entry;
 mod passing_refusals;
+mod repeated_secrets;
 mod silence;
 mod silent_streams;
 mod stand_ins;

@@ -17,6 +17,8 @@ pub enum Redis {
     Moved(String),
     /// Refuses every command.
     Refuses,
+    /// Answers every command with this error.
+    Fails(String),
     /// Accepts connections and is silent.
     Hangs,
 }
@@ -70,6 +72,7 @@ async fn talk(
         let answer = match (&kind, command[0].as_str()) {
             (Redis::Hangs, _) => std::future::pending().await,
             (Redis::Refuses, _) => "-WRONGPASS invalid username-password pair\r\n".into(),
+            (Redis::Fails(error), _) => format!("-ERR {error}\r\n"),
             (_, "AUTH") => "+OK\r\n".into(),
             (_, "TIME") => list(&["1700000000", "5"]),
             (Redis::Moved(to), _) => format!("-MOVED 3999 {to}\r\n"),

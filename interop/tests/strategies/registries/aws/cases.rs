@@ -35,6 +35,9 @@ const INSTANCE: &str = "ec2.eu-west-1.amazonaws.com eu-west-1 instance+token";
 const REGION: &str = "AWS_DEFAULT_REGION";
 const FIPS: (&str, &str) = ("AWS_USE_FIPS_ENDPOINT", "true");
 const DUAL: (&str, &str) = ("AWS_USE_DUALSTACK_ENDPOINT", "TRUE");
+const ELSEWHERE: (&str, &str) = ("AWS_ENDPOINT_URL", "https://aws.example");
+const IGNORE: &str = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
+const IGNORING: &str = "[default]\nignore_configured_endpoint_urls = true\n";
 const ROLE: (&str, &str) = ("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/web");
 const TOKEN: (&str, &str) = ("AWS_WEB_IDENTITY_TOKEN_FILE", "$HOME/token");
 const CONTAINER: (&str, &str) = (
@@ -68,6 +71,10 @@ pub(super) const CASES: &[Case] = &[
     Case { variables: &[("AWS_CA_BUNDLE", "")], seen: "SSLError", error: Some("certificate"), ..PLAIN },
     Case { config: "[default]\nca_bundle = $HOME.pem\n", variables: &[("AWS_CA_BUNDLE", "")], ..PLAIN },
     Case { config: "[default]\nca_bundle = /nonexistent.pem\n", ..PLAIN },
+    // Endpoints that are ignored.
+    Case { variables: &[ELSEWHERE, (IGNORE, "true"), ROLE, TOKEN], seen: ASSUMED, ..PLAIN },
+    Case { config: IGNORING, variables: &[("AWS_ENDPOINT_URL_STS", "https://aws.example"), ROLE, TOKEN], seen: ASSUMED, ..PLAIN },
+    Case { config: IGNORING, variables: &[ELSEWHERE, (IGNORE, "false"), ROLE, TOKEN], seen: "aws.example eu-west-1 role@aws.example+token", ..PLAIN },
     // FIPS and dual-stack endpoints.
     Case { variables: &[FIPS, ROLE, TOKEN], seen: "ec2-fips.eu-west-1.amazonaws.com eu-west-1 role@sts-fips.eu-west-1.amazonaws.com+token", ..PLAIN },
     Case { variables: &[DUAL, ROLE, TOKEN], seen: "ec2.eu-west-1.api.aws eu-west-1 role@sts.eu-west-1.api.aws+token", ..PLAIN },
