@@ -131,6 +131,12 @@ impl Cluster {
         self.shared.engine().allow_guest();
     }
 
+    /// See [`Engine::allow_unlisted`].
+    #[doc(hidden)]
+    pub fn allow_unlisted(&self) {
+        self.shared.engine().allow_unlisted();
+    }
+
     /// The present state.
     pub fn status(&self) -> ClusterStatus {
         let membership = self.shared.engine().membership();

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use trunkline_proto::NodeName;
 use trunkline_reconcile::Event;
 use trunkline_reconcile::other_image::{self, FIX, TEXT};
 
@@ -16,10 +17,17 @@ pub(crate) struct OtherImages(VecDeque<String>);
 
 impl OtherImages {
     /// What to report for an event of the engine.
-    pub(crate) fn report(&mut self, event: Event) -> Option<ClusterEvent> {
+    pub(crate) fn report(
+        &mut self,
+        event: Event,
+        is_linked: impl FnOnce(&NodeName) -> bool,
+    ) -> Option<ClusterEvent> {
         let Event::CannotConnect { peer, reason } = &event else {
             return Some(ClusterEvent::Engine(event));
         };
+        if other_image::is_placeholder(peer, reason, is_linked) {
+            return None;
+        }
         let Some(image) = other_image::find(peer, reason) else {
             return Some(ClusterEvent::Engine(event));
         };

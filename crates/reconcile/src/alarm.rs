@@ -29,11 +29,16 @@ impl Engine {
         self.guest_allowed = true;
     }
 
+    /// The same whatever the listed nodes are called, as for a runner of FLAME.
+    #[doc(hidden)]
+    pub fn allow_unlisted(&mut self) {
+        self.unlisted_allowed = true;
+    }
+
     fn is_guest_of(&self, topology: &Topology) -> bool {
         let mut members = topology.members.keys();
-        self.guest_allowed
-            && !topology.ever_held_self()
-            && members.all(|name| name.alive() != self.me.alive())
+        let is_guest = self.guest_allowed && members.all(|name| name.alive() != self.me.alive());
+        (is_guest || self.unlisted_allowed) && !topology.ever_held_self()
     }
 
     /// Judges the answers of every topology, because one may explain another.

@@ -34,6 +34,8 @@ pub struct Engine {
     pub(crate) dialling: bool,
     /// See [`Engine::allow_guest`].
     pub(crate) guest_allowed: bool,
+    /// See [`Engine::allow_unlisted`].
+    pub(crate) unlisted_allowed: bool,
     pub(crate) membership: Membership,
     pub(crate) topologies: BTreeMap<TopologyId, Topology>,
     pub(crate) sources: BTreeMap<SourceId, TopologyId>,
@@ -85,6 +87,7 @@ impl Engine {
             up_since: Instant::ZERO,
             dialling: true,
             guest_allowed: false,
+            unlisted_allowed: false,
             membership: Membership::Joined,
             topologies: BTreeMap::new(),
             sources: BTreeMap::new(),

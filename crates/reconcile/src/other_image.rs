@@ -1,8 +1,9 @@
 //! Recognises a Fly Machine that runs another image of the same app. Its node has another name by
-//! design, so a dial that fails there is no fault.
+//! design, so a dial that fails there is no fault. The same holds for a runner of FLAME.
 //!
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
+use alloc::format;
 use core::net::IpAddr;
 
 use trunkline_proto::{NodeName, Reason};
@@ -35,6 +36,32 @@ pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
     names.find(|name| first_word(name) == Some(app) && is_other(name))
 }
 
+/// Whether `peer` only stands for a machine whose node has another name, and is not kept apart:
+/// that node is connected, or [a runner is involved](involves_runner).
+pub fn is_placeholder(
+    peer: &NodeName,
+    reason: &Reason,
+    is_linked: impl FnOnce(&NodeName) -> bool,
+) -> bool {
+    let other = find(peer, reason).map(|alive| format!("{alive}@{}", peer.host()).parse());
+    involves_runner(reason) || matches!(other, Some(Ok(node)) if is_linked(&node))
+}
+
+/// Whether a machine lacks the expected node because it runs a runner of FLAME, or because the
+/// expected name is that of our own runner. A runner connects to its parent by itself.
+pub fn involves_runner(reason: &Reason) -> bool {
+    let Reason::NotRegistered { alive, registered } = reason else {
+        return false;
+    };
+    is_runner(alive) || registered.split(',').map(str::trim).any(is_runner)
+}
+
+/// FLAME's backends call each runner `<app>-flame-<20 random hex digits>`.
+fn is_runner(alive: &str) -> bool {
+    let id = alive.rsplit_once("-flame-").map_or("", |(_, id)| id);
+    id.len() == 20 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
 /// Whether `long` is `short`, or `short` with further words.
 fn extends(long: &str, short: &str) -> bool {
     let rest = long.strip_prefix(short);
@@ -48,6 +75,28 @@ fn first_word(alive: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn runner_or_connected_node_is_not_kept_apart() {
+        const RUNNER: &str = "hello-flame-0123456789abcdef0123";
+        for (alive, registered, linked, expected) in [
+            ("hello-01J", RUNNER, "", true),
+            ("hello", RUNNER, "", true),
+            (RUNNER, "hello-01J", "", true),
+            ("hello-01J", "hello-01H", "hello-01H@fdaa::2", true),
+            ("hello-01J", "hello-01H", "hello-01H@fdaa::3", false),
+            ("my-flame-01J", "my-flame-01H", "", false),
+            ("hello-01J", "", "", false),
+        ] {
+            let peer = format!("{alive}@fdaa::2").parse().unwrap();
+            let reason = Reason::NotRegistered {
+                alive: alive.into(),
+                registered: registered.into(),
+            };
+            let found = is_placeholder(&peer, &reason, |node| node.as_str() == linked);
+            assert_eq!(found, expected, "{peer}: {registered}");
+        }
+    }
 
     #[test]
     fn only_another_release_of_the_app_on_fly_is_another_image() {

@@ -134,6 +134,10 @@ impl Agent {
             Mode::Member => OwnNode::member(attach, cluster).await?,
         };
         cluster.set_joins(config.joins);
+        // FLAME sets it for its runners, which sources need not list.
+        if env.get("FLAME_PARENT").is_some() {
+            cluster.allow_unlisted();
+        }
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: identity.node.to_string(),

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use trunkline::{Cluster, ClusterEvent, ClusterStatus, NodeEnvironment};
 use trunkline_discovery::strategies::Topology;
 use trunkline_proto::NodeName;
+use trunkline_reconcile::other_image::is_placeholder;
 use trunkline_reconcile::{Membership, PeerState};
 
 pub(crate) use self::own_node::OwnNode;
@@ -146,7 +147,11 @@ impl LiveStatus {
 
     /// The cluster's status, with what only the agent knows.
     pub(crate) fn complete(&self, status: ClusterStatus) -> AgentStatus {
-        let engine = status.engine;
+        let mut engine = status.engine;
+        engine.peers.retain(|peer| {
+            let is_linked = |node: &_| engine.links.contains(node);
+            !(peer.reason.as_ref()).is_some_and(|why| is_placeholder(&peer.node, why, is_linked))
+        });
         let strategies = self
             .strategies
             .read()

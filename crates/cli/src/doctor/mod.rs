@@ -123,6 +123,9 @@ impl Routes {
             .map(|peer| route::check(peer, &self.fingerprints));
         let results = join_all(checks).await;
         for (peer, (findings, result)) in peers.into_iter().zip(results) {
+            if apart.is_some() && result.as_ref().is_err_and(other_image::involves_runner) {
+                continue;
+            }
             if let (Err(why), Some(apart)) = (&result, &mut apart)
                 && other_image::find(&peer.node, why).is_some()
             {

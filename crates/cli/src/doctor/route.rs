@@ -42,6 +42,7 @@ async fn take_steps(
         return Ok(None);
     }
     match (&opened.result, opened.steps.last()) {
+        (Err(why), _) if other_image::involves_runner(why) => return Err(why.clone()),
         (Err(why), _) if other_image::find(&peer.node, why).is_some() => return Err(why.clone()),
         (Err(why), Some(last)) if last.step == Step::Epmd => {
             findings.push(epmd::EPMD.fail_for(why));

@@ -59,7 +59,8 @@ impl Driver {
             Event::Lost { peer, .. } => self.shared.plans().cause_of_loss(peer),
             _ => None,
         };
-        let Some(event) = self.images.report(event) else {
+        let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);
+        let Some(event) = self.images.report(event, is_linked) else {
             return;
         };
         let connect_timeout = self.shared.engine().config().connect_timeout;

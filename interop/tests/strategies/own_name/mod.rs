@@ -1,7 +1,9 @@
 //! The name that our own node gets from routes, DNS and its pod, and what the agent makes of it.
 
 mod alarms;
+mod flame;
 mod images;
+mod mdns_name;
 mod pods;
 mod routes;
 
