@@ -68,6 +68,8 @@ mod change;
 pub mod cluster;
 mod convert;
 mod driver;
+#[doc(hidden)]
+pub mod duplicates;
 pub mod elixir;
 #[doc(hidden)]
 pub mod epmd;

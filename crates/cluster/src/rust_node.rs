@@ -104,6 +104,7 @@ impl RustNode {
                 hidden,
                 programs: Arc::new(Programs::new()),
                 two_cookies: None,
+                unresolved: Arc::default(),
             };
             match JoinTask::new(steps, board, requests, events).run().await {}
         }));

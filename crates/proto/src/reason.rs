@@ -2,6 +2,7 @@
 //!
 //! Each has a code, a text and a fix (`cure`), and is lasting or not.
 
+use alloc::format;
 use alloc::string::String;
 use core::fmt;
 use core::net::SocketAddr;
@@ -14,12 +15,12 @@ use crate::{FileLimit, NameForm, NodeName, TlsFault};
 /// `Display` is one sentence without the remedy, which is in [`Reason::cure`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// The text is not a node name.
+    /// The text is not a node name, or two nodes have this name (code `duplicate_name`).
     BadName {
         /// What is wrong with it.
         detail: String,
     },
-    /// One side uses short names, the other long ones.
+    /// One side uses short names, the other long ones. With equal forms, a host doesn't fit that form.
     NameForm {
         /// The form that this side uses.
         ours: NameForm,
@@ -120,10 +121,51 @@ pub enum Reason {
     Left,
 }
 
+/// Causes that share a variant with another one, because `Reason` can't gain variants. No part of the stable API.
+#[doc(hidden)]
+impl Reason {
+    /// The nodes have short names, and the requested name has an address or a full host name.
+    pub const SHORT_NAMES_BY_ADDRESS: Self = Self::NameForm {
+        ours: NameForm::Short,
+        theirs: NameForm::Short,
+    };
+
+    /// This node was started with `-name`, and its host has no dot.
+    pub const LONG_NAME_WITHOUT_DOT: Self = Self::NameForm {
+        ours: NameForm::Long,
+        theirs: NameForm::Long,
+    };
+
+    /// Two nodes answer as `name` at the same time. `places` say where each one is.
+    pub fn duplicate_name(name: &NodeName, [one, other]: [impl fmt::Display; 2]) -> Self {
+        let detail = format!("{DUPLICATE}{name}: one at {one}, and one at {other}");
+        Self::BadName { detail }
+    }
+
+    /// Whether [`Reason::duplicate_name`] made it.
+    pub const fn is_duplicate_name(&self) -> bool {
+        let Self::BadName { detail } = self else {
+            return false;
+        };
+        // `starts_with` is not `const`.
+        let (mut text, mut prefix) = (detail.as_bytes(), DUPLICATE.as_bytes());
+        while let ([one, text_rest @ ..], [other, prefix_rest @ ..]) = (text, prefix) {
+            if *one != *other {
+                return false;
+            }
+            (text, prefix) = (text_rest, prefix_rest);
+        }
+        prefix.is_empty()
+    }
+}
+
+const DUPLICATE: &str = "two nodes have the name ";
+
 impl Reason {
     /// The stable code, as in `ping --json`.
     pub const fn code(&self) -> &'static str {
         match self {
+            _ if self.is_duplicate_name() => "duplicate_name",
             Self::BadName { .. } => "bad_name",
             Self::NameForm { .. } => "name_form",
             Self::Unresolved { .. } => "unresolved",
@@ -172,7 +214,22 @@ impl Reason {
     /// What to do about it, as one clause in the imperative.
     pub const fn cure(&self) -> &'static str {
         match self {
+            _ if self.is_duplicate_name() => {
+                "give each node a name of its own, such as NAME@ADDRESS with its host's address (RELEASE_NODE)"
+            }
             Self::BadName { .. } => "write it as name@host",
+            Self::NameForm {
+                ours: NameForm::Short,
+                theirs: NameForm::Short,
+            } => {
+                "set RELEASE_DISTRIBUTION=name and RELEASE_NODE=NAME@HOST on each node, with the listed address or host, or use the short names"
+            }
+            Self::NameForm {
+                ours: NameForm::Long,
+                theirs: NameForm::Long,
+            } => {
+                "a long name needs a dot: use an address or a full host name in RELEASE_NODE, or set RELEASE_DISTRIBUTION=sname"
+            }
             Self::NameForm { .. } => "start both nodes with -name, or both with -sname",
             Self::Unresolved { .. } => "check the host's DNS record, or use an address in the name",
             Self::EpmdUnreachable { refused: true, .. } => {
@@ -186,7 +243,9 @@ impl Reason {
             Self::PortUnreachable { .. } => {
                 "open the node's port in the firewall; inet_dist_listen_min/max pin the port"
             }
-            Self::FamilyMismatch { .. } => "start both nodes with the same -proto_dist",
+            Self::FamilyMismatch { .. } => {
+                "make -proto_dist fit the names on both nodes: inet6_tcp for IPv6 addresses, the default for IPv4"
+            }
             Self::TlsRequired => "configure TLS on this side, or start that node without inet_tls",
             Self::TlsFailed { fault, .. } => fault.cure(),
             Self::TlsNotSpoken => "start that node with -proto_dist inet_tls, or turn TLS off here",
@@ -223,7 +282,14 @@ impl Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::BadName { detail } if self.is_duplicate_name() => f.write_str(detail),
             Self::BadName { detail } => write!(f, "not a node name: {detail}"),
+            _ if *self == Self::SHORT_NAMES_BY_ADDRESS => f.write_str(
+                "the node is listed or dialled by an address or a full host name, but short names (-sname) are in use",
+            ),
+            _ if *self == Self::LONG_NAME_WITHOUT_DOT => {
+                f.write_str("this node was started with -name, but its host has no dot")
+            }
             Self::NameForm { ours, theirs } => {
                 write!(
                     f,
@@ -320,5 +386,27 @@ impl fmt::Display for Step {
             Self::Handshake => "handshake",
             Self::Connect => "connect",
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    #[test]
+    fn duplicate_name_is_told_from_other_bad_names() {
+        let twice = Reason::duplicate_name(&"app@db".parse().unwrap(), ["10.0.0.1", "10.0.0.2"]);
+        assert_eq!(twice.code(), "duplicate_name");
+        assert!(
+            twice
+                .to_string()
+                .starts_with("two nodes have the name app@db: ")
+        );
+        for detail in ["", "two nodes", "it has no @, which every node name needs"] {
+            let detail = detail.into();
+            assert_eq!(Reason::BadName { detail }.code(), "bad_name");
+        }
     }
 }

@@ -39,7 +39,8 @@ pub fn wait(config: &Config, failures: u32, reason: &Reason, jitter: &mut Jitter
         // The peer logs every attempt, so jitter must not shorten the wait.
         return config.proof_interval;
     }
-    let (min, max) = if reason.is_lasting() {
+    // A peer with our name logs no attempt, and should join as soon as it is renamed.
+    let (min, max) = if reason.is_lasting() && !reason.is_duplicate_name() {
         (config.lasting_backoff_min, config.lasting_backoff_max)
     } else {
         (config.backoff_min, config.backoff_max)

@@ -19,3 +19,4 @@ mod tls_why_not;
 mod two_sites;
 mod why_not;
 mod wrong_cookies;
+mod wrong_names;

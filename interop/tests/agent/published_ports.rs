@@ -39,7 +39,7 @@ fn bridge_address_is_named_and_dead_peers_are_counted() -> Result<()> {
 
     until(&agent, || agent.count(CAUSE, FIX) == 1);
     until(&agent, || {
-        agent.count("our own node has that name", FIX) == 1
+        agent.codes("app@10.20.0.3") == ["duplicate_name"]
     });
     for args in [&["status"][..], &["doctor"], &["ping", LISTED]] {
         let said = place.say(args)?.out;

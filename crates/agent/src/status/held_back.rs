@@ -8,7 +8,12 @@ use trunkline_reconcile::healing::Hold;
 use super::{AgentStatus, PeerStatus, ReasonStatus};
 
 /// The codes of holds that open ports don't fix. The page has the same list in `model.js`.
-const NOT_PORTS: [&str; 3] = ["pair_cookie_mismatch", "dial_fails", "visitor"];
+const NOT_PORTS: [&str; 4] = [
+    "pair_cookie_mismatch",
+    "pair_unresolved",
+    "dial_fails",
+    "visitor",
+];
 
 /// The codes of all other holds.
 const OTHER_HOLDS: [&str; 5] = [

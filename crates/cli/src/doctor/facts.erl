@@ -66,6 +66,12 @@
             Longest = lists:sublist(lists:reverse(lists:keysort(1, lists:zip(Lengths, All))), 5),
             {Whole, [{Pid, Length} || {{_, Length}, Pid} <- Longest, Length >= Size]}
         end},
+        {name_domain, fun() -> maps:get(name_domain, net_kernel:get_state()) end},
+        %% Where each link ends, and where an agent has seen two nodes with one name. The record `net_address` begins with `{Ip, Port}`.
+        {addresses, fun() ->
+            [{Node, inet:ntoa(Ip)} || Node <- nodes(), {ok, Address} <- [net_kernel:node_info(Node, address)], {Ip, _} <- [element(2, Address)]]
+                ++ application:get_env(trunkline, duplicates, [])
+        end},
         %% net_kernel owns the listening sockets.
         {public_ports, fun() ->
             {links, Links} = process_info(whereis(net_kernel), links),

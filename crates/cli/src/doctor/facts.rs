@@ -1,7 +1,7 @@
 //! What a member says about itself: the value of `facts.erl`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use trunkline::eval::{member_names, node_names};
@@ -23,6 +23,10 @@ pub(super) struct Facts {
     pub(super) is_hidden: bool,
     pub(super) release: String,
     pub(super) proto_dist: String,
+    /// Whether it was started with `-name`.
+    pub(super) uses_long_names: bool,
+    /// The addresses at which it has seen other nodes.
+    pub(super) addresses: Vec<(NodeName, IpAddr)>,
     /// How many milliseconds its clock is ahead of ours, at least and at most.
     pub(super) ahead: (i64, i64),
     pub(super) ticktime: Option<u64>,
@@ -83,12 +87,15 @@ impl Facts {
             time.checked_sub(ours.try_into().ok()?)
         };
         let locks = get("locks").and_then(Term::as_list).unwrap_or_default();
+        let seen = get("addresses").and_then(Term::as_list).unwrap_or_default();
         Some(Self {
             nodes: member_names(get("nodes")?),
             membership: get("membership")?.to_text()?,
             is_hidden: get("hidden")?.as_bool()?,
             release: get("release")?.to_text()?,
             proto_dist: get("proto_dist")?.to_text()?,
+            uses_long_names: get("name_domain").is_some_and(|it| it.is_atom("longnames")),
+            addresses: seen.iter().filter_map(seen_at).collect(),
             ahead: (ahead_of(SystemTime::now())?, ahead_of(asked)?),
             ticktime: get("ticktime").and_then(Term::as_u64),
             secret_digests: get("cookie_digests").and_then(digests),
@@ -137,6 +144,14 @@ impl Mailboxes {
             now.growth > 0
         });
     }
+}
+
+fn seen_at(term: &Term) -> Option<(NodeName, IpAddr)> {
+    let [node, ip] = term.as_tuple()? else {
+        return None;
+    };
+    let ip: IpAddr = ip.to_text()?.parse().ok()?;
+    Some((node.to_text()?.parse().ok()?, ip.to_canonical()))
 }
 
 fn digests(term: &Term) -> Option<Digests> {

@@ -67,7 +67,8 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
     cluster.confirm(&routes.sessions).await;
     let mut survey = Survey::take(&cluster, request.senders).await;
-    let (processes, mnesia, certificates) = tokio::join!(
+    let (duplicates, processes, mnesia, certificates) = tokio::join!(
+        checks::name::duplicates(&cluster, &routes.sessions),
         Processes::describe(&cluster, &survey),
         checks::mnesia::check(&cluster, &routes.sessions),
         checks::certificates::check(&cluster, &routes.sessions),
@@ -85,6 +86,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
         &processes,
         targets.is_one_cluster,
     );
+    report.add(Subject::Cluster, duplicates);
     report.add(Subject::Cluster, of_cluster);
     let mut expected = targets.nodes;
     expected.extend(sources.all);

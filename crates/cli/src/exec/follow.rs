@@ -11,7 +11,7 @@ use trunkline_agent::identity::release::{Beam, NameFlag};
 use trunkline_agent::identity::{cookie, epmd_port};
 use trunkline_agent::registered::visible_nodes;
 use trunkline_discovery::platform::FoundCookie;
-use trunkline_proto::{NameForm, NodeName};
+use trunkline_proto::{NameForm, NodeName, Reason};
 
 use super::agent::{ExecAgent, Target};
 use super::child::Child;
@@ -113,18 +113,21 @@ impl Follower<'_> {
         let known = self.agent.cookie.as_ref().map(|it| &it.secret_cookie);
         let is_other = |it: FoundCookie| Some(&it.secret_cookie) != known;
         let has_other_cookie = self.is_typed && beam.cookie().is_some_and(is_other);
-        if self.agent.serves(&node) && !has_other_cookie {
-            return true;
-        }
-        if flag.is_long && node.form() == NameForm::Short {
+        let lacks_dot = flag.is_long && node.form() == NameForm::Short;
+        let place = flag.place.clone();
+        let identity = Identity {
+            node: node.clone(),
+            source: flag.place,
+        };
+        let is_settled =
+            self.agent.serves(&node) && !has_other_cookie || self.serve(identity, Some(beam)).await;
+        if is_settled && lacks_dot {
+            let fix = Reason::LONG_NAME_WITHOUT_DOT.cure();
             tracing::warn!(
-                "{node} has a short name but was started with -name, so it can't dial such nodes · {} · \
-                 set RELEASE_DISTRIBUTION=sname, or use an address or a host with a dot",
-                flag.place
+                "{node} has a short name but was started with -name, so it can't dial such nodes · {place} · {fix}"
             );
         }
-        let source = flag.place;
-        self.serve(Identity { node, source }, Some(beam)).await
+        is_settled
     }
 
     /// The name with the host that OTP adds. Where this host's files don't tell that, the node does.

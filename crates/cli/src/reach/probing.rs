@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use trunkline_node::probe::{Depth, ProbeConfig};
-use trunkline_proto::{NodeName, Reason};
+use trunkline_proto::{NameForm, NodeName, Reason};
 
 use super::peer::Peer;
 
@@ -26,9 +26,9 @@ pub(crate) fn prefer_name_form(why: Reason, asked: &NodeName) -> Reason {
         Reason::NameMismatch { actual }
             if actual.alive() == asked.alive() && actual.form() != asked.form() =>
         {
-            Reason::NameForm {
-                ours: asked.form(),
-                theirs: actual.form(),
+            match (asked.form(), actual.form()) {
+                (NameForm::Long, _) => Reason::SHORT_NAMES_BY_ADDRESS,
+                (ours, theirs) => Reason::NameForm { ours, theirs },
             }
         }
         other => other,

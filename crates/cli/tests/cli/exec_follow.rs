@@ -94,6 +94,16 @@ fn name_that_env_sh_computes_is_served_without_a_warning() {
 }
 
 #[test]
+fn long_name_without_a_dot_is_reported_although_exec_expects_it() {
+    let host = host_with("");
+    let mut command = host.exec("", &RELEASE);
+    command.env("RELEASE_NODE", format!("{}@localhost", alive(&host)));
+    command.env("RELEASE_DISTRIBUTION", "name");
+    let (_running, _) = start(&host, command);
+    until_has(&host, "log", "a long name needs a dot");
+}
+
+#[test]
 fn agent_moves_to_the_node_below_a_wrapper_and_skips_helpers() {
     let host = host_with("");
     let real = format!("real-{}", host.node);

@@ -115,6 +115,15 @@ impl Beam {
         Ok(address(&self.ask("inet", "getaddr", args).await?))
     }
 
+    /// The address at the other end of the link to `peer`.
+    pub(super) async fn link_address(&self, peer: &NodeName) -> Option<IpAddr> {
+        let args = vec![node_atom(peer), Term::atom("address")];
+        let answer = self.ask("net_kernel", "node_info", args).await.ok()?;
+        // The record `net_address` begins with `{Ip, Port}`.
+        let socket = ok_value(&answer)?.as_tuple()?.get(1)?;
+        Some(ip(socket.as_tuple()?.first()?)?.to_canonical())
+    }
+
     /// `os:getenv/1`; `None` when the variable isn't set.
     pub(super) async fn variable(&self, name: &str) -> Result<Option<String>, MemberError> {
         let value = self.ask("os", "getenv", vec![Term::string(name)]).await?;
@@ -273,8 +282,11 @@ fn words(argument: &Term) -> impl Iterator<Item = &Term> {
 }
 
 /// The address in `{ok, {127, 0, 0, 1}}`. An IPv6 address has eight numbers of 16 bits.
-fn address(answer: &Term) -> Option<IpAddr> {
-    let address = ok_value(answer)?;
+pub(super) fn address(answer: &Term) -> Option<IpAddr> {
+    ip(ok_value(answer)?)
+}
+
+fn ip(address: &Term) -> Option<IpAddr> {
     let numbers = address.as_tuple()?.iter();
     let numbers: Option<Vec<u16>> = numbers.map(|n| n.as_u64()?.try_into().ok()).collect();
     let numbers = numbers?;

@@ -7,9 +7,9 @@ use trunkline_proto::{Cookie, Creation, Flags, Reason, Step};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use super::Session;
 use super::beam::Beam;
 use super::membership::check_peer;
+use super::{Session, duplicate_names};
 use crate::MemberError;
 use crate::own_name::probe;
 
@@ -22,13 +22,22 @@ pub(super) type Probing = ProbeConfig;
 pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
+    if let Err(reason) = session.own.check_form(&target) {
+        return Err(reason).into();
+    }
+    let target = Box::pin(session.own.locate(beam, target)).await;
     // Of two cookies, it isn't known yet which one the peer has.
     let first = if proof == Proof::First && !session.two_cookies.is_on() {
         Depth::Handshake
     } else {
         Depth::Greeting
     };
-    let seen = run(probing, first, &target).await;
+    let mut seen = run(probing, first, &target).await;
+    if let Err(Reason::NameMismatch { actual }) = &seen.result
+        && let Err(reason) = Box::pin(duplicate_names::check_listed(session, &target, actual)).await
+    {
+        seen.result = Err(reason);
+    }
     let mut attempt = Attempt {
         result: Ok(()),
         creation: creation(&seen),
@@ -116,7 +125,12 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             };
         }
     };
-    attempt.result = match beam.connect_node(&target.name).await {
+    let connected = beam.connect_node(&target.name).await;
+    let refused = match refused {
+        None if connected == Ok(false) => Box::pin(session.own.unresolved(beam, &target)).await,
+        refused => refused,
+    };
+    attempt.result = match connected {
         Ok(true) => Ok(()),
         Ok(false) => match (refused, proof) {
             (Some(reason), _) => Err(reason),
@@ -163,8 +177,12 @@ async fn prove(beam: &Beam, probing: &Probing, target: &Target) -> Result<(), Re
 }
 
 /// Gets only the peer's greeting.
-pub(super) async fn look(probing: &Probing, dial: Dial) -> Attempt {
-    let seen = run(probing, Depth::Greeting, &to_target(dial, probing)).await;
+pub(super) async fn look(probing: &Probing, session: Option<&Session>, dial: Dial) -> Attempt {
+    let mut target = to_target(dial, probing);
+    if let Some(Session { own, beam, .. }) = session {
+        target = Box::pin(own.locate(beam, target)).await;
+    }
+    let seen = run(probing, Depth::Greeting, &target).await;
     Attempt {
         creation: creation(&seen),
         result: seen.result.map(drop),

@@ -13,6 +13,7 @@ use trunkline_etf::{Pid, Term};
 use trunkline_node::{Message, Node, Process, SendError, SpawnError};
 use trunkline_proto::NodeName;
 
+use super::duplicate_names::Suspects;
 use super::watcher::{self, Seen};
 use super::{membership, say};
 use crate::MemberEvent;
@@ -28,6 +29,7 @@ pub(super) struct LinkChanges<'a> {
     /// Whether it was reported that the list is being read. It outlives the connection, so that a
     /// restarted node causes no second report.
     pub(super) reading: &'a AtomicBool,
+    pub(super) suspects: &'a Suspects,
 }
 
 /// A watcher that has subscribed.
@@ -169,6 +171,7 @@ impl LinkChanges<'_> {
             Some(Seen::Watching) | None => return,
         };
         if !watcher::is_of_hidden_node(term) {
+            self.suspects.link_event(&event);
             self.board.tell_visible(&event);
             self.joining.inspect(|joining| joining.event(&event));
         }

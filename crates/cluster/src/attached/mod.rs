@@ -8,12 +8,14 @@ mod config;
 mod connect;
 mod cookie;
 pub(crate) mod databases;
+mod duplicate_names;
 mod entry;
 mod environment;
 pub(crate) mod hidden_nodes;
 mod link_changes;
 pub mod membership;
 mod other_agent;
+mod own_node;
 mod resolver;
 mod retries;
 mod sampler;
@@ -70,6 +72,8 @@ struct Session {
     /// Set if `global` keeps the node's mesh complete. Peers then join it through this.
     joining: Option<Joining>,
     board: Arc<Board>,
+    own: own_node::OwnNode,
+    suspects: Arc<duplicate_names::Suspects>,
 }
 
 impl Session {
@@ -221,9 +225,9 @@ impl Member for Attached {
             // The probe is our own. It needs no attached node, and says nothing about one that is
             // away.
             let Ok(session) = self.session() else {
-                return connect::look(&self.probing, target).await;
+                return connect::look(&self.probing, None, target).await;
             };
-            let attempt = connect::look(&session.probing, target).await;
+            let attempt = connect::look(&session.probing, Some(&session), target).await;
             // The peer may wait with a cookie that our node has been given since.
             if attempt.result.is_ok() {
                 session.cookie.follow_node(&session.beam).await;

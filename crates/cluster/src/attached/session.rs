@@ -21,8 +21,10 @@ use trunkline_proto::{Creation, Reason, Step};
 
 use super::beam::Beam;
 use super::cookie::AgentCookie;
+use super::duplicate_names::{self, Suspects};
 use super::hidden_nodes::HiddenNodes;
 use super::link_changes::{LinkChanges, Refused};
+use super::own_node::OwnNode;
 use super::retries::Retries;
 use super::{Session, TwoCookies, other_agent, say};
 use crate::joining::{Board, JoinTask, Joining, Own, Programs, Steps};
@@ -229,6 +231,10 @@ impl Keeper {
         let Ok(probing) = self.follow(&beam).await else {
             return ended;
         };
+        let Ok(own) = OwnNode::read(&beam, self.target.clone()).await else {
+            return ended;
+        };
+        let suspects = Arc::<Suspects>::default();
         let programs = match Programs::parsed_by(node, &beam.name).await {
             Ok(programs) => Some(programs),
             Err(MemberError::Detached) => return ended,
@@ -254,19 +260,23 @@ impl Keeper {
             joining: joining.as_ref(),
             board: &self.board,
             reading: &self.reading,
+            suspects: &suspects,
         };
         let watcher = changes.start().await;
         if matches!(watcher, Err(Refused::Disconnected)) {
             return ended;
         }
-        self.set(Some(Session {
+        let session = Session {
             beam: beam.clone(),
             probing,
             cookie: Arc::clone(&self.cookie),
             two_cookies: Arc::clone(&two_cookies),
             joining: joining.clone(),
             board: Arc::clone(&self.board),
-        }));
+            own,
+            suspects: Arc::clone(&suspects),
+        };
+        self.set(Some(session.clone()));
         say(
             &self.events,
             MemberEvent::Attached {
@@ -280,6 +290,7 @@ impl Keeper {
             never = &mut watching => match never {},
             never = self.notice_others(&beam) => match never {},
             never = two_cookies.run() => match never {},
+            never = Box::pin(duplicate_names::watch(&session, &self.events)) => match never {},
             never = join(joiner) => match never {},
         };
         // The notice of a planned stop may have arrived together with the end of the connection.
@@ -315,6 +326,7 @@ impl Keeper {
             hidden: self.nodes.clone(),
             programs: Arc::new(programs),
             two_cookies: Some(Arc::clone(two_cookies)),
+            unresolved: Arc::default(),
         };
         if !steps.is_whole().await? {
             return Ok(None);

@@ -17,6 +17,7 @@ use super::request::{Greeted, Request, Requests};
 use super::terms::findings;
 use super::{Board, Own, Steps, log};
 use crate::MemberEvent;
+use crate::cluster::lock;
 
 /// The task behind a [`Joining`](super::Joining).
 pub(crate) struct JoinTask {
@@ -105,7 +106,7 @@ impl JoinTask {
                 None
             }
             Output::HangUp(peer) => return self.steps.disconnect(&peer),
-            Output::Event(event) => log::event(event, me),
+            Output::Event(event) => log::event(event, me, &lock(&self.steps.unresolved)),
             Output::Visitor(node, visitor) => Some(log::visitor(&node, &visitor, me)),
             Output::Dropped(node) => Some(log::dropped(&node, me)),
         };
@@ -128,9 +129,21 @@ impl JoinTask {
 
     fn publish(&mut self) {
         let (healing, broken) = (self.joiner.healing(), self.joiner.broken());
-        self.board.show(&broken, healing.held_back());
+        let mut unresolved = lock(&self.steps.unresolved);
+        // The joiner may not know the result of a running job yet.
+        if self.jobs.is_empty() {
+            unresolved.keep(|path| broken.contains(path) || healing.found().contains(path));
+        }
+        let holds = healing.held_back().iter();
+        let holds = holds.map(|(peer, hold)| (peer.clone(), unresolved.explain(hold)));
+        self.board.show(&broken, holds.collect());
         let broken = findings(&broken, &BTreeMap::new());
-        let terms = [broken, findings(healing.found(), &healing.refused())];
+        let found = findings(healing.found(), &healing.refused());
+        let found = found.as_list().unwrap_or_default().iter().cloned();
+        let terms = [
+            broken,
+            Term::list(found.chain(unresolved.entries(healing.found()))),
+        ];
         if self.publishing.is_empty() && self.published.as_ref() != Some(&terms) {
             let (steps, [broken, found]) = (self.steps.clone(), terms.clone());
             self.published = Some(terms);
@@ -143,6 +156,6 @@ impl Drop for JoinTask {
     /// Our node is gone, or the agent ends.
     fn drop(&mut self) {
         (self.joiner.called().iter()).for_each(|peer| self.steps.disconnect(peer));
-        self.board.show(&Default::default(), &BTreeMap::new());
+        self.board.show(&Default::default(), BTreeMap::new());
     }
 }

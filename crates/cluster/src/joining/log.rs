@@ -3,15 +3,29 @@
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
 
+use super::unresolved::Unresolved;
 use crate::MemberEvent;
 
-pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
+pub(super) fn event(
+    event: HealingEvent,
+    me: &NodeName,
+    unresolved: &Unresolved,
+) -> Option<MemberEvent> {
     Some(match event {
-        HealingEvent::Broken(paths) => MemberEvent::Alert(format!(
-            "{} can't connect, so the nodes can't all be in one cluster · {me} · open the distribution port and \
-             EPMD's (4369) between these hosts",
-            list(&paths),
-        )),
+        HealingEvent::Broken(paths) => {
+            let causes: Vec<_> = paths.iter().filter_map(|it| unresolved.cause(it)).collect();
+            let mut fixes = Vec::from_iter(causes.first().map(|it| format!("{it}: {}", it.fix())));
+            if causes.len() < paths.len() {
+                fixes.push(
+                    "open the distribution port and EPMD's (4369) between these hosts".to_owned(),
+                );
+            }
+            MemberEvent::Alert(format!(
+                "{} can't connect, so the nodes can't all be in one cluster · {me} · {}",
+                list(&paths),
+                fixes.join("; for the other pairs, "),
+            ))
+        }
         HealingEvent::Mended(paths) => {
             MemberEvent::AlertOver(format!("{} can connect again · {me}", list(&paths)))
         }
@@ -20,7 +34,8 @@ pub(super) fn event(event: HealingEvent, me: &NodeName) -> Option<MemberEvent> {
              other nodes each time · {me} · set -kernel dist_auto_connect never, or repair the path",
         )),
         HealingEvent::HeldBack(hold) => {
-            let line = format!("a join is held back: {hold} · {me} · {}", hold.fix());
+            let cause = unresolved.explain(&hold);
+            let line = format!("a join is held back: {cause} · {me} · {}", cause.fix());
             match hold {
                 // These end by themselves, or follow from an alert.
                 Hold::Queued(_) | Hold::Silent(_) | Hold::Larger(_) => MemberEvent::Note(line),

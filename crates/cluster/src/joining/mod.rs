@@ -9,6 +9,7 @@
 //! | `programs` | what a step runs on a node: an Erlang program on a BEAM, a function on a Rust node |
 //! | `native` | these functions of a Rust node |
 //! | `terms` | what agents write for each other |
+//! | `unresolved` | which paths are broken because a name doesn't resolve |
 //! | `log` | the machine's events as log lines |
 //!
 //! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes in `native.rs`.
@@ -20,6 +21,7 @@ mod programs;
 mod request;
 mod steps;
 mod terms;
+mod unresolved;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -93,8 +95,8 @@ impl Board {
         lock(&self.held_back).clone()
     }
 
-    fn show(&self, broken: &BTreeSet<Path>, held_back: &BTreeMap<NodeName, Hold>) {
+    fn show(&self, broken: &BTreeSet<Path>, held_back: BTreeMap<NodeName, Hold>) {
         lock(&self.broken).clone_from(broken);
-        lock(&self.held_back).clone_from(held_back);
+        *lock(&self.held_back) = held_back;
     }
 }

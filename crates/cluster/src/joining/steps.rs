@@ -1,7 +1,7 @@
 //! Runs each [`Job`] on the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{FutureExt as _, TryFutureExt as _, join_all};
@@ -17,6 +17,7 @@ use super::native::Native;
 use super::programs::{Function, Programs};
 use super::request::Greeted;
 use super::terms::{binary_name, parse_claims, parse_look};
+use super::unresolved::Unresolved;
 use crate::MemberError;
 use crate::attached::beam::Beam;
 use crate::attached::hidden_nodes::HiddenNodes;
@@ -57,6 +58,7 @@ pub(crate) struct Steps {
     pub(crate) programs: Arc<Programs>,
     /// `None` for a Rust node.
     pub(crate) two_cookies: Option<Arc<TwoCookies>>,
+    pub(crate) unresolved: Arc<Mutex<Unresolved>>,
 }
 
 impl Steps {
@@ -148,7 +150,10 @@ impl Steps {
     async fn read(&self, node: &NodeName) -> Result<Option<View>, MemberError> {
         let look = (&self.programs.look, vec![]);
         match self.run([node, node], look, LOOK_LIMIT).await {
-            Ok(answer) => Ok(parse_look(&answer, self.me())),
+            Ok(answer) => {
+                lock(&self.unresolved).looked(node, &answer, self.me());
+                Ok(parse_look(&answer, self.me()))
+            }
             // The node can't run our programs, so nothing can be tested there.
             Err(MemberError::Failed(_)) => Ok(None),
             Err(gone) => Err(gone),
@@ -161,7 +166,10 @@ impl Steps {
         for to in to.chunks(TESTED) {
             let test = (&self.programs.test, vec![names(to)]);
             match self.run(from, test, TEST_LIMIT).await {
-                Ok(answer) => reached.extend(node_names(&answer)),
+                Ok(answer) => {
+                    lock(&self.unresolved).tested(from[1], to, &answer);
+                    reached.extend(node_names(&answer));
+                }
                 // The node can't run programs, so the other end's test decides, and that end dials.
                 Err(MemberError::Failed(_)) => {}
                 Err(MemberError::Detached) => return None,

@@ -1,8 +1,9 @@
 //! What agents write for each other, and the answer of `look.erl`.
 //!
 //! ```erlang
-//! application:set_env(trunkline, found, [{One, Other} | {One, Other, Refusal}])
+//! application:set_env(trunkline, found, [{One, Other} | {One, Other, Refusal} | {Node, Peer, <<"unresolved">>, []}])
 //! %% A pair can't open a TCP connection. A triple's dial fails: Refusal is <<"cookie">> or <<"unknown">>.
+//! %% The last form explains a pair: Node finds no address for Peer. It has four elements, so that older agents skip it.
 //! ```
 //!
 //! Names are binaries, because an atom would never be freed. Readers skip entries of other forms.
@@ -84,7 +85,7 @@ pub(super) fn binary_name(name: &NodeName) -> Term {
     Term::binary(name.as_str().as_bytes().to_vec())
 }
 
-fn parse_name(name: &Term) -> Option<NodeName> {
+pub(super) fn parse_name(name: &Term) -> Option<NodeName> {
     std::str::from_utf8(name.as_binary()?).ok()?.parse().ok()
 }
 

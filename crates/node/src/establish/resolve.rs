@@ -96,10 +96,17 @@ pub(crate) async fn addresses(
         .partition(|ip| only.is_none_or(|family| Family::of(*ip) == family));
     match (only, other_family.first()) {
         (Some(family), Some(ip)) if usable.is_empty() => Err(Reason::FamilyMismatch {
-            detail: format!(
-                "this side uses {family}, {} has only {ip}",
-                target.name.host()
-            ),
+            detail: match target.name.ip() {
+                Some(_) => format!(
+                    "this node dials only {family} (-proto_dist), but {} is named after an {} address",
+                    target.name,
+                    Family::of(*ip)
+                ),
+                None => format!(
+                    "this node dials only {family} (-proto_dist), but {} has only {ip}",
+                    target.name.host()
+                ),
+            },
         }),
         _ => Ok(Addresses {
             usable,

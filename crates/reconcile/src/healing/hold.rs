@@ -16,6 +16,13 @@ pub enum Hold {
     Broken(Path),
     /// These two nodes can open a TCP connection, but their dial fails.
     Refused(Path, Refusal),
+    /// A broken path, one end of which finds no address for the host of the other.
+    Unresolved {
+        /// The node that looked the host up.
+        node: NodeName,
+        /// The other end.
+        peer: NodeName,
+    },
     /// One of these nodes gets no answer from the other, and OTP has not ended their link yet.
     #[deprecated = "silence holds no join back"]
     DeadLink(Path),
@@ -47,6 +54,7 @@ impl Hold {
             Self::Broken(_) => "broken_path",
             Self::Refused(_, Refusal::Cookie) => "pair_cookie_mismatch",
             Self::Refused(..) => "dial_fails",
+            Self::Unresolved { .. } => "pair_unresolved",
             Self::DeadLink(_) => "dead_link",
             Self::Visitor { .. } => "visitor",
             Self::Larger(_) => "larger_mesh",
@@ -63,6 +71,9 @@ impl Hold {
             }
             Self::Refused(..) => {
                 "the logs of these two nodes name the cause; look for net_kernel:allow/1 and TLS options"
+            }
+            Self::Unresolved { .. } => {
+                "check that host's DNS record; a new one, as of a new pod, may take a while to appear"
             }
             Self::DeadLink(_) => "wait; the link recovers, or OTP ends it within net_ticktime",
             Self::Visitor { .. } => "start that node with -hidden, or stop it",
@@ -85,6 +96,9 @@ impl fmt::Display for Hold {
                 write!(f, "{path} have different cookies for each other")
             }
             Self::Refused(path, _) => write!(f, "{path} reach each other, but their dial fails"),
+            Self::Unresolved { node, peer } => {
+                write!(f, "the name of {peer} doesn't resolve on {node}")
+            }
             Self::DeadLink(path) => write!(f, "the link between {path} carries no traffic"),
             Self::Visitor { visitor, peer } => write!(
                 f,

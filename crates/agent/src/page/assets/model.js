@@ -12,7 +12,7 @@ const OWN_SILENT = {
   cure: "check whether it is stopped, swapping or overloaded",
 };
 // The codes of a peer that answers, but whose join is held back. Open ports don't fix the first three.
-const NOT_PORTS = ["pair_cookie_mismatch", "dial_fails", "visitor"];
+const NOT_PORTS = ["pair_cookie_mismatch", "pair_unresolved", "dial_fails", "visitor"];
 const HOLDS = [...NOT_PORTS, "broken_path", "dead_link", "larger_mesh", "silent", "queued"];
 
 export function combine(status, mesh) {

@@ -3,7 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use trunkline_node::Family;
+use trunkline_proto::Reason;
 
+use crate::doctor::cluster::Answers;
 use crate::doctor::finding::{Check, Finding};
 
 pub(crate) const FAMILY: Check = Check("family");
@@ -17,4 +19,20 @@ pub(crate) fn check(answered: SocketAddr, addresses: &[IpAddr]) -> Finding {
     } else {
         FAMILY.ok(family)
     }
+}
+
+/// The members that dial only IPv6, and are named after an IPv4 address. Nodes without that flag can still dial them.
+pub(super) fn of_members(answers: &Answers<'_>) -> Vec<Finding> {
+    let findings = answers.iter().filter_map(|(node, facts)| {
+        let flag = &facts.proto_dist;
+        let ip = node
+            .ip()
+            .filter(|ip| ip.is_ipv4() && flag.starts_with("inet6"))?;
+        let detail = format!(
+            "{node} is named after an IPv4 address, but dials only IPv6 (-proto_dist {flag})"
+        );
+        let finding = FAMILY.fail_for(&Reason::FamilyMismatch { detail });
+        Some(finding.warning_if(ip.is_loopback() || !facts.nodes.is_empty()))
+    });
+    findings.collect()
 }

@@ -67,6 +67,8 @@ pub(super) fn of_cluster(
         findings.push(release::check(answers));
         findings.extend(settings::check(answers));
     }
+    findings.extend(name::without_dot(&all));
+    findings.extend(family::of_members(&all));
     findings.extend(global::check(&all, processes));
     findings.extend(mailboxes::check(&all, processes));
     findings.extend(clock::check(&all));

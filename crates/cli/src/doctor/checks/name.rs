@@ -1,8 +1,17 @@
-//! The form of a node's name.
+//! The form of a node's name, and whether another node has it too.
 
-use trunkline_proto::{NameForm, NodeName};
+use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::{StreamExt as _, stream};
+use trunkline::duplicates;
+use trunkline_node::probe::Depth;
+use trunkline_proto::{NameForm, NodeName, Reason};
+
+use super::handshake;
+use crate::doctor::cluster::{AT_ONCE, Answers, Cluster};
 use crate::doctor::finding::{Check, Finding};
+use crate::doctor::way::Session;
+use crate::reach::probing::probe_config;
 
 pub(crate) const NAME: Check = Check("name");
 
@@ -14,6 +23,48 @@ pub(crate) fn check(node: &NodeName) -> Finding {
         ""
     };
     NAME.ok(format!("a {} name{reach}", form(node)))
+}
+
+/// The members that were started with `-name` and a host without a dot. Nodes with `-sname` can still dial them.
+pub(super) fn without_dot(answers: &Answers<'_>) -> Vec<Finding> {
+    let why = Reason::LONG_NAME_WITHOUT_DOT;
+    let misnamed = (answers.iter())
+        .filter(|(node, facts)| facts.uses_long_names && node.form() == NameForm::Short);
+    let findings = misnamed.map(|(node, facts)| {
+        let text = format!(
+            "{node} was started with -name, but its host has no dot, so it can't dial such nodes"
+        );
+        let needs_no_fix = !facts.nodes.is_empty() || node.host() == "localhost";
+        NAME.fail(why.code(), text, why.cure())
+            .warning_if(needs_no_fix)
+    });
+    findings.collect()
+}
+
+/// The names of members under which two nodes answer. A tunnel reaches only one address.
+pub(crate) async fn duplicates(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+    let Some(Session { peer, cookies, .. }) = sessions.iter().find(|it| it.peer.via.is_none())
+    else {
+        return Vec::new();
+    };
+    let Ok(me) = handshake::probe_name(peer).await else {
+        return Vec::new();
+    };
+    let mut probing = probe_config(peer, me, Depth::Greeting);
+    probing.cookie = Some(cookies.new.secret_cookie.clone());
+    // An address that a link comes from may be that of a silent gateway.
+    probing.timeout /= 2;
+    let names = cluster.members.keys().map(|node| (node, BTreeSet::new()));
+    let mut seen: BTreeMap<_, _> = names.collect();
+    for (node, ip) in cluster.answers().flat_map(|(_, facts)| &facts.addresses) {
+        seen.entry(node).or_default().insert(*ip);
+    }
+    let checks = seen.iter().map(async |(node, addresses)| {
+        let places = duplicates::find(&probing, node, addresses).await?;
+        Some(NAME.fail_for(&Reason::duplicate_name(node, places)))
+    });
+    let findings: Vec<_> = stream::iter(checks).buffered(AT_ONCE).collect().await;
+    findings.into_iter().flatten().collect()
 }
 
 pub(super) fn form(node: &NodeName) -> &'static str {

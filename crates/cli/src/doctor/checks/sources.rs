@@ -17,6 +17,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::bridge;
 use trunkline_reconcile::evidence::Answer;
 
+use super::family::FAMILY;
 use super::name::NAME;
 use super::paths;
 use crate::console::failure::Failure;
@@ -188,6 +189,7 @@ impl Sources {
             (status.absent().into_iter()).partition(|peer| peer.runs_other_image());
         self.apart
             .extend(apart.into_iter().map(|peer| peer.node.clone()));
+        let mut misnamed = BTreeMap::new();
         for peer in absent {
             match &peer.reason {
                 Some(why) if why.code != "left" && draining.contains(&peer.node) => {
@@ -198,11 +200,27 @@ impl Sources {
                     let finding = NAME.fail("name_mismatch", &why.text, &why.cure);
                     self.findings.push(finding);
                 }
+                // The cause is in the agent's node, so a dial from here doesn't meet it.
+                Some(why) if of_own_node(&why.code).is_some() => {
+                    let (_, peers) = misnamed.entry(&why.text).or_insert((why, Vec::new()));
+                    peers.push(&peer.node);
+                }
                 _ => {
                     let node = peer.node.parse().ok();
                     self.listed.extend(node.map(|node| (node, peer.port)));
                 }
             }
+        }
+        for (why, peers) in misnamed.into_values() {
+            let text = format!(
+                "{} can't dial {}: {}",
+                status.node.name,
+                list(peers),
+                why.text
+            );
+            let finding =
+                of_own_node(&why.code).map(|(check, code)| check.fail(code, text, &why.cure));
+            self.findings.extend(finding);
         }
         self.findings.extend(paths::of_agent(status, draining));
     }
@@ -250,6 +268,16 @@ impl Sources {
             ));
         }
     }
+}
+
+/// The check and the code for a reason that depends on the name or the flags of the node that dials.
+fn of_own_node(code: &str) -> Option<(Check, &'static str)> {
+    let known = [
+        (NAME, "name_form"),
+        (NAME, "duplicate_name"),
+        (FAMILY, "family_mismatch"),
+    ];
+    known.into_iter().find(|(_, known)| *known == code)
 }
 
 /// The first answer of a source, and its quota after that. The source registers nothing.

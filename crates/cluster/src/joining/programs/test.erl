@@ -1,5 +1,5 @@
-%% Returns the nodes of `To` that this node can open a connection to. Ports and addresses are found as for a dial. Each
-%% connection is closed at once.
+%% Returns the nodes of `To` that this node can open a connection to, and `{unresolved, Node}` for those without an address. Ports
+%% and addresses are found as for a dial. Each connection is closed at once.
 (fun() ->
     Family = case init:get_argument(proto_dist) of
         {ok, [["inet6" ++ _ | _] | _]} -> inet6;
@@ -11,7 +11,8 @@
         [Alive, Host] = string:split(atom_to_list(Node), "@"),
         {Ip, Port} = case Resolver:address_please(Alive, Host, Family) of
             {ok, Address, Known, _} -> {Address, Known};
-            {ok, Address} -> {port, Found, _} = Epmd:port_please(Alive, Address, 1500), {Address, Found}
+            {ok, Address} -> {port, Found, _} = Epmd:port_please(Alive, Address, 1500), {Address, Found};
+            {error, _} -> throw(unresolved)
         end,
         {ok, Socket} = gen_tcp:connect(Ip, Port, [Family], 1500),
         gen_tcp:close(Socket)
@@ -19,5 +20,6 @@
     Tries = [{Node, erpc:send_request(node(), erlang, apply, [Try, [Node]])} || Node <- To],
     End = erlang:monotonic_time(millisecond) + 3500,
     Left = fun() -> max(0, End - erlang:monotonic_time(millisecond)) end,
-    [Node || {Node, Request} <- Tries, (catch erpc:receive_response(Request, Left())) =:= ok]
+    Results = [{catch erpc:receive_response(Request, Left()), Node} || {Node, Request} <- Tries],
+    [Node || {ok, Node} <- Results] ++ [Result || {unresolved, _} = Result <- Results]
 end)().

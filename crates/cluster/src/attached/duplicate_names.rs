@@ -1,0 +1,194 @@
+//! Finds two nodes with one name: that of the attached node, or that of a peer.
+//!
+//! ```erlang
+//! application:set_env(trunkline, duplicates, [{Name, Address}])
+//! %% Both are binaries. `doctor` probes these addresses.
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep, timeout};
+use trunkline_discovery::platform::is_own_address;
+use trunkline_etf::Term;
+use trunkline_node::Target;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_proto::{NodeName, Reason};
+
+use super::{Session, say};
+use crate::MemberEvent;
+use crate::cluster::lock;
+use crate::duplicates::{addresses_of, differ, find};
+
+/// The time for the connection that has replaced a link to come up.
+const SETTLE: Duration = Duration::from_secs(1);
+
+/// How often a duplicate is probed again. Two misses in a row end it.
+const AGAIN: Duration = Duration::from_secs(10);
+
+/// How long the addresses of a name are remembered. Two nodes that take turns do so within seconds.
+const REMEMBERED: Duration = Duration::from_secs(60);
+
+/// The names that are due for a check, with the addresses at which they have answered.
+#[derive(Debug, Default)]
+pub(super) struct Suspects {
+    due: Mutex<BTreeMap<NodeName, BTreeSet<IpAddr>>>,
+    added: Notify,
+}
+
+/// What is known of a name that was checked.
+struct Checked {
+    addresses: BTreeSet<IpAddr>,
+    at: Instant,
+    /// Set while it is reported as a duplicate: the checks in a row that found none.
+    misses: Option<u32>,
+}
+
+impl Suspects {
+    /// OTP ends a link with `wait_pending` when a new connection has the same name.
+    pub(super) fn link_event(&self, event: &MemberEvent) {
+        if let MemberEvent::LinkDown(peer, why) = event
+            && why == "wait_pending"
+        {
+            self.add(peer, Vec::new());
+        }
+    }
+
+    fn add(&self, name: &NodeName, addresses: Vec<IpAddr>) {
+        (lock(&self.due).entry(name.clone()).or_default()).extend(addresses);
+        self.added.notify_one();
+    }
+}
+
+/// The node that was dialled as `listed` calls itself `actual`. Fails if it is another node with our own name, or if that isn't known yet.
+pub(super) async fn check_listed(
+    session: &Session,
+    listed: &Target,
+    actual: &NodeName,
+) -> Result<(), Reason> {
+    let probing = probing(session);
+    let addresses = match listed.address {
+        Some(address) => vec![address],
+        None => addresses_of(&probing, &listed.name).await,
+    };
+    let own = &session.own.target;
+    if actual.canonical() != own.name.canonical() {
+        session.suspects.add(actual, addresses);
+        return Ok(());
+    }
+    // A name is registered only once on a host.
+    let is_here =
+        |ip: &IpAddr| is_own_address(*ip) && listed.port.is_none_or(|it| Some(it) == own.port);
+    if addresses.iter().any(is_here) {
+        return Ok(());
+    }
+    let Some(&address) = addresses.first() else {
+        return Ok(());
+    };
+    let other = Target {
+        name: actual.clone(),
+        ..listed.clone()
+    };
+    match differ(&probing, own, &other).await {
+        Ok(true) => {
+            let places = ["this host (our own node)".to_owned(), address.to_string()];
+            Err(Reason::duplicate_name(actual, places))
+        }
+        Err(why) if !why.is_lasting() => Err(why),
+        Ok(false) | Err(_) => Ok(()),
+    }
+}
+
+/// Checks the suspects, and reports each duplicate once.
+pub(super) async fn watch(
+    session: &Session,
+    events: &mpsc::UnboundedSender<MemberEvent>,
+) -> Infallible {
+    let mut known = BTreeMap::<NodeName, Checked>::new();
+    loop {
+        let added = session.suspects.added.notified();
+        if known.values().any(|it| it.misses.is_some()) {
+            timeout(AGAIN, added).await.ok();
+        } else {
+            added.await;
+        }
+        sleep(SETTLE).await;
+        known.retain(|_, it| it.misses.is_some() || it.at.elapsed() < REMEMBERED);
+        let mut due = std::mem::take(&mut *lock(&session.suspects.due));
+        for (name, checked) in known.iter().filter(|(_, it)| it.misses.is_some()) {
+            match checked.at.elapsed() < AGAIN {
+                true => due.remove(name),
+                false => due.insert(name.clone(), BTreeSet::new()),
+            };
+        }
+        for (name, addresses) in due {
+            let (checked, event) = check(session, &name, addresses, known.remove(&name)).await;
+            known.insert(name, checked);
+            if let Some(event) = event {
+                publish(session, &known).await;
+                say(events, event);
+            }
+        }
+    }
+}
+
+async fn check(
+    session: &Session,
+    name: &NodeName,
+    mut addresses: BTreeSet<IpAddr>,
+    before: Option<Checked>,
+) -> (Checked, Option<MemberEvent>) {
+    let misses = before.as_ref().and_then(|it| it.misses);
+    addresses.extend(before.into_iter().flat_map(|it| it.addresses));
+    addresses.extend(session.beam.link_address(name).await);
+    let found = find(&probing(session), name, &addresses).await;
+    let (misses, event) = match (found, misses) {
+        (Some(places), None) => {
+            let why = Reason::duplicate_name(name, places);
+            let line = format!("{why} · {name} · {}", why.cure());
+            (Some(0), Some(MemberEvent::Alert(line)))
+        }
+        (Some(_), Some(_)) => (Some(0), None),
+        (None, Some(0)) => (Some(1), None),
+        (None, Some(_)) => {
+            let line = format!("two nodes no longer answer with this name · {name}");
+            (None, Some(MemberEvent::AlertOver(line)))
+        }
+        (None, None) => (None, None),
+    };
+    let checked = Checked {
+        addresses: found.map_or(addresses, BTreeSet::from),
+        at: Instant::now(),
+        misses,
+    };
+    (checked, event)
+}
+
+async fn publish(session: &Session, known: &BTreeMap<NodeName, Checked>) {
+    let duplicates = known.iter().filter(|(_, it)| it.misses.is_some());
+    let entries = duplicates.flat_map(|(name, checked)| {
+        let texts = checked
+            .addresses
+            .iter()
+            .map(move |ip| [name.to_string(), ip.to_string()]);
+        texts.map(|texts| Term::tuple(texts.map(|text| Term::binary(text.into_bytes()))))
+    });
+    let entries = Term::list(entries);
+    // Without it `doctor` still knows the addresses of the links.
+    session.beam.set_env("duplicates", entries).await.ok();
+}
+
+/// These probes run beside the engine's, so they have a name of their own.
+fn probing(session: &Session) -> ProbeConfig {
+    let me = session.probing.me.as_str();
+    let me = me.replacen("-probe-", "-probe-name-", 1).parse();
+    ProbeConfig {
+        me: me.unwrap_or_else(|_| session.probing.me.clone()),
+        cookie: Some(session.cookie.in_use()),
+        ..session.probing.clone()
+    }
+}

@@ -1,0 +1,237 @@
+//! Names that keep nodes apart: the agent's log, `status` and `doctor` name the same true cause.
+
+use std::fs::OpenOptions;
+use std::io::Write as _;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Result;
+use trunkline_interop::agent::{Agent, Place};
+use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::otp::{Otp, Release, epmd_on};
+use trunkline_interop::{process, wait, workspace};
+
+const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
+const PATIENCE: Duration = Duration::from_secs(120);
+
+fn node(host: &Host, name: &str, flags: &[&str]) -> Result<Otp> {
+    let flags = [&["+S", "1"], flags].concat();
+    Otp::on(host, Release::Otp25, name, COOKIE, &flags)
+}
+
+fn serve(host: &Host, node: &str, listed: &[&str]) -> Result<(Place, Agent)> {
+    let place = Place::new(host, node, COOKIE);
+    place.list(listed)?;
+    let agent = place.run("agent.log")?;
+    Ok((place, agent))
+}
+
+#[track_caller]
+fn until_logged(agent: &Agent, what: &str, peer: &str) {
+    let logged = wait::within(PATIENCE, || (agent.count(what, peer) > 0).then_some(()));
+    assert!(logged.is_some(), "{what}: {}", agent.output());
+}
+
+/// Waits until the verb prints `text`, and returns its output. `doctor` must fail.
+#[track_caller]
+fn until_says(place: &Place, args: &[&str], text: &str) -> String {
+    let mut last = None;
+    let said = wait::within(PATIENCE, || {
+        let said = last.insert(place.say(args).unwrap());
+        let has_failed = args[0] != "doctor" || said.code == 1;
+        (has_failed && said.out.contains(text)).then(|| said.out.clone())
+    });
+    said.unwrap_or_else(|| panic!("no {text:?} in {last:?}"))
+}
+
+fn add_host(host: &Host, line: &str) -> Result<()> {
+    let file = format!("/etc/netns/{}/hosts", host.namespace());
+    let mut file = OpenOptions::new().append(true).open(file)?;
+    Ok(writeln!(file, "\n{line}")?)
+}
+
+/// Compiles the module `known_ports`, and returns its folder.
+fn known_ports(lab: &Lab) -> Result<String> {
+    let mut erlc = Command::new("erlc");
+    erlc.args(["-Wall", "-Werror", "-o"]).arg(lab.dir());
+    process::run(erlc.arg(workspace::root().join("interop/fixtures/erlang/known_ports.erl")))?;
+    Ok(lab.dir().display().to_string())
+}
+
+#[test]
+fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not() -> Result<()> {
+    const TWICE: &str =
+        "two nodes have the name app@db.test: one at 10.20.0.2, and one at 10.20.0.3";
+    let lab = Lab::new()?;
+    let [here, one, other] = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    add_host(&here, "10.20.0.2 db.test\n10.20.0.2 both.test")?;
+    // The losses of `app` must not cost the other link.
+    let flags = ["-connect_all", "false"];
+    let web = node(&here, "web@10.20.0.1", &flags)?;
+    let _both = node(&one, "both@both.test", &flags)?;
+    let first = node(&one, "app@db.test", &flags)?;
+    let listed = ["app@db.test", "both@10.20.0.2", "both@203.0.113.2"];
+    let (place, agent) = serve(&here, web.name(), &listed)?;
+    until_logged(&agent, "INFO connected", "app@db.test");
+    until_logged(&agent, "INFO connected", "both@both.test");
+
+    let second = node(&other, "app@db.test", &flags)?;
+    let dial = "net_kernel:connect_node('web@10.20.0.1')";
+    second.eval(dial)?;
+    until_logged(&agent, "WARN", TWICE);
+    // Now the name and the link lead to the first node, so only the agent knows the second one.
+    first.eval(dial)?;
+    wait::until("the second loss", PATIENCE, || {
+        (agent.count("wait_pending", "") >= 2).then_some(())
+    });
+    let said = until_says(&place, &["doctor", web.name()], TWICE);
+    assert_eq!(said.matches("two nodes have").count(), 1, "{said}");
+
+    drop(second);
+    until_logged(&agent, "no longer answer with this name", "app@db.test");
+    assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
+
+    // One node at two addresses, as `doctor` meets it.
+    add_host(&here, "203.0.113.2 both.test")?;
+    let said = place.say(&["doctor", web.name()])?.out;
+    assert!(
+        said.contains("both@both.test") && !said.contains("two nodes"),
+        "{said}"
+    );
+    Ok(())
+}
+
+#[test]
+fn listed_node_with_our_own_name_stays_a_peer_and_our_other_address_does_not() -> Result<()> {
+    const OWN: &str = "app@127.0.0.1";
+    const TWICE: &str = "two nodes have the name app@127.0.0.1: one at this host (our own node), and one at 10.20.0.2";
+    for has_same_creation in [false, true] {
+        let lab = Lab::new()?;
+        let (here, there) = (lab.host(1)?, lab.host(2)?);
+        let folder = known_ports(&lab)?;
+        let flags = ["-pa", &folder, "-epmd_module", "known_ports"];
+        let flags: &[_] = if has_same_creation { &flags } else { &[] };
+        let (_own, twin) = (node(&here, OWN, flags)?, node(&there, OWN, flags)?);
+        let (place, agent) = serve(&here, OWN, &["app@10.20.0.1", "app@10.20.0.2"])?;
+        until_logged(&agent, TWICE, "(duplicate_name)");
+        let said = until_says(&place, &["status"], "0 of 1 peers connected");
+        assert!(
+            said.contains("app@10.20.0.2") && said.contains(TWICE),
+            "{said}"
+        );
+        until_says(&place, &["doctor"], TWICE);
+        assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
+
+        drop(twin);
+        let _renamed = node(&there, "app@10.20.0.2", flags)?;
+        until_logged(&agent, "INFO connected", "app@10.20.0.2");
+    }
+    Ok(())
+}
+
+#[test]
+fn long_name_without_a_dot_is_reported() -> Result<()> {
+    const FIX: &str = "a long name needs a dot";
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    epmd_on(&host)?;
+    let mut erl = host.command("erl");
+    erl.args([
+        "+S",
+        "1",
+        "-noinput",
+        "-name",
+        "app@host-1",
+        "-setcookie",
+        COOKIE,
+    ]);
+    let _erl = host.start(erl, "erl.log")?;
+    let place = Place::new(&host, "app@host-1", COOKIE);
+    until_says(&place, &["doctor"], FIX);
+    let (_, agent) = serve(&host, "app@host-1", &["app@host-2"])?;
+    until_logged(&agent, "(name_form)", FIX);
+    Ok(())
+}
+
+#[test]
+fn short_names_that_are_listed_by_address_are_reported() -> Result<()> {
+    const CAUSE: &str = "by an address or a full host name, but short names (-sname) are in use";
+    let lab = Lab::new()?;
+    let (here, there) = (lab.host(1)?, lab.host(2)?);
+    let own = node(&here, "app@host-1", &[])?;
+    let _peer = node(&there, "app@host-2", &[])?;
+    let (place, agent) = serve(&here, own.name(), &["app@10.20.0.2"])?;
+    until_logged(&agent, CAUSE, "set RELEASE_DISTRIBUTION=name");
+    // Only the first `doctor` has an agent.
+    for place in [place, Place::new(&there, "app@host-2", COOKIE)] {
+        place.list(&["app@10.20.0.1"])?;
+        let said = until_says(&place, &["doctor"], CAUSE);
+        assert!(
+            !said.contains("with -sname") && !said.contains("no dot"),
+            "{said}"
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn ipv6_flag_with_ipv4_names_is_reported() -> Result<()> {
+    const FIX: &str = "make -proto_dist fit the names";
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let own = node(&host, "app@10.20.0.1", &["-proto_dist", "inet6_tcp"])?;
+    let place = Place::new(&host, own.name(), COOKIE);
+    until_says(
+        &place,
+        &["doctor"],
+        "is named after an IPv4 address, but dials only IPv6",
+    );
+    let (_, agent) = serve(&host, own.name(), &["app@10.20.0.2"])?;
+    until_logged(&agent, "app@10.20.0.2 is named after an IPv4 address", FIX);
+    Ok(())
+}
+
+#[test]
+fn names_that_do_not_resolve_yet_are_reported_and_join_later() -> Result<()> {
+    // With `global` the test of the paths fails, and without it the dial.
+    for flags in [&[][..], &["-connect_all", "false"]] {
+        let lab = Lab::new()?;
+        let hosts = [lab.host(1)?, lab.host(2)?];
+        let names = ["app@pod-1.test", "app@pod-2.test"];
+        let mut running = Vec::new();
+        for (host, name) in hosts.iter().zip(names) {
+            add_host(host, &format!("{} pod-{}.test", host.private(), host.n()))?;
+            running.push(node(host, name, flags)?);
+        }
+        let served = [
+            serve(&hosts[0], names[0], &["app@10.20.0.2"])?,
+            serve(&hosts[1], names[1], &["app@10.20.0.1"])?,
+        ];
+        for (place, agent) in &served {
+            until_logged(agent, "WARN", "doesn't resolve on app@pod-");
+            let said = until_says(place, &["status"], "doesn't resolve on app@pod-");
+            let said = said + &agent.output();
+            assert!(!said.contains("open the distribution port"), "{said}");
+        }
+        add_host(&hosts[0], "10.20.0.2 pod-2.test")?;
+        add_host(&hosts[1], "10.20.0.1 pod-1.test")?;
+        until_logged(&served[0].1, "INFO connected", names[1]);
+    }
+    Ok(())
+}
+
+#[test]
+fn epmd_module_that_knows_the_ports_needs_no_epmd() -> Result<()> {
+    for release in [Release::Otp25, Release::Otp27] {
+        let lab = Lab::new()?;
+        let (here, there) = (lab.host(1)?, lab.host(2)?);
+        there.firewall(&["ip saddr 10.20.0.1 tcp dport 4369 drop"])?;
+        let folder = known_ports(&lab)?;
+        let flags = ["+S", "1", "-pa", &folder, "-epmd_module", "known_ports"];
+        let own = Otp::on(&here, release, "app@10.20.0.1", COOKIE, &flags)?;
+        let peer = Otp::on(&there, release, "app@10.20.0.2", COOKIE, &flags)?;
+        let (_, agent) = serve(&here, own.name(), &[peer.name()])?;
+        until_logged(&agent, "INFO connected", peer.name());
+    }
+    Ok(())
+}
