@@ -193,7 +193,7 @@ fn ipv6_flag_with_ipv4_names_is_reported() -> Result<()> {
 
 #[test]
 fn names_that_do_not_resolve_yet_are_reported_and_join_later() -> Result<()> {
-    // With `global` the test of the paths fails, and without it the dial.
+    // With `global` the joiner dials, and without it the attempt itself.
     for flags in [&[][..], &["-connect_all", "false"]] {
         let lab = Lab::new()?;
         let hosts = [lab.host(1)?, lab.host(2)?];

@@ -1,6 +1,6 @@
 //! The task around [`Joiner`]: gives it requests, link events, listings and the time, and runs its jobs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant as Clock, sleep_until};
 use trunkline_etf::Term;
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::Ask;
 use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Output};
+use trunkline_reconcile::healing::{Ask, Path};
 
 use super::request::{Greeted, Request, Requests};
 use super::terms::findings;
@@ -130,20 +130,29 @@ impl JoinTask {
     fn publish(&mut self) {
         let (healing, broken) = (self.joiner.healing(), self.joiner.broken());
         let mut unresolved = lock(&self.steps.unresolved);
-        // The joiner may not know the result of a running job yet.
+        let refused = healing.refused();
+        let failed: BTreeSet<_> = healing
+            .found()
+            .iter()
+            .chain(refused.keys())
+            .cloned()
+            .collect();
+        // The joiner may not know the result of a running job yet, and repeats a dial before it counts as failed.
         if self.jobs.is_empty() {
-            unresolved.keep(|path| broken.contains(path) || healing.found().contains(path));
+            let waits = |path: &Path| {
+                <[_; 2]>::from(path.ends())
+                    .iter()
+                    .any(|end| self.waiting.contains_key(*end))
+            };
+            unresolved.keep(|path| broken.contains(path) || failed.contains(path) || waits(path));
         }
         let holds = healing.held_back().iter();
         let holds = holds.map(|(peer, hold)| (peer.clone(), unresolved.explain(hold)));
         self.board.show(&broken, holds.collect());
         let broken = findings(&broken, &BTreeMap::new());
-        let found = findings(healing.found(), &healing.refused());
+        let found = findings(healing.found(), &refused);
         let found = found.as_list().unwrap_or_default().iter().cloned();
-        let terms = [
-            broken,
-            Term::list(found.chain(unresolved.entries(healing.found()))),
-        ];
+        let terms = [broken, Term::list(found.chain(unresolved.entries(&failed)))];
         if self.publishing.is_empty() && self.published.as_ref() != Some(&terms) {
             let (steps, [broken, found]) = (self.steps.clone(), terms.clone());
             self.published = Some(terms);

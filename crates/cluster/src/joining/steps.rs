@@ -96,7 +96,11 @@ impl Steps {
                 Outcome::Reached(linked.ok().as_ref().map(node_names))
             }
             Job::Ask(Ask::CompareCookies { path, vias }) => {
-                Outcome::CookiesDiffer(self.cookies_differ(&path, &vias).await)
+                let (differ, ()) = tokio::join!(
+                    self.cookies_differ(&path, &vias),
+                    self.look_up_hosts(&path, &vias)
+                );
+                Outcome::CookiesDiffer(differ)
             }
             Job::Ask(_) => Outcome::Nothing,
             Job::Knock { node, members } => Outcome::Knocked(self.knock(&node, &members).await),
@@ -205,6 +209,14 @@ impl Steps {
         let nodes = Term::list(nodes.iter().map(binary_name));
         let claim = (&self.programs.claim, vec![binary_name(self.me()), nodes]);
         self.run(at, claim, CLAIM_LIMIT).await
+    }
+
+    /// Notes whether a failed lookup explains a failed dial. Two single nodes dial without a test.
+    async fn look_up_hosts(&self, path: &Path, vias: &[NodeName; 2]) {
+        let (one, other) = path.ends();
+        let ends = [([&vias[0], one], other), ([&vias[1], other], one)];
+        let named = ends.into_iter().filter(|(_, to)| to.ip().is_none());
+        join_all(named.map(|(from, to)| self.test(from, std::slice::from_ref(to)))).await;
     }
 
     /// Whether both ends of `path` say which cookie they have for the other, and these differ.

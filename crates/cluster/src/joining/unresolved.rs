@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
-use trunkline_reconcile::healing::{Hold, Path};
+use trunkline_reconcile::healing::{Hold, Path, Refusal};
 
 use super::terms::{binary_name, parse_name};
 
@@ -82,7 +82,9 @@ impl Unresolved {
     /// `hold`, or the failed lookup behind it.
     pub(super) fn explain(&self, hold: &Hold) -> Hold {
         let cause = match hold {
-            Hold::Broken(path) | Hold::Larger(path) => self.cause(path),
+            Hold::Broken(path) | Hold::Larger(path) | Hold::Refused(path, Refusal::Unknown) => {
+                self.cause(path)
+            }
             _ => None,
         };
         cause.unwrap_or_else(|| hold.clone())
