@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: Mnesia is partitioned at {{ $labels.instance }}
           description: The nodes are connected, but their data diverges. Run trunkline status on that host.
+      - alert: TrunklineNodeOverloaded
+        expr: trunkline_alarms{code="node_overloaded"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The node at {{ $labels.instance }} is overloaded
+          description: Its processes wait over a second for their turn. Run trunkline top on that host.
       - alert: TrunklineLinkStalled
         expr: trunkline_alarms{code="link_stalled"} > 0
         labels: { severity: warning }

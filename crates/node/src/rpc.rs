@@ -33,6 +33,20 @@ impl Node {
         args: Vec<Term>,
         limit: Duration,
     ) -> Result<Term, RpcError> {
+        self.erpc_with(node, [module, function], args, limit, vec![])
+            .await
+    }
+
+    /// As [`erpc`](Self::erpc), with further options of `spawn_opt/4` for the process that runs the call. For Trunkline's own crates.
+    #[doc(hidden)]
+    pub async fn erpc_with(
+        &self,
+        node: &NodeName,
+        [module, function]: [&str; 2],
+        args: Vec<Term>,
+        limit: Duration,
+        options: Vec<Term>,
+    ) -> Result<Term, RpcError> {
         let (router, from) = (&self.router, self.router.processes.caller());
         let answer = async {
             if node == self.name() && router.processes.is_serving() {
@@ -40,7 +54,7 @@ impl Node {
             }
             let connection = router.connection_for(&atom_of(node), &from).await?;
             if connection.info.flags.contains(Flags::SPAWN) {
-                call(router, connection, from, module, function, args).await
+                call(router, connection, from, module, function, args, options).await
             } else {
                 call_by_rex(router, connection, from, module, function, args).await
             }
@@ -95,6 +109,7 @@ pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connec
         "net_kernel",
         "get_net_ticktime",
         vec![],
+        vec![],
     );
     match timeout(TICK_TIME_LIMIT, answer).await {
         Ok(Ok(answer)) => {
@@ -125,6 +140,7 @@ async fn leads_tick_time(router: &Arc<Router>, connection: &Arc<Connection>, sec
         "trunkline",
         "follows_tick_time",
         vec![],
+        vec![],
     );
     matches!(timeout(TICK_TIME_LIMIT, follows).await, Ok(Ok(answer)) if answer.is_atom("true"))
 }
@@ -142,6 +158,7 @@ async fn call(
     module: &str,
     function: &str,
     args: Vec<Term>,
+    mut options: Vec<Term>,
 ) -> Result<Term, RpcError> {
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let mut pending = Pending::new(router, Some(connection), from);
@@ -152,7 +169,8 @@ async fn call(
         name(function)?.into(),
         Term::list(args),
     ];
-    let called = pending.spawn("erpc", "execute_call", args, atom!("monitor"));
+    options.push(atom!("monitor").into());
+    let called = pending.spawn("erpc", "execute_call", args, options);
     pending.monitored = Some(called.await?.into());
     loop {
         if let Ok(Message::Exit { reason, .. }) = pending.next().await {

@@ -178,7 +178,9 @@ impl Reason {
             Self::EpmdUnreachable { refused: true, .. } => {
                 "start the node (it starts epmd), or set the same ERL_EPMD_PORT on both sides"
             }
-            Self::EpmdUnreachable { .. } => "open TCP port 4369 (ERL_EPMD_PORT) in the firewall",
+            Self::EpmdUnreachable { .. } => {
+                "check that the host is up, and open TCP port 4369 (ERL_EPMD_PORT) in the firewall"
+            }
             Self::NotRegistered { .. } => "start the node, or correct the part before the @",
             Self::PortUnreachable { refused: true, .. } => {
                 "the node is gone or listens on another interface: restart it"

@@ -11,13 +11,15 @@ use super::ActiveAlarm;
 use crate::status::{duration, millis};
 
 pub(crate) const NODE_SILENT: &str = "node_silent";
+pub(super) const NODE_OVERLOADED: &str = "node_overloaded";
 pub(super) const LINK_STALLED: &str = "link_stalled";
 pub(super) const LINK_SATURATED: &str = "link_saturated";
 
 /// Every code, the most urgent first.
-pub(crate) const CODES: [&str; 5] = [
+pub(crate) const CODES: [&str; 6] = [
     NODE_SILENT,
     "mnesia_partitioned",
+    NODE_OVERLOADED,
     LINK_STALLED,
     LINK_SATURATED,
     "certificate_expires",

@@ -9,6 +9,7 @@ pub mod certificates;
 pub mod figures;
 mod link_ages;
 pub mod mnesia;
+mod overload;
 mod questions;
 mod readings;
 mod silence;

@@ -1,4 +1,4 @@
-//! Notices that the attached node doesn't answer: the alarm `node_silent`, and shorter pauses.
+//! Notices that the attached node doesn't answer: the alarm `node_silent`, and shorter pauses. `overload.rs` gets the same answers.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 use trunkline::ClusterEvent;
+use trunkline::Term;
 use trunkline::attached::Sampler;
 use trunkline_node::RpcError;
 use trunkline_proto::{Reason, Step};
 
 use super::LiveHealth;
-use super::alarms::NODE_SILENT;
+use super::alarms::{NODE_OVERLOADED, NODE_SILENT};
+use super::overload::Waits;
 use super::{ActiveAlarm, UNTIL_ANSWERED};
 use crate::status::{duration, millis};
 
@@ -50,9 +52,11 @@ impl Silence {
 /// Asks the node every second, with at most one request under way.
 pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
     let mut count = Count::default();
+    let mut waits = Waits::default();
     loop {
         let mut request = pin!(sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
-            route.call("erlang", "node", vec![]).await
+            let item = Term::atom("total_run_queue_lengths");
+            route.call("erlang", "statistics", vec![item]).await
         }));
         let answer = loop {
             let before = Instant::now();
@@ -64,6 +68,8 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
         };
         let before = Instant::now();
         if let None | Some(Err(RpcError::Disconnected | RpcError::Timeout)) = answer {
+            waits = Waits::default();
+            health.alarms.set(NODE_OVERLOADED, Vec::new());
             sleep(STEP).await;
             count.detached(before.elapsed(), health.cluster.detached().as_ref());
             show(&health, count.silent);
@@ -71,7 +77,12 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
         }
         let lasted = std::mem::take(&mut count).silent;
         show(&health, Duration::ZERO);
-        if lasted >= PAUSE {
+        // An overloaded node answers each request late, and has one alarm for all of them.
+        let is_pause = lasted >= if waits.are_long() { ALARM } else { PAUSE };
+        let run_queue = answer.and_then(|it| it.ok()?.as_u64());
+        let alarm = waits.observe(lasted.min(ALARM), INTERVAL, run_queue);
+        health.alarms.set(NODE_OVERLOADED, Vec::from_iter(alarm));
+        if is_pause {
             let (time, node) = (duration(millis(lasted)), &health.node);
             let line = format!("the node did not answer for {time}, and answers again · {node}");
             tracing::info!("{line}");

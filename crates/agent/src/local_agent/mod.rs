@@ -216,6 +216,12 @@ impl LocalAgent {
         })
     }
 
+    /// The same agent with its present status.
+    #[doc(hidden)]
+    pub async fn again(&self) -> io::Result<Self> {
+        Self::at(&self.socket).await
+    }
+
     /// Whether its first round of connects had ended when it sent the status. `None` from an older agent.
     pub fn first_round_ended(&self) -> Option<bool> {
         let status: FullStatus = serde_json::from_str(&self.json).ok()?;

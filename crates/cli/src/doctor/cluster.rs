@@ -16,6 +16,7 @@ use trunkline_proto::NodeName;
 
 use super::facts::{Facts, HUGE_MAILBOX, MAX_SCANNED};
 use super::links::verdict::Silence;
+use super::load::Load;
 use super::member::{Member, RustNode, missing};
 use super::way::{Session, Way, first_answer};
 
@@ -262,8 +263,12 @@ impl Cluster {
         })
     }
 
-    fn add(&mut self, node: NodeName, partition: usize, answer: Result<(Way, Answer), RpcError>) {
-        let mut rust = None;
+    fn add(&mut self, node: NodeName, partition: usize, read: Result<(Way, Read), RpcError>) {
+        let (mut rust, mut load) = (None, None);
+        let answer = read.map(|(way, (answer, found))| {
+            load = found;
+            (way.with_overload(found.is_some()), answer)
+        });
         let (facts, links, excuse) = match answer {
             Ok((way, Answer::Rust(nodes))) => {
                 let is_hidden = way.route(Duration::ZERO).ends_hidden();
@@ -279,6 +284,11 @@ impl Cluster {
             Ok((_, Answer::Alive)) => {
                 (Err(RpcError::Timeout), Links::new(), Some(Silence::OwnPath))
             }
+            Ok((_, Answer::Overloaded)) => (
+                Err(RpcError::Timeout),
+                Links::new(),
+                Some(Silence::Overloaded),
+            ),
             Err(why) => (Err(why), Links::new(), None),
         };
         let member = Member {
@@ -287,6 +297,7 @@ impl Cluster {
             rust,
             excuse,
             links,
+            load,
         };
         self.members.insert(node, member);
     }
@@ -342,7 +353,11 @@ enum Answer {
     Full(Option<Box<Facts>>, Links),
     /// It has answered a request that fits into one packet.
     Alive,
+    /// It has told only its run queue in time.
+    Overloaded,
 }
+
+type Read = (Answer, Option<Load>);
 
 /// A stalled link with room in its queue is not full. Only a request tells whether its peer is frozen or ticks rarely.
 fn is_full(link: &LinkHealth) -> bool {
@@ -351,8 +366,24 @@ fn is_full(link: &LinkHealth) -> bool {
 }
 
 /// Asks the last node on `way`.
-async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, RpcError> {
+async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Read, RpcError> {
     way.open(plan.dial).await?;
+    let way = way.clone().with_overload(false);
+    let load = Load::read(way.route(Duration::ZERO)).await?;
+    let answer = read_state(&way.with_overload(load.is_some()), plan, challenge).await;
+    let is_late = match &answer {
+        // `global` waits in the run queue, too. It is not at fault for that.
+        Ok(Answer::Full(Some(facts), _)) => !facts.global_answers,
+        Ok(Answer::Alive) | Err(RpcError::Timeout) => true,
+        _ => false,
+    };
+    match load {
+        Some(_) if is_late => Ok((Answer::Overloaded, load)),
+        _ => Ok((answer?, load)),
+    }
+}
+
+async fn read_state(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, RpcError> {
     let route = way.route(Duration::ZERO);
     if way.relay().is_some() && !plan.relays_facts {
         return Reading::read(route).await.map(|_| Answer::Alive);

@@ -77,7 +77,9 @@
             [{inet:ntoa(Ip), Port} || Ip <- Public(), Accepts(Ip, Port)]
         end}
     ],
-    Running = [spawn_monitor(fun() -> exit(try {fact, Key, Read()} catch _:_ -> normal end) end) || {Key, Read} <- Readers],
+    %% On an overloaded node this program has high priority.
+    Options = [monitor, process_info(self(), priority)],
+    Running = [spawn_opt(fun() -> exit(try {fact, Key, Read()} catch _:_ -> normal end) end, Options) || {Key, Read} <- Readers],
     Deadline = erlang:monotonic_time(millisecond) + Limit,
     Collect = fun({Pid, Monitor}, Facts) ->
         receive

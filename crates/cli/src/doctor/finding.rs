@@ -14,6 +14,9 @@ pub(crate) struct Finding {
     pub(super) code: Option<&'static str>,
     pub(crate) text: String,
     pub(crate) cure: Option<String>,
+    /// Whether the node's host has answered nothing. A firewall and a host that is down both look like this.
+    #[serde(skip)]
+    pub(super) is_host_silent: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -36,6 +39,7 @@ impl Check {
             code: None,
             text: text.to_string(),
             cure: None,
+            is_host_silent: false,
         }
     }
 
@@ -63,7 +67,10 @@ impl Check {
     }
 
     pub(crate) fn fail_for(self, why: &Reason) -> Finding {
-        self.fail(why.code(), why, why.cure())
+        Finding {
+            is_host_silent: matches!(why, Reason::EpmdUnreachable { refused: false, .. }),
+            ..self.fail(why.code(), why, why.cure())
+        }
     }
 
     /// The problems, or one line that says that there is none.

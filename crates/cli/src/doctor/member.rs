@@ -8,6 +8,7 @@ use trunkline_proto::NodeName;
 
 use super::facts::Facts;
 use super::links::verdict::Silence;
+use super::load::Load;
 
 pub(super) struct Member {
     /// The index of the first session that reaches it.
@@ -18,6 +19,8 @@ pub(super) struct Member {
     /// Why the facts are missing, if the member is not the cause.
     pub(super) excuse: Option<Silence>,
     pub(super) links: Links,
+    /// Set for an overloaded member.
+    pub(super) load: Option<Load>,
 }
 
 pub(super) struct RustNode {
@@ -75,6 +78,7 @@ impl Member {
             rust: Some(rust),
             excuse: None,
             links: Links::new(),
+            load: None,
         }
     }
 }

@@ -9,6 +9,7 @@ mod each_member;
 mod facts;
 pub(crate) mod finding;
 mod links;
+mod load;
 mod local_nodes;
 mod member;
 mod process;
@@ -78,6 +79,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
 
     let mut report = routes.report;
+    checks::silent_host::explain(&mut report, &agents, &survey);
     let of_cluster = checks::of_cluster(
         &cluster,
         &routes.sessions,

@@ -31,6 +31,8 @@ pub(super) struct Way {
     pub(super) limit: Duration,
     /// Whether it begins at the node of a session.
     pub(super) is_from_session: bool,
+    /// Whether its first node is overloaded, and runs our calls at high priority.
+    is_urgent: bool,
 }
 
 impl Session {
@@ -43,6 +45,7 @@ impl Session {
             hops: Vec::new(),
             limit: self.peer.timeout,
             is_from_session: true,
+            is_urgent: false,
         }
     }
 
@@ -62,6 +65,14 @@ impl Way {
         let mut way = self.clone();
         way.hops.push(node.clone());
         way
+    }
+
+    /// Notes whether the last node is overloaded. Only a node that we call directly can be asked at high priority.
+    pub(super) fn with_overload(mut self, is_overloaded: bool) -> Self {
+        if self.hops.is_empty() {
+            self.is_urgent = is_overloaded;
+        }
+        self
     }
 
     /// The nodes on it, from the first to the last.
@@ -99,7 +110,12 @@ impl Way {
     /// The route for a call whose work takes `lasts`.
     pub(super) fn route(&self, lasts: Duration) -> Route<'_> {
         let limit = self.limit.saturating_add(lasts);
-        Route::new(&self.me, &self.first.name, limit).over(&self.hops)
+        let route = Route::new(&self.me, &self.first.name, limit).over(&self.hops);
+        if self.is_urgent {
+            route.urgent()
+        } else {
+            route
+        }
     }
 }
 

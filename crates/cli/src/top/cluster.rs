@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use trunkline::eval::{Hop, routes};
-use trunkline::health::{LinkState, Links, Reading};
+use trunkline::health::{LinkState, Links, Overload, Reading};
 
+use super::listed::Listed;
 use super::sample::Sample;
 
 const KEPT_CHANGES: usize = 200;
@@ -22,6 +23,7 @@ pub(crate) struct Cluster {
     pub(crate) members: BTreeMap<String, Member>,
     /// The newest first.
     pub(crate) changes: VecDeque<Change>,
+    pub(super) listed: Listed,
 }
 
 #[derive(Default)]
@@ -34,6 +36,8 @@ pub(crate) struct Member {
     /// The last reading of its links, from which the next one gets its rates.
     reading: Option<Reading>,
     health: Option<Links>,
+    /// Why it is gone, if the agent on this host lists it.
+    absence: Option<String>,
 }
 
 #[derive(Default, PartialEq)]
@@ -86,6 +90,15 @@ impl Member {
         }
     }
 
+    /// Why it is silent or gone, if that is known.
+    pub(crate) fn why(&self) -> Option<&str> {
+        self.error().or(self.absence.as_deref())
+    }
+
+    pub(crate) fn overload(&self) -> Option<Overload> {
+        self.sample()?.overload
+    }
+
     pub(crate) const fn is_gone(&self) -> bool {
         matches!(self.state, State::Gone(_))
     }
@@ -97,6 +110,7 @@ impl Cluster {
             members: BTreeMap::from([(first.clone(), Member::default())]),
             first,
             changes: VecDeque::new(),
+            listed: Listed::default(),
         }
     }
 
@@ -137,6 +151,10 @@ impl Cluster {
 
     pub(crate) fn is_rust(&self, node: &str) -> bool {
         self.members.get(node).is_some_and(Member::is_rust)
+    }
+
+    pub(crate) fn overload(&self, node: &str) -> Option<Overload> {
+        self.members.get(node)?.overload()
     }
 
     pub(crate) fn is_up(&self, node: &str) -> bool {
@@ -184,6 +202,11 @@ impl Cluster {
             (sample.mailboxes, member.stale_mailboxes) = (last.mailboxes, scanned_at);
         }
         let links = sample.links.clone();
+        let overload = match (last.overload, sample.overload) {
+            (None, Some(_)) => Some(format!("{node} is overloaded")),
+            (Some(_), None) => Some(format!("{node} is no longer overloaded")),
+            _ => None,
+        };
         member.last = Some(sample);
         if was != State::Up || has_restarted {
             (member.reading, member.health) = (None, None);
@@ -194,6 +217,9 @@ impl Cluster {
         }
         if has_restarted {
             self.note(format!("{node} has restarted"));
+        }
+        if let Some(text) = overload {
+            self.note(text);
         }
         for other in &links {
             if !self.members.contains_key(other) {
@@ -268,7 +294,11 @@ impl Cluster {
             match (routes.contains_key(name), member.is_gone()) {
                 (true, true) => {
                     member.state = State::Unknown;
-                    changes.push(format!("{name} is back"));
+                    let is_new = member.absence.is_some() && member.last.is_none();
+                    changes.push(format!(
+                        "{name} {}",
+                        if is_new { "joined" } else { "is back" }
+                    ));
                 }
                 (false, false) if is_blind || hidden.contains(name) => {
                     member.state = State::Unknown
@@ -286,6 +316,26 @@ impl Cluster {
         self.members.retain(
             |_, it| !matches!(it.state, State::Gone(since) if since.elapsed() > KEPT_AFTER_LEAVING),
         );
+        self.add_absent();
+    }
+
+    /// Keeps the peers that the agent misses in the list, as long as it lists them.
+    fn add_absent(&mut self) {
+        let applies = self.is_up(&self.listed.by);
+        let absent = |name: &String| self.listed.absent.get(name).filter(|_| applies);
+        self.members.retain(|name, it| {
+            let is_only_listed = it.absence.is_some() && it.is_gone() && it.last.is_none();
+            !is_only_listed || absent(name).is_some()
+        });
+        for name in self.listed.absent.keys().filter(|_| applies) {
+            self.members.entry(name.clone()).or_insert_with(|| Member {
+                state: State::Gone(Instant::now()),
+                ..Member::default()
+            });
+        }
+        for (name, member) in &mut self.members {
+            member.absence = absent(name).filter(|_| member.is_gone()).cloned();
+        }
     }
 
     fn links(&self, node: &str) -> Option<&BTreeSet<String>> {
@@ -324,6 +374,32 @@ mod tests {
         };
         cluster.members.get_mut(from).unwrap().health = Some([(to.to_owned(), link)].into());
         cluster.routes().remove("b").unwrap()
+    }
+
+    #[test]
+    fn listed_peer_without_a_link_is_a_member_while_the_agents_node_is_one() {
+        let mut cluster = Cluster::new("a".to_owned());
+        let mut gone = |by: &str, absent: &[&str], links: &[&str]| {
+            cluster.listed = Listed {
+                by: by.to_owned(),
+                absent: absent
+                    .iter()
+                    .map(|it| (it.to_string(), "why".into()))
+                    .collect(),
+            };
+            let sample = Sample {
+                links: links.iter().map(ToString::to_string).collect(),
+                ..Sample::default()
+            };
+            cluster.answered("a", sample);
+            let gone = cluster.members.iter().filter(|(_, it)| it.is_gone());
+            String::from_iter(gone.map(|(name, it)| format!("{name}: {:?}", it.why())))
+        };
+        assert_eq!(gone("of another cluster", &["b"], &[]), "");
+        assert_eq!(gone("a", &["b"], &[]), r#"b: Some("why")"#);
+        assert_eq!(gone("a", &[], &[]), "");
+        assert_eq!(gone("a", &["b"], &[]), r#"b: Some("why")"#);
+        assert_eq!(gone("a", &["b"], &["b"]), "");
     }
 
     #[test]

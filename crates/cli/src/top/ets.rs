@@ -6,7 +6,7 @@ use trunkline_node::RpcError;
 
 use super::answer::{self, ROWS};
 
-static ETS: Program = Program::new(include_str!("ets.erl"));
+static ETS: Program = program!("ets.erl");
 
 pub(crate) struct Tables {
     /// How many the node has.

@@ -94,7 +94,7 @@ impl Poller<'_> {
             }
             _ => (&self.peer.node, hops),
         };
-        let first = Route::new(me, first, self.peer.timeout.max(SCAN_TIMEOUT));
+        let first = Route::new(me, first, self.peer.timeout.max(SCAN_TIMEOUT)).urgent();
         match focus {
             Focus::Tables(_) => self.read_tables(first.over(hops)).await,
             _ => self.read_processes(me, first, hops, node).await,

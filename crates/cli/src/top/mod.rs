@@ -1,9 +1,22 @@
 //! Reads the members of a cluster for `trunkline top`.
 
+/// The program in a file of this folder. It runs at high priority only on an overloaded node, where it would otherwise wait for the whole
+/// run queue after each time slice. The limit is that of `trunkline::health::Overload`.
+macro_rules! program {
+    ($file:literal) => {
+        Program::new(concat!(
+            "process_flag(priority, case statistics(total_run_queue_lengths) >= 50 * erlang:system_info(schedulers_online) of
+                true -> high; false -> normal end),",
+            include_str!($file)
+        ))
+    };
+}
+
 pub(crate) mod answer;
 pub(crate) mod cluster;
 pub(crate) mod ets;
 pub(crate) mod focus;
+mod listed;
 pub(crate) mod poll;
 pub(crate) mod processes;
 pub(crate) mod sample;

@@ -9,13 +9,14 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use trunkline::eval::Route;
-use trunkline::health::Reading;
+use trunkline::health::{Overload, Reading};
 use trunkline_etf::Pid;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 
 use super::cluster::Cluster;
 use super::focus::{Focus, Found};
+use super::listed::Listed;
 use super::sample::Sample;
 use crate::console::failure::Failure;
 use crate::reach::peer::Peer;
@@ -52,9 +53,11 @@ enum Answer {
 
 impl<'a> Poller<'a> {
     pub(crate) fn new(peer: &'a Peer, has_no_limit: bool) -> Self {
+        let mut cluster = Cluster::new(peer.node.to_string());
+        cluster.listed = peer.agent.as_ref().map(Listed::of).unwrap_or_default();
         Self {
             peer,
-            cluster: watch::Sender::new(Cluster::new(peer.node.to_string())),
+            cluster: watch::Sender::new(cluster),
             has_no_limit,
             scan_once: RefCell::default(),
             scans: RefCell::default(),
@@ -92,6 +95,7 @@ impl<'a> Poller<'a> {
                 tokio::select! {
                     result = self.poll(&me, Some(interval)) => Ok(result),
                     never = self.read_focus(&me) => match never {},
+                    never = self.follow_agent(interval) => match never {},
                 }
             });
             let (failure, why) = match polled.await {
@@ -123,7 +127,11 @@ impl<'a> Poller<'a> {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
                     let (node, hops, limit) =
                         (node.clone(), hop_names(route), self.scan_limit(node));
-                    let sample = async move { self.sample(first.over(&hops?), limit).await };
+                    let was_overloaded = self.cluster.borrow().overload(&node).is_some();
+                    let sample = async move {
+                        let route = first.urgent();
+                        self.sample(route.over(&hops?), limit, was_overloaded).await
+                    };
                     reads.push(sample.map(|it| (node, Answer::Sample(it))).boxed_local());
                 }
             }
@@ -156,6 +164,12 @@ impl<'a> Poller<'a> {
                         && (has_links.insert(node.clone()) || is_shown)
                     {
                         running.insert(node.clone());
+                        let is_overloaded = self
+                            .cluster
+                            .borrow()
+                            .overload(self.peer.node.as_str())
+                            .is_some();
+                        let first = if is_overloaded { first.urgent() } else { first };
                         let links = async move { Reading::read(first.over(&hops)).await.ok() };
                         reads.push(links.map(|it| (node, Answer::Links(it))).boxed_local());
                     }
@@ -178,7 +192,12 @@ impl<'a> Poller<'a> {
         }
     }
 
-    async fn sample(&self, route: Route<'_>, scan_limit: u64) -> Result<Sample, RpcError> {
+    async fn sample(
+        &self,
+        route: Route<'_>,
+        scan_limit: u64,
+        was_overloaded: bool,
+    ) -> Result<Sample, RpcError> {
         let start = Instant::now();
         match Sample::read(route, scan_limit).await {
             // A Rust node that relays reports a timeout as a missing link.
@@ -187,6 +206,11 @@ impl<'a> Poller<'a> {
             {
                 Err(RpcError::Timeout)
             }
+            // One long run queue may be a burst.
+            Ok(sample) if sample.overload.is_some() && !was_overloaded => Ok(Sample {
+                overload: Overload::find(route).await?,
+                ..sample
+            }),
             sample => sample,
         }
     }

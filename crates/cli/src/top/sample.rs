@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use trunkline::eval::{Program, Route, member_names};
+use trunkline::health::Overload;
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 
 use super::answer;
 
-static SAMPLE: Program = Program::new(include_str!("sample.erl"));
+static SAMPLE: Program = program!("sample.erl");
 
 /// What a member says about itself. A Rust node reports only its links.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -29,6 +30,9 @@ pub(crate) struct Sample {
     pub(crate) run_queue: u64,
     #[serde(skip)]
     pub(crate) schedulers: u64,
+    /// Set when the run queue stays long.
+    #[serde(skip)]
+    pub(crate) overload: Option<Overload>,
     pub(crate) processes: Usage,
     pub(crate) ports: Usage,
     pub(crate) atoms: Usage,
@@ -115,6 +119,7 @@ impl Sample {
             memory: memory.as_list()?.iter().filter_map(kind).collect(),
             run_queue: run_queue.as_u64()?,
             schedulers: schedulers.as_u64()?,
+            overload: Overload::of(run_queue.as_u64()?, schedulers.as_u64()?),
             processes: usage(processes)?,
             ports: usage(ports)?,
             atoms: usage(atoms)?,

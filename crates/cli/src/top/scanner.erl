@@ -73,15 +73,16 @@ end,
 %% The answer is a binary, so that its atoms don't stay on the nodes that relay it. A failure ends the process without a log line.
 Loop = fun Loop(State) ->
     receive
-        {request, From, Request} ->
+        {request, From, {priority, Priority}, Request} ->
+            process_flag(priority, Priority),
             {Answer, Next} = try Handle(Request, From, State) catch _:_ -> exit(normal) end,
             From ! {self(), term_to_binary(Answer, [compressed])},
             erlang:hibernate(erlang, apply, [Loop, [Next]]);
         _ -> ok
     end
 end,
-spawn(fun() ->
+spawn_opt(fun() ->
     put('$process_label', trunkline_top),
     %% A monitor of a process on a node that is not connected would dial it.
     lists:member(node(Parent), nodes(connected)) andalso is_reference(monitor(process, Parent)) andalso Loop({#{}, #{}})
-end).
+end, [process_info(self(), priority)]).

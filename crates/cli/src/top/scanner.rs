@@ -8,8 +8,8 @@ use trunkline_proto::NodeName;
 use super::answer::{self, ROWS};
 use super::processes::{Detail, Scan};
 
-static SCANNER: Program = Program::new(include_str!("scanner.erl"));
-static REQUEST: Program = Program::new(include_str!("request.erl"));
+static SCANNER: Program = program!("scanner.erl");
+static REQUEST: Program = program!("request.erl");
 
 /// The process ends when this is dropped, or when a link on the way to it is lost.
 pub(super) struct Scanner<'a> {

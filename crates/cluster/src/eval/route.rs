@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::{Atom, Term, term};
 use trunkline_node::{Node, RpcError, SendError};
 use trunkline_proto::{Flags, NodeName};
 
@@ -35,6 +35,7 @@ pub struct Route<'a> {
     hops: &'a [NodeName],
     limit: Duration,
     dial: Option<&'a dyn Dial>,
+    is_urgent: bool,
 }
 
 impl<'a> Route<'a> {
@@ -46,6 +47,7 @@ impl<'a> Route<'a> {
             hops: &[],
             limit,
             dial: None,
+            is_urgent: false,
         }
     }
 
@@ -53,6 +55,14 @@ impl<'a> Route<'a> {
     pub const fn or_dial(self, dial: &'a dyn Dial) -> Self {
         Self {
             dial: Some(dial),
+            ..self
+        }
+    }
+
+    /// The first node runs each call at high priority, ahead of its run queue. Only for work that is short, or lowers its priority.
+    pub const fn urgent(self) -> Self {
+        Self {
+            is_urgent: true,
             ..self
         }
     }
@@ -114,7 +124,9 @@ impl<'a> Route<'a> {
             if first != caller.name() && caller.connection(first).is_none() {
                 return Err(RpcError::Disconnected);
             }
-            caller.erpc(first, module, function, args, limit).await
+            let options = Vec::from_iter(self.is_urgent.then(|| term!({priority, high})));
+            let call = caller.erpc_with(first, [module, function], args, limit, options);
+            call.await
         }
         .boxed()
     }

@@ -1,15 +1,17 @@
-//! The health of a node's links. For Trunkline's own crates, and no part of the stable API.
+//! The health of a node's links, and its overload. For Trunkline's own crates, and no part of the stable API.
 
 // `links.erl` reads the figures of a link, and `counters.rs` decides its state. `docs/links.md` describes both.
 
 mod ages;
 mod counters;
 mod link;
+mod overload;
 mod reading;
 mod tcp_info;
 mod traffic;
 
 pub use self::ages::note_ages;
 pub use self::link::{LinkHealth, LinkState, Links};
+pub use self::overload::Overload;
 pub use self::reading::Reading;
 pub use self::traffic::{Packets, Traffic};

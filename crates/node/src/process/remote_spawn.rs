@@ -60,19 +60,21 @@ impl Process {
         let (router, me) = (&self.router, &self.inner.pid);
         let connection = router.connection_for(&atom_of(node), me).await?;
         let mut pending = Pending::new(router, Some(connection), me.clone());
-        let pid = pending.spawn(module, function, args, option).await?;
+        let pid = pending
+            .spawn(module, function, args, vec![option.into()])
+            .await?;
         Ok((pid, pending.reference.clone()))
     }
 }
 
 impl Pending<'_> {
-    /// Starts a process on the other node. `option` links the caller to it, or monitors it.
+    /// Starts a process on the other node. One of `options` links the caller to it, or monitors it.
     pub(crate) async fn spawn(
         &mut self,
         module: &str,
         function: &str,
         args: Vec<Term>,
-        option: Atom,
+        options: Vec<Term>,
     ) -> Result<Pid, SpawnError> {
         let offers = |it: &&Arc<Connection>| it.info.flags.contains(Flags::SPAWN);
         let Some(connection) = self.connection.as_ref().filter(offers) else {
@@ -85,7 +87,7 @@ impl Pending<'_> {
             module: Atom::new(module).map_err(|_| SendError::BadName)?,
             function: Atom::new(function).map_err(|_| SendError::BadName)?,
             arity: u32::try_from(args.len()).unwrap_or(u32::MAX),
-            options: Term::list([option]),
+            options: Term::list(options),
             token: None,
         };
         connection.send(&self.from, &control, &Term::list(args))?;

@@ -15,6 +15,7 @@ fn each_alarm_of_the_agent_fires_one_rule() -> Result<()> {
     let alerts = [
         ("node_silent", "TrunklineNodeSilent"),
         ("mnesia_partitioned", "TrunklineMnesiaPartitioned"),
+        ("node_overloaded", "TrunklineNodeOverloaded"),
         ("link_stalled", "TrunklineLinkStalled"),
         ("link_saturated", "TrunklineLinkSaturated"),
         ("certificate_expires", "TrunklineCertificateExpires"),

@@ -4,6 +4,8 @@ mod agent;
 mod cluster;
 mod healthy;
 mod incidents;
+mod overload;
 mod route;
+mod silent_host;
 mod site;
 mod sources;

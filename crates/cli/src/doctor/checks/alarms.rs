@@ -9,8 +9,12 @@ use crate::doctor::report::Report;
 const ALARM: Check = Check("alarm");
 
 /// An alarm's code, and the checks and codes that say the same.
-const KNOWN: [(&str, &[(&str, &str)]); 5] = [
-    ("node_silent", &[("members", "no_answer")]),
+const KNOWN: [(&str, &[(&str, &str)]); 6] = [
+    (
+        "node_silent",
+        &[("members", "no_answer"), ("members", "overloaded")],
+    ),
+    ("node_overloaded", &[("members", "overloaded")]),
     ("link_saturated", LINK),
     ("link_stalled", LINK),
     ("mnesia_partitioned", &[("mnesia", "")]),

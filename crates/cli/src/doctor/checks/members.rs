@@ -8,7 +8,7 @@ use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::Silence;
 
-const MEMBERS: Check = Check("members");
+pub(super) const MEMBERS: Check = Check("members");
 
 pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     let (mut answered, mut draining, mut unable) = (Vec::new(), Vec::new(), Vec::new());
@@ -27,6 +27,7 @@ pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
         match survey.silences.get(node) {
             None => unable.push(node),
             Some(_) if cluster.is_draining(node) => draining.push(node),
+            Some(Silence::Overloaded) => {}
             Some(silence) => silent.entry(*silence).or_default().push(node),
         }
     }
@@ -41,6 +42,7 @@ pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     for (silence, nodes) in silent {
         findings.push(of_silence(silence, &list(nodes)));
     }
+    findings.extend(super::overload::check(cluster));
     if !draining.is_empty() {
         let text = format!("stopping as planned, and not asked: {}", list(draining));
         findings.push(MEMBERS.warn("draining", text, "no action needed during a deploy"));
@@ -62,7 +64,7 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
             ": its host acknowledges packets, so the node is frozen",
             "look on its host for a stopped process, swapping or a CPU limit, or give a longer --timeout",
         ),
-        Silence::Busy => (
+        Silence::Busy | Silence::Overloaded => (
             ": it still sends, so it is overloaded or its own links are full",
             "run trunkline doctor on its host, or give a longer --timeout",
         ),

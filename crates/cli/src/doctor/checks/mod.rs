@@ -15,12 +15,14 @@ pub(super) mod member_cookies;
 mod members;
 pub(super) mod mnesia;
 pub(super) mod name;
+mod overload;
 mod paths;
 pub(super) mod platform;
 pub(super) mod port;
 mod release;
 pub(super) mod resolver;
 mod settings;
+pub(super) mod silent_host;
 pub(super) mod sources;
 pub(crate) mod tls;
 

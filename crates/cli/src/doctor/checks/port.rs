@@ -24,5 +24,10 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
         }
         _ => peer.cure(why),
     };
-    PORT.fail(why.code(), why, cure)
+    // Without a known port, the host's EPMD has answered.
+    let is_first = peer.port.is_some() && peer.via.is_none();
+    Finding {
+        is_host_silent: is_first && matches!(why, Reason::PortUnreachable { refused: false, .. }),
+        ..PORT.fail(why.code(), why, cure)
+    }
 }

@@ -92,7 +92,8 @@ impl Survey {
         for ([from, to], end) in ends.iter().filter(|(_, end)| !end.is_closed) {
             if end.traffic.is_none() {
                 survey.unmeasured.insert(from.clone());
-            } else if (survey.silences.get(to)).is_none_or(|it| *it == Silence::OwnPath)
+            } else if (survey.silences.get(to))
+                .is_none_or(|it| matches!(it, Silence::OwnPath | Silence::Overloaded))
                 && !survey.faults.iter().any(|it| it.joins(from, to))
             {
                 survey.sound.insert([from.clone(), to.clone()]);

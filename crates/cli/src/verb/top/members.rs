@@ -51,7 +51,7 @@ pub(super) fn overview(frame: &mut Frame<'_>, area: Rect, cluster: &Cluster, vie
 pub(super) fn detail(cluster: &Cluster, node: &str, width: u16) -> Lines {
     let mut lines = vec![rule(node, width)];
     if let Some((name, member)) = cluster.members.get_key_value(node) {
-        let state = member.error().unwrap_or_else(|| table::state(member));
+        let state = member.why().unwrap_or_else(|| table::state(member));
         lines.push(field("state", "") + table::tone(member).span(state));
         if let Some(sample) = member.sample() {
             if sample.is_rust {

@@ -67,6 +67,8 @@ struct Entry<'a> {
     error: Option<&'a str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     rust: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    overloaded: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     links: Option<&'a BTreeSet<String>>,
     #[serde(flatten)]
@@ -120,7 +122,8 @@ fn snapshot<'a>(cluster: &'a Cluster, members: &Members<'a>) -> Snapshot<'a> {
     let entries = members.iter().map(|&(node, member)| Entry {
         node,
         state: table::state(member),
-        error: member.error(),
+        error: member.why(),
+        overloaded: member.overload().is_some(),
         rust: member.is_rust(),
         links: member.sample().map(|sample| &sample.links),
         figures: member.figures(),
@@ -140,10 +143,13 @@ fn text(cluster: &Cluster, members: &Members<'_>) -> String {
         .map(|[a, b]| format!("missing: {a} - {b}"));
     let errors = members
         .iter()
-        .filter_map(|(node, member)| Some(format!("{node}: {}", member.error()?)));
+        .filter_map(|(node, member)| Some(format!("{node}: {}", member.why()?)));
     let bad = table::bad_links(cluster);
     let bad = bad.map(|(from, to, state)| format!("{}: {from} -> {to}", state.as_str()));
-    let notes = missing.chain(bad).chain(errors);
+    let notes = missing
+        .chain(bad)
+        .chain(errors)
+        .chain(table::overloads(cluster));
     let parts = [
         table::members(cluster, members, false).plain(),
         notes.map(|line| visible(&line)).collect(),

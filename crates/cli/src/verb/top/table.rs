@@ -152,6 +152,12 @@ pub(super) fn bad_links(cluster: &Cluster) -> impl Iterator<Item = (&str, &str, 
     all.filter(|(.., state)| state.is_bad())
 }
 
+/// A line for each overloaded member.
+pub(super) fn overloads(cluster: &Cluster) -> impl Iterator<Item = String> {
+    let members = cluster.members.iter();
+    members.filter_map(|(node, it)| Some(format!("overloaded: {node} has {}", it.overload()?)))
+}
+
 /// The ten fullest mailboxes of these members. `None` when no message waits.
 pub(super) fn mailboxes(members: &Members<'_>) -> Option<Grid> {
     let mut all = Vec::new();
@@ -207,7 +213,10 @@ pub(super) const fn mailbox_tone(messages: u64) -> Tone {
 }
 
 pub(super) const fn run_queue_tone(sample: &Sample) -> Tone {
-    Tone::warning_if(sample.run_queue > sample.schedulers.saturating_mul(4))
+    match sample.overload {
+        Some(_) => Tone::Bad,
+        None => Tone::warning_if(sample.run_queue > sample.schedulers.saturating_mul(4)),
+    }
 }
 
 pub(super) fn usage_tone(usage: Usage) -> Tone {

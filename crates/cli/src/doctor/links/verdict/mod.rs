@@ -78,6 +78,8 @@ pub(crate) enum Silence {
     Frozen,
     /// It still sends.
     Busy,
+    /// Its run queue is long.
+    Overloaded,
     /// Its kernel answers none of several members.
     Gone,
     /// All links to it are bad, so the node itself may be well.

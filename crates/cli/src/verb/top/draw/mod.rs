@@ -32,7 +32,12 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
             .chain(trouble(cluster, node, found))
             .collect::<Lines>()
     };
-    let waiting = || Tone::Unknown.line("not read yet");
+    let waiting = || {
+        Tone::Unknown.line(&match cluster.overload(node) {
+            Some(overload) => format!("waiting for the overloaded member, which has {overload}"),
+            None => "not read yet".to_owned(),
+        })
+    };
     let age = found
         .at
         .map(|at| span(at.elapsed().as_secs()))
@@ -139,8 +144,23 @@ fn summary(cluster: &Cluster) -> Lines {
     let up = Tone::warning_if(up < all).span(&format!("{up} of {all} members up"));
     let through = Tone::Plain.span(&format!(" · through {first}"));
     let mut lines = vec![Line::from(vec![up, " · ".into(), links, through]).bold()];
-    lines.extend(worst_link(table::bad_links(cluster).collect()));
+    let mut troubles = Line::default();
+    let link = worst_link(table::bad_links(cluster).collect());
+    for trouble in first_overload(cluster).into_iter().chain(link) {
+        troubles.extend((troubles.width() > 0).then(|| Tone::Plain.span(" · ")));
+        troubles.extend(trouble.spans);
+    }
+    lines.push(troubles);
     lines
+}
+
+fn first_overload(cluster: &Cluster) -> Option<Line<'static>> {
+    let mut all = table::overloads(cluster);
+    let first = all.next()?;
+    Some(Tone::Bad.line(&match all.count() {
+        0 => format!("! {first}"),
+        more => format!("! {first}, and {more} more"),
+    }))
 }
 
 fn worst_link(bad: Vec<(&str, &str, LinkState)>) -> Option<Line<'static>> {
@@ -161,7 +181,7 @@ fn trouble(cluster: &Cluster, node: &str, found: &Found) -> Option<Line<'static>
         }
         Some(member) => {
             let why = member
-                .error()
+                .why()
                 .map(|why| format!(": {why}"))
                 .unwrap_or_default();
             format!("the member is {}{why}", table::state(member))

@@ -1,0 +1,116 @@
+//! Tells a host that has stopped answering from a port that was never open. A dial alone can't, but a link to that host can.
+
+use trunkline::health::LinkState;
+use trunkline_agent::health::Health;
+use trunkline_agent::socket::LocalAgent;
+use trunkline_agent::status::duration;
+use trunkline_proto::NodeName;
+
+use crate::doctor::finding::Finding;
+use crate::doctor::links::Survey;
+use crate::doctor::links::verdict::{Kind, Silence};
+use crate::doctor::report::{Report, Subject};
+
+/// Rewrites the findings about ports that don't answer, if the links to their node show more.
+pub(crate) fn explain(report: &mut Report, agents: &[LocalAgent], survey: &Survey) {
+    let healths = Vec::from_iter(agents.iter().map(LocalAgent::health));
+    for (subject, findings) in &mut report.findings {
+        let Subject::Node(node) = subject else {
+            continue;
+        };
+        for finding in findings.iter_mut().filter(|it| it.is_host_silent) {
+            let by_agent = || healths.iter().find_map(|health| of_agent(node, health));
+            if let Some(evidence) = of_survey(node, survey).or_else(by_agent) {
+                evidence.rewrite(finding);
+            }
+        }
+    }
+}
+
+#[derive(Debug, PartialEq)]
+enum Evidence {
+    /// It is still connected, and nothing passes.
+    Stalled,
+    /// Its link timed out this many milliseconds ago.
+    TimedOut(u64),
+    /// Its link ended in another way. The node may have dialled from behind a firewall.
+    Ended(u64),
+}
+
+impl Evidence {
+    fn rewrite(&self, finding: &mut Finding) {
+        const DOWN: &str = "check whether that host is down or cut off";
+        let stopped = format!("the host has stopped answering: {}", finding.text);
+        let (text, cure) = match *self {
+            Self::Stalled => (
+                format!("{stopped}, and the link to the node carries nothing"),
+                DOWN,
+            ),
+            Self::TimedOut(ms) => (
+                format!(
+                    "{stopped}, and the link to the node timed out {} ago",
+                    duration(ms)
+                ),
+                DOWN,
+            ),
+            Self::Ended(ms) => (
+                format!(
+                    "{}, and the node was connected until {} ago",
+                    finding.text,
+                    duration(ms)
+                ),
+                "check whether that host is down, and else whether its firewall blocks that port",
+            ),
+        };
+        (finding.text, finding.cure) = (text, Some(cure.to_owned()));
+    }
+}
+
+/// What our messages over the members' links to `node` have shown.
+fn of_survey(node: &NodeName, survey: &Survey) -> Option<Evidence> {
+    let mut faults = (survey.faults.iter()).filter(|it| it.from == *node || it.to == *node);
+    let is_stalled = match survey.silences.get(node)? {
+        Silence::Gone => true,
+        Silence::BadLinks => faults.all(|it| it.kind == Kind::Stalled),
+        _ => false,
+    };
+    is_stalled.then_some(Evidence::Stalled)
+}
+
+fn of_agent(node: &NodeName, health: &Health) -> Option<Evidence> {
+    if let Some(link) = health.links.get(node.as_str()) {
+        return (link.state == LinkState::Stalled).then_some(Evidence::Stalled);
+    }
+    let loss = health.last_losses.get(node.as_str())?;
+    Some(match loss.reason.as_str() {
+        "net_tick_timeout" => Evidence::TimedOut(loss.ago_ms),
+        _ => Evidence::Ended(loss.ago_ms),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn evidence(health: Value) -> Option<Evidence> {
+        let health = serde_json::from_value(health).unwrap();
+        of_agent(&"b@h".parse().unwrap(), &health)
+    }
+
+    #[test]
+    fn only_a_link_that_went_silent_shows_that_the_host_has_stopped() {
+        let loss = |reason| json!({"b@h": {"ago_ms": 5, "reason": reason}});
+        let lost = |reason| evidence(json!({"last_losses": loss(reason)}));
+        assert_eq!(lost("net_tick_timeout"), Some(Evidence::TimedOut(5)));
+        assert_eq!(lost("connection_closed"), Some(Evidence::Ended(5)));
+        assert_eq!(evidence(json!({})), None);
+        let back = |state| {
+            let links = json!({"b@h": {"state": state}});
+            evidence(json!({"links": links, "last_losses": loss("net_tick_timeout")}))
+        };
+        assert_eq!(back("good"), None);
+        assert_eq!(back("stalled"), Some(Evidence::Stalled));
+    }
+}

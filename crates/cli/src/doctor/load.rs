@@ -1,0 +1,32 @@
+//! Whether a member is overloaded, and how long its processes wait.
+
+use std::time::{Duration, Instant};
+
+use trunkline::eval::Route;
+use trunkline::health::Overload;
+use trunkline_node::RpcError;
+
+/// A member fails when a call waits this long. The agent's alarm has the same limit.
+pub(super) const LONG_WAIT: Duration = Duration::from_secs(1);
+
+/// What an overloaded member shows.
+#[derive(Clone, Copy)]
+pub(super) struct Load {
+    pub(super) overload: Overload,
+    /// Whether a call of normal priority took [`LONG_WAIT`] or more.
+    pub(super) is_slow: bool,
+}
+
+impl Load {
+    /// `None` unless the last node on `route` is overloaded.
+    pub(super) async fn read(route: Route<'_>) -> Result<Option<Self>, RpcError> {
+        let Some(overload) = Overload::find(route).await? else {
+            return Ok(None);
+        };
+        let start = Instant::now();
+        // Only the time matters.
+        drop(route.within(LONG_WAIT).call("erlang", "node", vec![]).await);
+        let is_slow = start.elapsed() >= LONG_WAIT;
+        Ok(Some(Self { overload, is_slow }))
+    }
+}
