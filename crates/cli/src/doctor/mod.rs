@@ -9,6 +9,7 @@ mod each_member;
 mod facts;
 pub(crate) mod finding;
 mod links;
+mod load;
 mod local_nodes;
 mod member;
 mod process;
@@ -67,7 +68,8 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
     cluster.confirm(&routes.sessions).await;
     let mut survey = Survey::take(&cluster, request.senders).await;
-    let (processes, mnesia, certificates) = tokio::join!(
+    let (duplicates, processes, mnesia, certificates) = tokio::join!(
+        checks::name::duplicates(&cluster, &routes.sessions),
         Processes::describe(&cluster, &survey),
         checks::mnesia::check(&cluster, &routes.sessions),
         checks::certificates::check(&cluster, &routes.sessions),
@@ -78,6 +80,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
 
     let mut report = routes.report;
+    checks::silent_host::explain(&mut report, &agents, &survey);
     let of_cluster = checks::of_cluster(
         &cluster,
         &routes.sessions,
@@ -85,6 +88,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
         &processes,
         targets.is_one_cluster,
     );
+    report.add(Subject::Cluster, duplicates);
     report.add(Subject::Cluster, of_cluster);
     let mut expected = targets.nodes;
     expected.extend(sources.all);

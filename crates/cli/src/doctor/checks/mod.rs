@@ -15,12 +15,14 @@ pub(super) mod member_cookies;
 mod members;
 pub(super) mod mnesia;
 pub(super) mod name;
+mod overload;
 mod paths;
 pub(super) mod platform;
 pub(super) mod port;
 mod release;
 pub(super) mod resolver;
 mod settings;
+pub(super) mod silent_host;
 pub(super) mod sources;
 pub(crate) mod tls;
 
@@ -67,6 +69,8 @@ pub(super) fn of_cluster(
         findings.push(release::check(answers));
         findings.extend(settings::check(answers));
     }
+    findings.extend(name::without_dot(&all));
+    findings.extend(family::of_members(&all));
     findings.extend(global::check(&all, processes));
     findings.extend(mailboxes::check(&all, processes));
     findings.extend(clock::check(&all));
