@@ -247,7 +247,11 @@ impl<'a> Lexer<'a> {
             self.take_while(is_word);
             let mut behind = self.rest().chars();
             if behind.next() != Some('.') || !behind.next().is_some_and(char::is_uppercase) {
-                return Kind::Module(self.since(start));
+                let name = self.since(start);
+                return match self.takes_colon() {
+                    true => Kind::Key(name.to_owned()),
+                    false => Kind::Module(name),
+                };
             }
             self.next();
         }

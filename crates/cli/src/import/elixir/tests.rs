@@ -33,6 +33,12 @@ fn text(text: &str) -> Data {
 }
 
 #[test]
+fn topology_name_may_begin_with_a_capital() {
+    let text = "config :libcluster, topologies: [Web: [strategy: S], db: [strategy: T]]";
+    assert_eq!(names(text), ["Web S", "db T"]);
+}
+
+#[test]
 fn plain_data_is_read() {
     let atom = Data::atom;
     let pair = |key: &str, value| Data::Tuple(vec![atom(key), value]);
