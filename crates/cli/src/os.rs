@@ -40,6 +40,19 @@ mod imp {
         (!text.is_empty()).then(|| text.split_terminator('\0').map(Into::into).collect())
     }
 
+    /// The user as whom a process runs.
+    pub(crate) fn user_of(pid: u32) -> Option<u32> {
+        use std::os::unix::fs::MetadataExt as _;
+        Some(std::fs::metadata(format!("/proc/{pid}")).ok()?.uid())
+    }
+
+    /// Whether a process is known to be in another network namespace than this one.
+    pub(crate) fn is_in_other_network(pid: u32) -> bool {
+        let network = |of: &str| std::fs::read_link(format!("/proc/{of}/ns/net")).ok();
+        let both = network(&pid.to_string()).zip(network("self"));
+        both.is_some_and(|(its, ours)| its != ours)
+    }
+
     /// The pid of each process, and that of its parent.
     pub(crate) fn processes() -> Vec<(u32, u32)> {
         let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -76,6 +89,15 @@ mod imp {
         let text = ps(&["-ww", "-o", "args=", "-p", &pid.to_string()])?;
         let words: Vec<_> = text.split_whitespace().map(Into::into).collect();
         (!words.is_empty()).then_some(words)
+    }
+
+    pub(crate) fn user_of(pid: u32) -> Option<u32> {
+        let text = ps(&["-o", "uid=", "-p", &pid.to_string()])?;
+        text.trim().parse().ok()
+    }
+
+    pub(crate) const fn is_in_other_network(_pid: u32) -> bool {
+        false
     }
 
     pub(crate) fn processes() -> Vec<(u32, u32)> {

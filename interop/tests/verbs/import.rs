@@ -9,7 +9,7 @@ use trunkline_interop::verb::Desk;
 const COOKIE: &str = "verbs-0123456789-abcdefghij";
 
 /// Compiles a module in the node from its forms.
-fn load(node: &Otp, forms: &[&str]) -> Result<()> {
+pub(crate) fn load(node: &Otp, forms: &[&str]) -> Result<()> {
     let forms: Vec<_> = forms.iter().map(|form| format!("{form:?}")).collect();
     let forms = forms.join(",");
     node.eval(&format!(
@@ -21,11 +21,10 @@ fn load(node: &Otp, forms: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// A node with the supervisor of libcluster, and a strategy that does what its option `does` says.
-fn start(epmd: &Epmd, name: &str) -> Result<Otp> {
-    let node = Otp::start(epmd, name, COOKIE, &[])?;
+/// Loads a supervisor with the shape of libcluster's. It takes `[{Name, Strategy, Config}]`.
+pub(crate) fn load_supervisor(node: &Otp) -> Result<()> {
     load(
-        &node,
+        node,
         &[
             "-module('Elixir.Cluster.Supervisor').",
             "-export([init/1]).",
@@ -35,7 +34,13 @@ fn start(epmd: &Epmd, name: &str) -> Result<Otp> {
                 connect => {net_kernel, connect_node, []}, disconnect => {erlang, disconnect_node, []},
                 list_nodes => {erlang, nodes, [connected]}}]]}} || {Name, Strategy, Config} <- All]}}.",
         ],
-    )?;
+    )
+}
+
+/// A node with the supervisor of libcluster, and a strategy that does what its option `does` says.
+fn start(epmd: &Epmd, name: &str) -> Result<Otp> {
+    let node = Otp::start(epmd, name, COOKIE, &[])?;
+    load_supervisor(&node)?;
     load(
         &node,
         &[
@@ -65,7 +70,7 @@ fn start(epmd: &Epmd, name: &str) -> Result<Otp> {
 }
 
 /// Starts a process that outlives the evaluation.
-fn run(node: &Otp, start: &str) -> Result<()> {
+pub(crate) fn run(node: &Otp, start: &str) -> Result<()> {
     node.eval(&format!(
         "Me = self(), spawn(fun() -> {start}, Me ! up, timer:sleep(infinity) end), receive up -> ok end"
     ))?;

@@ -88,6 +88,7 @@
     end,
     lists:foldl(Collect, #{
         nodes => nodes(),
+        hidden_nodes => nodes(hidden),
         membership => application:get_env(trunkline, membership, joined),
         hidden => init:get_argument(hidden) =/= error,
         release => erlang:system_info(otp_release),

@@ -18,6 +18,7 @@ pub(super) const MAX_SCANNED: u32 = 200_000;
 pub(super) struct Facts {
     /// Its visible connections.
     pub(super) nodes: BTreeSet<NodeName>,
+    pub(super) hidden_nodes: BTreeSet<NodeName>,
     /// `joined`, `draining` or `left`.
     pub(super) membership: String,
     pub(super) is_hidden: bool,
@@ -85,6 +86,7 @@ impl Facts {
         let locks = get("locks").and_then(Term::as_list).unwrap_or_default();
         Some(Self {
             nodes: member_names(get("nodes")?),
+            hidden_nodes: member_names(get("hidden_nodes")?),
             membership: get("membership")?.to_text()?,
             is_hidden: get("hidden")?.as_bool()?,
             release: get("release")?.to_text()?,

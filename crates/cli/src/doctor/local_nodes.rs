@@ -1,15 +1,18 @@
-//! The full names of the nodes in this host's EPMD.
+//! The nodes of this host: their full names, and the cookies in their arguments.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use trunkline_agent::identity::release::Beam;
 use trunkline_agent::registered::greeting;
+use trunkline_discovery::platform::{Env, FoundCookie};
 use trunkline_node::epmd::client;
 use trunkline_proto::{Flags, NodeName, Reason};
 use trunkline_reconcile::is_helper;
 
 use super::checks::handshake::PROBE;
+use crate::os;
 
 /// The visible nodes, and the entries that give no name, each with the reason.
 pub(super) async fn find(
@@ -31,4 +34,14 @@ pub(super) async fn find(
         }
     }
     (nodes, nameless)
+}
+
+/// The `-setcookie` of the BEAM on this host that is `node`. Every user can read it, but only its owner and root take it.
+pub(super) fn cookie(node: &NodeName, env: &Env) -> Option<FoundCookie> {
+    let me = rustix::process::geteuid();
+    os::processes().into_iter().find_map(|(pid, _)| {
+        let beam = Beam::of(os::arguments_of(pid)?)?;
+        let is_node = beam.name()?.node(env)? == *node && !os::is_in_other_network(pid);
+        (is_node && (me.is_root() || os::user_of(pid)? == me.as_raw())).then(|| beam.cookie())?
+    })
 }

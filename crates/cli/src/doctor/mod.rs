@@ -15,6 +15,7 @@ mod process;
 pub(crate) mod report;
 mod route;
 mod targets;
+mod wanted;
 mod way;
 
 use std::collections::BTreeSet;
@@ -57,6 +58,7 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     let mut routes = Routes::default();
     let peers = targets.peers(request, &agents, cx).await?;
     routes.check(peers, None).await;
+    let targeted = routes.sessions.len();
     let draining = agents.iter().flat_map(|agent| agent.health().draining);
     let mut cluster = Cluster::new(draining.collect());
     cluster.extend(&routes.sessions).await;
@@ -67,7 +69,9 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
     cluster.confirm(&routes.sessions).await;
     let mut survey = Survey::take(&cluster, request.senders).await;
-    let (processes, mnesia, certificates) = tokio::join!(
+    let targeted = routes.sessions.get(..targeted).unwrap_or_default();
+    let (peers, processes, mnesia, certificates) = tokio::join!(
+        checks::peers::check(&cluster, targeted, &routes.fingerprints),
         Processes::describe(&cluster, &survey),
         checks::mnesia::check(&cluster, &routes.sessions),
         checks::certificates::check(&cluster, &routes.sessions),
@@ -78,14 +82,19 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
 
     let mut report = routes.report;
-    let of_cluster = checks::of_cluster(
+    let mut of_cluster = checks::of_cluster(
         &cluster,
         &routes.sessions,
         &survey,
         &processes,
         targets.is_one_cluster,
     );
-    report.add(Subject::Cluster, of_cluster);
+    // The lists tell better whether the node should have a peer.
+    let mut codes = peers.iter().filter_map(|it| it.code);
+    if codes.any(|code| code != "not_checked") {
+        of_cluster.retain(|it| it.code != Some("alone"));
+    }
+    report.add(Subject::Cluster, of_cluster.into_iter().chain(peers));
     let mut expected = targets.nodes;
     expected.extend(sources.all);
     report.cookies = routes.sessions.iter().find_map(|session| {

@@ -16,12 +16,13 @@ use super::{Request, local_nodes};
 use crate::console::failure::Failure;
 use crate::console::output::list;
 use crate::context::Context;
+use crate::reach::cookie_pair::CookiePair;
 use crate::reach::cookies;
 use crate::reach::node_arg;
 use crate::reach::peer::{Peer, PeerArgs};
 
 /// At most this many absent peers are dialled. More of them usually have the same cause.
-const MAX_ABSENT: usize = 10;
+pub(super) const MAX_ABSENT: usize = 10;
 
 #[derive(Default)]
 pub(super) struct Targets {
@@ -85,7 +86,7 @@ impl Targets {
         let is_served = request.nodes.is_empty() && agents.len() == 1;
         let mut peers = Vec::new();
         for node in &self.nodes {
-            peers.push(peer((!is_served).then_some(node), request, cx).await?);
+            peers.push(self.peer((!is_served).then_some(node), request, cx).await?);
         }
         Ok(peers)
     }
@@ -111,7 +112,7 @@ impl Targets {
         }
         let (mut peers, files) = (Vec::new(), &request.connection.cookies);
         for (node, port) in listed.iter().take(MAX_ABSENT) {
-            let mut peer = peer(Some(node), request, cx).await?;
+            let mut peer = self.peer(Some(node), request, cx).await?;
             peer.port = peer.port.or(*port);
             // The question is whether the peer accepts the cookie of the agent's node.
             if let (Some(agent), None) = (&peer.agent, &files.cookie_file)
@@ -132,6 +133,27 @@ impl Targets {
             self.findings.push(NAME.fail("no_node", text, cure));
         }
         Ok(peers)
+    }
+
+    /// The last source of the cookie is the BEAM of `node`, or that of another node of its cluster.
+    async fn peer(
+        &self,
+        node: Option<&NodeName>,
+        request: &Request<'_>,
+        cx: &Context,
+    ) -> Result<Peer, Failure> {
+        let args = PeerArgs {
+            node: node.map(ToString::to_string),
+            connection: request.connection.clone(),
+        };
+        let mut peer = Peer::find(&args, cx).await?;
+        if peer.cookies.is_none() && peer.via.is_none() {
+            let others = self.nodes.iter().filter(|_| self.is_one_cluster);
+            let mut nodes = [&peer.node].into_iter().chain(others);
+            let found = nodes.find_map(|node| local_nodes::cookie(node, &cx.env));
+            peer.cookies = found.map(|found| CookiePair::new(found, None));
+        }
+        Ok(peer)
     }
 
     fn add(&mut self, origin: &str, nodes: Vec<NodeName>) {
@@ -164,16 +186,4 @@ impl Targets {
             });
         }
     }
-}
-
-async fn peer(
-    node: Option<&NodeName>,
-    request: &Request<'_>,
-    cx: &Context,
-) -> Result<Peer, Failure> {
-    let args = PeerArgs {
-        node: node.map(ToString::to_string),
-        connection: request.connection.clone(),
-    };
-    Peer::find(&args, cx).await
 }

@@ -17,6 +17,7 @@ mod variables;
 use std::ffi::OsStr;
 use std::path::Path;
 
+pub(crate) use self::node::TOPOLOGIES;
 use self::topology::{Note, Topology};
 use self::variables::Variables;
 use crate::console::failure::Failure;

@@ -13,7 +13,8 @@ use crate::context::Context;
 use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
 
-static TOPOLOGIES: Program = Program::new(include_str!("node.erl"));
+/// `doctor` runs it too.
+pub(crate) static TOPOLOGIES: Program = Program::new(include_str!("node.erl"));
 
 /// Connects to the node that `args` name and reads its topologies.
 pub(super) fn read(args: &PeerArgs, cx: &Context) -> Result<Found, Failure> {
@@ -37,7 +38,10 @@ pub(super) fn read(args: &PeerArgs, cx: &Context) -> Result<Found, Failure> {
 /// The value of the program in `node.erl`.
 async fn ask(me: &Node, peer: &Peer) -> Result<Term, RpcError> {
     // The rest is for the way there and back.
-    let variables = [("Limit", millis(peer.timeout / 3 * 2))];
+    let variables = [
+        ("Limit", millis(peer.timeout / 3 * 2)),
+        ("Most", u32::MAX.into()),
+    ];
     let route = Route::new(me, &peer.node, peer.timeout);
     TOPOLOGIES.run(route, &variables).await
 }

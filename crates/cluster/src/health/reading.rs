@@ -40,7 +40,14 @@ impl Reading {
     ///
     /// The node is silent, or a link on the route is missing.
     pub async fn read(route: Route<'_>) -> Result<Self, RpcError> {
-        match LINKS.run_packed(route).await.map(|it| Self::parse(&it)) {
+        Self::read_with(route, &BTreeSet::new()).await
+    }
+
+    /// As [`read`](Self::read), and counts the hidden links to `also` as visible.
+    #[doc(hidden)]
+    pub async fn read_with(route: Route<'_>, also: &BTreeSet<NodeName>) -> Result<Self, RpcError> {
+        let answer = LINKS.run_packed(route).await;
+        match answer.map(|it| Self::parse(&it, also)) {
             Ok(Some(reading)) => Ok(reading),
             Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => Err(why),
             _ => Ok(Self {
@@ -128,22 +135,25 @@ impl Reading {
         (ago_ms > 0).then_some(Earlier { counters, ago_ms })
     }
 
-    fn parse(answer: &Term) -> Option<Self> {
+    fn parse(answer: &Term, also: &BTreeSet<NodeName>) -> Option<Self> {
         let bytes = Bytes::copy_from_slice(answer.as_binary()?);
         let answer = Term::decode(&bytes, &trunkline_etf::Limits::default()).ok()?;
         let [now, tick_time, limit, visible, rows, made] = answer.as_tuple()? else {
             return None;
         };
-        let peers = node_names(visible);
+        let mut peers = node_names(visible);
         let made = made.as_list().unwrap_or_default();
         let rows = rows.as_list()?.iter().filter_map(|it| row(it, made));
+        let rows = rows.filter(|(peer, _)| peers.contains(peer) || also.contains(peer));
+        let rows = BTreeMap::from_iter(rows);
+        peers.extend(rows.keys().cloned());
         Some(Self {
             at_ms: now.as_i64()?,
             limits: Limits {
                 queue_bytes: limit.as_u64(),
                 tick_time_ms: tick_time.as_u64(),
             },
-            rows: rows.filter(|(peer, _)| peers.contains(peer)).collect(),
+            rows,
             peers,
         })
     }
@@ -198,7 +208,7 @@ mod tests {
         let answer = format!("{{{now}, 60000, 1024, [b@h, new@h], {rows}, [{{1, -500}}]}}");
         let mut bytes = Vec::new();
         answer.parse::<Term>().unwrap().encode(&mut bytes);
-        Reading::parse(&Term::binary(bytes)).unwrap()
+        Reading::parse(&Term::binary(bytes), &BTreeSet::new()).unwrap()
     }
 
     #[test]

@@ -3,7 +3,9 @@
 mod agent;
 mod cluster;
 mod healthy;
+mod hidden;
 mod incidents;
+mod peers;
 mod route;
 mod site;
 mod sources;

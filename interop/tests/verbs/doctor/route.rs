@@ -136,13 +136,28 @@ fn certificates_show_names_and_expiry() -> Result<()> {
     site.fails(APP, &["tls/tls_required"])?;
 
     site.env.push(("ERL_FLAGS", flags("desk")?));
-    site.finds(
+    let mutual = site.finds(
         APP,
         &[],
         &["tls/certificate_expires", "exposure/public_port"],
-    )?
-    .says("tls", "its certificate is for 10.20.0.1")
-    .says("tls", "10.20.0.9, valid until 2100-01-01T00:00:00Z");
+    )?;
+    assert!(
+        !mutual
+            .with_status("warning")
+            .contains(&"tls/not_mutual".into())
+    );
+    mutual
+        .says("tls", "its certificate is for 10.20.0.1")
+        .says("tls", "10.20.0.9, valid until 2100-01-01T00:00:00Z");
+    let none = format!("[{}, {{verify, verify_none}}]", ca.shown("app"));
+    let none = ca.options(
+        "none.conf",
+        &format!("[{{server, {none}}}, {{client, {none}}}]."),
+    )?;
+    let lax = site.node("lax", &arguments("inet_tls", &none).join(" "))?;
+    site.finds(&[lax.name()], &[], &["tls/not_mutual"])?
+        .says("tls", "needs no valid certificate at lax@")
+        .says("tls", "is not verified by lax@");
     let plain = site.node("plain", "")?;
     site.fails(&[plain.name()], &["tls/tls_not_spoken"])?;
     site.fails(&[old.name()], &["tls/tls_failed"])?

@@ -1,8 +1,9 @@
-//! When the certificates of all members end, and those of their authorities.
+//! When the certificates of all members end, and those of their authorities, and whether the members verify them.
 
 use std::time::SystemTime;
 
 use futures_util::FutureExt as _;
+use trunkline::eval::Program;
 use trunkline_agent::health::certificates::{expiring, read};
 use trunkline_node::Tls;
 
@@ -15,6 +16,8 @@ use crate::doctor::way::Session;
 
 /// At most this many certificates get a line of their own.
 const LINES: usize = 10;
+
+static VERIFIES: Program = Program::new(include_str!("verifies.erl"));
 
 pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
     let tls = |session: &Session| session.peer.tls.as_ref().map(Tls::is_mutual);
@@ -48,5 +51,37 @@ pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) ->
         let text = format!("cannot read the certificates of {}", list(unknown));
         findings.push(TLS.warn("not_checked", text, "run trunkline tls check there"));
     }
+    findings.extend(unverified(cluster, sessions).await);
     findings
+}
+
+/// The members' own options decide, because those of this host may be only a client's.
+async fn unverified(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+    let uses_tls = |session: &Session| session.peer.tls.is_some();
+    let answers = ask_each(cluster, sessions, uses_tls, |route| {
+        VERIFIES.run(route, &[]).boxed()
+    })
+    .await;
+    let roles = [
+        (
+            "a caller needs no valid certificate at",
+            "set verify_peer and fail_if_no_peer_cert in the server's options",
+        ),
+        (
+            "the certificate of a dialled node is not verified by",
+            "set verify_peer and cacertfile in the client's options",
+        ),
+    ];
+    let each = roles
+        .into_iter()
+        .enumerate()
+        .filter_map(|(role, (what, cure))| {
+            let lax = answers.iter().filter_map(|(node, answer)| {
+                let verifies = answer.as_ref().ok()?.as_tuple()?.get(role)?.as_bool()?;
+                (!verifies).then_some(node)
+            });
+            let lax = Vec::from_iter(lax);
+            (!lax.is_empty()).then(|| TLS.warn("not_mutual", format!("{what} {}", list(lax)), cure))
+        });
+    each.collect()
 }

@@ -16,6 +16,7 @@ mod members;
 pub(super) mod mnesia;
 pub(super) mod name;
 mod paths;
+pub(super) mod peers;
 pub(super) mod platform;
 pub(super) mod port;
 mod release;

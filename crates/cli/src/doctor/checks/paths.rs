@@ -7,10 +7,13 @@ use trunkline_proto::NodeName;
 
 use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
+use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::member::Member;
 
 const PATHS: Check = Check("paths");
+
+const ON_THEIR_HOSTS: &str = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
 
 pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -33,6 +36,15 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
                 text,
                 "start it without -hidden if it should be a member",
             ));
+            let is_apart = |facts: &Facts| {
+                let mut peers = facts.hidden_nodes.iter();
+                facts.membership == "joined" && !peers.any(|it| cluster.members.contains_key(it))
+            };
+            let has_others = cluster.answers().count() > answers.len();
+            if is_one_cluster && has_others && answers.iter().all(|(_, it)| is_apart(it)) {
+                let text = format!("{nodes} has no connection to any of the other nodes");
+                findings.push(PATHS.fail("partitioned", text, ON_THEIR_HOSTS));
+            }
         } else if answers.iter().any(|(_, facts)| facts.membership != "left") {
             partitions.push(format!("[{nodes}]"));
         }
@@ -40,10 +52,9 @@ pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     partitions.extend(of_rust_nodes(cluster));
     if partitions.len() > 1 {
         let text = format!("no connection between {}", list(partitions));
-        let cure = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
         findings.push(
             PATHS
-                .fail("partitioned", text, cure)
+                .fail("partitioned", text, ON_THEIR_HOSTS)
                 .warning_if(!is_one_cluster),
         );
     }

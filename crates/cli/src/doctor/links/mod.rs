@@ -144,8 +144,12 @@ impl Survey {
 
 /// Probes all links briefly, and those that look bad until the verdict is clear.
 async fn measure(cluster: &Cluster) -> Ends {
+    // A hidden node is a member only if it was named or listed.
+    let is_beam =
+        |node: &&NodeName| (cluster.members.get(*node)).is_some_and(|it| it.rust.is_none());
     let all = cluster.answers().flat_map(|(node, facts)| {
-        let peers = facts.nodes.iter();
+        let hidden = facts.hidden_nodes.iter().filter(is_beam);
+        let peers = facts.nodes.iter().chain(hidden);
         peers.map(|peer| [node.clone(), peer.clone()])
     });
     let all = all.filter(|pair| !pair.iter().any(|node| cluster.is_draining(node)));
@@ -183,8 +187,8 @@ async fn measure(cluster: &Cluster) -> Ends {
 
 /// The links of each sending node that answers.
 async fn read(cluster: &Cluster, directions: &Directions) -> Readings {
-    let reads = directions.keys().map(|node| async move {
-        let read = async |route: Route<'_>| Reading::read(route).await;
+    let reads = directions.iter().map(|(node, peers)| async move {
+        let read = async |route: Route<'_>| Reading::read_with(route, peers).await;
         let reading = cluster.ask(node, Duration::ZERO, read).await;
         Some((node.clone(), reading.ok()?))
     });

@@ -1,0 +1,19 @@
+%% Returns `{Server, Client}`: whether this node demands a valid certificate of its callers, and of the nodes that it dials.
+%% OTP 26 made verify_peer the client's default, and fail_if_no_peer_cert that of a server with verify_peer.
+%% The options stay here, also in an exception, because they can hold a key.
+try
+    Words = case init:get_argument(ssl_dist_opt) of {ok, Lists} -> lists:append(Lists); _ -> [] end,
+    Option = fun(Role, Key) ->
+        case ets:whereis(ssl_dist_opts) =/= undefined andalso ets:lookup(ssl_dist_opts, Role) of
+            [{_, List}] -> [if is_atom(Value) -> atom_to_list(Value); true -> "set" end || {Name, Value} <- List, Name =:= Key];
+            _ -> [Value || {Word, Value} <- lists:zip([[] | Words], Words ++ [[]]), Word =:= lists:concat([Role, "_", Key])]
+        end
+    end,
+    IsNew = list_to_integer(erlang:system_info(otp_release)) >= 26,
+    Is = fun(Role, Key, Wanted, Default) ->
+        case Option(Role, Key) of [] -> Default; Values -> lists:member(Wanted, Values) end
+    end,
+    {Is(server, verify, "verify_peer", false) andalso Is(server, fail_if_no_peer_cert, "true", IsNew),
+     Is(client, verify, "verify_peer", IsNew) orelse Option(client, verify_fun) =/= []}
+catch _:_ -> unknown
+end.

@@ -1,0 +1,150 @@
+//! Clusters that never formed. The nodes' processes have the shapes of libcluster's and `dns_cluster`'s.
+
+use anyhow::Result;
+use trunkline_interop::dns::{NameServer, Record};
+use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::verb::Said;
+use trunkline_interop::workspace;
+
+use crate::doctor::site::{COOKIE, Site, connect, node_on};
+use crate::import::{load, load_supervisor, run};
+
+/// Replaces the node's topologies by one. Its strategy dials no node.
+fn libcluster(node: &Otp, strategy: &str, config: &str) -> Result<()> {
+    let strategy = format!("'Elixir.Cluster.Strategy.{strategy}'");
+    let module = format!("-module({strategy}).");
+    load(
+        node,
+        &[
+            &module,
+            "-export([start_link/1]).",
+            "start_link(_) -> ignore.",
+        ],
+    )?;
+    node.eval("catch gen_server:stop(topologies)")?;
+    let start = format!("'Elixir.Cluster.Supervisor', [{{web, {strategy}, [{config}]}}]");
+    run(
+        node,
+        &format!("{{ok, _}} = supervisor:start_link({{local, topologies}}, {start})"),
+    )
+}
+
+#[test]
+fn missing_host_of_libcluster_is_named_with_its_cause() -> Result<()> {
+    let site = Site::new()?;
+    let (second, _third) = (site.lab.host(2)?, site.lab.host(3)?);
+    let node = site.node("app", "-kernel inet_dist_listen_min 9100")?;
+    let app = [node.name()];
+    load_supervisor(&node)?;
+    libcluster(
+        &node,
+        "Epmd",
+        "{hosts, [node(), 'app@203.0.113.1', 'app@host-1']}",
+    )?;
+    site.fails(&app, &[])?.says("peers", "lists no other node");
+
+    libcluster(&node, "Epmd", "{hosts, [node(), 'app@10.20.0.2']}")?;
+    site.fails(&app, &["peers/epmd_unreachable"])?.says(
+        "peers",
+        "app@10.20.0.2, which libcluster's topology web lists",
+    );
+    site.fails(
+        &[app[0], "--via", "10.20.0.1:9100"],
+        &["peers/not_connected"],
+    )?;
+    let peer = node_on(&second, Release::Otp25, "app", "")?;
+    peer.eval("erlang:set_cookie(other)")?;
+    site.fails(&app, &["peers/cookie_mismatch"])?;
+    peer.eval(&format!("erlang:set_cookie('{COOKIE}')"))?;
+    site.fails(&app, &["peers/not_connected"])?
+        .says("peers", "set timeout");
+    assert_eq!(node.eval("nodes()")?, "[]");
+
+    connect(&node, &peer);
+    node.eval("global:sync()")?;
+    site.fails(&app, &[])?
+        .says("peers", "connected to the 1 peer");
+    libcluster(&node, "Epmd", "{hosts, ['app@10.20.0.2', 'app@10.20.0.3']}")?;
+    site.finds(&app, &[], &["peers/epmd_unreachable"])?;
+    Ok(())
+}
+
+#[test]
+fn peers_are_looked_up_with_the_nodes_name_server() -> Result<()> {
+    let site = Site::new()?;
+    let mut dns = NameServer::start(&site.lab.host(53)?, 0)?;
+    let records = [1, 53].map(|n| Record::address("app.internal", [10, 20, 0, n]));
+    dns.serve("internal", records.into())?;
+    site.server
+        .resolve_with(&[dns.host().private().into()], &[])?;
+    let node = node_on(&site.server, Release::Otp27, "app", "")?;
+    let app = [node.name()];
+    load_supervisor(&node)?;
+    let poll = |query| format!(r#"{{query, <<"{query}">>}}, {{node_basename, <<"app">>}}"#);
+    libcluster(&node, "DNSPoll", &poll("typo.internal"))?;
+    site.fails(&app, &["peers/no_results"])?
+        .says("peers", "typo.internal");
+    let service = r#"{service, <<"app.internal">>}, {application_name, <<"app">>}"#;
+    for (strategy, config) in [
+        ("DNSPoll", &*poll("app.internal")),
+        ("Kubernetes.DNS", service),
+    ] {
+        libcluster(&node, strategy, config)?;
+        site.fails(&app, &["peers/epmd_unreachable"])?
+            .says("peers", "to app@10.20.0.53,");
+    }
+
+    // The options of this strategy name no peer.
+    libcluster(&node, "Gossip", "")?;
+    node.eval("false = net_kernel:connect_node('app@10.20.0.53')")?;
+    site.finds(&app, &[], &["peers/epmd_unreachable"])?;
+    node.eval("gen_server:stop(topologies)")?;
+
+    // It never answers, like one that dials a host that drops packets.
+    load(
+        &node,
+        &[
+            "-module('Elixir.DNSCluster').",
+            "-export([start_link/1, init/1, handle_continue/2]).",
+            "start_link(Options) -> gen_server:start_link('Elixir.DNSCluster', Options, []).",
+            "init(supervisor) -> {ok, {#{}, [#{id => dns, start => {'Elixir.DNSCluster', start_link, [[{query, <<\"app.internal\">>}]]}}]}};
+             init(Options) -> {ok, Options, {continue, dial}}.",
+            "handle_continue(dial, _) -> timer:sleep(infinity).",
+        ],
+    )?;
+    run(
+        &node,
+        "{ok, _} = supervisor:start_link({local, app}, 'Elixir.DNSCluster', supervisor)",
+    )?;
+    site.fails(&app, &["peers/epmd_unreachable"])?
+        .says("peers", "app@10.20.0.53, which dns_cluster lists");
+    Ok(())
+}
+
+#[test]
+fn setcookie_of_the_local_beam_is_the_last_source() -> Result<()> {
+    let mut site = Site::new()?;
+    let node = site.node("app", &format!("-setcookie {COOKIE}"))?;
+    let _other = site.node("other", "")?;
+    let app = [node.name()];
+    site.env = vec![("RELEASE_COOKIE", String::new())];
+    site.fails(&app, &["cookie/no_cookie"])?;
+    site.desk = site.server.clone();
+    site.fails(&app, &[])?
+        .says("cookie", "-setcookie in the arguments of the BEAM");
+    site.fails(&["other@10.20.0.1"], &["cookie/no_cookie"])?;
+
+    // The binary's folder may be closed to other users, so it is opened first.
+    let script = r#"exec setpriv --reuid 65534 --regid 65534 --clear-groups /proc/self/fd/3 doctor "$1" --timeout 60s 3<"$0""#;
+    let mut nobody = site.desk.command("sh");
+    nobody
+        .args(["-c", script])
+        .arg(workspace::trunkline())
+        .arg(node.name());
+    let said = Said::of(nobody.env_remove("HOME").current_dir("/"))?;
+    assert!(said.out.contains("no cookie was found here"), "{said:?}");
+
+    site.env = vec![("RELEASE_COOKIE", "MNBVCXYLKJHGFDSAPOIUZ".into())];
+    site.fails(&app, &["cookie/cookie_mismatch"])?;
+    Ok(())
+}
