@@ -110,7 +110,9 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
     let desk = place(&hosts[4]);
     let lines = doctor(&desk, "tls")?;
     let is_warned = |text| (lines.iter()).any(|line| line.starts_with('!') && line.contains(text));
-    assert!(lines.len() == 4 && texts.into_iter().all(is_warned));
+    // Without options, a client of OTP 27 verifies and a server doesn't.
+    let lax = format!("a caller needs no valid certificate at {} ·", name(2));
+    assert!(lines.len() == 5 && texts.into_iter().all(is_warned) && is_warned(&lax));
 
     let own = place(&hosts[0]);
     let agent = own.run("agent.log")?;
@@ -141,7 +143,7 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
     assert!(has_end("own", 4_102_444_800) && has_end("peers", 4_102_444_800));
     assert_eq!(agent.count("alarm (certificate_expires)", ""), 4);
     let valid = "the chains of 4 members are valid until 2100-01-01T00:00:00Z";
-    assert!(matches!(&doctor(&desk, "tls")?[..], [line] if line.ends_with(valid)));
+    assert!(matches!(&doctor(&desk, "tls")?[..], [line, _lax] if line.ends_with(valid)));
     assert_eq!(logs(), logged);
     for node in &nodes {
         assert_eq!(node.eval("code:is_loaded(mnesia)")?, "false");
