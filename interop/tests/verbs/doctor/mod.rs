@@ -3,8 +3,10 @@
 mod agent;
 mod cluster;
 mod healthy;
+mod hidden;
 mod incidents;
 mod overload;
+mod peers;
 mod route;
 mod silent_host;
 mod site;

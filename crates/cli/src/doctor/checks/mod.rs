@@ -17,6 +17,7 @@ pub(super) mod mnesia;
 pub(super) mod name;
 mod overload;
 mod paths;
+pub(super) mod peers;
 pub(super) mod platform;
 pub(super) mod port;
 mod release;
