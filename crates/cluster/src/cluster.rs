@@ -353,12 +353,6 @@ impl Shared {
         self.publish(event);
     }
 
-    /// Reports a warning that a plan explains as information.
-    pub(crate) fn say_planned(&self, event: &ClusterEvent, cause: &str) {
-        tracing::info!("{event} · planned: {cause}");
-        self.publish(event);
-    }
-
     /// Reports an event that the log only counts.
     pub(crate) fn say_counted(&self, event: &ClusterEvent) {
         tracing::debug!("{event}");
@@ -376,7 +370,7 @@ impl Shared {
         self.publish(event);
     }
 
-    fn publish(&self, event: &ClusterEvent) {
+    pub(crate) fn publish(&self, event: &ClusterEvent) {
         lock(&self.subscribers).retain(|subscriber| subscriber.send(event.clone()).is_ok());
     }
 }

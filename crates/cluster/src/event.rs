@@ -6,6 +6,8 @@ use std::time::Duration;
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::Event;
 
+use crate::planned::Exit;
+
 /// A change. `Display` is the line in the log: `what · where · what to do`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -37,6 +39,14 @@ pub enum ClusterEvent {
     Alert(String),
     /// The cause of an alert has ended.
     AlertOver(String),
+    /// The `exec` of a peer says how its node ended. That agent raises the alarm.
+    #[doc(hidden)]
+    PeerExited {
+        /// The peer.
+        peer: NodeName,
+        /// How it ended.
+        exit: Exit,
+    },
     /// The agent raised an alarm about its node or a link.
     #[doc(hidden)]
     AlarmRaised {
@@ -74,6 +84,7 @@ impl ClusterEvent {
             Self::Engine(event) => event.is_warning(),
             Self::Detached { .. } | Self::CookieRefused { .. } | Self::Alert(_) => true,
             Self::Attached { .. } | Self::Note(_) | Self::AlertOver(_) => false,
+            Self::PeerExited { .. } => false,
             Self::AlarmRaised { .. } => true,
             Self::AlarmEnded { .. } | Self::NodePaused { .. } => false,
         }
@@ -109,6 +120,7 @@ impl fmt::Display for ClusterEvent {
                 f,
                 "not attached (cookie_mismatch): the node refuses the agent's cookie · {node} · put the node's cookie into {place}"
             ),
+            Self::PeerExited { peer, exit } => write!(f, "{exit} · {peer}"),
             Self::Note(text) | Self::Alert(text) | Self::AlertOver(text) => f.write_str(text),
             Self::AlarmRaised { line, .. }
             | Self::AlarmEnded { line, .. }

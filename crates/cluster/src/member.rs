@@ -83,6 +83,12 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
         async {}.boxed()
     }
 
+    /// Sends a notice through one of `peers`, without a link of the member. No part of the stable API.
+    #[doc(hidden)]
+    fn relay(&self, _notice: Notice, _peers: Vec<Dial>) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
     /// Whether a linked peer is in `init:stop/0`; `None` if it doesn't say. No part of the stable
     /// API.
     #[doc(hidden)]

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod admin_port;
 mod attached;
 mod certificates_and_mnesia;
 mod crowd_of_dead;
@@ -15,6 +16,7 @@ mod reload;
 mod run;
 mod service;
 mod shared_polls;
+mod stops;
 mod tls_why_not;
 mod two_sites;
 mod why_not;

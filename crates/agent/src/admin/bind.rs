@@ -50,17 +50,30 @@ impl From<AdminError> for AgentError {
 /// # Errors
 /// See [`AdminError`].
 pub async fn bind(configured: Option<SocketAddr>) -> Result<TcpListener, AdminError> {
+    bind_except(configured, &[]).await
+}
+
+/// As [`bind`]. Unless it is configured, the address has none of the ports that the node needs.
+pub(crate) async fn bind_except(
+    configured: Option<SocketAddr>,
+    of_node: &[u16],
+) -> Result<TcpListener, AdminError> {
     if let Some(addr) = configured {
         return TcpListener::bind(addr).await.map_err(|e| refused(addr, e));
     }
     let mut last = None;
-    for port in DEFAULT_LISTEN.port()..=DEFAULT_LISTEN.port() + TRIES {
+    let ports = DEFAULT_LISTEN.port()..=DEFAULT_LISTEN.port() + TRIES;
+    for port in ports.filter(|port| !of_node.contains(port)) {
         let addr = SocketAddr::new(DEFAULT_LISTEN.ip(), port);
         match TcpListener::bind(addr).await {
             Ok(listener) => {
                 if addr != DEFAULT_LISTEN {
+                    let why = match of_node.contains(&DEFAULT_LISTEN.port()) {
+                        true => "is left to the node",
+                        false => "is taken",
+                    };
                     tracing::info!(
-                        "admin on {addr} · {DEFAULT_LISTEN} is taken · set [admin] listen to pin the port"
+                        "admin on {addr} · {DEFAULT_LISTEN} {why} · set [admin] listen to pin the port"
                     );
                 }
                 return Ok(listener);

@@ -19,6 +19,7 @@ use axum::{Json, Router, middleware};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use bind::bind_except;
 pub use bind::{AdminError, DEFAULT_LISTEN, bind};
 pub use guard::Guard;
 

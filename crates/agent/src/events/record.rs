@@ -11,6 +11,15 @@ pub(super) const CLOSED: &str = "connection_closed";
 /// OTP's reason when a process of this node called `disconnect_node/1`, as `global` does.
 pub(super) const DISCONNECT: &str = "disconnect";
 
+/// The `code` of a planned loss when the node has left.
+pub(super) const LEFT: &str = "left";
+/// The same when its applications had stopped.
+pub(super) const STOPPED: &str = "stopped";
+/// The same when it closed the link itself while it stopped.
+pub(super) const DISCONNECTED: &str = "disconnected";
+/// The same when its applications were still stopping.
+pub(super) const UNFINISHED: &str = "unfinished";
+
 /// What a record is about.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
@@ -29,6 +38,8 @@ pub(super) enum Kind {
     Restarted,
     /// The child of `exec` failed.
     Crashed,
+    /// The `exec` of a peer has told how its child ended.
+    PeerExited,
     /// The node answers again.
     Paused,
     /// The agent runs again.
@@ -61,7 +72,7 @@ pub(super) struct Record {
     /// The code of an alarm or of the reason for `Detached`, or the incarnation of the node.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) code: Box<str>,
-    /// The length of a pause. In other records the node's tick time.
+    /// The length of a pause or of an unfinished stop. In other records the node's tick time.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) ms: u64,
     #[serde(default, skip_serializing_if = "is_unset")]

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trunkline::attached::Sampler;
 use trunkline::eval::Route;
+use trunkline::planned::End;
 use trunkline::{Cluster, ClusterEvent, MemberEvent, Term};
 use trunkline_node::DownReason;
 use trunkline_proto::{NodeName, Reason};
@@ -18,12 +19,12 @@ use trunkline_reconcile::Event;
 use super::LiveEvents;
 use super::file::Writer;
 use super::now_ms;
-use super::record::{CLOSED, DISCONNECT, Kind, Record, TIMEOUT};
+use super::record::{self, CLOSED, DISCONNECT, Kind, Record, TIMEOUT};
 use super::store::Readers;
 use crate::status::millis;
 
 /// Events wait this long, because the notice of a planned stop may come just after the end of its link.
-const DELAY: Duration = Duration::from_millis(200);
+const DELAY: Duration = Duration::from_millis(500);
 /// How long they then wait for the node's facts.
 const FACTS_LIMIT: Duration = Duration::from_secs(2);
 /// The engine reports a change of a link within this time after the watcher.
@@ -267,8 +268,18 @@ impl Records {
             if *record.text == *TIMEOUT {
                 record.ms = self.tick_ms;
             } else {
+                let own = self.live.node.parse::<NodeName>().ok();
+                let own = own.filter(|me| is_planned(me.clone()));
+                let end = self.live.cluster.planned_end(own.as_ref().unwrap_or(&peer));
+                (record.code, record.ms) = match end {
+                    Some(End::Left) => (record::LEFT.into(), 0),
+                    Some(End::Stopped) => (record::STOPPED.into(), 0),
+                    Some(End::Disconnected) => (record::DISCONNECTED.into(), 0),
+                    Some(End::Unfinished(time)) => (record::UNFINISHED.into(), millis(time)),
+                    Some(End::Stopping) | None => Default::default(),
+                };
                 record.planned = is_planned(peer);
-                record.leaving = self.live.node.parse().is_ok_and(is_planned);
+                record.leaving = own.is_some();
             }
         }
         self.push(record, Readers::SHARED);
@@ -314,6 +325,10 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
             (record.event, record.code) = (Kind::Detached, reason.code().into());
         }
         ClusterEvent::Alert(text) if text.starts_with(CRASH) => record.event = Kind::Crashed,
+        ClusterEvent::PeerExited { peer, exit } => {
+            (record.event, record.peer) = (Kind::PeerExited, peer.as_str().into());
+            record.warning = !exit.is_success();
+        }
         ClusterEvent::Note(_) => record.event = Kind::Note,
         _ if timeline_kind(event) == "source" => record.code = "source".into(),
         _ => {}

@@ -14,11 +14,12 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use trunkline::planned::Exit;
 use trunkline::{AttachConfig, Cluster, ClusterConfig, ClusterEvent};
 use trunkline_discovery::platform::{Env, FoundCookie};
 use zeroize::Zeroizing;
 
-use self::optional::{IfMissing, bind_admin_later};
+use self::optional::{AdminAddress, IfMissing};
 use self::reload::{Reloaded, Reloader};
 use self::start_log::{log_start, port_in_flags, warn_of_missing_socket};
 use crate::admin::{self, Guard, View};
@@ -71,7 +72,7 @@ impl Agent {
 
     /// As [`start`](Self::start), for an application that starts only afterwards. A webhook whose URL
     /// can't be read and an admin address that is taken are only warnings. The agent takes the address
-    /// when it becomes free.
+    /// when it becomes free. It takes the default address when the node listens, or after 5 s.
     ///
     /// # Errors
     /// A bad option, or another agent of the same node.
@@ -104,8 +105,8 @@ impl Agent {
         if let Err(error) = &unix {
             warn_of_missing_socket(error, &folders);
         }
-        let listen = config.admin.listen;
-        let tcp = if_missing.bind_admin(listen).await?;
+        let address = AdminAddress::new(&config, env, epmd_port, if_missing);
+        let tcp = address.bind_now().await?;
         let cookie_source = cookie.source.to_string();
         let cookie = Arc::new(NodeCookie::new(cookie));
         cookie.set_both(both);
@@ -199,9 +200,10 @@ impl Agent {
             page
         };
         let (tcp_view, tcp_stop) = (Arc::clone(&view), stop.clone());
+        let later = address.bind_later(cluster.clone());
         servers.spawn(log_failure("the admin address", async move {
             let tcp = match tcp {
-                None => tcp_stop.run_until_cancelled(bind_admin_later(listen)).await,
+                None => tcp_stop.run_until_cancelled(later).await,
                 bound => bound,
             };
             match tcp {
@@ -264,6 +266,16 @@ impl Agent {
     /// Raises an alarm for the hooks and the page, in the form `what · where · what to do`.
     pub fn alert(&self, text: String) {
         self.cluster.alert(text);
+    }
+
+    /// The node's process has ended. A failure is an alarm, and [`shutdown`](Self::shutdown) tells the peers.
+    #[doc(hidden)]
+    pub fn node_exited(&self, exit: Exit) {
+        if !exit.is_success() {
+            let node = &self.view.status.node;
+            self.alert(format!("{exit} · {node} · look at its log"));
+        }
+        self.cluster.announce_exit(exit);
     }
 
     /// Dials no more peers and keeps the existing links: for an application that drains before it ends.

@@ -4,12 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
+use trunkline::Cluster;
+use trunkline_discovery::platform::Env;
 
 use super::start_log::log_admin;
-use crate::admin;
+use crate::admin::{self, AdminError};
 use crate::configuration::{AgentConfig, ConfigError};
 use crate::error::AgentError;
+use crate::release::erl_flags::ErlFlags;
 
 /// What happens when one of them is not available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,35 +34,98 @@ impl IfMissing {
             checked => checked,
         }
     }
+}
 
-    /// Listens on the admin address. `None` after a warning.
-    pub(crate) async fn bind_admin(
-        self,
-        listen: Option<SocketAddr>,
-    ) -> Result<Option<TcpListener>, AgentError> {
-        match admin::bind(listen).await {
-            Err(error) if self == Self::Warn => {
-                tracing::warn!(
-                    "/healthz, /readyz, /metrics and the page are off, retrying: {error} · [admin] listen · {}",
-                    error.cure()
-                );
+/// The admin address of an agent. The default one must not take the node's port: a node that can't listen dies.
+pub(crate) struct AdminAddress {
+    configured: Option<SocketAddr>,
+    node_ports: Vec<u16>,
+    if_missing: IfMissing,
+}
+
+impl AdminAddress {
+    pub(crate) fn new(
+        config: &AgentConfig,
+        env: &Env,
+        epmd_port: u16,
+        if_missing: IfMissing,
+    ) -> Self {
+        // `exec` passes `--dist-port` in a variable.
+        let of_flags = [&config.flags, &ErlFlags::of(env)].map(|flags| {
+            // A node takes the first free port of its range.
+            let first = flags.find("inet_dist_listen_min");
+            [
+                first.and_then(|it| it.value.parse().ok()),
+                flags.node_port().map(|(port, _)| port),
+            ]
+        });
+        let others = [config.node.port, Some(epmd_port)];
+        Self {
+            configured: config.admin.listen,
+            node_ports: of_flags
+                .into_iter()
+                .chain([others])
+                .flatten()
+                .flatten()
+                .collect(),
+            if_missing,
+        }
+    }
+
+    /// Whether the node listens first. Its port may be in a file that the agent doesn't read, such as `sys.config`.
+    fn waits_for_node(&self) -> bool {
+        self.configured.is_none() && self.if_missing == IfMissing::Warn
+    }
+
+    /// Listens at the agent's start. After `None`, call [`bind_later`](Self::bind_later).
+    pub(crate) async fn bind_now(&self) -> Result<Option<TcpListener>, AgentError> {
+        if self.waits_for_node() {
+            return Ok(None);
+        }
+        match admin::bind_except(self.configured, &self.node_ports).await {
+            Err(error) if self.if_missing == IfMissing::Warn => {
+                warn_of_missing_admin(&error);
                 Ok(None)
             }
             bound => Ok(Some(bound?)),
         }
     }
-}
 
-/// Listens on the admin address as soon as that is possible. The agent that had it may still be ending.
-pub(crate) async fn bind_admin_later(listen: Option<SocketAddr>) -> TcpListener {
-    loop {
-        sleep(RETRY).await;
-        if let Ok(listener) = admin::bind(listen).await {
-            log_admin(&listener);
-            return listener;
+    /// Listens as soon as that is possible. The agent that had the address may still be ending.
+    pub(crate) async fn bind_later(self, cluster: Cluster) -> TcpListener {
+        let mut has_warned = !self.waits_for_node();
+        let end = Instant::now() + NODE_START;
+        while self.waits_for_node() && !cluster.member_answers() && Instant::now() < end {
+            sleep(LOOK).await;
+        }
+        loop {
+            match admin::bind_except(self.configured, &self.node_ports).await {
+                Ok(listener) => {
+                    log_admin(&listener);
+                    return listener;
+                }
+                Err(error) if !std::mem::replace(&mut has_warned, true) => {
+                    warn_of_missing_admin(&error)
+                }
+                Err(_) => {}
+            }
+            sleep(RETRY).await;
         }
     }
 }
 
+fn warn_of_missing_admin(error: &AdminError) {
+    tracing::warn!(
+        "/healthz, /readyz, /metrics and the page are off, retrying: {error} · [admin] listen · {}",
+        error.cure()
+    );
+}
+
 /// Load balancers ask `/readyz` every few seconds.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// A BEAM listens within this time of its start, unless a migration runs first. Health checks can't wait for that.
+const NODE_START: Duration = Duration::from_secs(5);
+
+/// How often the agent's own state is read meanwhile.
+const LOOK: Duration = Duration::from_millis(20);

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use trunkline::planned::Exit;
 use trunkline_agent::config::Mode;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::Beam;
@@ -125,12 +126,10 @@ impl<'a> ExecAgent<'a> {
         self.is_stopping.get()
     }
 
-    /// Tells the hooks that the node has crashed.
-    pub(crate) fn alert_of_crash(&self, cause: &str) {
-        if let Some((node, agent)) = &*self.running.borrow() {
-            agent.alert(format!(
-                "the node ended with {cause} · {node} · look at its log"
-            ));
+    /// Tells the hooks and the peers how the node has ended.
+    pub(crate) fn node_exited(&self, exit: Exit) {
+        if let Some((_, agent)) = &*self.running.borrow() {
+            agent.node_exited(exit);
         }
     }
 

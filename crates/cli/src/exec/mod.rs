@@ -5,5 +5,6 @@
 
 pub(crate) mod agent;
 pub(crate) mod child;
+pub(crate) mod crash_dump;
 pub(crate) mod follow;
 pub(crate) mod naming;

@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use tokio::time::timeout;
+use trunkline::planned::Exit;
 use trunkline_agent::Identity;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::events::without_our_state_folder;
@@ -19,6 +20,7 @@ use crate::console::failure::Failure;
 use crate::context::Context;
 use crate::exec::agent::{self, ExecAgent, Target};
 use crate::exec::child::{Action, Child, Ended, Program, RepeatedStop, Signals, StopSignal};
+use crate::exec::crash_dump::CrashDump;
 use crate::exec::follow::Follower;
 use crate::exec::naming::{Naming, is_off, may_be_off};
 use crate::reach::cookies;
@@ -107,6 +109,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     let mut env = without_our_state_folder(&agent.env);
     // The hex package then starts no second agent.
     env.set("TRUNKLINE_EXEC", "true");
+    let mut dump = CrashDump::new(&env);
     let child = Child::start(&program, &env)?;
     open_files::raise_limit();
     tracing::info!("started {} · pid {}", program.path.display(), child.pid());
@@ -122,15 +125,17 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     let stop = args.stop_signal.unwrap_or_default();
     let ended = tokio::select! {
         biased;
-        ended = forward_signals(&child, &mut signals, &agent, stop) => ended,
+        ended = forward_signals(&child, &mut signals, &agent, stop, &mut dump) => ended,
         ended = async { follower.follow().await; pending().await } => ended,
     };
-    match ended {
-        Ended::Exited(0) => {}
-        // A script without a trap, or a BEAM that has just started, dies of the signal to stop.
-        _ if agent.is_stopping() && stop.has_caused(ended) => {}
-        Ended::Exited(code) => agent.alert_of_crash(&format!("exit code {code}")),
-        Ended::Killed(signal) => agent.alert_of_crash(&format!("signal {signal}")),
+    // A script without a trap, or a BEAM that has just started, dies of the signal to stop.
+    if !agent.is_stopping() || !stop.has_caused(ended) {
+        let status = match ended {
+            Ended::Exited(code) => i32::from(code),
+            Ended::Killed(signal) => -i32::from(signal),
+        };
+        let dump = (status != 0).then(|| dump.kind()).flatten();
+        agent.node_exited(Exit { status, dump });
     }
     if timeout(AGENT_SHUTDOWN_TIMEOUT, agent.shutdown())
         .await
@@ -308,6 +313,7 @@ async fn forward_signals(
     signals: &mut Signals,
     agent: &ExecAgent<'_>,
     mut stop: StopSignal,
+    dump: &mut CrashDump,
 ) -> Ended {
     let mut repeated_stop = RepeatedStop::new();
     let mut node_is_up = pin!(agent::node_is_up(agent));
@@ -317,6 +323,7 @@ async fn forward_signals(
             signal = signals.next() => stop.action(signal),
             () = &mut node_is_up, if repeated_stop.waits_for_node() => {
                 repeated_stop.node_is_up(child);
+                dump.follow(child);
                 continue;
             }
             () = repeated_stop.deadline() => {

@@ -70,13 +70,15 @@ pub async fn set(
 }
 
 /// Makes the node send a notice to the agents of `peers`. A lost notice costs only a warning there.
-pub(super) async fn tell(beam: &Beam, notice: &Notice, peers: &BTreeSet<NodeName>) {
+/// Returns whether it sent any in time.
+pub(super) async fn tell(beam: &Beam, notice: &Notice, peers: &BTreeSet<NodeName>) -> bool {
     let sends = peers.iter().map(|peer| {
         let receiver = Term::tuple([Term::atom(RECEIVER), node_atom(peer)]);
         let options = Term::list([Term::atom("noconnect")]);
         beam.ask("erlang", "send", vec![receiver, notice.to_term(), options])
     });
-    timeout(NOTICE_LIMIT, join_all(sends)).await.ok();
+    let sent = timeout(NOTICE_LIMIT, join_all(sends)).await;
+    sent.is_ok_and(|sent| sent.iter().any(Result::is_ok))
 }
 
 /// Checks that no database on `node` would be partitioned if the node left.
@@ -116,20 +118,30 @@ pub(crate) async fn check_peer(
     target: &Target,
     greeted: Option<Creation>,
 ) -> Result<bool, Reason> {
-    let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
-    let (caller, creation) = loop {
-        let Some(caller) = start_caller(name.get().clone(), probing).await else {
-            return Ok(false);
-        };
-        let connected = caller.connect(target).await;
-        let connected = connected.map_err(|error| error.into_reason());
-        if !name.switches_after(&connected) {
-            break connected.map(|peer| (caller, peer.creation))?;
-        }
+    let Some((caller, creation)) = connect_as_probe(probing, target).await? else {
+        return Ok(false);
     };
     match read(&caller, &target.name, probing.timeout.min(CHECK_LIMIT)).await {
         Some(Membership::Left) => Err(Reason::Left),
         _ => Ok(greeted.is_some_and(|greeted| greeted != creation)),
+    }
+}
+
+/// A new hidden node that is connected to `target`, and the target's incarnation. `None` if no node can be started.
+pub(super) async fn connect_as_probe(
+    probing: &ProbeConfig,
+    target: &Target,
+) -> Result<Option<(Node, Creation)>, Reason> {
+    let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
+    loop {
+        let Some(caller) = start_caller(name.get().clone(), probing).await else {
+            return Ok(None);
+        };
+        let connected = caller.connect(target).await;
+        let connected = connected.map_err(|error| error.into_reason());
+        if !name.switches_after(&connected) {
+            return connected.map(|peer| Some((caller, peer.creation)));
+        }
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) mod hidden_nodes;
 mod link_changes;
 pub mod membership;
 mod other_agent;
+mod relay;
 mod resolver;
 mod retries;
 mod sampler;
@@ -55,6 +56,7 @@ use crate::{Member, MemberError, MemberEvent, MemberEvents};
 pub struct Attached {
     name: NodeName,
     probing: ProbeConfig,
+    cookie: Arc<AgentCookie>,
     session: Arc<RwLock<Option<Session>>>,
     board: Arc<Board>,
     _stop: DropGuard,
@@ -122,6 +124,7 @@ impl Attached {
         let nodes = HiddenNodes::start(config.agent_name()?, &config.cookie, &dialling).await?;
         let (events, received) = mpsc::unbounded_channel();
         let cookie = AgentCookie::new(config.cookie, cookie_source, nodes.clone(), events.clone());
+        let cookie = Arc::new(cookie);
         let board = Arc::default();
         let stop = CancellationToken::new();
         let keeper = session::Keeper {
@@ -132,7 +135,7 @@ impl Attached {
                 port: config.port,
             },
             probing: probing.clone(),
-            cookie: Arc::new(cookie),
+            cookie: Arc::clone(&cookie),
             session: Arc::clone(&session),
             board: Arc::clone(&board),
             events,
@@ -144,6 +147,7 @@ impl Attached {
         let attached = Self {
             name: config.node,
             probing,
+            cookie,
             session,
             board,
             _stop: stop.drop_guard(),
@@ -302,6 +306,15 @@ impl Member for Attached {
             }
         }
         .boxed()
+    }
+
+    fn relay(&self, notice: Notice, peers: Vec<Dial>) -> BoxFuture<'_, ()> {
+        let probing = self.session().map(|session| session.probing);
+        let probing = probing.unwrap_or_else(|_| ProbeConfig {
+            cookie: Some(self.cookie.in_use()),
+            ..self.probing.clone()
+        });
+        async move { relay::relay(&probing, &notice, peers).await }.boxed()
     }
 
     fn is_stopping(&self, peer: NodeName) -> BoxFuture<'_, Option<bool>> {

@@ -2,16 +2,16 @@
 //! and the notices of peers, and tells the peers when the node stops.
 //!
 //! `erl_eval` runs it from an expression, so no module is loaded there. It is linked to us and ends
-//! with our connection.
+//! with our connection. On a node that is stopping it stays until the applications have stopped.
 
 use trunkline_etf::{Pid, Term};
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;
 
 use super::membership;
-use crate::eval::node_atom;
 use crate::eval::tree::{atom, call, form, list, operator, tuple, variable};
-use crate::planned::{Notice, RECEIVER, TAG, Word};
+use crate::eval::{millis, node_atom};
+use crate::planned::{AWAY_LIMIT, Notice, RECEIVER, TAG, Word};
 
 /// The messages of the watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,18 +38,25 @@ pub(super) enum Seen {
 /// Agent ! trunkline_watching,
 /// (fun Forward() ->
 ///     receive
-///         {'EXIT', _, Reason} -> TELL(unwatched), CHECK, exit(Reason);
+///         {'EXIT', _, Reason} -> TELL(unwatched), CHECK, IF_STOPPING(AWAIT_DOWN), exit(Reason);
 ///         {'DOWN', _, _, _, _} -> CHECK;
+///         {nodedown, _, _} = Event -> IF_STOPPING(TELL_AGENT), erlang:send(Agent, Event, [noconnect]);
 ///         Event -> erlang:send(Agent, Event, [noconnect])
 ///     after 1000 -> CHECK
 ///     end,
 ///     Forward()
 /// end)()
-/// %% CHECK is [TELL(stopping) || {stopping, _} <- [init:get_status()]]
+/// %% IF_STOPPING(X) is [X || {stopping, _} <- [init:get_status()]]
+/// %% CHECK is IF_STOPPING(TELL(stopping))
+/// %% AWAIT_DOWN is receive {'DOWN', _, _, _, _} -> TELL(stopping) after 300000 -> ok end
 /// ```
 ///
 /// `kernel_safe_sup` ends after all other applications, and before the links. It also ends when an
-/// application's crash takes the node down, but `init` is not `stopping` then.
+/// application's crash takes the node down, but `init` is not `stopping` then. Each notice says
+/// whether it has ended, so the peers can tell a stop that was cut short.
+///
+/// An application may disconnect its node before the first check. The agent then learns of the stop
+/// before the end of the link, and tells the peers.
 ///
 /// `erl_eval:exprs/2` runs it through `erpc:execute_call/4`. An exception there (`undef` if the
 /// release has no `erl_eval`) is then our exit reason, and not an error report in the node's log.
@@ -115,9 +122,21 @@ fn receive() -> Term {
     let exit = tuple([atom("EXIT"), any(), variable("reason")]);
     let end = call("erlang", "exit", [variable("reason")]);
     let down = tuple([atom("DOWN"), any(), any(), any(), any()]);
+    let told = Term::list([clause([down.clone()], [tell(Word::Stopping)])]);
+    let limit = form("integer", [millis(AWAY_LIMIT)]);
+    let await_down = form("receive", [told, limit, Term::list([atom("ok")])]);
+    let nodedown = form(
+        "match",
+        [tuple([atom("nodedown"), any(), any()]), variable("event")],
+    );
+    let tell_agent = if_stopping(to_agent(notice(Word::Stopping)));
     let clauses = Term::list([
-        clause([exit], [tell(Word::Unwatched), check(), end]),
+        clause(
+            [exit],
+            [tell(Word::Unwatched), check(), if_stopping(await_down), end],
+        ),
         clause([down], [check()]),
+        clause([nodedown], [tell_agent, to_agent(variable("event"))]),
         clause([variable("event")], [to_agent(variable("event"))]),
     ]);
     let timeout = form("integer", [CHECK_INTERVAL_MS.into()]);
@@ -126,15 +145,25 @@ fn receive() -> Term {
 
 /// Tells of a stop, if the node is in one.
 fn check() -> Term {
+    if_stopping(tell(Word::Stopping))
+}
+
+fn if_stopping(body: Term) -> Term {
     let stopping = tuple([atom(Word::Stopping.as_str()), variable("_")]);
     let status = list([call("init", "get_status", [])]);
-    for_each(stopping, status, tell(Word::Stopping))
+    for_each(stopping, status, body)
+}
+
+fn notice(word: Word) -> Term {
+    let me = call("erlang", "node", []);
+    let supervisor = call("erlang", "whereis", [atom("kernel_safe_sup")]);
+    let has_ended = operator(supervisor, "=:=", atom("undefined"));
+    tuple([atom(TAG), me, atom(word.as_str()), list([]), has_ended])
 }
 
 /// Sends a [`Notice`] to the agents of all visible peers, and to ours.
 fn tell(word: Word) -> Term {
-    let me = call("erlang", "node", []);
-    let notice = tuple([atom(TAG), me, atom(word.as_str()), list([])]);
+    let notice = notice(word);
     let receiver = tuple([atom(RECEIVER), variable("node")]);
     let options = list([atom("noconnect"), atom("nosuspend")]);
     let send = call("erlang", "send", [receiver, notice.clone(), options]);

@@ -22,7 +22,7 @@ use crate::bursts::Bursts;
 use crate::change::{self, Change};
 use crate::cluster::{ClusterEvent, Shared};
 use crate::images::OtherImages;
-use crate::planned::Telling;
+use crate::planned::{LinkLines, Telling};
 use crate::sharing::Agents;
 use crate::sources::Sources;
 use crate::work::{Done, Work};
@@ -47,6 +47,7 @@ pub(crate) struct Driver {
     images: OtherImages,
     bursts: Bursts,
     telling: Telling,
+    link_lines: LinkLines,
 }
 
 /// The member is attached, and its first list of links has not arrived yet.
@@ -98,6 +99,7 @@ impl Driver {
             missed_epmd: false,
             images: OtherImages::default(),
             bursts: Bursts::default(),
+            link_lines: LinkLines::default(),
         }
     }
 
@@ -128,7 +130,13 @@ impl Driver {
                 Input::Stop => break,
             }
         }
-        tokio::join!(self.sources.end_all(), self.agents.end());
+        let last_word = self.shared.plans().last_word();
+        self.relay(last_word);
+        tokio::join!(
+            self.sources.end_all(),
+            self.agents.end(),
+            self.telling.finish()
+        );
     }
 
     fn report(&mut self, report: Report) {
@@ -182,6 +190,7 @@ impl Driver {
     /// Handles the engine's events and actions.
     fn flush(&mut self) {
         self.bursts.log_ended();
+        self.link_lines.log(&self.shared.plans());
         self.release_held();
         loop {
             let mut engine = self.shared.engine();
@@ -218,7 +227,8 @@ impl Driver {
         let due = self.shared.engine().poll_timeout();
         let due = due.map(|at| self.shared.clock(at));
         let held = self.shared.held().due();
-        let due = [due, self.bursts.due(), held, self.telling.due()];
+        let lines = self.link_lines.due();
+        let due = [due, self.bursts.due(), held, self.telling.due(), lines];
         let due = due.into_iter().flatten().min();
         let timer = async {
             match due {
@@ -316,7 +326,7 @@ impl Driver {
                 self.tell(|engine, now| engine.link_up(now, &peer));
             }
             MemberEvent::LinkDown(peer, why) => {
-                self.shared.plans().link_ended(&peer, &why);
+                self.link_down(&peer, &why);
                 self.tell(|engine, now| engine.link_down(now, &peer, &why));
             }
             MemberEvent::Notice(notice) => self.notice(&notice),

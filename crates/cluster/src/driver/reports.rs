@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use trunkline_proto::Reason;
+use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
 use crate::MemberEvent;
 use crate::cluster::ClusterEvent;
-use crate::planned::{AWAY_LIMIT, Notice};
+use crate::planned::{AWAY_LIMIT, Detail, Notice};
 use crate::work::Done;
 
 /// What the log already says about the member.
@@ -55,18 +55,35 @@ impl Driver {
     }
 
     fn say(&mut self, event: Event) {
-        let cause = match &event {
-            Event::Lost { peer, .. } => self.shared.plans().cause_of_loss(peer),
-            _ => None,
-        };
         let Some(event) = self.images.report(event) else {
             return;
         };
         let connect_timeout = self.shared.engine().config().connect_timeout;
-        match cause {
-            Some(cause) => self.shared.say_planned(&event, cause),
-            None if self.bursts.admit(&event, connect_timeout) => self.shared.say(&event),
-            None => self.shared.say_counted(&event),
+        if self.link_lines.take(&event) {
+            self.link_lines.log(&self.shared.plans());
+            self.shared.publish(&event);
+        } else if self.bursts.admit(&event, connect_timeout) {
+            self.shared.say(&event);
+        } else {
+            self.shared.say_counted(&event);
+        }
+    }
+
+    /// A node that disconnects itself while it stops may not have told its peers.
+    pub(super) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        self.shared.plans().link_down(peer, why);
+        if why == "disconnect" && !self.telling.is_relaying() {
+            let notice = self.shared.plans().word_after_disconnect(peer);
+            self.relay(notice);
+        }
+    }
+
+    /// Sends a notice of our node through a peer.
+    pub(super) fn relay(&mut self, notice: Option<Notice>) {
+        if let Some(notice) = notice {
+            let status = self.shared.engine_status();
+            let peers = self.shared.plans().relays(&status);
+            self.telling.relay(notice, peers);
         }
     }
 
@@ -76,8 +93,13 @@ impl Driver {
         let (links, is_own) = (engine.linked_nodes(), notice.from == *engine.me());
         drop(engine);
         self.shared.plans().hear(notice, &links);
-        if !is_own {
-            self.telling.hear(notice, links.len());
+        if is_own {
+            return;
+        }
+        self.telling.hear(notice, links.len());
+        if let Some(Detail::Exit(exit)) = notice.detail {
+            let peer = notice.from.clone();
+            self.shared.say(&ClusterEvent::PeerExited { peer, exit });
         }
     }
 

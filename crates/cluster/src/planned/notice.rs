@@ -2,11 +2,12 @@
 //!
 //! ```erlang
 //! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}]}
+//! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}], Detail}
 //! ```
 //!
 //! It travels over the link itself, so it arrives before the link's end. A node without an agent
 //! drops it, and an agent that doesn't know it ignores it. It never makes a link, and never waits
-//! for a full one.
+//! for a full one. `attached/relay.rs` delivers the notice of a node that has no links any more.
 
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use trunkline_node::Node;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;
 
+use super::Exit;
 use crate::eval::{millis, node_atom};
 
 /// The registered name of an agent's process. Also in `joining/programs/look.erl` and
@@ -36,6 +38,41 @@ pub struct Notice {
     pub word: Word,
     /// Other nodes that it saw stop on purpose, and how long each may still stay away.
     pub away: Vec<(NodeName, Duration)>,
+    /// Older agents send none, and ignore it.
+    pub detail: Option<Detail>,
+}
+
+/// What a [`Notice`] adds to its word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// `false`, with `Stopping`: its applications are stopping, and another notice follows when they have.
+    UnderWay,
+    /// `true`, with `Stopping`: its applications have stopped.
+    Orderly,
+    /// `disconnect`, with `Stopping`: it has closed its links itself.
+    Disconnected,
+    /// With `Exited`.
+    Exit(Exit),
+}
+
+impl Detail {
+    fn to_term(self) -> Term {
+        match self {
+            Self::UnderWay => Term::atom("false"),
+            Self::Orderly => Term::atom("true"),
+            Self::Disconnected => Term::atom("disconnect"),
+            Self::Exit(exit) => exit.to_term(),
+        }
+    }
+
+    fn parse(term: &Term) -> Option<Self> {
+        match term.as_atom().map(Atom::as_str) {
+            Some("false") => Some(Self::UnderWay),
+            Some("true") => Some(Self::Orderly),
+            Some("disconnect") => Some(Self::Disconnected),
+            _ => Exit::parse(term).map(Self::Exit),
+        }
+    }
 }
 
 /// The state in a [`Notice`].
@@ -53,16 +90,19 @@ pub enum Word {
     Stopping,
     /// Its agent has ended, so no notice will announce its stop.
     Unwatched,
+    /// Its process has ended.
+    Exited,
 }
 
 impl Word {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::Hello,
         Self::Joined,
         Self::Draining,
         Self::Left,
         Self::Stopping,
         Self::Unwatched,
+        Self::Exited,
     ];
 
     pub(crate) const fn as_str(self) -> &'static str {
@@ -73,6 +113,7 @@ impl Word {
             Self::Left => "left",
             Self::Stopping => "stopping",
             Self::Unwatched => "unwatched",
+            Self::Exited => "exited",
         }
     }
 }
@@ -94,7 +135,15 @@ impl Notice {
             from: from.clone(),
             word,
             away: Vec::new(),
+            detail: None,
         }
+    }
+
+    /// The same notice with this detail.
+    #[must_use]
+    pub fn with(mut self, detail: Detail) -> Self {
+        self.detail = Some(detail);
+        self
     }
 
     pub(crate) fn to_term(&self) -> Term {
@@ -102,17 +151,18 @@ impl Notice {
             let name = Term::binary(node.as_str().as_bytes().to_vec());
             Term::tuple([name, millis(*left)])
         });
-        Term::tuple([
+        let items = [
             Term::atom(TAG),
             node_atom(&self.from),
             Term::atom(self.word.as_str()),
             Term::list(away),
-        ])
+        ];
+        Term::tuple(items.into_iter().chain(self.detail.map(Detail::to_term)))
     }
 
     /// `None` for any other message, and for a word of a later version.
     pub(crate) fn parse(message: &Term) -> Option<Self> {
-        let [tag, from, word, away, ..] = message.as_tuple()? else {
+        let [tag, from, word, away, more @ ..] = message.as_tuple()? else {
             return None;
         };
         if !tag.is_atom(TAG) {
@@ -129,6 +179,7 @@ impl Notice {
             from: from.as_atom()?.as_str().parse().ok()?,
             word: (Word::ALL.into_iter()).find(|known| word.is_atom(known.as_str()))?,
             away: away.collect(),
+            detail: more.first().and_then(Detail::parse),
         })
     }
 }
@@ -155,7 +206,20 @@ mod tests {
                 away: vec![("b@h".parse().unwrap(), Duration::from_secs(7))],
                 ..Notice::new(&"a@h".parse().unwrap(), word)
             };
-            assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
+            let exit = Detail::Exit(Exit {
+                status: 1,
+                dump: None,
+            });
+            let detailed = [
+                Detail::UnderWay,
+                Detail::Orderly,
+                Detail::Disconnected,
+                exit,
+            ]
+            .map(|it| notice.clone().with(it));
+            for notice in detailed.into_iter().chain([notice]) {
+                assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
+            }
         }
         let node = || Term::atom("a@h");
         for other in [

@@ -6,10 +6,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use trunkline_node::DownReason;
 use trunkline_proto::{NodeName, Reason};
-use trunkline_reconcile::{Event, Membership};
+use trunkline_reconcile::{Dial, Event, Membership, Status};
 
+use super::ends::Ends;
 use super::notice::MAX_AWAY;
-use super::{Notice, Word};
+use super::{Detail, End, Exit, Notice, Word};
 
 /// How long a node may take to stop, and then how long it may stay away. A deploy that pulls an
 /// image fits into it. The shipped alerts wait as long. No notice holds longer, so a lost one does
@@ -20,8 +21,15 @@ pub(crate) const AWAY_LIMIT: Duration = Duration::from_secs(300);
 /// every 30 s.
 const WARM_UP: Duration = Duration::from_secs(60);
 
+/// The last notice of a quick stop races with the end of its link. Only a stop that has lasted this long
+/// counts as unfinished without it.
+const SLOW_STOP: Duration = Duration::from_secs(2);
+
 /// At most this many peers are remembered. The ends of further ones are warnings.
 const MAX_PEERS: usize = 1024;
+
+/// At most this many peers are asked to pass on a notice.
+const MAX_RELAYS: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Plans {
@@ -34,6 +42,11 @@ pub(crate) struct Plans {
     peers: BTreeMap<NodeName, Plan>,
     /// Nodes that came back, and the end of their [`WARM_UP`].
     back: BTreeMap<NodeName, Instant>,
+    ends: Ends,
+    /// The listed peers that were connected in this run of our node, and have not failed since.
+    met: BTreeSet<NodeName>,
+    /// How our own node ended.
+    exit: Option<Exit>,
 }
 
 #[derive(Debug)]
@@ -43,6 +56,15 @@ struct Plan {
     place: Place,
     /// `None` while our dials show that the peer has left.
     until: Option<Instant>,
+    progress: Progress,
+}
+
+/// What a stopping node has said of its applications.
+#[derive(Clone, Copy, Debug)]
+enum Progress {
+    Unknown,
+    Since(Instant),
+    Done(End),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,10 +78,25 @@ impl Plan {
     fn holds(&self) -> bool {
         self.until.is_none_or(is_ahead)
     }
+
+    /// What it means if the link ends now. Draining ends no link.
+    fn end(&self) -> Option<End> {
+        let is_slow = |since: Instant| self.place == Place::Linked && since.elapsed() >= SLOW_STOP;
+        match (self.word, self.progress) {
+            _ if !self.holds() => None,
+            (Word::Left, _) => Some(End::Left),
+            (Word::Stopping, Progress::Done(end)) => Some(end),
+            (Word::Stopping, Progress::Since(at)) if is_slow(at) => {
+                Some(End::Unfinished(at.elapsed()))
+            }
+            (Word::Stopping, _) => Some(End::Stopping),
+            _ => None,
+        }
+    }
 }
 
 impl Plans {
-    pub(crate) const fn new(me: NodeName) -> Self {
+    pub(crate) fn new(me: NodeName) -> Self {
         Self {
             me,
             membership: Membership::Joined,
@@ -67,6 +104,9 @@ impl Plans {
             is_signalled: false,
             peers: BTreeMap::new(),
             back: BTreeMap::new(),
+            ends: Ends::default(),
+            met: BTreeSet::new(),
+            exit: None,
         }
     }
 
@@ -93,12 +133,28 @@ impl Plans {
         self.is_signalled || self.own_stop.is_some()
     }
 
-    /// Why the link to this peer has ended or will end, if that is planned. Draining ends no link.
-    pub(crate) fn cause_of_loss(&self, peer: &NodeName) -> Option<&'static str> {
-        let plan = self.peers.get(peer).filter(|plan| plan.holds());
-        match plan.map(|plan| plan.word) {
-            Some(Word::Left) => Some("that node has left"),
-            Some(Word::Stopping) => Some("that node stops"),
+    /// Whether a plan, the peer's or our own, ends the link to this peer or keeps it down.
+    pub(super) fn parts_from(&self, peer: &NodeName) -> bool {
+        let end = self.peers.get(peer).and_then(Plan::end);
+        self.cause(end).is_some()
+    }
+
+    /// The peer's plan that has just ended its link. The peer may be back already.
+    pub(super) fn end_of_link(&self, peer: &NodeName) -> Option<End> {
+        let own = (*peer == self.me && self.membership == Membership::Left).then_some(End::Left);
+        let planned = || self.peers.get(peer)?.end();
+        own.or_else(|| self.ends.get(peer)).or_else(planned)
+    }
+
+    /// Why the link to this peer has just ended, if that is planned.
+    pub(super) fn cause_of_end(&self, peer: &NodeName) -> Option<&'static str> {
+        self.cause(self.end_of_link(peer))
+    }
+
+    fn cause(&self, end: Option<End>) -> Option<&'static str> {
+        match end {
+            Some(End::Left) => Some("that node has left"),
+            Some(_) => Some("that node stops"),
             _ if self.is_stopping() => Some("our own node stops"),
             _ if self.membership == Membership::Left => Some("our own node has left"),
             _ => None,
@@ -148,6 +204,35 @@ impl Plans {
         (self.excuses(&self.me) || !notice.away.is_empty()).then_some(notice)
     }
 
+    /// What the peers should know of the end of our node. They have been told of an orderly stop.
+    pub(crate) fn last_word(&self) -> Option<Notice> {
+        let exit = (self.exit).filter(|exit| !exit.is_success() || !self.was_told_to_stop())?;
+        Some(Notice::new(&self.me, Word::Exited).with(Detail::Exit(exit)))
+    }
+
+    /// What the peers should know when our node has disconnected `peer`.
+    pub(crate) fn word_after_disconnect(&self, peer: &NodeName) -> Option<Notice> {
+        let is_due = self.is_stopping() && self.met.contains(peer);
+        is_due.then(|| Notice::new(&self.me, Word::Stopping).with(Detail::Disconnected))
+    }
+
+    /// The peers that may pass on a notice of our node when it has no links, the likeliest first.
+    pub(crate) fn relays(&self, status: &Status) -> Vec<Dial> {
+        let mut peers =
+            Vec::from_iter(status.peers.iter().filter(|it| self.met.contains(&it.node)));
+        peers.sort_by_key(|it| (self.has(&it.node), it.missing, it.failures));
+        let dials = peers.into_iter().take(MAX_RELAYS).map(|it| Dial {
+            node: it.node.clone(),
+            address: it.address,
+            port: it.port,
+        });
+        dials.collect()
+    }
+
+    pub(super) const fn exited(&mut self, exit: Exit) {
+        self.exit = Some(exit);
+    }
+
     pub(crate) fn set_membership(&mut self, membership: Membership) {
         if membership == Membership::Joined && self.membership != membership {
             self.returned(&self.me.clone());
@@ -168,6 +253,7 @@ impl Plans {
 
     /// Our own node runs, perhaps again.
     pub(crate) fn attached(&mut self) {
+        self.met.clear();
         if self.own_stop.take().is_some() {
             self.returned(&self.me.clone());
         }
@@ -189,13 +275,24 @@ impl Plans {
 
     /// Takes a notice. `links` are those of our own node.
     pub(crate) fn hear(&mut self, notice: &Notice, links: &BTreeSet<NodeName>) {
-        let Notice { from, word, away } = notice;
+        let Notice {
+            from,
+            word,
+            away,
+            detail,
+        } = notice;
         let known = self.peers.get(from).map(|plan| (plan.word, plan.place));
         let holds = self.has(from);
         match word {
             Word::Stopping if *from == self.me => self.stop(),
             _ if *from == self.me => {}
             Word::Hello | Word::Unwatched => {}
+            Word::Exited => {
+                let has_failed = matches!(detail, Some(Detail::Exit(exit)) if !exit.is_success());
+                if has_failed && !links.contains(from) {
+                    self.peers.remove(from);
+                }
+            }
             // A repeated notice gives a hanging stop no more time.
             _ if known == Some((Word::Stopping, Place::Linked))
                 && (holds || *word == Word::Stopping) => {}
@@ -211,12 +308,43 @@ impl Plans {
                 self.insert(from, *word, place, Some(limit()));
             }
         }
+        if *word == Word::Stopping {
+            self.hear_progress(from, *detail);
+        }
         for (peer, left) in away {
             if !links.contains(peer) && *peer != self.me && !self.peers.contains_key(peer) {
                 let until = Instant::now() + AWAY_LIMIT.min(*left);
                 self.insert(peer, Word::Stopping, Place::Away, Some(until));
             }
         }
+    }
+
+    fn hear_progress(&mut self, peer: &NodeName, detail: Option<Detail>) {
+        let told = match detail {
+            Some(Detail::Orderly) => Some(End::Stopped),
+            Some(Detail::Disconnected) => Some(End::Disconnected),
+            _ => None,
+        };
+        self.ends.hear_stop(peer, told);
+        if let Some(plan) = self.peers.get_mut(peer) {
+            plan.progress = match (told, plan.progress) {
+                (Some(end), _) => Progress::Done(end),
+                (None, Progress::Unknown | Progress::Done(_))
+                    if detail == Some(Detail::UnderWay) =>
+                {
+                    Progress::Since(Instant::now())
+                }
+                (_, known) => known,
+            };
+        }
+    }
+
+    /// The member reports the end of a link.
+    pub(crate) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        let end = self.peers.get(peer).and_then(Plan::end);
+        self.link_ended(peer, why);
+        let end = end.filter(|_| self.peers.contains_key(peer));
+        self.ends.insert(peer, why, end);
     }
 
     /// A link to this node came up.
@@ -227,7 +355,7 @@ impl Plans {
     }
 
     /// A node that stops or leaves closes its links. Silence is a lost host or a broken path.
-    pub(crate) fn link_ended(&mut self, peer: &NodeName, why: &str) {
+    fn link_ended(&mut self, peer: &NodeName, why: &str) {
         let plan = self.peers.get_mut(peer);
         let Some(plan) = plan.filter(|plan| plan.place == Place::Linked) else {
             return;
@@ -242,6 +370,15 @@ impl Plans {
 
     /// Learns from an event of the engine, which also knows of changes that no watcher reported.
     pub(crate) fn follow(&mut self, event: &Event) {
+        match event {
+            Event::Connected { peer } => {
+                self.met.insert(peer.clone());
+            }
+            Event::CannotConnect { peer, .. } | Event::Forgotten { peer } => {
+                self.met.remove(peer);
+            }
+            _ => {}
+        }
         match event {
             Event::Connected { peer } => self.link_began(peer),
             Event::Lost { peer, why } => self.link_ended(peer, why),
@@ -275,7 +412,13 @@ impl Plans {
     fn insert(&mut self, peer: &NodeName, word: Word, place: Place, until: Option<Instant>) {
         (self.peers).retain(|_, plan| plan.holds() || plan.place == Place::Linked);
         if self.peers.len() < MAX_PEERS || self.peers.contains_key(peer) {
-            self.peers.insert(peer.clone(), Plan { word, place, until });
+            let plan = Plan {
+                word,
+                place,
+                until,
+                progress: Progress::Unknown,
+            };
+            self.peers.insert(peer.clone(), plan);
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Event;
 
+use super::{End, Exit};
 use crate::{Cluster, ClusterEvent};
 
 impl Cluster {
@@ -12,7 +13,7 @@ impl Cluster {
     /// node stops or has left, that holds for every peer. Draining doesn't count: it ends no link.
     #[doc(hidden)]
     pub fn is_planned(&self, node: &NodeName) -> bool {
-        self.shared.plans().cause_of_loss(node).is_some()
+        self.shared.plans().parts_from(node)
     }
 
     /// Whether an event that was just received is the planned end of a link, or of our own node. It
@@ -21,10 +22,22 @@ impl Cluster {
     pub fn is_planned_end(&self, event: &ClusterEvent) -> bool {
         let plans = self.shared.plans();
         match event {
-            ClusterEvent::Engine(Event::Lost { peer, .. }) => plans.cause_of_loss(peer).is_some(),
+            ClusterEvent::Engine(Event::Lost { peer, .. }) => plans.cause_of_end(peer).is_some(),
             ClusterEvent::Detached { .. } => plans.is_stopping(),
             _ => false,
         }
+    }
+
+    /// The plan of this node that has just ended a link. Of our own node it tells only that it has left.
+    #[doc(hidden)]
+    pub fn planned_end(&self, node: &NodeName) -> Option<End> {
+        self.shared.plans().end_of_link(node)
+    }
+
+    /// Our own node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it stopped in order.
+    #[doc(hidden)]
+    pub fn announce_exit(&self, exit: Exit) {
+        self.shared.plans().exited(exit);
     }
 
     /// The peers that are on their way out as planned, or have gone that way and aren't back. Our own

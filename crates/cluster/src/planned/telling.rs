@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use trunkline_node::Node;
 use trunkline_proto::NodeName;
+use trunkline_reconcile::Dial;
 
 use super::{Notice, Plans, Word};
 use crate::Member;
@@ -31,6 +32,9 @@ const REPEAT: Duration = Duration::from_secs(60);
 /// At most this many peers are asked at once.
 const MAX_ASKED: usize = 8;
 
+/// How long a notice may take through a peer. It delays the exit of `exec`, which is promised within a second.
+const RELAY_LIMIT: Duration = Duration::from_millis(800);
+
 pub(crate) struct Telling {
     member: Arc<dyn Member>,
     /// Peers that wait for our hello, and for our news.
@@ -39,6 +43,8 @@ pub(crate) struct Telling {
     repeat_at: Option<Instant>,
     /// At most one task, so that no requests pile up on a frozen node.
     sending: JoinSet<()>,
+    /// At most one notice on its way through a peer, until the agent ends.
+    relaying: JoinSet<()>,
     /// Each gives its peer if that stops.
     asking: JoinSet<Option<NodeName>>,
     asked: BTreeMap<NodeName, AbortHandle>,
@@ -52,6 +58,7 @@ impl Telling {
             to_inform: BTreeSet::new(),
             repeat_at: None,
             sending: JoinSet::new(),
+            relaying: JoinSet::new(),
             asking: JoinSet::new(),
             asked: BTreeMap::new(),
         }
@@ -65,6 +72,24 @@ impl Telling {
     /// Sends the peer our news, if there is any.
     pub(crate) fn inform(&mut self, peer: &NodeName) {
         self.to_inform.insert(peer.clone());
+    }
+
+    /// Whether a notice is on its way through a peer. It reaches that peer's whole mesh.
+    pub(crate) fn is_relaying(&self) -> bool {
+        !self.relaying.is_empty()
+    }
+
+    /// Sends a notice through one of `peers`, to which our node has no link.
+    pub(crate) fn relay(&mut self, notice: Notice, peers: Vec<Dial>) {
+        let member = Arc::clone(&self.member);
+        self.relaying.spawn(async move {
+            timeout(RELAY_LIMIT, member.relay(notice, peers)).await.ok();
+        });
+    }
+
+    /// Waits for the notices that go through a peer.
+    pub(crate) async fn finish(&mut self) {
+        while self.relaying.join_next().await.is_some() {}
     }
 
     /// Reacts to the notice of a peer. Our node has that many `links`.
@@ -133,6 +158,7 @@ impl Telling {
         tokio::select! {
             Some(asked) = self.asking.join_next() => Some(Notice::new(&asked.ok()??, Word::Stopping)),
             Some(_) = self.sending.join_next() => None,
+            Some(_) = self.relaying.join_next() => None,
             else => std::future::pending().await,
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
-use trunkline::planned::{Notice, Word};
+use trunkline::planned::{Detail, End, Exit, Notice, Word};
 use trunkline::{ClusterEvent, MemberEvent};
 use trunkline_proto::{Reason, Step};
 use trunkline_reconcile::Membership;
@@ -36,6 +36,11 @@ impl Scene {
 
     fn says(&self, node: &str, word: Word) {
         (self.stage).tell(MemberEvent::Notice(Notice::new(&name(node), word)));
+    }
+
+    fn says_with(&self, node: &str, word: Word, detail: Detail) {
+        let notice = Notice::new(&name(node), word).with(detail);
+        self.stage.tell(MemberEvent::Notice(notice));
     }
 
     fn goes(&self, node: &str, why: &str) {
@@ -301,5 +306,68 @@ async fn peer_without_an_agent_is_asked_less_in_a_large_cluster_and_not_after_it
         scene.says("a@h", Word::Left);
         sleep(Duration::from_secs(60)).await;
         assert_eq!(scene.stage.member.take_stop_questions(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_is_unfinished_only_if_it_was_slow_and_its_end_was_promised() {
+    let (under_way, orderly) = (Some(Detail::UnderWay), Some(Detail::Orderly));
+    let unfinished = End::Unfinished(Duration::from_secs(30));
+    for (first, seconds, last, expected) in [
+        (under_way, 30, under_way, unfinished),
+        (under_way, 30, None, unfinished),
+        (under_way, 30, orderly, End::Stopped),
+        (under_way, 30, Some(Detail::Disconnected), End::Disconnected),
+        (under_way, 1, None, End::Stopping),
+        (None, 30, None, End::Stopping),
+    ] {
+        let scene = Scene::whole().await;
+        for (detail, pause) in [(first, seconds), (last, 0)] {
+            let notice = Notice::new(&name("a@h"), Word::Stopping);
+            (scene.stage).tell(MemberEvent::Notice(Notice { detail, ..notice }));
+            sleep(Duration::from_secs(pause)).await;
+        }
+        scene.goes("a@h", "connection_closed");
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(
+            scene.stage.cluster.planned_end(&name("a@h")),
+            Some(expected)
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn notice_just_after_a_closed_link_explains_it_although_the_peer_is_back() {
+    for (why, millis, expected) in [
+        ("connection_closed", 300, Some(End::Disconnected)),
+        ("connection_closed", 2000, None),
+        ("net_tick_timeout", 300, None),
+    ] {
+        let scene = Scene::whole().await;
+        scene.goes("a@h", why);
+        sleep(Duration::from_millis(millis)).await;
+        scene.says_with("a@h", Word::Stopping, Detail::Disconnected);
+        scene.stage.tell(MemberEvent::LinkUp(name("a@h")));
+        sleep(Duration::from_millis(100)).await;
+        assert_eq!(
+            scene.stage.cluster.planned_end(&name("a@h")),
+            expected,
+            "{why}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn peer_that_stopped_with_an_error_is_not_excused() {
+    for (status, expected) in [(0, &[][..]), (1, &["cannot connect"])] {
+        let mut scene = Scene::whole().await;
+        scene.says("a@h", Word::Stopping);
+        scene.goes("a@h", "connection_closed");
+        scene.says_with(
+            "a@h",
+            Word::Exited,
+            Detail::Exit(Exit { status, dump: None }),
+        );
+        assert_eq!(scene.warnings(60, &ALL).await, expected);
     }
 }

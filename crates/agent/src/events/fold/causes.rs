@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::losses::{CASCADE, Loss};
-use super::{All, Draft, SKEW, Seen, silence, words};
+use super::{All, Draft, SKEW, Seen, silence, stops, words};
 use crate::events::record::{CLOSED, DISCONNECT, Kind};
 
 /// An agent records the end of its node within this time of the peers' `nodedown`.
@@ -147,7 +147,7 @@ fn is_ended_by(end: Seen<'_>, loss: &Loss<'_>, all: All<'_>) -> bool {
 }
 
 /// The node that a record of a planned loss is about.
-fn leaver<'a>(end: Seen<'a>) -> Option<&'a str> {
+pub(super) fn leaver<'a>(end: Seen<'a>) -> Option<&'a str> {
     let node = if end.record.leaving {
         end.node
     } else {
@@ -156,7 +156,7 @@ fn leaver<'a>(end: Seen<'a>) -> Option<&'a str> {
     end.record.planned.then_some(node)
 }
 
-/// Takes out the losses of one node that ended, left as planned, or seems to have gone.
+/// Takes out the losses of one node that ended, stopped, left, or seems to have gone.
 fn take_gone<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<(&'a str, Vec<Loss<'a>>)> {
     let (first, last) = (losses.first()?.at(), losses.last()?.at());
     let is_cause = |end: &Seen<'_>| {
@@ -214,7 +214,8 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     let own: Vec<_> = own.filter(|it| it.node == node).collect();
     let ended = |end: &&Seen<'_>| losses.iter().any(|it| is_ended_by(**end, it, all));
     let ends: Vec<_> = own.iter().filter(ended).collect();
-    let crash = ends.iter().find(|it| it.is(Kind::Crashed));
+    let exits = stops::exits(node, draft.at.saturating_sub(SKEW)..=until + SKEW, all);
+    let crash = ends.iter().copied().find(|it| it.is(Kind::Crashed));
     let is_restarted = own
         .iter()
         .any(|it| it.is(Kind::Restarted) && (draft.at..=until + SAME_END).contains(&it.at));
@@ -224,12 +225,13 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     let is_unlisted = listings().next().is_some() && !listings().any(|listed| listed);
 
     let peers = words::nodes(losses.iter().map(|it| it.other(node)));
-    (draft.cause, draft.text) = if let Some(crash) = crash {
-        let what = crash.record.text.split(" · ").next().unwrap_or_default();
-        let how = what.strip_prefix("the node ").unwrap_or(what);
-        ("crash", format!("{node} crashed: it {how}"))
-    } else if is_planned {
-        ("planned", format!("{node} left as planned"))
+    (draft.cause, draft.text) = if let Some(told) = stops::describe(
+        node,
+        crash.or_else(|| exits.first()),
+        is_planned,
+        &draft.core,
+    ) {
+        told
     } else if is_restarted || !ends.is_empty() {
         ("ended", format!("{node} crashed or was stopped"))
     } else if is_unlisted {
@@ -255,6 +257,7 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         None => {}
     }
     (draft.subject, draft.whole_at) = (Some(node), back);
+    draft.explained.extend(exits);
     draft
         .explained
         .extend(own.iter().filter(|it| match it.record.event {

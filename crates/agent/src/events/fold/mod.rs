@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
+//! | `stops` | what is known of how a node stopped or exited |
 //! | `silence` | the same, where links timed out |
 //! | `rest` | pauses, joins, deploys and lines of the log |
 //! | `words` | lists, counts and times in sentences |
@@ -12,6 +13,7 @@ mod causes;
 mod losses;
 mod rest;
 mod silence;
+mod stops;
 #[cfg(test)]
 mod tests;
 mod words;

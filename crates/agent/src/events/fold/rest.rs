@@ -117,6 +117,7 @@ pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
         let (cause, topic) = match record.event {
             Kind::AgentStarted | Kind::AgentStopped => ("agent", ["", ""]),
             Kind::Alarm | Kind::AlarmOver => ("alarm", [&*record.code, seen.peer()]),
+            Kind::PeerExited => ("log", [what, seen.peer()]),
             Kind::Log | Kind::Detached | Kind::Crashed | Kind::Suspended => ("log", [what, ""]),
             _ => continue,
         };
@@ -209,11 +210,12 @@ pub(super) fn deploys(drafts: Vec<Draft<'_>>) -> Vec<Draft<'_>> {
             (_, true) => format!("{} are not back", words::nodes(away)),
         };
         let (nodes, time) = (words::nodes(nodes), words::time(last - at));
+        let went = super::stops::went(&stops);
         let mut deploy = Draft {
             at,
             kind: "loss",
             cause: "deploy",
-            text: format!("rolling deploy: {nodes} left as planned within {time}; {outcome}"),
+            text: format!("{nodes} {went} within {time}; {outcome}"),
             settled: last + DEPLOY,
             ..Draft::default()
         };

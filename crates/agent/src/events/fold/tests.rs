@@ -304,7 +304,7 @@ fn crash_explains_no_loss_from_before_it_or_after_the_restart() {
     check(
         records,
         &[
-            "c left as planned; back after 0.7 s",
+            "c stopped in order; back after 0.7 s",
             "! b crashed: it ended with signal 9; back after 2 s",
             "! a crashed: it ended with signal 9; not back",
         ],
@@ -340,10 +340,10 @@ fn unrelated_incidents_stay_apart() {
 fn planned_stop_is_no_warning_unless_it_costs_other_links() {
     let stop =
         "0 a closed b planned; 0 b disconnect a leaving; 1 c closed b; 500 a log cannot+connect b";
-    check(stop, &["b left as planned"]);
+    check(stop, &["b stopped in order"]);
     check(
         &format!("{stop}; 5 a disconnect c; 900 a link_up c"),
-        &["! b left as planned; `global` then cut 1 more link; whole again after 0.9 s"],
+        &["! b stopped in order; `global` then cut 1 more link; whole again after 0.9 s"],
     );
 }
 
@@ -354,15 +354,15 @@ fn rolling_deploy_is_one_incident() {
         30000 a closed b planned; 30000 c closed b planned; 39000 a link_up b; 39000 c link_up b";
     check(
         same_names,
-        &["rolling deploy: a and b left as planned within 30 s; all are back"],
+        &["a and b stopped in order within 30 s; all are back"],
     );
     assert_eq!(fold_with(&parse(same_names), Deploys::Apart).len(), 2);
     let stops = "10000 c closed a planned; 40000 c closed b planned";
     check(
         &format!("{stops}; 20000 c link_up d; 20000 b link_up d"),
-        &["rolling deploy: a and b left as planned within 30 s; d joined"],
+        &["a and b stopped in order within 30 s; d joined"],
     );
-    check(stops, &["a left as planned", "b left as planned"]);
+    check(stops, &["a stopped in order", "b stopped in order"]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::events::record::{Kind, Record};
+use crate::events::record::{Kind, Record, UNFINISHED};
 use crate::status::duration;
 
 /// At most this many nodes of a list are named.
@@ -43,7 +43,11 @@ pub(super) fn of_record(record: &Record) -> String {
         Some(false) => ", which no source lists",
         _ => "",
     };
-    let planned = if record.planned { ", as planned" } else { "" };
+    let planned = match record.planned {
+        true if *record.code == *UNFINISHED => ", during a stop",
+        true => ", as planned",
+        false => "",
+    };
     let tick = match record.ms {
         0 => "unknown".to_owned(),
         ms => time(ms),

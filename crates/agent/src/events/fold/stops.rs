@@ -1,0 +1,170 @@
+//! What the records show of how a node stopped or exited. They never show why: a deploy and `System.stop(1)` look
+//! alike to the peers.
+
+use std::ops::RangeInclusive;
+
+use super::causes::leaver;
+use super::{All, Draft, Seen, words};
+use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
+
+/// The records in which peers noted how `node` exited.
+pub(super) fn exits<'a>(node: &str, times: RangeInclusive<u64>, all: All<'a>) -> Vec<Seen<'a>> {
+    let is_its = |it: &Seen<'_>| it.is(Kind::PeerExited) && it.peer() == node;
+    all.during(times).filter(is_its).collect()
+}
+
+/// The cause and the text, if `exec` saw the node `exit` or its end was planned. `losses` are the records of its links.
+pub(super) fn describe(
+    node: &str,
+    exit: Option<&Seen<'_>>,
+    is_planned: bool,
+    losses: &[Seen<'_>],
+) -> Option<(&'static str, String)> {
+    let with = |code: &str| {
+        let mut own = losses.iter().filter(|it| leaver(**it) == Some(node));
+        own.find(|it| *it.record.code == *code)
+    };
+    // The last notice of a stop may reach only some of the peers.
+    let has_stopped = with(STOPPED).is_some();
+    let has_disconnected = !has_stopped && with(DISCONNECTED).is_some();
+    let unfinished = with(UNFINISHED).filter(|_| !has_stopped && !has_disconnected);
+    let unfinished = unfinished.map(|it| {
+        let time = words::time(it.record.ms);
+        format!("{node} began to stop and had not finished after {time}")
+    });
+    let exit = exit.map(|it| {
+        let what = it.record.text.split(" · ").next().unwrap_or_default();
+        let has_failed = it.is(Kind::Crashed) || it.record.warning;
+        (what.strip_prefix("the node ").unwrap_or(what), has_failed)
+    });
+    Some(match (unfinished, exit) {
+        (Some(text), Some((how, _))) => ("unfinished_stop", format!("{text}, when it {how}")),
+        (Some(text), None) => ("unfinished_stop", format!("{text}, when its links closed")),
+        (None, Some((how, true))) if has_disconnected => (
+            "crash",
+            format!("{node} disconnected itself during a stop, and then {how}"),
+        ),
+        (None, Some((how, true))) if has_stopped => {
+            ("crash", format!("{node} stopped with an error: it {how}"))
+        }
+        (None, Some((how, true))) => ("crash", format!("{node} crashed: it {how}")),
+        _ if with(LEFT).is_some() => ("planned", format!("{node} left as planned")),
+        _ if has_disconnected => (
+            "planned",
+            format!("{node} disconnected itself during a stop"),
+        ),
+        _ if is_planned => ("planned", format!("{node} stopped in order")),
+        (None, Some((how, false))) => ("ended", format!("{node} {how}")),
+        (None, None) => return None,
+    })
+}
+
+/// What the nodes of several planned incidents did.
+pub(super) fn went(stops: &[Draft<'_>]) -> &'static str {
+    let has_left = |stop: &&Draft<'_>| stop.core.iter().any(|it| *it.record.code == *LEFT);
+    match stops.iter().filter(has_left).count() {
+        0 => "stopped in order",
+        all if all == stops.len() => "left as planned",
+        _ => "left or stopped in order",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Deploys, fold, in_order};
+    use super::*;
+    use crate::events::record::{CLOSED, Record};
+
+    /// A loss of `b`, which is planned if it has a `code`.
+    fn loss(code: Option<&str>) -> Record {
+        Record {
+            peer: "b".into(),
+            text: CLOSED.into(),
+            planned: code.is_some(),
+            code: code.unwrap_or_default().into(),
+            ms: 30_000,
+            ..Record::new(100_000, Kind::LinkDown)
+        }
+    }
+
+    fn exit(at_ms: u64, how: &str) -> Record {
+        Record {
+            peer: "b".into(),
+            text: format!("the node ended with {how} · b").into(),
+            warning: how != "exit code 0",
+            ..Record::new(at_ms, Kind::PeerExited)
+        }
+    }
+
+    /// The incidents when `a` and `c` recorded these losses, and both the exit.
+    fn told(codes: [Option<&str>; 2], exit: Option<Record>) -> Vec<String> {
+        let losses = codes.map(loss);
+        let nodes = ["a", "c"].into_iter();
+        let records = nodes
+            .clone()
+            .zip(&losses)
+            .chain(nodes.zip(exit.iter().cycle()));
+        let seen = in_order(
+            records
+                .map(|(node, it)| Seen::new(node, it.at_ms, it))
+                .collect(),
+        );
+        let incidents = fold(&seen, Deploys::Folded, 5).into_iter();
+        incidents
+            .map(|it| format!("{}: {}", it.cause, it.text))
+            .collect()
+    }
+
+    #[test]
+    fn stop_is_unfinished_only_if_no_peer_saw_it_finish() {
+        let unfinished = "unfinished_stop: b began to stop and had not finished after 30 s";
+        let codes = [Some(UNFINISHED), Some("")];
+        assert_eq!(
+            told(codes, None),
+            [format!("{unfinished}, when its links closed; not back")]
+        );
+        assert_eq!(
+            told(codes, Some(exit(100_010, "signal 9"))),
+            [format!(
+                "{unfinished}, when it ended with signal 9; not back"
+            )]
+        );
+        assert_eq!(
+            told([Some(UNFINISHED), Some(STOPPED)], None),
+            ["planned: b stopped in order"]
+        );
+        assert_eq!(
+            told([Some(UNFINISHED), Some(DISCONNECTED)], None),
+            ["planned: b disconnected itself during a stop"]
+        );
+        assert_eq!(told([Some(LEFT); 2], None), ["planned: b left as planned"]);
+    }
+
+    #[test]
+    fn exit_that_peers_noted_is_the_cause_also_after_a_slow_dump() {
+        assert_eq!(
+            told([None; 2], Some(exit(160_000, "exit code 1"))),
+            ["crash: b crashed: it ended with exit code 1; not back"]
+        );
+        assert_eq!(
+            told([Some(STOPPED); 2], Some(exit(100_010, "exit code 1"))),
+            ["crash: b stopped with an error: it ended with exit code 1; not back"]
+        );
+        assert_eq!(
+            told([None; 2], Some(exit(100_010, "exit code 0"))),
+            ["ended: b ended with exit code 0; not back"]
+        );
+    }
+
+    #[test]
+    fn earlier_exit_explains_no_loss() {
+        let told = told([Some(STOPPED); 2], Some(exit(90_000, "signal 9")));
+        assert_eq!(
+            told,
+            [
+                "log: a and c: the node ended with signal 9 · b",
+                "planned: b stopped in order"
+            ]
+        );
+    }
+}

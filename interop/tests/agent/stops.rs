@@ -1,0 +1,213 @@
+//! What a peer says of a node that stops in order, disconnects itself, never finishes its stop, or dies under `exec`.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use rustix::process::Signal;
+use trunkline_interop::otp::{Epmd, Otp, Release, free_port};
+use trunkline_interop::process::Process;
+use trunkline_interop::verb::Desk;
+use trunkline_interop::wait;
+
+const COOKIE: &str = "stops-0123456789-abcdefghij";
+const PATIENCE: Duration = Duration::from_secs(120);
+const PEER: &str = "peer@127.0.0.1";
+
+/// An application whose `prep_stop` calls the function that it was started with.
+const APPLICATION: &str = "
+    -module(app).
+    -export([start/2, prep_stop/1, stop/1]).
+    start(_, PrepStop) -> {ok, spawn_link(timer, sleep, [infinity]), PrepStop}.
+    prep_stop(PrepStop) -> PrepStop().
+    stop(_) -> ok.
+";
+
+/// The node that stays, with its agent.
+struct Peer {
+    epmd: Epmd,
+    node: Otp,
+    desk: Desk,
+    agent: Process,
+}
+
+impl Peer {
+    fn start() -> Result<Self> {
+        let epmd = Epmd::start()?;
+        let node = Otp::start(&epmd, PEER, COOKIE, &[])?;
+        let desk = desk(&epmd, PEER)?;
+        let agent = desk.start(&["run"], "agent.log")?;
+        until_logged(&agent, "INFO attached");
+        Ok(Self {
+            epmd,
+            node,
+            desk,
+            agent,
+        })
+    }
+
+    fn until_connected(&self, name: &str, its_agent: &Process) {
+        until_logged(its_agent, &format!("connected · {PEER}"));
+        until_logged(&self.agent, &format!("connected · {name}"));
+    }
+
+    /// A connected node under `run`, with this `prep_stop`.
+    fn member(
+        &self,
+        release: Release,
+        name: &str,
+        prep_stop: &str,
+    ) -> Result<(Otp, Process, Desk)> {
+        let desk = desk(&self.epmd, name)?;
+        let source = desk.dir().join("app.erl");
+        fs::write(&source, APPLICATION)?;
+        let node = Otp::of_release(release, &self.epmd, name, COOKIE, &[])?;
+        let started = node.eval(&format!(
+            "{{ok, app, Code}} = compile:file({source:?}, [binary]), code:load_binary(app, \"\", Code),
+             application:load({{application, app, [{{mod, {{app, fun() -> {prep_stop} end}}}}]}}), application:start(app)"
+        ))?;
+        ensure!(started == "ok", "{started}");
+        let agent = desk.start(&["run"], "agent.log")?;
+        self.until_connected(name, &agent);
+        Ok((node, agent, desk))
+    }
+
+    /// Waits for a line of `events` with all these parts.
+    #[track_caller]
+    fn until_told(&self, parts: &[&str]) {
+        let events = |flags: &[&str]| {
+            let said = self.desk.say(&[&["events", PEER], flags].concat());
+            said.map(|it| it.out).unwrap_or_default()
+        };
+        let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+        let told = wait::within(PATIENCE, || events(&[]).lines().any(has_all).then_some(()));
+        assert!(
+            told.is_some(),
+            "no {parts:?} in\n{}{}",
+            events(&[]),
+            events(&["--raw"])
+        );
+    }
+}
+
+fn desk(epmd: &Epmd, name: &str) -> Result<Desk> {
+    let desk = Desk::new(epmd, COOKIE)?;
+    let config = format!(
+        "[node]\nname = '{name}'\n[admin]\nlisten = '127.0.0.1:{}'\n\
+         [topologies.all]\nstrategy = 'epmd'\nhosts = {:?}\n",
+        free_port()?,
+        NAMES.map(|it| format!("{it}@127.0.0.1")),
+    );
+    fs::write(desk.dir().join("trunkline.toml"), config)?;
+    Ok(desk)
+}
+
+const NAMES: [&str; 4] = ["peer", "a", "b", "c"];
+
+#[track_caller]
+fn until_logged(process: &Process, text: &str) {
+    let found = wait::within(PATIENCE, || process.output().find(text));
+    assert!(found.is_some(), "no {text:?} in {}", process.output());
+}
+
+#[test]
+fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -> Result<()> {
+    let peer = Peer::start()?;
+    let until_planned = |node: &Otp, name: &str| {
+        node.eval("timer:apply_after(100, init, stop, [])")?;
+        let line = format!("INFO connection lost: connection_closed · {name} · planned");
+        until_logged(&peer.agent, &line);
+        let log = peer.agent.output();
+        let warning = format!("WARN connection lost: connection_closed · {name}");
+        assert!(!log.contains(&warning), "{log}");
+        anyhow::Ok(())
+    };
+    let hangs = "global:disconnect(), timer:sleep(infinity)";
+    let (a, _agent, _desk) = peer.member(Release::Otp25, "a@127.0.0.1", hangs)?;
+    until_planned(&a, "a@127.0.0.1")?;
+    peer.until_told(&["a@127.0.0.1 disconnected itself during a stop; back after"]);
+    drop(a);
+
+    let ends = "[disconnect_node(N) || N <- nodes()], timer:sleep(50)";
+    let (b, _agent, _desk) = peer.member(Release::Otp29, "b@127.0.0.1", ends)?;
+    until_planned(&b, "b@127.0.0.1")?;
+
+    // Without a stop the same call is a warning.
+    let (c, _agent, _desk) = peer.member(Release::Otp25, "c@127.0.0.1", "ok")?;
+    c.eval("global:disconnect()")?;
+    until_logged(&peer.agent, "WARN connection lost: connection_closed · c@");
+    Ok(())
+}
+
+#[test]
+fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
+    let peer = Peer::start()?;
+    let (slow, mut agent, _desk) =
+        peer.member(Release::Otp29, "a@127.0.0.1", "timer:sleep(4000)")?;
+    slow.eval("timer:apply_after(100, init, stop, [1])")?;
+    // As with the hex package, the agent ends during the stop.
+    wait::until("the notice", PATIENCE, || {
+        let (_, status) = peer.desk.json(&["status", PEER, "--json"]).ok()?;
+        status["health"]["draining"].to_string().find("a@")
+    });
+    agent.signal(Signal::KILL);
+    agent.wait(PATIENCE);
+    peer.until_told(&["a@127.0.0.1 stopped in order"]);
+
+    let prep_stop = r#"timer:sleep(5000), io:format(user, "hangs~n", []), timer:sleep(infinity)"#;
+    let (hung, agent, _desk) = peer.member(Release::Otp25, "b@127.0.0.1", prep_stop)?;
+    hung.signal(Signal::TERM);
+    wait::until("a long stop", PATIENCE, || hung.output().find("hangs"));
+    // A platform kills the whole container.
+    agent.signal(Signal::KILL);
+    hung.signal(Signal::KILL);
+    peer.until_told(&[
+        "b@127.0.0.1 began to stop and had not finished after",
+        "when its links closed",
+    ]);
+    Ok(())
+}
+
+#[test]
+fn exec_tells_a_peer_the_exit_status_and_the_kind_of_the_dump() -> Result<()> {
+    let peer = Peer::start()?;
+    for (name, end, told) in [
+        (
+            "a",
+            "binary:copy(<<0>>, 1 bsl 50)",
+            "crashed: it ended with exit code 1 (crash dump: out of memory)",
+        ),
+        (
+            "b",
+            r#"halt("hu" ++ "sh")"#,
+            "crashed: it ended with exit code 1 (crash dump: see its slogan)",
+        ),
+        (
+            "c",
+            "init:stop(3)",
+            "stopped with an error: it ended with exit code 3; not back",
+        ),
+    ] {
+        let name = format!("{name}@127.0.0.1");
+        let desk = desk(&peer.epmd, &name)?;
+        // The start script changes the folder, which has the dump of an earlier run.
+        fs::create_dir(desk.dir().join("app"))?;
+        let earlier = "=erl_crash_dump:0.5\nSun\nSlogan: Received SIGUSR1\n";
+        fs::write(desk.dir().join("app/erl_crash.dump"), earlier)?;
+        let script = format!(
+            "cd app && exec erl -noinput -start_epmd false -name {name} -setcookie {COOKIE} \
+             -eval 'register(test, self()), receive go -> {end} after 240000 -> halt() end'"
+        );
+        let mut command = desk.command(&["exec", "--", "sh", "-c", &script]);
+        command.env("TRUNKLINE_LOG", "debug");
+        let mut exec = Process::start(command, desk.dir().join("exec.log"))?;
+        peer.until_connected(&name, &exec);
+        until_logged(&exec, "the node is up");
+        peer.node.eval(&format!("{{test, '{name}'}} ! go"))?;
+        assert!(!exec.wait(PATIENCE).success());
+        peer.until_told(&[&format!("{name} {told}")]);
+    }
+    let said = peer.agent.output() + &peer.desk.say(&["events", PEER, "--raw"])?.out;
+    assert!(!said.contains("hush"), "{said}");
+    Ok(())
+}
