@@ -342,7 +342,7 @@ impl fmt::Display for Event {
             Self::Returned { topology } => write!(f, "our own node is listed again · {topology}"),
             Self::Frozen { gap } => write!(
                 f,
-                "was suspended for {} s; answers from before that will not remove any node · this agent",
+                "was suspended for at least {} s; answers from before that will not remove any node · this agent",
                 gap.as_secs()
             ),
         }

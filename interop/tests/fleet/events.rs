@@ -1,6 +1,6 @@
 //! `trunkline events` names the causes of real incidents, at OTP's default settings.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rustix::process::Signal;
@@ -152,6 +152,51 @@ fn events_name_a_frozen_node_during_and_after_and_survive_the_agent() -> Result<
         "{health}"
     );
     Ok(())
+}
+
+#[test]
+fn events_name_a_pause_of_a_whole_host_and_a_power_loss() -> Result<()> {
+    let lab = Lab::new()?;
+    let mut members = cluster(&lab, &[Release::Otp25; 2])?;
+    let (here, there) = (members[0].place.clone(), members[1].place.clone());
+
+    let began = Instant::now();
+    there.host.stand_still(true);
+    std::thread::sleep(Duration::from_secs(7));
+    there.host.stand_still(false);
+    let paused = "the agent of app@10.20.0.2 was paused for ";
+    let out = until_told(&here, &[paused]);
+    let length = seconds_after(paused, &out);
+    assert!(
+        (6..=began.elapsed().as_secs() + 1).contains(&length),
+        "{out}"
+    );
+    assert!(out.contains("no records before "), "{out}");
+
+    let began = Instant::now();
+    there.host.pull_the_plug()?;
+    // An idle link would stall only after its next tick.
+    members[0].node.eval("{nobody, 'app@10.20.0.2'} ! hello")?;
+    let said = there.say(&["events"])?;
+    assert!(said.code == 0 && said.out.contains(paused), "{said:?}");
+    wait::until("a stalled link", PATIENCE, || {
+        health(&here).filter(|it| it["links"][name(2)]["state"] == "stalled")
+    });
+    let off = began.elapsed().as_secs();
+    there.host.cable(true)?;
+    members[1].node = node(&there.host, Release::Otp25, &there.node)?;
+    members[1].agent = there.run("again.log")?;
+    let outage = "app@10.20.0.2 went silent at about this time, and came back restarted after ";
+    let out = until_told(&here, &[outage]);
+    assert!(seconds_after(outage, &out) + 1 >= off, "{off} s in {out}");
+    assert!(!out.contains("broke") && !out.contains("crashed"), "{out}");
+    Ok(())
+}
+
+/// The number that follows `words` in `out`.
+fn seconds_after(words: &str, out: &str) -> u64 {
+    let (_, rest) = out.split_once(words).unwrap();
+    rest.split(' ').next().unwrap().parse().unwrap()
 }
 
 #[test]

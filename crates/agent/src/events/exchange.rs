@@ -83,6 +83,9 @@ pub(super) struct Answer {
     pub(super) next: u64,
     /// Whether older records are left out.
     pub(super) cut: bool,
+    /// The time of the agent's oldest record, of any age. Older agents don't tell it.
+    #[serde(default)]
+    pub(super) first_ms: Option<u64>,
     pub(super) listed: Vec<String>,
     pub(super) records: Vec<Record>,
 }
@@ -101,6 +104,7 @@ impl Answer {
             run: store.run,
             next: store.next,
             cut: records.len() < count,
+            first_ms: store.shared(0).next().map(|it| it.at_ms),
             listed: Vec::new(),
             records: records.into_iter().cloned().collect(),
         }

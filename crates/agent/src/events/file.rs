@@ -19,7 +19,7 @@ use super::record::{Kind, Record, newest};
 
 /// The first line. Every later version keeps these two keys.
 const HEADER: &str = "{\"format\":\"trunkline-events\",\"version\":1}\n";
-const PREFIX: &str = "events-";
+pub(super) const PREFIX: &str = "events-";
 
 /// A file that would grow above this is written anew, with the newest records that take half of it.
 const MAX_BYTES: u64 = 1 << 20;
@@ -45,7 +45,7 @@ pub fn xdg_state_folder(env: &Env) -> Option<PathBuf> {
 }
 
 /// Whether a folder of `STATE_DIRECTORY` is that of `StateDirectory=trunkline`, or of the unit `trunkline@.service`.
-fn is_ours(folder: &Path) -> bool {
+pub(super) fn is_ours(folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     name == "trunkline" || name.starts_with("trunkline@")
 }
@@ -64,8 +64,8 @@ pub fn without_our_state_folder(env: &Env) -> Env {
     env
 }
 
-/// The file for this node. Nodes of different port mappers can have the same name.
-pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
+/// The folder in which an agent with this environment keeps its file.
+pub(super) fn folder(env: &Env) -> Option<PathBuf> {
     let given = env.get("STATE_DIRECTORY").unwrap_or_default();
     let mut given: Vec<_> = std::env::split_paths(given).collect();
     given.retain(|folder| folder.is_absolute());
@@ -73,11 +73,15 @@ pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
         .iter()
         .find(|it| is_ours(it))
         .or_else(|| given.first());
-    let folder = folder.cloned().or_else(|| xdg_state_folder(env))?;
+    folder.cloned().or_else(|| xdg_state_folder(env))
+}
+
+/// The file for this node. Nodes of different port mappers can have the same name.
+pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-".contains(c);
     let name = node.chars().map(|c| if is_plain(c) { c } else { '_' });
     let name: String = name.take(220).collect();
-    Some(folder.join(match epmd_port {
+    Some(folder(env)?.join(match epmd_port {
         DEFAULT_PORT => format!("{PREFIX}{name}.jsonl"),
         port => format!("{PREFIX}{name}+{port}.jsonl"),
     }))
@@ -107,6 +111,12 @@ impl Writer {
     /// Never waits.
     pub(super) fn wake(&self) {
         self.wake.try_send(()).ok();
+    }
+
+    /// [`wake`](Self::wake) for another task. The thread runs until that is dropped too.
+    pub(super) fn waker(&self) -> impl Fn() + use<> {
+        let wake = self.wake.clone();
+        move || _ = wake.try_send(())
     }
 
     pub(super) async fn finish(self) {
@@ -157,12 +167,7 @@ impl EventFile {
         let folder = path.parent().unwrap_or(path);
         make_folder(folder, rustix::process::geteuid().as_raw())?;
         let file = open_locked(path)?;
-        let version = version(&file);
-        if let Some(later @ 2..) = version {
-            let why =
-                format!("the file has version {later} of a later Trunkline, and stays as it is");
-            return Err(io::Error::other(why));
-        }
+        let version = known_version(&file)?;
         // Some volumes have no modes, and only the owner of a file may change its mode.
         file.set_permissions(Permissions::from_mode(0o600)).ok();
         let records = read(&file)?;
@@ -257,6 +262,16 @@ fn lock(file: &File) -> bool {
     flock(file, FlockOperation::NonBlockingLockExclusive) != Err(rustix::io::Errno::WOULDBLOCK)
 }
 
+/// [`version`], or an error for a later one.
+pub(super) fn known_version(file: &File) -> io::Result<Option<u64>> {
+    match version(file) {
+        Some(later @ 2..) => Err(io::Error::other(format!(
+            "the file has version {later} of a later Trunkline, and stays as it is"
+        ))),
+        version => Ok(version),
+    }
+}
+
 /// `None` without our header.
 fn version(file: &File) -> Option<u64> {
     #[derive(Deserialize)]
@@ -272,7 +287,7 @@ fn version(file: &File) -> Option<u64> {
 }
 
 /// Skips the lines that are no record.
-fn read(mut file: &File) -> io::Result<Vec<Record>> {
+pub(super) fn read(mut file: &File) -> io::Result<Vec<Record>> {
     let length = file.metadata()?.len();
     file.seek(SeekFrom::Start(length.saturating_sub(MAX_BYTES)))?;
     let mut records = Vec::new();

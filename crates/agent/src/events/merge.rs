@@ -1,6 +1,7 @@
 //! Asks all agents over the links that exist, and keeps their records with the offsets of their clocks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use trunkline_proto::NodeName;
 
 use super::exchange::{MAX_BYTES, Reply, Request, Unasked};
 use super::fold::{self, Deploys, Event, Incident, Seen};
-use super::now_ms;
 use super::record::{Record, fitting};
+use super::{Stored, now_ms};
 use crate::status::millis;
 
 const LIMITS: WalkLimits = WalkLimits {
@@ -51,6 +52,8 @@ struct History {
     /// Our clock minus that of the agent.
     offset_ms: i64,
     is_cut: bool,
+    /// The time of the agent's oldest record by its own clock, if it told that.
+    first_ms: Option<u64>,
 }
 
 impl Merged {
@@ -122,10 +125,31 @@ impl Merged {
         if let Some(first) = answer.records.first().filter(|_| answer.run != history.run) {
             history.records.retain(|it| it.at_ms < first.at_ms);
         }
+        // What is kept of an agent's earlier run may be older.
+        let kept = history.records.first().map_or(u64::MAX, |it| it.at_ms);
+        history.first_ms = answer.first_ms.map(|first| first.min(kept));
         history.records.append(&mut answer.records);
         (history.run, history.next) = (answer.run, answer.next);
         history.is_cut |= answer.cut;
         history.trim(share);
+    }
+
+    /// Takes the records of an agent that has not answered from its file on this host.
+    ///
+    /// # Errors
+    /// When the file can't be read.
+    pub fn take_file(&mut self, file: &Stored) -> io::Result<()> {
+        let mut records = file.records()?;
+        let first_ms = records.first().map(|it| it.at_ms);
+        let oldest = now_ms().saturating_sub(millis(self.span));
+        records.retain(|it| it.at_ms >= oldest);
+        let history = History {
+            records,
+            first_ms,
+            ..History::default()
+        };
+        self.histories.insert(file.node.clone(), history);
+        Ok(())
     }
 
     /// Asks `first` and all nodes that it reaches. `ask` gets the hops from `first`, and the request. Returns whether
@@ -216,6 +240,18 @@ impl Merged {
     /// Whether an agent has answered in this round.
     pub fn has_answer(&self) -> bool {
         self.asked.values().any(Result::is_ok)
+    }
+
+    /// Whether the agent of `node` has.
+    pub fn has_answer_of(&self, node: &NodeName) -> bool {
+        self.asked.get(node).is_some_and(Result::is_ok)
+    }
+
+    /// The time of the oldest record that any agent has, by our clock. `None` if an agent doesn't tell its own.
+    pub fn first_ms(&self) -> Option<u64> {
+        let first = |it: &History| Some(it.first_ms?.saturating_add_signed(it.offset_ms));
+        // `None` is the least.
+        self.histories.values().map(first).min()?
     }
 
     /// The nodes that may be asked when the first one can't.

@@ -5,8 +5,10 @@
 //! |---|---|
 //! | `record` | one event, as the file and other agents see it |
 //! | `recorder` | makes records of what the node and the agent report |
+//! | `suspension` | measures the times in which the agent did not run |
 //! | `store` | the records in memory, for the page, the status and other agents |
 //! | `file` | keeps them across restarts |
+//! | `stored` | reads the files while their agents don't answer |
 //! | `exchange` | the request for records and its answer, at both ends |
 //! | `merge` | asks all agents, and corrects their clocks |
 //! | `fold` | turns records into incidents |
@@ -18,6 +20,8 @@ mod merge;
 mod record;
 mod recorder;
 mod store;
+mod stored;
+mod suspension;
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -35,6 +39,8 @@ pub use self::file::{without_our_state_folder, xdg_state_folder};
 pub use self::fold::{Deploys, Event, Incident};
 pub use self::merge::Merged;
 pub(crate) use self::store::Store;
+pub use self::stored::Stored;
+use crate::health::LiveHealth;
 use crate::state::OwnNode;
 use crate::status::millis;
 
@@ -60,6 +66,7 @@ impl LiveEvents {
 /// Records events until `stop`, and answers other agents. Returns the route for the unix socket.
 pub(crate) fn start(
     live: &Arc<LiveEvents>,
+    health: Arc<LiveHealth>,
     node: &OwnNode,
     epmd_port: u16,
     env: &Env,
@@ -68,7 +75,7 @@ pub(crate) fn start(
 ) -> Router {
     let path = file::path(env, &live.node, epmd_port);
     let writer = file::Writer::start(path, live.store.clone());
-    let recorder = recorder::Recorder::new(Arc::clone(live), node.sampler(), writer);
+    let recorder = recorder::Recorder::new(Arc::clone(live), health, node.sampler(), writer);
     tasks.spawn(recorder.run(stop.clone()));
     exchange::serve(live, node, tasks, stop)
 }

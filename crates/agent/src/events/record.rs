@@ -75,6 +75,12 @@ pub(super) struct Record {
     /// Whether a source lists the peer. Unknown until every source has answered.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) listed: Option<bool>,
+    /// How long nothing had come over a lost link. The reading that says so may be a few seconds old.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) silent_ms: u64,
+    /// Whether the link was stalled in that reading.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) stalled: bool,
 }
 
 fn is_unset<T: Default + PartialEq>(value: &T) -> bool {

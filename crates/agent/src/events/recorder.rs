@@ -20,6 +20,8 @@ use super::file::Writer;
 use super::now_ms;
 use super::record::{CLOSED, DISCONNECT, Kind, Record, TIMEOUT};
 use super::store::Readers;
+use super::suspension;
+use crate::health::LiveHealth;
 use crate::status::millis;
 
 /// Events wait this long, because the notice of a planned stop may come just after the end of its link.
@@ -93,6 +95,7 @@ pub(super) struct Recorder {
 
 struct Records {
     live: Arc<LiveEvents>,
+    health: Arc<LiveHealth>,
     writer: Writer,
     linked: BTreeSet<NodeName>,
     /// When the watcher last reported on each peer, for [`ECHO_MS`].
@@ -102,7 +105,12 @@ struct Records {
 }
 
 impl Recorder {
-    pub(super) fn new(live: Arc<LiveEvents>, sampler: Sampler, writer: Writer) -> Self {
+    pub(super) fn new(
+        live: Arc<LiveEvents>,
+        health: Arc<LiveHealth>,
+        sampler: Sampler,
+        writer: Writer,
+    ) -> Self {
         let inbox = Inbox {
             links: live.cluster.visible_links(),
             events: live.cluster.events(),
@@ -110,6 +118,7 @@ impl Recorder {
         };
         let records = Records {
             live,
+            health,
             writer,
             linked: BTreeSet::new(),
             watched: BTreeMap::new(),
@@ -125,7 +134,22 @@ impl Recorder {
     }
 
     pub(super) async fn run(mut self, stop: CancellationToken) {
-        while stop.run_until_cancelled(self.batch()).await.is_some() {}
+        let (store, wake) = (self.records.live.store.clone(), self.records.writer.waker());
+        let suspensions = async move {
+            loop {
+                let record = suspension::next().await;
+                let readers = Readers {
+                    timeline: Some("other"),
+                    shared: true,
+                };
+                store.send_modify(|store| store.push(record, readers));
+                wake();
+            }
+        };
+        tokio::select! {
+            () = async { while stop.run_until_cancelled(self.batch()).await.is_some() {} } => {}
+            () = suspensions => {}
+        }
         self.inbox.receive_all();
         self.records.add(self.inbox.waiting);
         let stopped = Record::new(now_ms(), Kind::AgentStopped);
@@ -258,6 +282,11 @@ impl Records {
             self.linked.insert(peer);
         } else {
             self.linked.remove(&peer);
+            if let Some(last) = self.health.last_of_link(peer.as_str()) {
+                let waited = now_ms().saturating_sub(record.at_ms);
+                record.silent_ms = last.silent_ms().saturating_sub(waited);
+                record.stalled = last.was_stalled;
+            }
             let is_planned = |peer| {
                 let why = why.to_owned();
                 let lost = ClusterEvent::Engine(Event::Lost { peer, why });
@@ -294,9 +323,8 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
         {
             record.peer = peer.as_str().into();
         }
-        ClusterEvent::Engine(Event::Frozen { gap }) => {
-            (record.event, record.ms) = (Kind::Suspended, millis(*gap));
-        }
+        // The suspension has a record of its own, with its whole length.
+        ClusterEvent::Engine(Event::Frozen { .. }) => record.event = Kind::Note,
         ClusterEvent::NodePaused { lasted, .. } => {
             (record.event, record.ms) = (Kind::Paused, millis(*lasted));
         }
@@ -311,6 +339,10 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
         }
         ClusterEvent::Attached { .. } => record.event = Kind::Attached,
         ClusterEvent::Detached { reason, .. } => {
+            if planned {
+                // The reason's fix is for a connection that broke.
+                record.text = "not attached: the node had begun to stop".into();
+            }
             (record.event, record.code) = (Kind::Detached, reason.code().into());
         }
         ClusterEvent::Alert(text) if text.starts_with(CRASH) => record.event = Kind::Crashed,

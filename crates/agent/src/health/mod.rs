@@ -28,7 +28,7 @@ use trunkline_proto::NodeName;
 
 use self::alarms::Alarms;
 pub(crate) use self::alarms::{CODES, NODE_SILENT};
-use self::readings::LatestLinks;
+use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;
 use crate::state::OwnNode;
 pub use crate::status::health::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
@@ -58,6 +58,11 @@ impl LiveHealth {
             latest_links: LatestLinks::default(),
             certificates: watch::Sender::new(None),
         }
+    }
+
+    /// What was last read of the link to `peer`, which has just ended.
+    pub(crate) fn last_of_link(&self, peer: &str) -> Option<LastHeard> {
+        self.latest_links.take_ended(peer)
     }
 
     /// How long the node has been silent in milliseconds, and its links. A silent node has none, because their figures are stale.

@@ -1,5 +1,6 @@
 //! Reads the links of the agent's own node, for the status and the alarms.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 use trunkline::ClusterEvent;
 use trunkline::attached::Sampler;
-use trunkline::health::{Links, Reading};
+use trunkline::health::{LinkHealth, LinkState, Links, Reading};
 use trunkline_node::RpcError;
 use trunkline_reconcile::Event;
 
@@ -25,9 +26,36 @@ const DETACHED: Duration = Duration::from_secs(1);
 /// Older figures aren't shown. This allows for one slow reading.
 const CURRENT: Duration = Duration::from_secs(12);
 
-/// The latest figures, and when they were read.
+/// The latest figures, and when they were read. Then what is kept of the links that have just ended.
 #[derive(Debug, Default)]
-pub(crate) struct LatestLinks(Mutex<Option<(Links, Instant)>>);
+pub(crate) struct LatestLinks(
+    Mutex<Option<(Links, Instant)>>,
+    Mutex<BTreeMap<String, LastHeard>>,
+);
+
+/// When a link last carried something from its peer.
+#[derive(Debug)]
+pub(crate) struct LastHeard {
+    read: Instant,
+    /// The time from then to the reading.
+    ago_ms: u64,
+    pub(crate) was_stalled: bool,
+}
+
+impl LastHeard {
+    fn of(link: &LinkHealth, read: Instant) -> Option<Self> {
+        let times = [link.last_input_ms, link.last_ack_ms];
+        Some(Self {
+            read,
+            ago_ms: times.into_iter().flatten().min()?,
+            was_stalled: link.state == LinkState::Stalled && !link.is_only_silent,
+        })
+    }
+
+    pub(crate) fn silent_ms(&self) -> u64 {
+        self.ago_ms.saturating_add(millis(self.read.elapsed()))
+    }
+}
 
 impl LatestLinks {
     /// Empty if the figures are stale.
@@ -42,6 +70,17 @@ impl LatestLinks {
         links
     }
 
+    pub(super) fn take_ended(&self, peer: &str) -> Option<LastHeard> {
+        self.ended().remove(peer)
+    }
+
+    /// Without those whose reading is stale.
+    fn ended(&self) -> MutexGuard<'_, BTreeMap<String, LastHeard>> {
+        let mut ended = self.1.lock().unwrap_or_else(PoisonError::into_inner);
+        ended.retain(|_, it| it.read.elapsed() <= CURRENT);
+        ended
+    }
+
     fn set(&self, links: Links) {
         *self.lock() = Some((links, Instant::now()));
     }
@@ -50,8 +89,10 @@ impl LatestLinks {
     async fn forget_ended(&self, mut events: UnboundedReceiver<ClusterEvent>) {
         while let Some(event) = events.recv().await {
             match (event, &mut *self.lock()) {
-                (ClusterEvent::Engine(Event::Lost { peer, .. }), Some((links, _))) => {
-                    links.remove(peer.as_str());
+                (ClusterEvent::Engine(Event::Lost { peer, .. }), Some((links, read))) => {
+                    let link = links.remove(peer.as_str());
+                    let last = link.and_then(|link| LastHeard::of(&link, *read));
+                    self.ended().extend(last.map(|it| (peer.to_string(), it)));
                 }
                 (ClusterEvent::Detached { .. }, latest) => *latest = None,
                 _ => {}

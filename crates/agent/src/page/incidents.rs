@@ -29,6 +29,7 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(50);
 #[derive(Serialize)]
 struct Data<'a> {
     incidents: &'a [Incident],
+    first_record_ms: Option<u64>,
     unasked: Vec<&'a str>,
     incomplete: Vec<&'a str>,
 }
@@ -65,6 +66,7 @@ fn data(merged: &Merged) -> Bytes {
     let incidents = merged.incidents(Deploys::Folded, MAX_EVENTS);
     let data = Data {
         incidents: &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..],
+        first_record_ms: merged.first_ms(),
         unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
         incomplete: Vec::from_iter(merged.incomplete().into_iter().map(NodeName::as_str)),
     };

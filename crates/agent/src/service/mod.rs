@@ -165,7 +165,16 @@ impl Agent {
         if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
             servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }
-        let records = events::start(&live.events, &node, epmd_port, env, &mut servers, &stop);
+        let health = Arc::clone(&live.health);
+        let records = events::start(
+            &live.events,
+            health,
+            &node,
+            epmd_port,
+            env,
+            &mut servers,
+            &stop,
+        );
         let page = crate::page::start(&live, node.sampler(), &mut servers, &stop);
         let view = Arc::clone(&live) as Arc<dyn View>;
         let guard = guard(&config.admin);

@@ -37,14 +37,20 @@ fn events_of_an_earlier_run_are_found_by_their_age_while_the_node_is_down() {
         command
     };
     let events = |flags: &str| command(&format!("events {node} {flags}"));
-    let without_agent = seen(&mut events("--since 1h"));
-    assert!(without_agent.starts_with("exit 1"), "{without_agent}");
+    let cause = format!("{node} heard nothing from b@127.0.0.1 for 60 s; 1 link is not back");
+    let from_file = format!("no records of {node} after ");
+    for named in [&node, &format!("events{port}"), ""] {
+        let said = seen(&mut command(&format!("events {named}")));
+        let parts = ["exit 0", &cause, &from_file, "no records before "];
+        assert!(parts.iter().all(|it| said.contains(it)), "{said}");
+    }
+    let other = seen(&mut command("events other@127.0.0.1"));
+    assert!(other.starts_with("exit 1"), "{other}");
 
     let mut agent = command("run").stderr(Stdio::null()).spawn().unwrap();
-    let cause = format!("{node} heard nothing from b@127.0.0.1 for 60 s; 1 link is not back");
     let deadline = Instant::now() + Duration::from_secs(120);
     let mut said = String::new();
-    while !said.contains(&cause) && Instant::now() < deadline {
+    while (!said.contains(&cause) || said.contains(&from_file)) && Instant::now() < deadline {
         said = seen(&mut events("--since 30m"));
     }
     let [recent, raw, json] = ["--since 10m", "--raw", "--json"].map(|it| events(it).output());
@@ -64,6 +70,7 @@ fn events_of_an_earlier_run_are_found_by_their_age_while_the_node_is_down() {
         recent.contains("started") && !recent.contains("heard"),
         "{recent}"
     );
+    assert!(!recent.contains("no records"), "{recent}");
     assert!(text(raw).contains(": nodedown b@127.0.0.1 (net_tick_timeout)"));
     let json: Value = serde_json::from_str(&text(json)).unwrap();
     assert_eq!(json["incidents"][0]["cause"], "silence");

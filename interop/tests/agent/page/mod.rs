@@ -1,6 +1,7 @@
 //! The agent's page, in a real browser and with real nodes.
 
 mod browser;
+mod deploy;
 mod incidents;
 
 use anyhow::{Context as _, Result};

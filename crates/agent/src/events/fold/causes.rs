@@ -64,7 +64,7 @@ pub(super) fn draft<'a>(
     draft
 }
 
-fn bare_draft<'a>(
+pub(super) fn bare_draft<'a>(
     cause: &'static str,
     text: String,
     losses: &[Loss<'a>],
@@ -94,7 +94,7 @@ fn bare_draft<'a>(
 }
 
 /// Says whether the links came back, and sets when.
-fn outcome<'a: 'b, 'b>(
+pub(super) fn outcome<'a: 'b, 'b>(
     whole_at: &mut Option<u64>,
     at: u64,
     losses: impl Iterator<Item = &'b Loss<'a>>,

@@ -2,15 +2,19 @@
 //!
 //! | file | what it does |
 //! |---|---|
+//! | `outages` | takes out the losses of a node that went silent and came back restarted |
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
 //! | `silence` | the same, where links timed out |
 //! | `rest` | pauses, joins, deploys and lines of the log |
+//! | `routine` | the joins and lines that a deploy explains |
 //! | `words` | lists, counts and times in sentences |
 
 mod causes;
 mod losses;
+mod outages;
 mod rest;
+mod routine;
 mod silence;
 #[cfg(test)]
 mod tests;
@@ -196,8 +200,10 @@ impl Draft<'_> {
 /// The incidents in `seen`, which is [in order](in_order), oldest first. Each lists at most `events` records.
 pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) -> Vec<Incident> {
     let all = All(seen);
-    let bursts = losses::bursts(losses::losses(seen)).into_iter();
-    let mut drafts: Vec<_> = bursts.flat_map(|it| causes::explain(it, all)).collect();
+    let mut losses = losses::losses(seen);
+    let mut drafts = outages::take(&mut losses, all);
+    let bursts = losses::bursts(losses).into_iter();
+    drafts.extend(bursts.flat_map(|it| causes::explain(it, all)));
     for rule in [rest::pauses, rest::joins, rest::lines] {
         let mut is_used = vec![false; seen.len()];
         for used in drafts
@@ -211,7 +217,7 @@ pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) ->
     }
     drafts.sort_by_key(|it| it.at);
     if deploys == Deploys::Folded {
-        drafts = rest::deploys(drafts);
+        drafts = rest::deploys(drafts, all);
     }
     drafts.into_iter().map(|it| it.finish(events)).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::routine::{Routine, found, newcomers};
 use super::{All, Draft, Seen, words};
 use crate::events::record::Kind;
 
@@ -28,18 +29,19 @@ pub(super) fn of_pause<'a>(pause: Seen<'a>, all: All<'a>) -> impl Iterator<Item 
     })
 }
 
-/// Pauses that cost no link.
+/// Pauses that cost no link. An agent that did not run can't know whether its node did.
 pub(super) fn pauses<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
     let draft = |&pause: &Seen<'a>| Draft {
         at: pause.at.saturating_sub(pause.record.ms),
         kind: "other",
         cause: "pause",
         warning: pause.record.ms >= LONG_PAUSE,
-        text: format!(
-            "{} did not answer for {}",
-            pause.node,
-            words::time(pause.record.ms)
-        ),
+        text: match (pause.node, words::time(pause.record.ms)) {
+            (node, time) if pause.is(Kind::Paused) => format!("{node} did not answer for {time}"),
+            (node, time) => {
+                format!("the agent of {node} was paused for {time}, perhaps with its node or host")
+            }
+        },
         // After a long pause the peers' records may still show that it cost links.
         settled: pause.at + WAKING,
         core: vec![pause],
@@ -48,7 +50,7 @@ pub(super) fn pauses<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
     };
     unused
         .iter()
-        .filter(|it| it.is(Kind::Paused))
+        .filter(|it| it.is(Kind::Paused) || it.is(Kind::Suspended))
         .map(draft)
         .collect()
 }
@@ -117,7 +119,7 @@ pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
         let (cause, topic) = match record.event {
             Kind::AgentStarted | Kind::AgentStopped => ("agent", ["", ""]),
             Kind::Alarm | Kind::AlarmOver => ("alarm", [&*record.code, seen.peer()]),
-            Kind::Log | Kind::Detached | Kind::Crashed | Kind::Suspended => ("log", [what, ""]),
+            Kind::Log | Kind::Detached | Kind::Crashed => ("log", [what, ""]),
             _ => continue,
         };
         let is_recent = |position: &&usize| seen.at <= drafts[**position].at + ALIKE;
@@ -171,7 +173,7 @@ fn describe_lines(draft: &mut Draft<'_>) {
 }
 
 /// Folds planned stops that follow each other, if the nodes came back or others took their place. `drafts` are in order.
-pub(super) fn deploys(drafts: Vec<Draft<'_>>) -> Vec<Draft<'_>> {
+pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
     let (stops, mut others): (Vec<_>, Vec<_>) = drafts
         .into_iter()
         .partition(|it| it.cause == "planned" && !it.warning);
@@ -189,25 +191,30 @@ pub(super) fn deploys(drafts: Vec<Draft<'_>>) -> Vec<Draft<'_>> {
         let (at, last) = (stops[0].at, stops[stops.len() - 1].at);
         let away = stops.iter().filter(|it| it.whole_at.is_none());
         let away = BTreeSet::from_iter(away.filter_map(|it| it.subject));
-        let replaces = |it: &Draft<'_>| {
-            let is_new = it.subject.is_some_and(|node| !nodes.contains(node));
+        let new = |join: &Draft<'a>| newcomers(join, &nodes, all);
+        let replaces = |it: &Draft<'a>| {
             let is_near = at <= it.at + DEPLOY && it.at <= last + DEPLOY;
-            !away.is_empty() && it.cause == "join" && is_new && is_near
+            !away.is_empty() && it.cause == "join" && is_near && !new(it).is_empty()
         };
         if nodes.len() < 2 || away == nodes && !others.iter().any(replaces) {
             others.extend(stops);
             continue;
         }
         let joins = Vec::from_iter(others.extract_if(.., |it| replaces(it)));
+        let joined = joins.iter().rev();
+        let joined = joined.flat_map(|it| new(it).into_iter().map(|node| (node, it.at)));
+        let mut joined = BTreeMap::from_iter(joined);
+        if !joins.is_empty() {
+            joined.extend(found(&nodes, at.saturating_sub(DEPLOY)..=last, all));
+        }
         let outcome = match (away.len(), joins.is_empty()) {
             (0, _) => "all are back".to_owned(),
-            (_, false) => format!(
-                "{} joined",
-                words::nodes(joins.iter().filter_map(|it| it.subject))
-            ),
+            (_, false) => format!("{} joined", words::nodes(joined.keys().copied())),
             (1, true) => format!("{} is not back", words::nodes(away)),
             (_, true) => format!("{} are not back", words::nodes(away)),
         };
+        let routine = Routine::new(nodes.clone(), joined, at..=last + DEPLOY, all);
+        let lines = Vec::from_iter(others.extract_if(.., |it| routine.explains(it)));
         let (nodes, time) = (words::nodes(nodes), words::time(last - at));
         let mut deploy = Draft {
             at,
@@ -220,6 +227,11 @@ pub(super) fn deploys(drafts: Vec<Draft<'_>>) -> Vec<Draft<'_>> {
         for part in stops.into_iter().chain(joins) {
             deploy.core.extend(part.core);
             deploy.explained.extend(part.explained);
+        }
+        for line in lines {
+            deploy
+                .explained
+                .extend(line.core.into_iter().chain(line.explained));
         }
         others.push(deploy);
     }

@@ -1,5 +1,8 @@
 //! The scenarios named `recorded_…` have the times and reasons of four nodes of OTP 25 at its default settings.
 
+mod deploys;
+mod outages;
+
 use super::*;
 use crate::events::record::{CLOSED, TIMEOUT};
 
@@ -13,7 +16,7 @@ fn parse(text: &str) -> Vec<(&str, Record)> {
         let (peer, text, code) = match word(2) {
             "timeout" => (word(3), TIMEOUT, ""),
             "closed" => (word(3), CLOSED, ""),
-            "disconnect" | "shutdown" => (word(3), word(2), ""),
+            "disconnect" | "shutdown" | "wait_pending" => (word(3), word(2), ""),
             kind => {
                 record.event = serde_json::from_value(kind.into()).unwrap();
                 match record.event {
@@ -34,6 +37,9 @@ fn parse(text: &str) -> Vec<(&str, Record)> {
         record.planned = record.leaving || words.contains(&"planned");
         record.warning = record.event == Kind::Alarm || text.starts_with("cannot");
         record.listed = Some(!words.contains(&"unlisted"));
+        record.stalled = words.contains(&"stalled");
+        let silent = words.iter().find_map(|it| it.strip_prefix("silent="));
+        record.silent_ms = silent.map_or(0, |ms| ms.parse().unwrap());
         (word(1), record)
     };
     lines.map(record).collect()
@@ -189,6 +195,14 @@ fn pause_that_is_short_earlier_or_elsewhere_is_no_cause() {
 fn pause_has_its_alarm() {
     let records = "10000 b alarm node_silent; 32000 b alarm_over node_silent; 32000 b paused 32000";
     check(records, &["! b did not answer for 32 s"]);
+}
+
+#[test]
+fn pause_of_an_agent_has_its_length_and_does_not_claim_that_of_the_node() {
+    check(
+        "25000 b suspended 25200; 25001 b note was+suspended",
+        &["! the agent of b was paused for 25 s, perhaps with its node or host"],
+    );
 }
 
 #[test]

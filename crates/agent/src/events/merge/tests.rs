@@ -67,6 +67,20 @@ fn each_record_is_taken_once_also_when_the_agent_restarts() {
 }
 
 #[test]
+fn records_begin_with_the_oldest_of_any_agent_also_if_that_is_not_asked_for() {
+    let (mut merged, now) = (Merged::new(HOUR, 1 << 20), 100_000_000);
+    assert_eq!(merged.first_ms(), None);
+    ask(&mut merged, "new", &store([2 * now - 5000]), [now, 2 * now]);
+    assert_eq!(merged.first_ms(), Some(now - 4996));
+    ask(&mut merged, "restarted", &store([7, now - 9]), [now, now]);
+    assert_eq!(merged.first_ms(), Some(7));
+    let old = br#"{"version":1,"now_ms":0,"run":1,"next":1,"cut":false,"listed":[],"records":[]}"#;
+    merged.take(&name("old"), Reply::of_json(old, now));
+    assert!(merged.has_answer_of(&name("old")));
+    assert_eq!(merged.first_ms(), None);
+}
+
+#[test]
 fn answer_is_bounded_and_the_node_is_named_as_incomplete() {
     let mut merged = Merged::new(HOUR, 1600);
     ask(&mut merged, "a", &store(0..100), [100, 100]);

@@ -7,10 +7,13 @@ const HOUR_MS = 3600000;
 const DAY_HOURS = 24;
 const MAX_NAMED = 3;
 const BUCKETS = 96;
-const LANES = { join: "Joins", loss: "Losses", source: "Sources" };
+const LANES = { join: "Joins", loss: "Losses", left: "Departures", source: "Sources" };
 
 const minute = new Intl.DateTimeFormat([], { weekday: "short", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 const second = new Intl.DateTimeFormat([], { ...minute.resolvedOptions(), hour12: undefined, second: "2-digit" });
+
+// A loss without a warning was planned, or a guest left.
+const kindOf = ({ kind, warning }) => (kind === "loss" && !warning ? "left" : kind);
 
 const unfolded = new Set();
 
@@ -29,14 +32,14 @@ export function drawTimeline(ownEntries, folded, limit) {
   const start = end - span;
   const filter = byId("event-filter").value.trim().toLowerCase();
   const has = (...texts) => texts.join(" ").toLowerCase().includes(filter);
-  const found = filter ? entries.filter((it) => has(it.kind, it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
+  const found = filter ? entries.filter((it) => has(kindOf(it), it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
   const shown = found.filter((it) => it.at_ms >= start);
   const ticks = [minute.format(start), minute.format(start + span / 2), "now"];
   show("lanes",
-    Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => it.kind === kind), start, span)),
+    Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => kindOf(it) === kind), start, span)),
     html("div", { class: "axis" }, ticks.map((tick) => html("span", {}, tick))));
   show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, "No events in this time."));
-  show("unasked", isFolded && gaps(folded));
+  show("unasked", isFolded && gaps(folded, start));
 
   const earlier = span < DAY_HOURS * HOUR_MS ? found.length - shown.length : 0;
   const isCut = shown.length > limit;
@@ -44,9 +47,10 @@ export function drawTimeline(ownEntries, folded, limit) {
   show("older", isCut ? "Show older events" : `Show the last day (${number(earlier)} more)`);
 }
 
-function gaps({ unasked, incomplete }) {
+function gaps({ first_record_ms, unasked, incomplete }, start) {
   const named = (nodes) => nodes.slice(0, MAX_NAMED).join(", ") + (nodes.length > MAX_NAMED ? ` and ${nodes.length - MAX_NAMED} more` : "");
   return [
+    first_record_ms > start && `There are no records before ${minute.format(first_record_ms)}.`,
     unasked.length > 0 && `Events may be missing: no agent answered for ${named(unasked)}.`,
     incomplete.length > 0 && `Older events of ${named(incomplete)} are left out, so an older incident may name a wrong cause. trunkline events reads more.`,
   ].filter(Boolean).join(" ");
@@ -68,10 +72,11 @@ function lane(kind, entries, start, span) {
 
 const time = (ms) => html("time", { class: "muted" }, second.format(ms));
 
-function row({ at_ms, kind, warning, text, events = [], omitted = 0 }) {
+function row(entry) {
+  const { at_ms, warning, text, events = [], omitted = 0 } = entry;
+  const kind = kindOf(entry);
   const [tone, label] = kind !== "other" ? [kind, kind] : warning ? ["warn", "warning"] : ["muted", "note"];
-  // A loss without a warning was planned.
-  const badge = html("span", { class: `badge ${kind === "loss" && !warning ? "muted" : tone}` }, label);
+  const badge = html("span", { class: `badge ${tone}` }, label);
   if (!events.length) return html("li", {}, time(at_ms), badge, html("p", {}, text));
   const key = `${at_ms} ${kind} ${events[0].node} ${events[0].text}`;
   const isOpen = unfolded.has(key);

@@ -1,5 +1,6 @@
 //! `trunkline events`: what happened, from all agents, with each cascade folded into its cause.
 
+mod files;
 mod follow;
 mod reader;
 
@@ -8,7 +9,7 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
-use trunkline_agent::events::{Deploys, Event, Incident, Merged, now_ms};
+use trunkline_agent::events::{Deploys, Event, Incident, Merged, Stored, now_ms};
 use trunkline_agent::status::{duration, millis};
 use trunkline_proto::NodeName;
 
@@ -43,6 +44,8 @@ struct Out<'a> {
     incidents: Option<Vec<Incident>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     events: Option<Vec<Event>>,
+    first_record_ms: Option<u64>,
+    files: Vec<String>,
     unasked: Vec<&'a str>,
     incomplete: Vec<&'a str>,
 }
@@ -61,17 +64,40 @@ fn span(text: &str) -> Result<Duration, &'static str> {
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
         let from_ms = now_ms().saturating_sub(millis(args.since));
-        let peer = Peer::find(&args.peer, cx).await?;
-        let mut reader = Reader::new(peer, args.since.saturating_add(MARGIN));
+        let span = args.since.saturating_add(MARGIN);
+        let peer = match Peer::find(&args.peer, cx).await {
+            Ok(peer) => peer,
+            Err(failure) => {
+                let mut merged = Merged::new(span, reader::MAX_BYTES);
+                let files = files::without_peer(&args.peer, cx).await;
+                let files = files::read(&mut merged, files, from_ms);
+                if files.is_empty() || args.follow {
+                    return Err(failure);
+                }
+                failure.warn();
+                print(&merged, &files, args, from_ms)?;
+                return output::done();
+            }
+        };
+        let (node, is_tunnel) = (peer.node.clone(), peer.via.is_some());
+        let mut reader = Reader::new(peer, span);
         let obstacle = reader.round().await.err();
-        if !reader.merged.has_answer() {
+        let mut files = Vec::new();
+        if !reader.merged.has_answer_of(&node) && !is_tunnel {
+            files.extend(Stored::all(&cx.env).into_iter().find(|it| it.node == node));
+        }
+        let files = files::read(&mut reader.merged, files, from_ms);
+        if !reader.merged.has_answer() && files.is_empty() {
             return Err(obstacle.unwrap_or_else(|| no_agent(&reader.merged)));
         }
         obstacle.inspect(Failure::warn);
         if args.follow {
+            for line in coverage(&reader.merged, &files, from_ms) {
+                Failure::operation(line, "", "").warn();
+            }
             return follow::run(reader, args, from_ms).await;
         }
-        print(&reader.merged, args, from_ms)?;
+        print(&reader.merged, &files, args, from_ms)?;
         output::done()
     })
 }
@@ -84,7 +110,7 @@ fn no_agent(merged: &Merged) -> Failure {
     )
 }
 
-fn print(merged: &Merged, args: &Args, from_ms: u64) -> Result<(), Failure> {
+fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result<(), Failure> {
     let mut events = args.raw.then(|| merged.events());
     let mut incidents = (!args.raw).then(|| merged.incidents(Deploys::Folded, MAX_EVENTS));
     events
@@ -98,6 +124,8 @@ fn print(merged: &Merged, args: &Args, from_ms: u64) -> Result<(), Failure> {
         return output::json(&Out {
             incidents,
             events,
+            first_record_ms: merged.first_ms(),
+            files: Vec::from_iter(files.iter().map(|it| it.path.display().to_string())),
             unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
             incomplete: incomplete.collect(),
         });
@@ -116,7 +144,8 @@ fn print(merged: &Merged, args: &Args, from_ms: u64) -> Result<(), Failure> {
             duration(millis(args.since))
         ));
     }
-    let mut notes = unasked(merged);
+    let mut notes = coverage(merged, files, from_ms);
+    notes.extend(unasked(merged));
     if incomplete.len() > 0 {
         notes.push(format!(
             "older events are left out: {}",
@@ -124,6 +153,25 @@ fn print(merged: &Merged, args: &Args, from_ms: u64) -> Result<(), Failure> {
         ));
     }
     output::text(&(lines.concat() + &output::escaped_lines(notes)))
+}
+
+/// Says where the records begin if that is after `from_ms`, and where those of each file end.
+fn coverage(merged: &Merged, files: &[Stored], from_ms: u64) -> Vec<String> {
+    let first = merged.first_ms().filter(|first| *first > from_ms);
+    let first = first.map(|first| format!("no records before {}", moment(first)));
+    let ends = files.iter().map(|file| {
+        let (node, path, end) = (&file.node, file.path.display(), moment(file.written_ms));
+        format!("no records of {node} after {end}: its agent did not answer, so {path} was read")
+    });
+    first.into_iter().chain(ends).collect()
+}
+
+/// The time, and the date if that is not today.
+fn moment(at_ms: u64) -> String {
+    match date_and_time(at_ms) {
+        (date, time) if date == date_and_time(now_ms()).0 => format!("{time:.8}"),
+        (date, time) => format!("{time:.8} on {date}"),
+    }
 }
 
 /// One line for each reason.

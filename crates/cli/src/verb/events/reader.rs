@@ -10,7 +10,7 @@ use crate::console::failure::Failure;
 use crate::reach::peer::{Caller, Peer};
 
 /// The memory for the records of all nodes.
-const MAX_BYTES: usize = 32 << 20;
+pub(super) const MAX_BYTES: usize = 32 << 20;
 
 pub(super) struct Reader {
     pub(super) merged: Merged,

@@ -1,0 +1,176 @@
+//! Finds the nodes that went silent together with their agent and came back restarted, as after a power loss.
+//!
+//! A peer ends the old link when it times out, when the rebooted kernel resets it, or when the new node dials. These
+//! losses can be far apart, so they are taken out before the others are grouped by time.
+
+use std::collections::BTreeMap;
+
+use super::causes::{bare_draft, consequence, outcome};
+use super::losses::{CASCADE, Loss};
+use super::{All, Draft, SKEW, Seen, words};
+use crate::events::record::Kind;
+
+/// OTP's reason when the peer dials although its old link still exists.
+const REPLACED: &str = "wait_pending";
+/// How the agent's note begins when it starts before its node.
+const WAITING: &str = "waiting for the node to start";
+/// An agent records a restart within this time after it has attached. Both ends record a new link within it.
+const SOON: u64 = 5000;
+/// An agent under `run` starts at most this long after its node's links are back. The old links end as soon after it.
+const BOOT: u64 = 60_000;
+/// An alarm ends with the next reading of the links.
+const ALARM_OVER: u64 = 15_000;
+
+/// The start of an agent that had recorded no stop, and of a new node.
+struct Boot<'a> {
+    /// The agent's last record before it. There is none on an empty disk.
+    before: Option<Seen<'a>>,
+    started: Seen<'a>,
+    attached: Seen<'a>,
+}
+
+/// Takes the losses of each outage out of `losses`, and returns its incident.
+pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
+    let mut drafts = Vec::new();
+    for boot in boots(all) {
+        let is_own = |it: &Loss<'a>| boot.has_ended(it, all);
+        if !losses.iter().any(|it| is_own(it) && was_silent(it, all)) {
+            continue;
+        }
+        let own = Vec::from_iter(losses.extract_if(.., |it| is_own(it)));
+        let follows = |cut: &mut Loss<'a>| {
+            let is_cause = |it: &Loss<'_>| {
+                (it.at().saturating_sub(SKEW)..=it.at() + CASCADE).contains(&cut.at())
+                    && cut.has(it.first.node)
+            };
+            cut.is_disconnect() && own.iter().any(is_cause)
+        };
+        let cuts = Vec::from_iter(losses.extract_if(.., follows));
+        drafts.push(explain(&boot, own, cuts, all));
+    }
+    drafts
+}
+
+fn boots(all: All<'_>) -> Vec<Boot<'_>> {
+    let (mut boots, mut last, mut starting) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    for &seen in all.0 {
+        let before = last.insert(seen.node, seen);
+        if seen.is(Kind::AgentStarted) {
+            // The first start counts, also if the node needs several attempts.
+            starting.entry(seen.node).or_insert((before, seen));
+        } else if seen.is(Kind::Attached)
+            && let Some((before, started)) = starting.remove(seen.node)
+        {
+            let has_waited = |it: &Seen<'_>| {
+                it.is(Kind::Note) && it.record.text.starts_with(WAITING) && it.at <= seen.at
+            };
+            let mut near = all.during(started.at..=seen.at + SOON);
+            let is_new =
+                near.any(|it| it.node == seen.node && (it.is(Kind::Restarted) || has_waited(&it)));
+            if is_new && !before.is_some_and(tells_more) {
+                boots.push(Boot {
+                    before,
+                    started,
+                    attached: seen,
+                });
+            }
+        }
+    }
+    boots
+}
+
+/// Whether the agent's last record shows that it stopped, or outlived its node.
+fn tells_more(last: Seen<'_>) -> bool {
+    let ends = [Kind::AgentStopped, Kind::Detached, Kind::Crashed];
+    ends.contains(&last.record.event) || last.is(Kind::Alarm) && last.is_alarm("node_silent")
+}
+
+impl Boot<'_> {
+    /// Whether `loss` is the end of a link of the node that ran before.
+    fn has_ended(&self, loss: &Loss<'_>, all: All<'_>) -> bool {
+        let (node, end, started) = (self.started.node, loss.first, self.started.at);
+        let (from, late) = self.before.map_or((0, SKEW), |it| (it.at, BOOT));
+        let is_new_link = |it: Seen<'_>| {
+            let is_up = it.is(Kind::LinkUp) || it.is(Kind::LinkFound);
+            is_up && it.node == end.node && it.peer() == node && it.index < end.index
+        };
+        end.peer() == node
+            && !end.record.planned
+            && (from..=self.attached.at + BOOT).contains(&end.at)
+            && loss.second.is_none_or(|it| it.at >= started)
+            && loss.back().is_none_or(|back| back + late >= started)
+            && !all.during(started..=end.at).any(is_new_link)
+    }
+}
+
+/// A node that is killed on a running host closes its links at once.
+fn was_silent(loss: &Loss<'_>, all: All<'_>) -> bool {
+    loss.tick().is_some()
+        || *loss.first.record.text == *REPLACED
+        || loss.first.record.stalled
+        || alarms(loss, 0, all)
+            .last()
+            .is_some_and(|it| it.is(Kind::Alarm))
+}
+
+/// The peer's alarms about the link, until `after` ms after its end.
+fn alarms<'a>(loss: &Loss<'a>, after: u64, all: All<'a>) -> impl Iterator<Item = Seen<'a>> {
+    let end = loss.first;
+    let before = loss.tick().unwrap_or(BOOT).max(end.record.silent_ms);
+    let near = all.around(before, end.at, after);
+    near.filter(move |it| {
+        it.is_alarm("link_stalled") && it.node == end.node && it.peer() == end.peer()
+    })
+}
+
+/// When the peer last heard from the node.
+fn last_heard(loss: &Loss<'_>) -> Option<u64> {
+    let measured = Some(loss.first.record.silent_ms).filter(|ms| *ms > 0);
+    Some(loss.at().saturating_sub(measured.or_else(|| loss.tick())?))
+}
+
+fn explain<'a>(
+    boot: &Boot<'a>,
+    mut losses: Vec<Loss<'a>>,
+    cuts: Vec<Loss<'a>>,
+    all: All<'a>,
+) -> Draft<'a> {
+    let node = boot.started.node;
+    let alarms = Vec::from_iter(losses.iter().flat_map(|it| alarms(it, ALARM_OVER, all)));
+    let noticed = alarms.iter().map(|it| it.at);
+    let noticed = noticed.fold(losses[0].at().min(boot.started.at), u64::min);
+    let heard = losses.iter().filter_map(last_heard).max();
+    let at = heard.map_or(noticed, |heard| {
+        let recorded = boot.before.map_or(0, |it| it.at);
+        heard.max(recorded).min(noticed)
+    });
+    let back = losses.iter().filter_map(Loss::back).min();
+    let back = back.unwrap_or(boot.attached.at);
+    let time = words::time(back.saturating_sub(at));
+    let text = match heard {
+        Some(_) => format!("at about this time, and came back restarted after {time}"),
+        None => format!("before this time, and came back restarted after more than {time}"),
+    };
+    let text = format!("{node} went silent {text}") + &consequence(&Vec::from_iter(&cuts));
+
+    losses.extend(cuts);
+    let mut draft = bare_draft("outage", text, &losses, all);
+    draft.at = at;
+    let missing = outcome(&mut draft.whole_at, at, losses.iter());
+    if draft.whole_at.is_none() {
+        draft.text += &missing;
+    }
+    let own = all
+        .during(boot.started.at.min(back.saturating_sub(SKEW))..=back.max(boot.attached.at) + SOON);
+    let own = own.filter(|it| {
+        it.node == node
+            && match it.record.event {
+                Kind::AgentStarted | Kind::Attached | Kind::Restarted | Kind::LinkUp => true,
+                Kind::Detached => it.at <= boot.attached.at,
+                Kind::Log => !it.record.warning,
+                _ => false,
+            }
+    });
+    draft.explained.extend(own.chain(alarms));
+    draft
+}

@@ -1,0 +1,178 @@
+//! Tells the joins and the lines of the log that belong to an orderly deploy from those that need a line of their own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use super::{All, Draft, Seen};
+use crate::events::record::Kind;
+
+/// A source may drop a node this long before its stop, or list it this long before its start.
+const LEAD: u64 = 60_000;
+/// A new node joins at most this long after its agent has started.
+const START: u64 = 300_000;
+
+/// How the lines about a node that is being taken out begin.
+const LEAVING: [&str; 6] = [
+    "not connected and no longer listed",
+    "unlisted and without an agent",
+    "unlisted, disconnected as configured",
+    "our own node is no longer listed, it",
+    "our own node is draining",
+    "our own node was taken out",
+];
+/// The same about a node that is not ready yet, or not any more.
+const UNREADY: [&str; 3] = [
+    "cannot connect",
+    "fails its health check",
+    "passes its health check",
+];
+const WITHOUT_SELF: &str = "the source lists other nodes, but not our own node";
+const RIGHT_AGAIN: &str = "the answers look right again";
+
+/// The nodes of one deploy.
+pub(super) struct Routine<'a> {
+    stopped: BTreeSet<&'a str>,
+    /// Each new node, with the time of its join.
+    joined: BTreeMap<&'a str, u64>,
+    first_stop: u64,
+    times: RangeInclusive<u64>,
+    all: All<'a>,
+}
+
+impl<'a> Routine<'a> {
+    /// `times` goes from the first stop to the last line that may belong to the deploy.
+    pub(super) fn new(
+        stopped: BTreeSet<&'a str>,
+        joined: BTreeMap<&'a str, u64>,
+        times: RangeInclusive<u64>,
+        all: All<'a>,
+    ) -> Self {
+        let first_stop = *times.start();
+        let is_start = |it: &Seen<'_>| it.is(Kind::AgentStarted) && joined.contains_key(it.node);
+        let starts = all
+            .around(2 * START, first_stop, 0)
+            .filter(is_start)
+            .map(|it| it.at);
+        let first = starts
+            .chain(joined.values().copied())
+            .fold(first_stop, u64::min);
+        Self {
+            stopped,
+            joined,
+            first_stop,
+            times: first.saturating_sub(LEAD)..=*times.end(),
+            all,
+        }
+    }
+
+    /// Whether the deploy explains each record of `draft`.
+    pub(super) fn explains(&self, draft: &Draft<'_>) -> bool {
+        matches!(draft.cause, "agent" | "log")
+            && self.times.contains(&draft.at)
+            && draft.core.iter().all(|it| self.has(*it))
+    }
+
+    fn has(&self, seen: Seen<'_>) -> bool {
+        let has_stopped = self.stopped.contains(seen.node) && seen.at + LEAD >= self.first_stop;
+        match seen.record.event {
+            Kind::AgentStopped => has_stopped,
+            Kind::AgentStarted => match self.joined.get(seen.node) {
+                Some(joined) => seen.at <= joined + LEAD,
+                None => has_stopped && seen.at >= self.first_stop,
+            },
+            Kind::Log => self.has_line(seen),
+            _ => false,
+        }
+    }
+
+    fn has_line(&self, seen: Seen<'_>) -> bool {
+        let text = &*seen.record.text;
+        let what = text.split(" · ").next().unwrap_or_default();
+        let is_name = |word: &&str| word.trim_matches('@').contains('@');
+        let mut named = Vec::from_iter(text.split([' ', ',']).filter(is_name));
+        if named.is_empty() {
+            named.push(seen.node);
+        }
+        let is_part = |node: &&str| self.stopped.contains(node) || self.joined.contains_key(node);
+        let begins = |starts: &[&str]| starts.iter().any(|it| what.starts_with(it));
+        if what.ends_with(" nodes listed") || what == "1 node listed" {
+            named.iter().all(is_part)
+        } else if begins(&LEAVING) {
+            named.iter().all(|it| self.stopped.contains(it))
+        } else if begins(&UNREADY) {
+            let is_unready = |node: &&str| match self.joined.get(node) {
+                Some(joined) => seen.at <= joined + LEAD / 4,
+                None => self.stopped.contains(node) && seen.at + LEAD / 4 >= self.first_stop,
+            };
+            // A failed dial has a `peer` only if its reason passes by itself.
+            let is_lasting = begins(&UNREADY[..1]) && seen.peer().is_empty();
+            !is_lasting && named.iter().all(is_unready)
+        } else if what == WITHOUT_SELF {
+            let mut later = self.own_lines(seen.node, seen.at..=*self.times.end());
+            self.stopped.contains(seen.node)
+                || is_part(&seen.node) && later.any(|it| it.starts_with(RIGHT_AGAIN))
+        } else {
+            let mut earlier = self.own_lines(seen.node, *self.times.start()..=seen.at);
+            what == RIGHT_AGAIN
+                && is_part(&seen.node)
+                && earlier.any(|it| it.starts_with(WITHOUT_SELF))
+        }
+    }
+
+    fn own_lines(&self, node: &str, times: RangeInclusive<u64>) -> impl Iterator<Item = &'a str> {
+        let own = self.all.during(times).filter(move |it| it.node == node);
+        own.map(|it| &*it.record.text)
+    }
+}
+
+/// The nodes that `join` adds to a cluster of which `stopped` are replaced. Several may start at once.
+pub(super) fn newcomers<'a>(
+    join: &Draft<'a>,
+    stopped: &BTreeSet<&str>,
+    all: All<'a>,
+) -> BTreeSet<&'a str> {
+    let first = join.core.first().map_or(0, |it| it.index);
+    let near = || all.around(START, join.at, LEAD);
+    let starts = near().filter(|it| it.is(Kind::AgentStarted));
+    let mut new = BTreeSet::from_iter(starts.map(|it| it.node));
+    let earlier = near().take_while(|it| it.index < first);
+    for link in earlier.filter(|it| it.is(Kind::LinkUp) || it.is(Kind::LinkFound)) {
+        new.remove(link.node);
+        new.remove(link.peer());
+    }
+    new.retain(|node| {
+        join.core
+            .iter()
+            .any(|it| [it.node, it.peer()].contains(node))
+    });
+    // Nodes that started together with a stopped one don't replace it.
+    if new.is_empty() || new.iter().any(|it| stopped.contains(it)) {
+        new = BTreeSet::from_iter(join.subject.filter(|it| !stopped.contains(it)));
+    }
+    new
+}
+
+/// The new nodes that `stopped` had dialled before their agent attached, so that no record has their join. Each is
+/// first heard of when its agent starts within `times`, and has the time of that start.
+pub(super) fn found<'a>(
+    stopped: &BTreeSet<&str>,
+    times: RangeInclusive<u64>,
+    all: All<'a>,
+) -> Vec<(&'a str, u64)> {
+    let mut first = BTreeMap::new();
+    for seen in all.during(0..=*times.end()) {
+        first.entry(seen.node).or_insert(seen);
+        first.entry(seen.peer()).or_insert(seen);
+    }
+    let is_new = |node: &str, start: &Seen<'_>| {
+        let own = || all.around(0, start.at, LEAD).filter(|it| it.node == node);
+        start.is(Kind::AgentStarted)
+            && times.contains(&start.at)
+            && !stopped.contains(node)
+            // An agent that knows its node from its file doesn't record it again.
+            && own().any(|it| it.is(Kind::Node))
+            && own().any(|it| it.is(Kind::LinkFound) && stopped.contains(it.peer()))
+    };
+    let new = first.into_iter().filter(|(node, it)| is_new(node, it));
+    new.map(|(node, it)| (node, it.at)).collect()
+}
