@@ -36,7 +36,9 @@ fn oid(der: &[u8]) -> Option<(String, &[u8])> {
     });
     let both = arcs.next()?;
     let first = (both / 40).min(2);
-    let arcs = [first, both - first * 40].into_iter().chain(arcs);
+    let arcs = [first, both.saturating_sub(first.saturating_mul(40))]
+        .into_iter()
+        .chain(arcs);
     let arcs: Vec<_> = arcs.map(|arc| arc.to_string()).collect();
     Some((arcs.join("."), rest))
 }
