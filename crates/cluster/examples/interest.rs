@@ -1,19 +1,22 @@
-//! A service: takes a struct with a date, a decimal and options, computes on a thread of its own,
-//! and answers with a struct. At SIGTERM it finishes the calls that are running.
+//! A service: computes on threads, refuses the calls that it has no room for, and at SIGTERM
+//! finishes the calls that it took. `Failover` is the module of `docs/guides/rust.md`.
 //!
 //! ```text
-//! RELEASE_COOKIE=secret cargo run -p trunkline --features chrono,rust_decimal --example interest -- bank@127.0.0.1
+//! RELEASE_NODE=bank@127.0.0.1 RELEASE_COOKIE=secret cargo run -p trunkline --features chrono,rust_decimal --example interest
+//! iex> :pg.start_link(:services); Node.connect(:"bank@127.0.0.1")
 //! iex> deposit = %Deposit{amount: Decimal.new("100.00"), on: ~D[2026-01-01], options: [basis_points: 500]}
-//! iex> :erpc.call(:"bank@127.0.0.1", Interest, :payout, [deposit])
-//! {:ok, %Payout{amount: Decimal.new("105.13"), on: ~D[2027-01-01]}}
+//! iex> Failover.call(:interest, Interest, :payout, [deposit])
+//! {:ok, %Payout{number: 1, amount: Decimal.new("105.13"), on: ~D[2027-01-01]}}
 //! ```
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use chrono::{Days, NaiveDate};
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
+use trunkline::{Node, atom};
 
 #[derive(Deserialize)]
 #[serde(rename = "Elixir.Deposit")]
@@ -36,13 +39,14 @@ struct Options {
 #[derive(Serialize)]
 #[serde(rename = "Elixir.Payout")]
 struct Payout {
+    number: u64,
     #[serde(with = "trunkline::elixir")]
     amount: Decimal,
     #[serde(with = "trunkline::elixir")]
     on: NaiveDate,
 }
 
-fn payout(deposit: Deposit) -> Result<Payout> {
+fn payout(next: &AtomicU64, deposit: Deposit) -> Result<Payout> {
     let days = deposit.options.days.unwrap_or(365);
     let on = deposit.on.checked_add_days(Days::new(days.into()));
     let on = on.context("the term is too long")?;
@@ -50,18 +54,23 @@ fn payout(deposit: Deposit) -> Result<Payout> {
     let daily = Decimal::ONE + rate / Decimal::from(365);
     let amount = (0..days).try_fold(deposit.amount, |amount, _| amount.checked_mul(daily));
     let amount = amount.context("the amount is too large")?.round_dp(2);
-    Ok(Payout { amount, on })
+    let number = next.fetch_add(1, Ordering::Relaxed);
+    Ok(Payout { number, amount, on })
 }
 
 #[tokio::main]
 async fn main() -> Result<()> {
     tracing_subscriber::fmt().init();
-    let name = std::env::args().nth(1).context("usage: interest NAME")?;
-    let cookie = std::env::var("RELEASE_COOKIE").context("RELEASE_COOKIE")?;
-    let node = trunkline::Node::builder(name).cookie(cookie).strict();
-    // Kubernetes waits 30 s after SIGTERM.
-    let node = node.shutdown_limit(Duration::from_secs(30)).start().await?;
-    let cores = std::thread::available_parallelism()?.get();
-    node.try_export_blocking("Elixir.Interest", "payout", cores, payout);
+    let limit = Duration::from_secs(30); // Kubernetes waits that long after SIGTERM
+    let node = Node::from_env()?.strict().shutdown_limit(limit);
+    let node = node.start().await?;
+
+    let next = AtomicU64::new(1); // all calls share it
+    let run = move |deposit| payout(&next, deposit);
+    node.try_export_blocking("Elixir.Interest", "payout", 2, run);
+    node.max_waiting("Elixir.Interest", "payout", 8);
+
+    let member = node.process(); // callers find the node by this member of the group
+    node.pg("services").join(atom!("interest"), &member.pid())?;
     Ok(node.run().await?)
 }

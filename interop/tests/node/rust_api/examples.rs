@@ -16,9 +16,14 @@ pub(crate) struct Example {
 }
 
 impl Example {
-    pub(crate) fn start(app: &App, name: &str, argument: &str) -> Self {
+    fn start(app: &App, name: &str, argument: &str) -> Self {
         let mut command = Command::new(workspace::example(name));
-        command.arg(argument).env("RELEASE_COOKIE", COOKIE);
+        command.arg(argument);
+        Self::run(app, command)
+    }
+
+    pub(crate) fn run(app: &App, mut command: Command) -> Self {
+        command.env("RELEASE_COOKIE", COOKIE);
         command.env("ERL_EPMD_PORT", app.epmd.port.to_string());
         let dir = tempfile::tempdir().unwrap();
         let process = Process::start(command, dir.path().join("log")).unwrap();

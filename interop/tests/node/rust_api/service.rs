@@ -1,90 +1,44 @@
-//! The example `interest` as a service: its types, and a rolling restart of two of them.
+//! The example `interest` as a service, and the guide's module `Failover`.
+
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use rustix::process::Signal;
+use trunkline::atom;
 use trunkline_interop::otp::Release;
+use trunkline_interop::workspace;
 
 use crate::rust_api::App;
 use crate::rust_api::examples::Example;
 
-/// `Decimal` has the shape of the library's struct.
-const MODULES: &str = r#"
-defmodule Decimal, do: defstruct([:sign, :coef, :exp])
-defmodule Deposit, do: defstruct([:amount, :on, :options])
-defmodule Payout, do: defstruct([:amount, :on])
-
-defmodule Bank do
-  def cents(count), do: %Decimal{sign: 1, coef: count, exp: -2}
-  def deposit(options), do: %Deposit{amount: cents(10_000), on: ~D[2026-01-01], options: options}
-  def payout(node, deposit), do: Counter.failure(fn -> :erpc.call(node, Interest, :payout, [deposit]) end)
-  def up?(node), do: match?({:no_failure, _}, payout(node, deposit(basis_points: 1)))
-
-  # Calls until it is told to stop. Any failure ends it.
-  def load(nodes, count) do
-    {:ok, %Payout{}} = Failover.call(Enum.shuffle(nodes), Interest, :payout, [deposit(basis_points: 1)])
-
-    receive do
-      {:stop, from} -> send(from, {:calls, count + 1})
-    after
-      5 -> load(nodes, count + 1)
-    end
-  end
-
-  # Returns when the node has accepted three long calls.
-  def start_long_calls(node) do
-    parent = self()
-    Process.register(spawn(fn -> long_calls(node, parent) end), :"long #{node}")
-    receive do: (^node -> :ok)
-  end
-
-  # How many of the long calls were unanswered when the node began to stop, and their results.
-  def results(node) do
-    send(:"long #{node}", {:results, self()})
-    receive do: ({:results, running, results} -> {running, results})
-  end
-
-  defp long_calls(node, parent) do
-    deposit = deposit(basis_points: 1, days: 400_000)
-    requests = for _ <- 1..3, do: :erpc.send_request(node, Interest, :payout, [deposit])
-    send(parent, :erpc.call(node, :erlang, :node, []))
-    wait_for_refusal(node)
-    {:messages, messages} = Process.info(self(), :messages)
-    running = 3 - Enum.count(messages, &(elem(&1, 0) == :DOWN))
-    results = for request <- requests, do: Counter.failure(fn -> :erpc.receive_response(request) end)
-    receive do: ({:results, from} -> send(from, {:results, running, results}))
-  end
-
-  # A call with another arity doesn't wait for a thread.
-  defp wait_for_refusal(node) do
-    with {:exception, :undef, _} <- Counter.failure(fn -> :erpc.call(node, Interest, :payout, []) end) do
-      Process.sleep(2)
-      wait_for_refusal(node)
-    end
-  end
-end
-"#;
-
 fn start_app() -> App {
     let app = App::start(Release::Otp27);
-    let page = include_str!("../../../../docs/rust/serving.md");
+    let page = include_str!("../../../../docs/guides/rust.md");
     let failover = &page[page.find("defmodule Failover").unwrap()..];
     app.run(failover.split_once("```").unwrap().0);
-    app.run(MODULES);
+    app.run("{:ok, _} = :pg.start(:services)");
     app
 }
 
 fn start_service(app: &App, name: &str) -> Example {
-    let service = Example::start(app, "interest", name);
-    app.until(&format!(r#"Bank.up?(:"{name}")"#));
+    let mut command = Command::new(workspace::example("interest"));
+    command.env("RELEASE_NODE", name);
+    let service = Example::run(app, command);
+    app.until(&format!(
+        r#"Node.connect(:"{name}") and :"{name}" in Bank.nodes()"#
+    ));
     service
 }
 
 #[test]
 fn service_takes_a_struct_with_date_decimal_and_options_and_answers_with_one() {
     let app = start_app();
+    app.run(include_str!("service.exs"));
     let _service = start_service(&app, "rust@127.0.0.1");
     app.run(
         r#"deposit = Bank.deposit(basis_points: 500)
-        payout = %Payout{amount: Bank.cents(10_513), on: ~D[2027-01-01]}
+        payout = %Payout{number: 1, amount: Bank.cents(10_513), on: ~D[2027-01-01]}
         {:no_failure, {:ok, ^payout}} = Bank.payout(rust, deposit)
         {:no_failure, {:error, "the amount is too large"}} = Bank.payout(rust, Bank.deposit(basis_points: 9000, days: 90_000))
 
@@ -96,24 +50,63 @@ fn service_takes_a_struct_with_date_decimal_and_options_and_answers_with_one() {
 }
 
 #[test]
-fn rolling_restart_of_two_services_fails_no_running_call() {
+fn rolling_restart_at_twice_the_capacity_leaves_no_unknown_outcome_and_stalls_no_link() {
     let (app, names) = (start_app(), ["one@127.0.0.1", "two@127.0.0.1"]);
+    app.run(include_str!("service.exs"));
     let services = names.map(|name| start_service(&app, name));
-    app.run(
-        r#"nodes = [:"one@127.0.0.1", :"two@127.0.0.1"]
-        Process.register(spawn(Bank, :load, [nodes, 0]), :load)"#,
-    );
-    let (mut restarted, mut running) = (Vec::new(), Vec::new());
+    app.run("Load.start()");
+    let overloaded = |instances: usize| {
+        app.until(&format!("Load.instances() == {instances}"));
+        let refused = app.run("Load.refused()");
+        app.until(&format!("Load.refused() >= {refused} + 10"));
+    };
+    overloaded(2);
+    let mut restarted = Vec::new();
     for (name, service) in names.into_iter().zip(services) {
-        app.run(&format!(r#"Bank.start_long_calls(:"{name}")"#));
         service.process.signal(Signal::TERM);
-        running.push(app.run(&format!(
-            r#"{{running, [{{:no_failure, {{:ok, %Payout{{}}}}}} = same, same, same]}} = Bank.results(:"{name}")
-            running"#
-        )));
         service.succeeds();
         restarted.push(start_service(&app, name));
+        overloaded(2 + restarted.len());
     }
-    assert_ne!(running, ["0", "0"], "no call was running at a stop");
-    app.run("send(:load, {:stop, self()}); true = receive do: ({:calls, count} -> count > 1)");
+    app.run("Load.stop()");
+    app.until("Load.done?()");
+    assert_eq!(app.run("Load.unknown()"), "[]");
+    // On a stalled link other traffic would wait as long as the calls do.
+    app.run(
+        "{other, call} = {Load.percentile(:other, 90), Load.percentile(:answered, 50)}
+        {true, _, _} = {other < call, other, call}",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failover_spreads_calls_and_retries_after_system_limit_but_not_after_noconnection() {
+    let (app, cuts) = (start_app(), Arc::new(AtomicUsize::new(0)));
+    let mut nodes = Vec::new();
+    for (name, max_calls) in [("one", 100), ("two", 100), ("full", 1)] {
+        // Hidden, so that `global` ends no other link when one is cut.
+        let node = app.builder(name).hidden().max_calls(max_calls);
+        let node = node.start().await.unwrap();
+        let (core, peer, cuts) = (node.core().clone(), app.name.clone(), cuts.clone());
+        node.export("test", "name", move |()| async move { name });
+        node.export("test", "hold", |()| std::future::pending::<()>());
+        node.export("test", "cut", move |()| {
+            cuts.fetch_add(1, SeqCst);
+            core.disconnect(&peer);
+            std::future::pending::<()>()
+        });
+        let member = node.process();
+        let group = node.pg("services");
+        group.join(atom!("test"), &member.pid()).unwrap();
+        node.connect(&app.name).await.unwrap();
+        nodes.push((node, member));
+    }
+    app.until("length(:pg.get_members(:services, :test)) == 3");
+    app.run(
+        r#":erpc.cast(:"full@127.0.0.1", :test, :hold, [])
+        {:erpc, :system_limit} = Counter.failure(fn -> :erpc.call(:"full@127.0.0.1", :test, :name, []) end)
+        names = for _ <- 1..60, uniq: true, do: Failover.call(:test, :test, :name, [], 60_000)
+        ["one", "two"] = Enum.sort(names)
+        {:erpc, :noconnection} = Counter.failure(fn -> Failover.call(:test, :test, :cut, [], 60_000) end)"#,
+    );
+    assert_eq!(cuts.load(SeqCst), 1);
 }
