@@ -3,7 +3,7 @@
 -module(bench).
 -behaviour(gen_server).
 
--export([start/0, init/1, handle_call/3, handle_cast/2]).
+-export([start/0, work/1, init/1, handle_call/3, handle_cast/2]).
 
 start() ->
     spawn(fun() ->
@@ -42,6 +42,11 @@ command("call", #{to := To, callers := Callers, count := Count}) ->
     call(list_to_atom(To), int(Callers), int(Count));
 command("transfer", #{to := To, count := Count, size := Size, transfers := Transfers}) ->
     transfer(list_to_atom(To), int(Count), int(Size), int(Transfers));
+command("pool", #{threads := Threads, waiting := Waiting}) ->
+    [register(pool, spawn(fun() -> pool(int(Threads), [], int(Waiting)) end)) || whereis(pool) =:= undefined],
+    say("serving", []);
+command("overload", #{to := To, count := Count, work := Work, every := Every, timeout := Timeout}) ->
+    overload(list_to_atom(To), int(Count), int(Work), int(Every), int(Timeout));
 command("connect", #{to := To, count := Count}) ->
     quantiles("connected", [connect(list_to_atom(To)) || _ <- lists:seq(1, int(Count))]).
 
@@ -204,6 +209,40 @@ gone(To) ->
         true -> erlang:yield(), gone(To);
         false -> ok
     end.
+
+%% A bounded pool, and more calls than it can do.
+
+pool(Free, Queue, Bound) ->
+    receive
+        {enter, Pid} when Free > 0 -> Pid ! go, pool(Free - 1, Queue, Bound);
+        {enter, Pid} when length(Queue) < Bound -> pool(0, Queue ++ [Pid], Bound);
+        {enter, Pid} -> Pid ! full, pool(0, Queue, Bound);
+        leave when Queue =:= [] -> pool(Free + 1, [], Bound);
+        leave -> hd(Queue) ! go, pool(0, tl(Queue), Bound)
+    end.
+
+work(Millis) ->
+    pool ! {enter, self()},
+    receive
+        full ->
+            error(system_limit);
+        go ->
+            {Micros, ok} = timer:tc(timer, sleep, [Millis]),
+            pool ! leave,
+            Micros * 1000
+    end.
+
+overload(To, Count, Work, Every, Timeout) ->
+    Asker = self(),
+    true = net_kernel:connect_node(To),
+    Begun = erlang:monotonic_time(),
+    Pids = [spawn_link(fun() ->
+        timer:sleep(N * Every),
+        Asker ! {worked, self(), try erpc:call(To, bench, work, [Work], Timeout) catch error:_ -> 0 end}
+    end) || N <- lists:seq(0, Count - 1)],
+    Times = [receive {worked, Pid, Time} -> Time end || Pid <- Pids],
+    Took = ns(erlang:monotonic_time() - Begun),
+    say("overloaded ns=~b useful=~b failed=~b", [Took, lists:sum(Times), length([0 || 0 <- Times])]).
 
 %% A gen_server that is called.
 

@@ -28,6 +28,8 @@ pub(crate) enum Figure {
     Transfer,
     /// Memory of idle connections.
     Idle,
+    /// Answers in time from a pool that gets twice the calls that it can do.
+    Overload,
 }
 
 /// Which values are better.
@@ -52,6 +54,8 @@ pub(crate) enum Kind {
     Transfer,
     /// Many nodes connect to one.
     Idle,
+    /// Calls arrive at a fixed rate, each from a process of its own.
+    Overload,
 }
 
 impl Figure {
@@ -67,6 +71,7 @@ impl Figure {
         Self::Connect,
         Self::Transfer,
         Self::Idle,
+        Self::Overload,
     ];
 
     /// Its name on the command line and in JSON.
@@ -83,6 +88,7 @@ impl Figure {
             Self::Connect => "connect",
             Self::Transfer => "transfer",
             Self::Idle => "idle",
+            Self::Overload => "overload",
         }
     }
 
@@ -100,6 +106,7 @@ impl Figure {
             Self::Connect => "Connect and handshake",
             Self::Transfer => "Round trip (p99) during transfers of 100 MB",
             Self::Idle => "Memory of an idle connection",
+            Self::Overload => "Useful answers at twice the capacity",
         }
     }
 
@@ -111,6 +118,7 @@ impl Figure {
             Self::Call | Self::Call8 | Self::Call100 => "k/s",
             Self::Transfer => "× that without",
             Self::Idle => "KiB",
+            Self::Overload => "share of the capacity",
         }
     }
 
@@ -146,6 +154,7 @@ impl Figure {
             Self::Connect => Kind::Connect,
             Self::Transfer => Kind::Transfer,
             Self::Idle => Kind::Idle,
+            Self::Overload => Kind::Overload,
         }
     }
 
@@ -165,6 +174,8 @@ impl Figure {
             Self::Transfer => (3_000, 3_000),
             // Connections.
             Self::Idle => (1_000, 1_000),
+            // Calls, for two seconds.
+            Self::Overload => (400, 400),
         }
     }
 }

@@ -67,7 +67,10 @@ impl Peer {
                 Kind::Stream { senders: 1, .. } | Kind::RoundTrip | Kind::Connect
             ),
             // It doesn't tell when a connection is ready.
-            Self::Ractor => !matches!(figure.kind(), Kind::Connect | Kind::Transfer | Kind::Idle),
+            Self::Ractor => !matches!(
+                figure.kind(),
+                Kind::Connect | Kind::Transfer | Kind::Idle | Kind::Overload
+            ),
         }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn count(turn: &mut Turn, figure: Figure) -> Result<Option<(f64, f64)
         Kind::Stream { senders, .. } => senders,
         Kind::Call { callers } => callers,
         Kind::RoundTrip => 1,
-        Kind::Connect | Kind::Transfer | Kind::Idle => return Ok(None),
+        Kind::Connect | Kind::Transfer | Kind::Idle | Kind::Overload => return Ok(None),
     };
     let messages = senders * turn.count;
     let counters = [turn.sender.id(), turn.receiver.id()].map(Counter::start);

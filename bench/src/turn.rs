@@ -179,6 +179,7 @@ impl Turn {
             Kind::Call { callers } => self.calls(callers),
             Kind::Transfer => self.transfer(strategy),
             Kind::Idle => self.idle(),
+            Kind::Overload => self.overload(),
         }
     }
 
@@ -298,6 +299,29 @@ impl Turn {
         })
     }
 
+    fn overload(&mut self) -> Result<Sample> {
+        let pool = Line::new("pool")
+            .with("threads", THREADS)
+            .with("waiting", WAITING);
+        self.receiver.ask(&pool)?;
+        self.receiver.answer("serving", LIMIT)?;
+        let overload = Line::new("overload")
+            .with("to", &self.to)
+            .with("count", self.count)
+            .with("work", WORK_MS)
+            .with("every", WORK_MS / THREADS / 2)
+            .with("timeout", TIMEOUT_MS);
+        self.sender.ask(&overload)?;
+        let answer = self.sender.answer("overloaded", LIMIT)?;
+        let nanos: u64 = answer.number("ns")?;
+        // A sleep lasts longer than asked, so the capacity follows from the measured time of the work.
+        Ok(Sample {
+            value: answer.number::<f64>("useful")? / (THREADS * nanos) as f64,
+            more: vec![("calls failed", answer.number("failed")?)],
+            took: Duration::from_nanos(nanos),
+        })
+    }
+
     fn idle(&mut self) -> Result<Sample> {
         // The first connections have one-time costs.
         self.dial(20)?;
@@ -352,3 +376,23 @@ const TRANSFER: u64 = 100_000_000;
 
 /// The longest wait for memory that does not change.
 const SETTLED: Duration = Duration::from_secs(3);
+
+/// The calls that a pool runs at once, and those that may wait, as in the example `interest`.
+const THREADS: u64 = 2;
+const WAITING: u64 = 8;
+
+/// How long a call of the pool sleeps, and how long its caller waits.
+const WORK_MS: u64 = 20;
+const TIMEOUT_MS: u64 = 250;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pool_has_the_bounds_of_the_example() {
+        let example = include_str!("../../crates/cluster/examples/interest.rs");
+        assert!(example.contains(&format!(r#""payout", {THREADS}, run);"#)));
+        assert!(example.contains(&format!(r#""payout", {WAITING});"#)));
+    }
+}

@@ -2,6 +2,7 @@
 
 mod calls;
 mod load;
+mod overload;
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -32,7 +33,7 @@ pub(super) async fn run(name: &str) -> Result<()> {
     let mut dialled = Vec::new();
     while let Some(line) = commands.recv().await {
         // In a task, as the code of a program.
-        let nodes = done(tokio::spawn(command(node.clone(), line))).await?;
+        let nodes = done(tokio::spawn(command(facade.clone(), line))).await?;
         dialled.extend(nodes);
     }
     Ok(())
@@ -60,7 +61,8 @@ fn builder(name: &str) -> Result<NodeBuilder<Cookie>> {
 }
 
 /// Nodes that live until the peer ends.
-async fn command(node: Node, line: Line) -> Result<Vec<Node>> {
+async fn command(facade: trunkline::Node, line: Line) -> Result<Vec<Node>> {
+    let node = facade.core().clone();
     match line.word.as_str() {
         "take" => {
             let sink = Sink::new(&node, &line)?;
@@ -73,6 +75,8 @@ async fn command(node: Node, line: Line) -> Result<Vec<Node>> {
         "call" => calls::call(node, &line).await?,
         "connect" => connect(node, &line).await?,
         "transfer" => load::transfer(node, &line).await?,
+        "pool" => overload::pool(&facade, &line)?,
+        "overload" => overload::call(node, &line).await?,
         "dial" => return load::dial(&line).await,
         other => bail!("there is no command {other:?}"),
     }
