@@ -117,6 +117,8 @@ pub use shutdown::{Cut, Shutdown, Unreached};
 pub use signals::AliasMode;
 pub use start::StartError;
 pub use system::Exception;
+#[doc(hidden)]
+pub use system::{Queue, Turn};
 pub use target::Target;
 #[doc(hidden)]
 pub use trunkline_tls::chain;

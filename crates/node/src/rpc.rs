@@ -6,7 +6,7 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
-use trunkline_etf::{Atom, Pid, Reference, Term, atom};
+use trunkline_etf::{Atom, Pid, Reference, Term, atom, term};
 use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::call::{CallError, call_over};
@@ -80,7 +80,7 @@ async fn call_here(
 ) -> Result<Term, RpcError> {
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let name = [name(module)?, name(function)?];
-    let call = Call { name, args }.admit(router, &router.id.node);
+    let call = Call { name, args }.admit(router, &router.id.node, true);
     let call = call.map_err(RpcError::Refused)?;
     let (sender, result) = oneshot::channel();
     call.run(|outcome, stack| {
@@ -226,6 +226,10 @@ fn outcome(id: &Reference, reason: Term) -> Result<Term, RpcError> {
         (Some("return"), [value]) => Ok(value.clone()),
         (Some("throw"), [value]) => Err(RpcError::Throw(value.clone())),
         (Some("exit"), [value]) => Err(RpcError::Exit(value.clone())),
+        // The call was still waiting when its node stopped.
+        (Some("error"), [error]) if *error == term!({erpc, shutdown}) => {
+            Err(RpcError::Refused(atom!("shutdown")))
+        }
         (Some("error"), [error, stack @ ..]) => Err(RpcError::Error {
             reason: error.clone(),
             stack: stack.first().cloned().unwrap_or_default(),

@@ -51,6 +51,7 @@ struct Settings {
     cookie: Result<Cookie, String>,
     hidden: bool,
     strict: bool,
+    drops_abandoned: bool,
     shutdown_limit: Duration,
     atom_cache: bool,
     addresses: Option<Vec<IpAddr>>,
@@ -75,6 +76,7 @@ impl NodeBuilder {
             cookie: Err("it is not set".to_owned()),
             hidden: false,
             strict: false,
+            drops_abandoned: true,
             shutdown_limit: SHUTDOWN_LIMIT,
             atom_cache: true,
             addresses: None,
@@ -228,6 +230,13 @@ impl<C> NodeBuilder<C> {
         self
     }
 
+    /// Runs an `erpc` call of a [blocking export](Node::export_blocking) even if its caller has timed
+    /// out or ended while it waited for a thread. By default it is dropped.
+    pub const fn run_abandoned_calls(mut self) -> Self {
+        self.settings.drops_abandoned = false;
+        self
+    }
+
     /// Starts the node.
     ///
     /// # Errors
@@ -298,6 +307,7 @@ impl Settings {
         let options = Options {
             hidden: self.hidden,
             strict: self.strict,
+            drops_abandoned: self.drops_abandoned,
             shutdown_limit: self.shutdown_limit,
         };
         Ok(Node::new(core, probing, options, port_mapper))

@@ -8,9 +8,8 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::Semaphore;
 use trunkline_etf::{Term, term, to_term};
-use trunkline_node::{CallError, Dest, Exception, Process};
+use trunkline_node::{CallError, Dest, Exception, Process, Queue, Turn};
 
 use super::arguments::Arguments;
 use crate::cluster::lock;
@@ -18,9 +17,11 @@ use crate::error::with_causes;
 use crate::{BoxError, Node, exception};
 
 type Outcome = Result<Term, Exception>;
-type Handler =
-    dyn Fn(Vec<Term>, Process) -> Result<BoxFuture<'static, Outcome>, Exception> + Send + Sync;
-type ByArity = BTreeMap<usize, Arc<Handler>>;
+type Handler = dyn Fn(Vec<Term>, Process, Turn) -> Result<BoxFuture<'static, Outcome>, Exception>
+    + Send
+    + Sync;
+/// A blocking export has a queue.
+type ByArity = BTreeMap<usize, (Arc<Handler>, Option<Arc<Queue>>)>;
 
 /// The handlers of each module and function. The core owns them, and drops them at its shutdown.
 pub(super) type Exports = Mutex<HashMap<[String; 2], Weak<ByArity>>>;
@@ -52,11 +53,11 @@ impl Node {
         F: Future<Output: Serialize> + Send + 'static,
     {
         let arguments = Arguments::of::<A>();
-        let handler = move |args, process| {
+        let handler = move |args, process, _| {
             let args = decode(&process, &arguments.pack(args))?;
             Ok(run(args).map(encode).boxed())
         };
-        self.add_export(module, function, arguments.arity(), Arc::new(handler));
+        self.add_export(module, function, arguments.arity(), Arc::new(handler), None);
     }
 
     /// As [`export`](Self::export), for a function that returns `io::Result`, `anyhow::Result` or
@@ -84,6 +85,11 @@ impl Node {
     /// its own, so that the node keeps answering. At most `at_once` calls of it run; further ones
     /// wait in order. 0 is taken as 1.
     ///
+    /// A call is refused with `system_limit` while the waiting ones hold a quarter of
+    /// [`max_mailboxes`](crate::NodeBuilder::max_mailboxes), or are as many as
+    /// [`max_waiting`](Self::max_waiting) allows. A waiting `erpc` call from another node is dropped when
+    /// its caller has timed out or ended.
+    ///
     /// A thread can't be killed. It keeps its place in the limit until `run` returns, and tokio waits
     /// for it at the end of `main`.
     ///
@@ -100,20 +106,22 @@ impl Node {
         T: Serialize,
     {
         let (arguments, run) = (Arguments::of::<A>(), Arc::new(run));
-        let threads = Arc::new(Semaphore::new(at_once.clamp(1, Semaphore::MAX_PERMITS)));
-        let handler = move |args, process: Process| {
-            let (run, threads) = (Arc::clone(&run), Arc::clone(&threads));
-            let call = async move {
-                let permit = threads.acquire_owned().await;
-                let work = move |process: &Process| {
-                    let _permit = permit;
-                    encode(run(decode(process, &arguments.pack(args))?))
-                };
-                process.run_blocking(work).await
+        let queue = Arc::new(Queue::new(at_once, self.shared.options.drops_abandoned));
+        let handler = move |args, process: Process, turn| {
+            let run = Arc::clone(&run);
+            let work = move |process: &Process| {
+                let _turn = turn;
+                encode(run(decode(process, &arguments.pack(args))?))
             };
-            Ok(call.boxed())
+            Ok(process.run_blocking(work).boxed())
         };
-        self.add_export(module, function, arguments.arity(), Arc::new(handler));
+        self.add_export(
+            module,
+            function,
+            arguments.arity(),
+            Arc::new(handler),
+            Some(queue),
+        );
     }
 
     /// [`export_blocking`](Self::export_blocking) with the results of [`try_export`](Self::try_export).
@@ -136,24 +144,59 @@ impl Node {
         });
     }
 
-    fn add_export(&self, module: &str, function: &str, arity: usize, handler: Arc<Handler>) {
+    /// Lets at most `calls` calls of a [blocking export](Self::export_blocking) wait for a thread, for
+    /// each arity that is exported by now. Further ones fail at once with `system_limit`, so that the
+    /// caller can try another node. Casts are neither counted nor refused.
+    ///
+    /// Choose a number that the threads work off well within the callers' time-out.
+    pub fn max_waiting(&self, module: &str, function: &str, calls: usize) {
+        let name = [module, function].map(str::to_owned);
+        let handlers = lock(&self.shared.exports)
+            .get(&name)
+            .and_then(Weak::upgrade);
+        let queues = queues(&handlers.unwrap_or_default());
+        queues.values().for_each(|it| it.set_max_waiting(calls));
+        if queues.is_empty() {
+            let name = exception::function_name(module, function);
+            tracing::warn!(
+                "max_waiting has no effect: {name} is no blocking export · check the name, and export it first"
+            );
+        }
+    }
+
+    fn add_export(
+        &self,
+        module: &str,
+        function: &str,
+        arity: usize,
+        handler: Arc<Handler>,
+        queue: Option<Arc<Queue>>,
+    ) {
         let mut exports = lock(&self.shared.exports);
         let entry = exports
             .entry([module, function].map(str::to_owned))
             .or_default();
         let mut handlers = entry.upgrade().unwrap_or_default();
-        Arc::make_mut(&mut handlers).insert(arity, handler);
+        Arc::make_mut(&mut handlers).insert(arity, (handler, queue));
         *entry = Arc::downgrade(&handlers);
+        let queues = queues(&handlers);
         let export = Export {
             name: exception::function_name(module, function),
             handlers,
             logged: AtomicU64::new(0),
         };
-        self.core().export(module, function, move |args, process| {
+        let run = move |args: Vec<Term>, process, turn| {
             let handler = export.handler(args.len());
-            async move { handler?(args, process)?.await }
-        });
+            async move { handler?(args, process, turn)?.await }
+        };
+        self.core().export_queued(module, function, queues, run);
     }
+}
+
+fn queues(handlers: &ByArity) -> BTreeMap<usize, Arc<Queue>> {
+    let all = handlers.iter();
+    all.filter_map(|(arity, (_, queue))| Some((*arity, queue.clone()?)))
+        .collect()
 }
 
 /// One name with all its arities.
@@ -166,7 +209,7 @@ struct Export {
 
 impl Export {
     fn handler(&self, arity: usize) -> Result<Arc<Handler>, Exception> {
-        if let Some(handler) = self.handlers.get(&arity) {
+        if let Some((handler, _)) = self.handlers.get(&arity) {
             return Ok(Arc::clone(handler));
         }
         let (name, bit) = (&self.name, 1 << arity.min(63));

@@ -58,6 +58,7 @@ pub(crate) struct Shared {
 pub(crate) struct Options {
     pub(crate) hidden: bool,
     strict: bool,
+    drops_abandoned: bool,
     pub(crate) shutdown_limit: Duration,
 }
 

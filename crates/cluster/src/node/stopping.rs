@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 use trunkline_etf::{atom, term};
 use trunkline_node::global::GlobalError;
 use trunkline_node::{Message, Shutdown};
 
 use crate::planned::{self, Notice, Word};
+use crate::pubsub::PHOENIX_PUBSUB;
 use crate::{Error, Node};
 
 impl Node {
@@ -45,9 +46,10 @@ impl Node {
 
     /// Stops the node in these steps. The result names what was cut short in the last one.
     ///
-    /// 1. Stops discovery. The agents of visible peers learn that the stop is planned, and log no
-    ///    warning.
-    /// 2. Refuses new calls of exports, and waits for the running ones, for at most half of `limit`.
+    /// 1. Takes the program's processes out of their `pg` groups, and stops discovery. The agents of
+    ///    visible peers learn that the stop is planned, and log no warning.
+    /// 2. Refuses new calls of exports, and waits for the others, for at most half of `limit`. Calls
+    ///    that still wait for a thread after a quarter of `limit` are refused too.
     /// 3. Terminates the servers, newest first. A server that still runs at half of the remaining
     ///    time is killed, and the older ones get another quarter.
     /// 4. Sends what is queued and closes the connections.
@@ -68,12 +70,17 @@ impl Node {
         let (node, begun) = (self.clone(), Instant::now());
         // The caller may be a process, which the shutdown ends.
         let task = tokio::spawn(async move {
+            // PubSub's workers stay, so that subscribers get broadcasts to the end.
+            let was_member = node.core().leave_groups(PHOENIX_PUBSUB);
             if let Some(cluster) = node.cluster() {
                 cluster.shutdown().await;
             }
             // Before the servers, because an export may call one.
             let waiting = Instant::now();
             node.core().finish_calls(limit / 2).await;
+            if was_member {
+                sleep_until(begun + LINGER.min(limit / 4)).await;
+            }
             let left = limit.saturating_sub(waiting.elapsed());
             node.shared.servers.stop_all(node.process(), left / 2).await;
             let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
@@ -118,6 +125,10 @@ impl Node {
         waiter.recv().await.map(drop)
     }
 }
+
+/// How long a node stays after it has left its groups. A caller may have chosen it just before, and would
+/// not know whether a call ran that met a closed connection. This is a round trip between continents.
+const LINGER: Duration = Duration::from_millis(250);
 
 #[cfg(unix)]
 async fn sigterm() -> Option<()> {

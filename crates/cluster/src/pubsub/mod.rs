@@ -251,7 +251,7 @@ fn adapter(pubsub: &str) -> Result<Atom, Error> {
 }
 
 /// The `pg` scope, and the default dispatcher.
-const PHOENIX_PUBSUB: &str = "Elixir.Phoenix.PubSub";
+pub(crate) const PHOENIX_PUBSUB: &str = "Elixir.Phoenix.PubSub";
 
 /// The dispatcher that encodes an event once and sends it straight to the channels' sockets.
 const CHANNEL_SERVER: &str = "Elixir.Phoenix.Channel.Server";

@@ -7,6 +7,7 @@ mod exports;
 mod limits;
 mod logs;
 mod node;
+mod overload;
 mod own_port_mapper;
 mod planned;
 mod port_mappers;

@@ -95,6 +95,10 @@ impl Budget {
         account
     }
 
+    pub(crate) const fn limit(&self) -> usize {
+        self.limit
+    }
+
     pub(crate) fn used(&self) -> usize {
         self.used.load(Ordering::Relaxed)
     }

@@ -46,6 +46,21 @@ impl Node {
         Pg(self.scope(scope))
     }
 
+    /// Takes this node's processes out of their groups, in all scopes but one. False: none was in a group.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn leave_groups(&self, except: &str) -> bool {
+        let scopes: Vec<Server> = (lock(&self.services.scopes).iter())
+            .filter(|(name, _)| **name != except)
+            .filter_map(|(_, scope)| scope.downcast_ref().cloned())
+            .collect();
+        let mut has_left = false;
+        for scope in scopes {
+            has_left |= scope.with(|state| state.scope.leave_all()) == Some(true);
+        }
+        has_left
+    }
+
     fn scope(&self, scope: &str) -> Result<Server, PgError> {
         let name = Atom::new(scope).map_err(|_| PgError::ScopeTooLong)?;
         let mut scopes = lock(&self.services.scopes);

@@ -125,6 +125,17 @@ impl Scope {
         true
     }
 
+    /// Takes every local member out of its groups. False: there was none.
+    pub(super) fn leave_all(&mut self) -> bool {
+        let members = self.local.without(&Groups::default());
+        for (group, pids) in &members {
+            for pid in pids {
+                self.leave(group, pid);
+            }
+        }
+        !members.is_empty()
+    }
+
     pub(super) fn handle(&mut self, input: Input) {
         match input {
             Input::Message(message) => {

@@ -79,7 +79,7 @@ pub(super) fn start_sampling(router: &Arc<Router>) {
 }
 
 /// `metrics` has no query for this, but a gauge converts its value only if a recorder takes it.
-fn is_recorded(gauge: &Gauge) -> bool {
+pub(crate) fn is_recorded(gauge: &Gauge) -> bool {
     struct Probe<'a>(&'a Cell<bool>);
 
     impl IntoF64 for Probe<'_> {

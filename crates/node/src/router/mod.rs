@@ -34,6 +34,7 @@ use trunkline_proto::{Creation, Flags, NodeName, Reason};
 
 pub(crate) use self::accepting::accept_all;
 pub use self::dest::Dest;
+pub(crate) use self::metrics::is_recorded;
 pub(crate) use self::signal_effects::Work;
 use crate::budget::Budget;
 use crate::connection::Connection;

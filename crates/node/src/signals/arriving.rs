@@ -51,12 +51,14 @@ impl<E: Effects> Signals<E> {
                 reference,
             } => self.monitor_arrives(from, to, reference, fx),
             Control::DemonitorP { to, reference, .. } => {
-                let process = self.find(&to, fx);
-                let process = process.and_then(|number| self.processes.get_mut(&number));
+                let number = self.find(&to, fx);
+                let process = number.and_then(|number| self.processes.get_mut(&number));
                 if process.is_none_or(|it| it.watchers.remove(&reference).is_none()) {
                     // By name: another process may have that name now.
                     let mut others = self.processes.values_mut();
                     others.any(|process| process.watchers.remove(&reference).is_some());
+                } else if let Some(number) = number {
+                    self.end_if_abandoned(number, fx);
                 }
             }
             Control::MonitorPExit {

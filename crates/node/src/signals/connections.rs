@@ -36,9 +36,11 @@ impl<E: Effects> Signals<E> {
             *self.lost.entry(node.clone()).or_default() += waiting.len();
         }
         let lost = || Term::from(atom!("noconnection"));
+        let mut abandoned = Vec::new();
         for (number, process) in &mut self.processes {
             let me = self.id.pid(*number);
             process.watchers.retain(|_, it| it.pid.node != *node);
+            abandoned.extend(process.is_abandoned().then_some(*number));
             process.unlinking.retain(|pid, _| pid.node != *node);
             for (reference, monitored) in &process.monitors {
                 if monitored.node == *node {
@@ -62,6 +64,9 @@ impl<E: Effects> Signals<E> {
                 let node = node.clone();
                 fx.deliver(&process.handle, Message::NodeDown { node });
             }
+        }
+        for number in abandoned {
+            self.end_if_abandoned(number, fx);
         }
         for owner in self.references.values() {
             if let Owner::Call {

@@ -136,7 +136,25 @@ impl<E: Effects> Signals<E> {
         process.is_some_and(|process| mem::replace(&mut process.trap, trap))
     }
 
+    /// Sets whether the process ends when no process monitors it. Returns whether it is alive.
+    pub(crate) fn need_watcher(&mut self, pid: &Pid, needs: bool, fx: &mut E) -> bool {
+        if let Some(process) = self.process(pid) {
+            process.needs_watcher = needs;
+        }
+        if let Some(number) = self.id.process(pid) {
+            self.end_if_abandoned(number, fx);
+            self.settle(fx);
+        }
+        self.process(pid).is_some_and(|it| it.is_alive())
+    }
+
     // ---- how processes end ----
+
+    fn end_if_abandoned(&mut self, number: u64, fx: &mut E) {
+        if (self.processes.get(&number)).is_some_and(Process::is_abandoned) {
+            self.doom(number, atom!("normal").into(), fx);
+        }
+    }
 
     /// The process has to end: at once, or when its future is gone.
     fn doom(&mut self, number: u64, reason: Term, fx: &mut E) {

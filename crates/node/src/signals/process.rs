@@ -13,6 +13,8 @@ pub(super) struct Process<E: Effects> {
     /// An exit signal ends it for this reason, and its future is not gone yet.
     pub(super) ends_for: Option<Term>,
     pub(super) trap: bool,
+    /// It ends when no process monitors it.
+    pub(super) needs_watcher: bool,
     pub(super) links: HashSet<Pid>,
     /// Links that this process has ended and the other one has not acknowledged, with the id of the signal.
     pub(super) unlinking: HashMap<Pid, u64>,
@@ -43,6 +45,7 @@ impl<E: Effects> Process<E> {
             handle,
             ends_for: None,
             trap: false,
+            needs_watcher: false,
             links: HashSet::new(),
             unlinking: HashMap::new(),
             monitors: HashMap::new(),
@@ -50,6 +53,10 @@ impl<E: Effects> Process<E> {
             nodes: HashMap::new(),
             aliases: HashSet::new(),
         }
+    }
+
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.needs_watcher && self.watchers.is_empty()
     }
 
     /// Whether no exit signal has reached it that ends it.

@@ -1,5 +1,6 @@
 //! Runs one call of an exported or built-in function as a process.
 
+use std::future::pending;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -8,7 +9,9 @@ use tracing::Instrument as _;
 use trunkline_etf::{Atom, Pid, Term, View, atom, term};
 
 use super::builtins;
-use super::exports::{Exception, Outcome, Permit};
+use super::exports::{Exception, Function, Outcome, Permit};
+use super::meters::{Fate, Meter};
+use super::queue::{Place, Turn, Waiting};
 use crate::Process;
 use crate::budget::Charge;
 use crate::process::{Task, panicked};
@@ -19,6 +22,9 @@ pub(super) const NO_FUNS: Atom = atom!("rust_node_cannot_run_funs");
 
 /// The error for a request above a limit.
 pub(super) const SYSTEM_LIMIT: Atom = atom!("system_limit");
+
+/// The error for a request to a node that stops.
+const SHUTDOWN: Atom = atom!("shutdown");
 
 /// A function and its arguments.
 pub(crate) struct Call {
@@ -58,26 +64,53 @@ impl Call {
     }
 
     /// Creates the process for a call from the node `caller`, or returns why it is refused.
-    pub(crate) fn admit(self, router: &Arc<Router>, caller: &Atom) -> Result<Admitted, Atom> {
+    /// `is_awaited` is false for a cast and for a plain spawn.
+    pub(crate) fn admit(
+        self,
+        router: &Arc<Router>,
+        caller: &Atom,
+        is_awaited: bool,
+    ) -> Result<Admitted, Atom> {
+        let call = self.applied().unwrap_or(self);
+        let function = router.exports.find(&call.name);
+        let meter = function.as_ref().and_then(|it| it.meters.clone());
+        let meter = meter.map(Meter::new);
+        // Tools and agents call the built-in functions and those of `trunkline`, also during a stop.
+        let is_of_program = function.is_some() && call.name[0] != "trunkline";
         // The token comes before the check, so that a stop either waits for the call or refuses it.
         let calls = &router.exports.of_program;
-        let token = self.is_of_program(router).then(|| calls.token());
+        let token = is_of_program.then(|| calls.token());
         // A running call may need another function of this node.
-        if token.is_some() && calls.is_closed() && *caller != router.id.node {
-            return Err(atom!("shutdown"));
+        if is_of_program && calls.is_closed() && *caller != router.id.node {
+            Fate::Shutdown.count(meter);
+            return Err(SHUTDOWN);
         }
-        let Some(permit) = router.exports.permit(token.is_some()) else {
+        let size = call.args.iter().map(Term::encoded_len).sum();
+        let queue = (function.as_ref()).and_then(|it| it.queues.get(&call.args.len()));
+        let admitted = router.exports.permit(is_of_program).and_then(|permit| {
+            let Some(queue) = queue else {
+                return Some((permit, Place::Runs(None)));
+            };
+            // Well below the limit, at which the node would stop reading the caller's other messages.
+            let max_bytes = router.budget.limit() / 4;
+            let place = queue.enter(call.name(), is_awaited.then_some(size), max_bytes)?;
+            Some((permit, place))
+        });
+        let Some((permit, place)) = admitted else {
             router.metrics.refused_calls.increment(1);
+            Fate::SystemLimit.count(meter);
             return Err(SYSTEM_LIMIT);
         };
         router.metrics.calls.increment(1);
-        let size = self.args.iter().map(Term::encoded_len).sum();
         let charge = router
             .connection(caller)
             .map(|connection| connection.account.charge(size));
         Ok(Admitted {
-            call: self,
+            call,
             caller: caller.clone(),
+            function,
+            place,
+            meter,
             task: router.new_task().holding(token),
             held: (permit, charge),
         })
@@ -88,25 +121,21 @@ impl Call {
         (self.name() == ["erlang", "apply"]).then(|| Self::parse(&self.args))?
     }
 
-    /// Tools and agents call the built-in functions and those of `trunkline`, also during a stop.
-    fn is_of_program(&self, router: &Router) -> bool {
-        let applied = self.applied();
-        let name = &applied.as_ref().unwrap_or(self).name;
-        name[0] != "trunkline" && router.exports.find(name).is_some()
-    }
-
-    async fn apply(mut self, router: &Router, process: Process) -> Outcome {
-        if let Some(inner) = self.applied() {
-            self = inner;
-        }
+    async fn apply(
+        self,
+        router: &Router,
+        function: Option<Arc<Function>>,
+        process: Process,
+        turn: Turn,
+    ) -> Outcome {
         if self.is_fun() {
             return Err(Exception::Error(NO_FUNS.into()));
         }
-        let Some(handler) = router.exports.find(&self.name) else {
+        let Some(function) = function else {
             return builtins::call(router, &self);
         };
         let inner = Arc::clone(process.inner());
-        let run = AssertUnwindSafe(async { handler(self.args, process).await });
+        let run = AssertUnwindSafe(async { (function.handler)(self.args, process, turn).await });
         run.catch_unwind()
             .await
             .unwrap_or_else(|panic| Err(Exception::Error(panicked(router, &inner, &*panic))))
@@ -117,6 +146,10 @@ impl Call {
 pub(crate) struct Admitted {
     call: Call,
     caller: Atom,
+    /// `None`: it is built in, or undefined.
+    function: Option<Arc<Function>>,
+    place: Place,
+    meter: Option<Meter>,
     task: Task,
     /// The arguments count against the caller's budget, like messages in a mailbox.
     held: (Permit, Option<Charge>),
@@ -127,21 +160,48 @@ impl Admitted {
         self.task.pid()
     }
 
+    /// Makes the call end if it loses its monitor while it waits: its caller has timed out or ended.
+    pub(super) fn drop_if_abandoned(&self, router: &Arc<Router>) {
+        if matches!(&self.place, Place::Waits(waiting) if waiting.drops_abandoned()) {
+            router.signals(|signals, fx| signals.need_watcher(&self.pid(), true, fx));
+        }
+    }
+
     /// Runs the function. `finish` gets the outcome and the stack trace, and returns the exit reason.
     /// It is dropped if an exit signal ends the process.
+    ///
+    /// A waiting call that a stop refuses exits with `shutdown` and an empty stack trace.
     pub(crate) fn run(self, finish: impl FnOnce(Outcome, Term) -> Term + Send + 'static) {
         let Self {
             call,
             caller,
+            function,
+            place,
+            mut meter,
             task,
             held,
         } = self;
         task.run(async move |process| {
             let _held = held;
             let (router, pid, stack) = (Arc::clone(process.router()), process.pid(), call.stack());
-            let [module, function] = call.name();
-            let span = tracing::debug_span!("call", module, function, caller = caller.as_str());
-            let outcome = call.apply(&router, process).instrument(span).await;
+            let turn = match place {
+                Place::Runs(turn) => Some(turn),
+                // The box keeps the calls that don't wait small.
+                Place::Waits(waiting) => Box::pin(wait(&router, waiting, &caller, &pid)).await,
+            };
+            let Some(turn) = turn else {
+                Fate::Shutdown.count(meter);
+                return finish(Err(Exception::Exit(SHUTDOWN.into())), term!([]));
+            };
+            if let Some(meter) = &mut meter {
+                meter.begin();
+            }
+            let [module, name] = call.name();
+            let span =
+                tracing::debug_span!("call", module, function = name, caller = caller.as_str());
+            let outcome = call.apply(&router, function, process, turn);
+            let outcome = outcome.instrument(span).await;
+            Fate::of(&outcome).count(meter);
             // Exit signals and answers bypass backpressure, so the result waits here.
             if let Some(connection) = router.connection(&caller) {
                 connection.room(&pid).await;
@@ -149,6 +209,26 @@ impl Admitted {
             finish(outcome, stack)
         });
     }
+}
+
+/// Waits for the call's turn. `None`: the node stops, and the caller should try another one.
+async fn wait(
+    router: &Arc<Router>,
+    mut waiting: Waiting,
+    caller: &Atom,
+    pid: &Pid,
+) -> Option<Turn> {
+    let can_go_elsewhere = !waiting.is_cast() && *caller != router.id.node;
+    let turn = tokio::select! {
+        biased;
+        () = router.exports.too_late.cancelled(), if can_go_elsewhere => return None,
+        turn = &mut waiting.turn => turn,
+    };
+    if !router.signals(|signals, fx| signals.need_watcher(pid, false, fx)) {
+        // It was ended a moment ago, and this future is about to be dropped.
+        pending::<()>().await;
+    }
+    Some(turn)
 }
 
 /// The exit reason of a cast or a spawned function. Logs a failure, because no caller waits for it.

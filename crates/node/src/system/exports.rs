@@ -1,6 +1,6 @@
 //! The functions that other nodes may call.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, RwLock};
@@ -8,9 +8,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use trunkline_etf::{Atom, Term};
 
+use super::meters::Meters;
+use super::queue::{Queue, Turn};
 use crate::lock::{read, write};
 use crate::{Node, Process};
 
@@ -28,7 +31,15 @@ pub enum Exception {
 
 pub(super) type Outcome = Result<Term, Exception>;
 
-type Handler = Arc<dyn Fn(Vec<Term>, Process) -> BoxFuture<'static, Outcome> + Send + Sync>;
+type Handler = dyn Fn(Vec<Term>, Process, Turn) -> BoxFuture<'static, Outcome> + Send + Sync;
+
+/// An exported name.
+pub(super) struct Function {
+    pub(super) handler: Box<Handler>,
+    /// By arity. The calls of other arities run at once.
+    pub(super) queues: BTreeMap<usize, Arc<Queue>>,
+    pub(super) meters: Option<Arc<Meters>>,
+}
 
 impl Node {
     /// Lets other nodes call `module:function` through `erpc`, `rpc`, `spawn` and `ei_rpc`. Implies
@@ -62,11 +73,31 @@ impl Node {
     ) where
         F: Future<Output = Result<Term, Exception>> + Send + 'static,
     {
+        let handler = move |args, process, _| handler(args, process);
+        self.export_queued(module, function, BTreeMap::new(), handler);
+    }
+
+    /// As [`export`](Self::export). A call whose arity has a queue waits there, and the handler gets its turn.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn export_queued<F>(
+        &self,
+        module: &str,
+        function: &str,
+        queues: BTreeMap<usize, Arc<Queue>>,
+        handler: impl Fn(Vec<Term>, Process, Turn) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = Result<Term, Exception>> + Send + 'static,
+    {
         let name = [module, function]
             .map(|name| Atom::new(name).expect("a name has at most 255 characters"));
-        let handler: Handler = Arc::new(move |args, process| Box::pin(handler(args, process)));
+        let function = Arc::new(Function {
+            handler: Box::new(move |args, process, turn| Box::pin(handler(args, process, turn))),
+            queues,
+            meters: Meters::new(&self.router.id.node, module, function),
+        });
         // Dropping a handler runs code of the program, so it happens after the lock is released.
-        let _replaced = write(&self.router.exports.handlers).insert(name, handler);
+        let _replaced = write(&self.router.exports.functions).insert(name, function);
         self.serve_calls();
     }
 
@@ -89,13 +120,15 @@ impl Node {
     }
 
     /// Refuses other nodes' calls of the program's functions with `shutdown` from now on, and waits
-    /// for the running ones, at most `limit`.
+    /// for the others, at most `limit`. Those that have not begun after half of it are refused too.
     // For the crate `trunkline`. It is no part of the public API.
     #[doc(hidden)]
     pub async fn finish_calls(&self, limit: Duration) {
         let calls = &self.router.exports.of_program;
         calls.close();
-        if timeout(limit, calls.wait()).await.is_err() {
+        timeout(limit / 2, calls.wait()).await.ok();
+        self.router.exports.too_late.cancel();
+        if timeout(limit / 2, calls.wait()).await.is_err() {
             tracing::warn!(
                 "calls of exported functions did not finish in time and will be killed · {} still running after {limit:?} · \
                  they get half of the shutdown's limit: raise shutdown_limit",
@@ -107,12 +140,14 @@ impl Node {
 
 /// The exported functions of a node, and how many calls run.
 pub(crate) struct Exports {
-    handlers: RwLock<HashMap<[Atom; 2], Handler>>,
+    functions: RwLock<HashMap<[Atom; 2], Arc<Function>>>,
     limit: AtomicUsize,
     running: Arc<AtomicUsize>,
     warned: AtomicBool,
     /// The running calls of the program's own functions. Closed when the node begins to stop.
     pub(super) of_program: TaskTracker,
+    /// Cancelled when a stop has no more time for waiting calls.
+    pub(super) too_late: CancellationToken,
 }
 
 /// Counts one running call until it is dropped.
@@ -127,16 +162,17 @@ impl Drop for Permit {
 impl Exports {
     pub(crate) fn new(limit: usize) -> Self {
         Self {
-            handlers: RwLock::default(),
+            functions: RwLock::default(),
             limit: AtomicUsize::new(limit),
             running: Arc::default(),
             warned: AtomicBool::new(false),
             of_program: TaskTracker::new(),
+            too_late: CancellationToken::new(),
         }
     }
 
-    pub(super) fn find(&self, name: &[Atom; 2]) -> Option<Handler> {
-        read(&self.handlers).get(name).cloned()
+    pub(super) fn find(&self, name: &[Atom; 2]) -> Option<Arc<Function>> {
+        read(&self.functions).get(name).cloned()
     }
 
     /// Other calls than those of the program's functions may exceed the limit by [`RESERVE`].
@@ -158,7 +194,7 @@ impl Exports {
 
     /// Drops the handlers, which may hold handles of the node.
     pub(crate) fn clear(&self) {
-        let _handlers = mem::take(&mut *write(&self.handlers));
+        let _functions = mem::take(&mut *write(&self.functions));
     }
 }
 

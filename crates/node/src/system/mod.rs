@@ -8,7 +8,9 @@ mod builtins;
 mod exports;
 mod group_leader;
 mod init;
+mod meters;
 mod net_kernel;
+mod queue;
 mod rex;
 mod spawn_request;
 
@@ -19,6 +21,7 @@ use trunkline_etf::{Atom, Term};
 pub(crate) use self::apply::Call;
 pub use self::exports::Exception;
 pub(crate) use self::exports::Exports;
+pub use self::queue::{Queue, Turn};
 pub(crate) use self::spawn_request::spawn_request;
 use crate::Dest;
 use crate::ids::{FIRST_PROCESS, GROUP_LEADER};

@@ -37,7 +37,7 @@ fn handle(router: &Arc<Router>, message: &Term) -> Option<()> {
             };
             let caller = group_leader.as_pid().map_or(node, |pid| &pid.node);
             Call::parse(parts)?
-                .admit(router, caller)
+                .admit(router, caller, false)
                 .ok()?
                 .run(exit_reason);
         }
@@ -75,7 +75,7 @@ fn call(router: &Arc<Router>, caller: &Pid, from: Term, parts: &[Term]) {
     let Some(call) = Call::parse(parts) else {
         return reply.send(badrpc(term!(badarg)));
     };
-    let call = match call.admit(router, &caller.node) {
+    let call = match call.admit(router, &caller.node, true) {
         Ok(call) => call,
         Err(why) => return reply.send(badrpc(why.into())),
     };

@@ -26,17 +26,24 @@ pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Args) 
         return;
     };
     let started = parse([module, function], args)
-        .and_then(|(call, tag)| Ok((call.admit(router, &from.node)?, tag)));
+        .and_then(|(call, tag)| Ok((call.admit(router, &from.node, tag.is_some())?, tag)));
     let (result, flags) = match &started {
         Ok((call, _)) => (call.pid().into(), flags(&options)),
         Err(error) => (PidOrName::Name(error.clone()), 0),
     };
     router.signals(|signals, fx| signals.answer_spawn(request, from, flags, result, fx));
+    if let Ok((call, Some(_))) = &started
+        && flags & Control::SPAWNED_WITH_MONITOR != 0
+    {
+        call.drop_if_abandoned(router);
+    }
     match started {
         // `erpc` reads the result from the exit reason.
         Ok((call, Some(tag))) => call.run(move |outcome, stack| match outcome {
             Ok(value) => term!({(tag), return, (value)}),
             Err(Exception::Throw(value)) => term!({(tag), throw, (value)}),
+            // It never began, so it gets the error of a refused request.
+            Err(Exception::Exit(why)) if stack == term!([]) => term!({(tag), error, {erpc, (why)}}),
             Err(Exception::Exit(reason)) => term!({(tag), exit, (reason)}),
             Err(Exception::Error(reason)) => term!({(tag), error, (reason), (stack)}),
         }),

@@ -5,6 +5,7 @@ mod errors;
 mod examples;
 mod joining;
 mod order;
+mod overload;
 mod pubsub;
 mod servers;
 mod service;
@@ -50,6 +51,7 @@ async fn check(release: Release) {
     elixir_types::values_survive_a_round_trip(&app).await;
     errors::wrong_cookie_is_named(&app).await;
     pubsub::every_pool_group_delivers_once(&app, &node).await;
+    overload::waiting_calls_are_dropped_or_refused(&app).await;
 }
 
 /// An Elixir node with the modules of `app.exs`.

@@ -4,10 +4,12 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
 
-use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
+use metrics::{
+    Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit,
+};
 use tempfile::NamedTempFile;
 use trunkline_etf::{atom, term};
-use trunkline_node::{Node, SendError};
+use trunkline_node::{Exception, Node, Queue, SendError};
 
 use crate::support::{
     LIMIT, connect, cookie, epmd, name, next, node, registered, start, target, tasks, until,
@@ -93,7 +95,7 @@ impl Values {
     }
 
     async fn reach(&self, name: &str, value: u64) {
-        let bits = if name.ends_with("_total") {
+        let bits = if name.contains("_total") || name.ends_with("_seconds") {
             value
         } else {
             (value as f64).to_bits()
@@ -108,14 +110,69 @@ impl Recorder for Values {
     fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        Counter::from_arc(self.cell(key.name()))
+        let outcome = key.labels().find(|it| it.key() == "outcome");
+        let outcome = outcome.map(|it| format!(" {}", it.value()));
+        Counter::from_arc(self.cell(&format!("{}{}", key.name(), outcome.unwrap_or_default())))
     }
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
         Gauge::from_arc(self.cell(key.name()))
     }
-    fn register_histogram(&self, _: &Key, _: &Metadata<'_>) -> Histogram {
-        Histogram::noop()
+    fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
+        Histogram::from_arc(Arc::new(Samples(self.cell(key.name()))))
     }
+}
+
+/// Counts the samples of a histogram.
+struct Samples(Arc<AtomicU64>);
+
+impl HistogramFn for Samples {
+    fn record(&self, _: f64) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+#[tokio::test]
+async fn metrics_count_the_calls_of_a_function_by_outcome() {
+    let (values, two) = (Values::default(), node("two@127.0.0.1").await);
+    let _recorder = metrics::set_default_local_recorder(&values);
+    let one = node("one@127.0.0.1").await;
+    connect(&one, &two).await;
+    let queue = Arc::new(Queue::new(1, true));
+    queue.set_max_waiting(1);
+    one.export_queued(
+        "m",
+        "f",
+        [(0, queue)].into(),
+        async |args, _, _turn| match args.first() {
+            None => std::future::pending().await,
+            Some(arg) if arg.is_atom("raise") => Err(Exception::Error(term!(boom))),
+            Some(arg) => Ok(arg.clone()),
+        },
+    );
+    let call = |args| {
+        let (two, one) = (two.clone(), one.name().clone());
+        tokio::spawn(async move { two.erpc(&one, "m", "f", args, LIMIT).await.ok() })
+    };
+    for arg in [term!(1), term!({ok, 1}), term!({error, no}), term!(raise)] {
+        call(vec![arg]).await.unwrap();
+    }
+    let _running = call(vec![]);
+    values.reach("export_wait_seconds", 5).await;
+    let waiting = call(vec![]);
+    values.reach("export_waiting_calls", 1).await;
+    call(vec![]).await.unwrap();
+    waiting.abort();
+    values.reach("export_waiting_calls", 0).await;
+    one.finish_calls(std::time::Duration::ZERO).await;
+    call(vec![]).await.unwrap();
+    one.shutdown(LIMIT).await;
+    values.reach("export_calls_total ok", 2).await;
+    for outcome in "error raised killed abandoned system_limit shutdown".split(' ') {
+        let name = format!("export_calls_total {outcome}");
+        values.reach(&name, 1).await;
+    }
+    values.reach("export_run_seconds", 5).await;
+    values.reach("export_waiting_calls", 0).await;
 }
 
 #[tokio::test]

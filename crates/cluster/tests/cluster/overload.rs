@@ -1,0 +1,209 @@
+//! Calls of a blocking export arrive faster than they are done. `interop/tests/node/rust_api/overload.rs` has Elixir's side.
+
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, FutureExt as _, ready};
+use tokio::time::{sleep, timeout};
+use trunkline::{Bytes, Cookie, Error, Node, NodeBuilder, Term, atom, term};
+
+use crate::logs::Logs;
+use crate::node::{LIMIT, builder, client_of};
+
+type Answer = BoxFuture<'static, Result<u64, Error>>;
+
+/// A function with one thread, whose calls don't return before `open`.
+struct Stage {
+    service: Node,
+    client: Node,
+    gate: Option<mpsc::Sender<()>>,
+    begun: Arc<Mutex<Vec<u64>>>,
+}
+
+impl Stage {
+    async fn new(builder: NodeBuilder<Cookie>) -> Self {
+        let service = builder.start().await.unwrap();
+        let ((gate, closed), begun) = (mpsc::channel(), Arc::<Mutex<Vec<_>>>::default());
+        let (closed, log) = (Mutex::new(closed), Arc::clone(&begun));
+        service.export_blocking("work", "job", 1, move |(number, _): (u64, Bytes)| {
+            log.lock().unwrap().push(number);
+            closed.lock().unwrap().recv().ok();
+            number
+        });
+        Self {
+            client: client_of(&service).await,
+            service,
+            gate: Some(gate),
+            begun,
+        }
+    }
+
+    /// Returns when the service has admitted or refused the call.
+    async fn call(&self, number: u64, size: usize) -> Answer {
+        let (client, name) = (self.client.clone(), self.service.name().clone());
+        let args = (number, Bytes::from(vec![0; size]));
+        let mut call = async move { client.erpc(&name, "work", "job", args, LIMIT).await }.boxed();
+        tokio::select! {
+            biased;
+            answer = &mut call => ready(answer).boxed(),
+            () = self.round_trip() => call,
+        }
+    }
+
+    async fn cast(&self, number: u64, size: usize) {
+        let args = term!([(number), (Term::from(Bytes::from(vec![0; size])))]);
+        let rex = (&atom!("rex"), self.service.name());
+        let cast = self
+            .client
+            .cast(rex, term!({cast, work, job, (args), user}));
+        cast.await.unwrap();
+        self.round_trip().await;
+    }
+
+    async fn round_trip(&self) {
+        let call = (self.client).erpc::<bool>(self.service.name(), "erlang", "is_alive", (), LIMIT);
+        assert!(call.await.unwrap());
+    }
+
+    fn open(&mut self) {
+        self.gate = None;
+    }
+
+    fn begun(&self) -> Vec<u64> {
+        self.begun.lock().unwrap().clone()
+    }
+}
+
+async fn refusal(answer: Answer) -> String {
+    match answer.await {
+        Err(Error::Refused(why)) => why.to_string(),
+        other => panic!("not refused: {other:?}"),
+    }
+}
+
+async fn until(done: impl Fn() -> bool) {
+    let wait = async {
+        while !done() {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(LIMIT, wait).await.unwrap();
+}
+
+#[tokio::test]
+async fn calls_are_refused_while_the_waiting_ones_hold_a_quarter_of_the_budget() {
+    let logs = Logs::start();
+    let mut stage = Stage::new(builder("busy").max_mailboxes(80_000)).await;
+    let first = stage.call(1, 10_000).await;
+    let waiting = [stage.call(2, 10_000).await, stage.call(3, 10_000).await];
+    for _ in 0..2 {
+        assert_eq!(refusal(stage.call(9, 0).await).await, "system_limit");
+    }
+    assert_eq!(logs.with("a quarter of max_mailboxes").len(), 1);
+    stage.cast(4, 10_000).await;
+    stage.open();
+    for call in [first].into_iter().chain(waiting) {
+        call.await.unwrap();
+    }
+    stage.call(5, 0).await.await.unwrap();
+    assert_eq!(stage.begun(), [1, 2, 3, 4, 5]);
+}
+
+#[tokio::test]
+async fn large_call_may_wait_alone_and_behind_casts() {
+    let mut stage = Stage::new(builder("busy").max_mailboxes(80_000)).await;
+    stage.cast(1, 0).await;
+    stage.cast(2, 25_000).await;
+    let alone = stage.call(3, 25_000).await;
+    stage.open();
+    assert_eq!(alone.await.unwrap(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_up_to_the_bound_run_in_order() {
+    let mut stage = Stage::new(builder("busy")).await;
+    stage.service.max_waiting("work", "job", 49);
+    let (client, name) = (&stage.client.clone(), &stage.service.name().clone());
+    let call = |number| client.erpc(name, "work", "job", (number, Bytes::new()), LIMIT);
+    // In one burst, because the runtime starts the last of several new tasks first.
+    let mut calls: Vec<_> = (0..50).map(|number| call(number).boxed()).collect();
+    for call in &mut calls {
+        let sent = tokio::task::unconstrained(call).now_or_never();
+        assert!(sent.is_none());
+    }
+    assert_eq!(refusal(stage.call(50, 0).await).await, "system_limit");
+    stage.open();
+    for call in calls {
+        let _: u64 = call.await.unwrap();
+    }
+    assert_eq!(stage.begun(), Vec::from_iter(0..50));
+}
+
+#[tokio::test]
+async fn bound_for_a_function_without_a_queue_is_logged() {
+    let (logs, stage) = (Logs::start(), Stage::new(builder("busy")).await);
+    stage.service.export("work", "quick", async |()| 1);
+    for function in ["job", "quick", "typo"] {
+        stage.service.max_waiting("work", function, 1);
+    }
+    assert_eq!(logs.with("max_waiting has no effect").len(), 2);
+}
+
+#[tokio::test]
+async fn abandoned_call_gives_up_its_place_unless_the_program_says_otherwise() {
+    for (builder, begun) in [
+        (builder("busy"), &[1, 3][..]),
+        (builder("busy").run_abandoned_calls(), &[1, 2, 3]),
+    ] {
+        let mut stage = Stage::new(builder).await;
+        // The running one goes on.
+        drop([stage.call(1, 0).await, stage.call(2, 0).await]);
+        let last = stage.call(3, 0).await;
+        stage.open();
+        last.await.unwrap();
+        assert_eq!(stage.begun(), begun);
+    }
+}
+
+#[tokio::test]
+async fn waiting_call_of_a_lost_node_is_dropped_and_its_cast_is_not() {
+    let mut stage = Stage::new(builder("busy")).await;
+    let _calls = [stage.call(1, 0).await, stage.call(2, 0).await];
+    stage.cast(3, 0).await;
+    let (service, client) = (stage.service.core(), stage.client.name());
+    service.disconnect(client);
+    until(|| stage.service.list().is_empty()).await;
+    stage.open();
+    until(|| stage.begun().contains(&3)).await;
+    assert_eq!(stage.begun(), [1, 3]);
+}
+
+#[tokio::test]
+async fn stop_leaves_groups_first_and_refuses_the_calls_that_could_not_begin() {
+    let mut stage = Stage::new(builder("busy")).await;
+    let (service, member) = (stage.service.clone(), stage.service.process());
+    service.pg("pg").join(atom!("jobs"), &member.pid()).unwrap();
+    let _news = service.subscribe::<Term>("Shop", "news").await.unwrap();
+    let scopes = ["pg", "Elixir.Phoenix.PubSub"].map(|scope| stage.client.pg(scope));
+    let groups = || scopes.each_ref().map(|it| it.groups().len());
+    until(|| groups() == [1, 1]).await;
+    let (first, second) = (stage.call(1, 0).await, stage.call(2, 0).await);
+    let third = stage.call(3, 0).await;
+    stage.cast(4, 0).await;
+
+    let stop = service.shutdown(LIMIT);
+    let during = async {
+        until(|| groups() == [0, 1]).await;
+        stage.gate.as_ref().unwrap().send(()).unwrap();
+        assert_eq!(first.await.unwrap(), 1);
+        until(|| stage.begun() == [1, 2]).await;
+        tokio::time::pause();
+        tokio::time::advance(LIMIT / 4).await;
+        tokio::time::resume();
+        assert_eq!(refusal(third).await, "shutdown");
+        stage.open();
+        assert_eq!(second.await.unwrap(), 2);
+    };
+    assert!(tokio::join!(stop, during).0.is_clean());
+    assert_eq!(stage.begun(), [1, 2, 4]);
+}
