@@ -32,7 +32,7 @@ const PAIRS: &str = "rust,otp,libei,erl_dist,ractor,tokio,rust-tls,otp-tls";
 /// `rest` goes to the harness, as `--rounds 9`. Where it names figures the table has only these.
 fn wire(rest: &[String]) -> Result<()> {
     let report = report("wire")?;
-    let mut bench = built("dist");
+    let mut bench = built("release");
     bench.args(["--peer", PAIRS, "--json"]).arg(&report);
     shown(bench.args(rest))?;
     write_table("wire", &report)
@@ -60,7 +60,7 @@ fn agent() -> Result<()> {
 }
 
 fn write_table(section: &str, report: &Path) -> Result<()> {
-    let page = output(built("dist").args(["page", section]).arg(report))?;
+    let page = output(built("release").args(["page", section]).arg(report))?;
     Ok(fs::write(root().join("docs/performance.md"), page)?)
 }
 
