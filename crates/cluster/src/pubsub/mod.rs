@@ -5,21 +5,24 @@
 //! group, so a subscribing node needs a worker in each.
 
 mod payload;
+mod unread;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use trunkline_etf::{Atom, Pid, Term, term};
+use trunkline_etf::{Atom, Limits, Pid, Term, term};
 use trunkline_node::pg::{Event, Pg};
 use trunkline_node::{Process, SendError};
 
+use self::unread::Unread;
 use crate::cluster::lock;
 use crate::convert::{atom, decode, encode};
 use crate::{Error, Node};
@@ -27,7 +30,7 @@ use crate::{Error, Node};
 /// The subscribers of each PubSub, by the name of its first worker.
 pub(crate) type PubSubs = Mutex<HashMap<Atom, Topics>>;
 
-type Topics = Arc<Mutex<HashMap<Vec<u8>, HashSet<Pid>>>>;
+type Topics = Arc<Mutex<HashMap<Vec<u8>, HashMap<Pid, Arc<Mutex<Unread>>>>>>;
 
 impl Node {
     /// `Phoenix.PubSub.subscribe/2`, where `pubsub` is a name such as `"MyApp.PubSub"`.
@@ -51,12 +54,17 @@ impl Node {
         let running = pubsubs.get(&adapter).cloned();
         let subscription = Subscription {
             process,
+            unread: Arc::new(Mutex::new(Unread::new())),
             topic: topic.to_owned(),
             topics: running.clone().unwrap_or_default(),
             message: PhantomData,
         };
         let (topics, pid) = (&subscription.topics, subscription.process.pid());
-        lock(topics).entry(topic.into()).or_default().insert(pid);
+        let unread = Arc::clone(&subscription.unread);
+        lock(topics)
+            .entry(topic.into())
+            .or_default()
+            .insert(pid, unread);
         if running.is_none() {
             let pool = Pool {
                 adapter: adapter.clone(),
@@ -136,13 +144,34 @@ impl Node {
     }
 }
 
-/// The messages of one topic, as a [`Stream`]. Dropping it unsubscribes. Unread messages wait without
-/// a limit, as in an Elixir mailbox.
+/// The messages of one topic, as a [`Stream`]. Dropping it unsubscribes.
+///
+/// A subscriber that is slower than its topic loses the oldest messages: see
+/// [`max_unread`](Self::max_unread).
 pub struct Subscription<M> {
     process: Process,
+    unread: Arc<Mutex<Unread>>,
     topic: String,
     topics: Topics,
     message: PhantomData<fn() -> M>,
+}
+
+impl<M> Subscription<M> {
+    /// How many bytes of unread messages may wait. A message counts with its encoded size and 128
+    /// bytes more. Default: 256 MiB.
+    ///
+    /// Above it, the oldest messages are [dropped](Self::dropped), and the first loss is logged as a
+    /// warning. The newest message always stays, so 0 keeps only that one.
+    #[must_use]
+    pub fn max_unread(self, bytes: usize) -> Self {
+        lock(&self.unread).max = bytes;
+        self
+    }
+
+    /// How many messages this subscription has lost to [`max_unread`](Self::max_unread).
+    pub fn dropped(&self) -> u64 {
+        lock(&self.unread).dropped()
+    }
 }
 
 impl<M: DeserializeOwned> Subscription<M> {
@@ -157,8 +186,19 @@ impl<M: DeserializeOwned> Stream for Subscription<M> {
     type Item = Result<M, Error>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let message = self.process.poll_recv(cx);
-        message.map(|message| Some(decode(&self.process, &message?.into_term())))
+        while let Some(_token) = ready!(self.process.poll_recv(cx)) {
+            let Some(message) = lock(&self.unread).pop() else {
+                continue;
+            };
+            // The worker has applied the node's limits to a message from another node.
+            let limits = Limits::default()
+                .with_depth(usize::MAX)
+                .with_size(usize::MAX);
+            let term =
+                Term::decode(&message, &limits).map_err(|why| Error::Decode(why.to_string()));
+            return Poll::Ready(Some(term.and_then(|term| decode(&self.process, &term))));
+        }
+        Poll::Ready(None)
     }
 }
 
@@ -235,10 +275,32 @@ async fn deliver(mut worker: Process, topics: Topics) {
             && tag.is_atom("forward_to_local")
             && let Some(topic) = topic.as_binary()
         {
-            subscribers.extend(lock(&topics).get(topic).into_iter().flatten().cloned());
-            for subscriber in subscribers.drain(..) {
-                // Messages to a local pid don't fail.
-                worker.send(&subscriber, message).await.ok();
+            if let Some(all) = lock(&topics).get(topic) {
+                subscribers.extend(all.iter().map(|(pid, it)| (pid.clone(), Arc::clone(it))));
+            }
+            if subscribers.is_empty() {
+                continue;
+            }
+            // The box gives back the spare capacity, which the bound doesn't count.
+            let message = Bytes::from(message.to_vec().into_boxed_slice());
+            for (subscriber, unread) in subscribers.drain(..) {
+                // In a burst, the subscriber may only be waiting for this thread. One that is behind
+                // gets no such turn, because it would slow down the worker at every message.
+                if lock(&unread).would_fall_behind(&message) {
+                    tokio::task::yield_now().await;
+                }
+                let pushed = lock(&unread).push(message.clone());
+                if pushed.needs_token {
+                    // Messages to a local pid don't fail.
+                    worker.send(&subscriber, Term::nil()).await.ok();
+                }
+                if let Some(max) = pushed.first_exceeded {
+                    tracing::warn!(
+                        "dropping the oldest messages of a slow subscriber: more than {max} bytes are unread · \
+                         topic {:?} · read faster, or raise max_unread",
+                        String::from_utf8_lossy(topic)
+                    );
+                }
             }
         }
     }

@@ -14,6 +14,7 @@ mod pretend;
 mod pubsub;
 mod rust_nodes;
 mod shared_polls;
+mod slow_subscribers;
 mod stopping;
 mod timers;
 

@@ -1,0 +1,103 @@
+//! The unread messages of one subscriber, bounded in bytes.
+//!
+//! A mailbox can't hold them: it doesn't count the content of local messages, and a sender can't drop what the process
+//! has taken out. So the subscriber's mailbox holds only a token for each message, which wakes it. The messages are
+//! encoded, because a term can take many times the memory of its bytes.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+pub(crate) struct Unread {
+    pub(super) max: usize,
+    messages: VecDeque<Bytes>,
+    /// The sum of their [`size`]s.
+    size: usize,
+    /// The tokens in the subscriber's mailbox. There are at least as many as messages.
+    tokens: usize,
+    dropped: u64,
+    /// Whether a message was dropped since the subscriber last read all of them.
+    is_behind: bool,
+}
+
+/// What the worker has to do after [`Unread::push`], outside of the lock.
+pub(super) struct Pushed {
+    pub(super) needs_token: bool,
+    /// The bound, if this has dropped the subscription's first message.
+    pub(super) first_exceeded: Option<usize>,
+}
+
+impl Unread {
+    pub(super) const fn new() -> Self {
+        Self {
+            max: MAX_UNREAD,
+            messages: VecDeque::new(),
+            size: 0,
+            tokens: 0,
+            dropped: 0,
+            is_behind: false,
+        }
+    }
+
+    /// Whether this message would cause a loss for a subscriber that has kept up.
+    pub(super) fn would_fall_behind(&self, message: &Bytes) -> bool {
+        !self.is_behind && !self.has_room(message)
+    }
+
+    /// Appends a message, and drops the oldest ones to make room for it.
+    pub(super) fn push(&mut self, message: Bytes) -> Pushed {
+        let before = self.dropped;
+        while !self.has_room(&message) {
+            self.remove_oldest();
+            self.dropped += 1;
+            self.is_behind = true;
+        }
+        self.size += size(&message);
+        self.messages.push_back(message);
+        let needs_token = self.tokens < self.messages.len();
+        self.tokens += usize::from(needs_token);
+        Pushed {
+            needs_token,
+            first_exceeded: (before == 0 && self.dropped > 0).then_some(self.max),
+        }
+    }
+
+    /// Exchanges a token for the oldest message. `None` if the token's message was dropped.
+    pub(super) fn pop(&mut self) -> Option<Bytes> {
+        self.tokens = self.tokens.saturating_sub(1);
+        let message = self.remove_oldest();
+        if self.messages.is_empty() {
+            self.is_behind = false;
+            self.messages.shrink_to(KEPT);
+        }
+        message
+    }
+
+    pub(super) const fn dropped(&self) -> u64 {
+        self.dropped
+    }
+
+    /// An empty queue has room for a message of any size.
+    fn has_room(&self, message: &Bytes) -> bool {
+        self.messages.is_empty() || self.size + size(message) <= self.max
+    }
+
+    fn remove_oldest(&mut self) -> Option<Bytes> {
+        let message = self.messages.pop_front()?;
+        self.size -= size(&message);
+        Some(message)
+    }
+}
+
+fn size(message: &Bytes) -> usize {
+    message.len() + OVERHEAD
+}
+
+/// A quarter of the default of `max_mailboxes`.
+const MAX_UNREAD: usize = 256 << 20;
+
+/// About what a message takes beside its bytes: its place in the queue, its token and two allocations.
+const OVERHEAD: usize = 128;
+
+/// An empty queue keeps room for this many messages, which takes 16 KiB.
+const KEPT: usize = 512;
