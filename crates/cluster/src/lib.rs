@@ -21,6 +21,7 @@
 //! | Elixir | here |
 //! |---|---|
 //! | `--name`, `--cookie` | [`Node::builder`] |
+//! | `RELEASE_NODE`, `RELEASE_COOKIE` | [`Node::from_env`] |
 //! | libcluster, `DNSCluster` | [`Node::join`], [`Topology`] |
 //! | `GenServer.call`, `cast`, `send`, `:erpc.call` | [`Node::call`], [`cast`](Node::cast), [`send`](Node::send), [`erpc`](Node::erpc) |
 //! | `def` | [`Node::export`], [`try_export`](Node::try_export), [`export_blocking`](Node::export_blocking) |

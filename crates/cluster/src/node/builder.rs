@@ -99,9 +99,13 @@ impl NodeBuilder {
 
 impl<C> NodeBuilder<C> {
     /// The cookie of the cluster. White space at its end is dropped, such as the line end of a file.
-    pub fn cookie(mut self, cookie: impl AsRef<[u8]>) -> NodeBuilder<Cookie> {
+    pub fn cookie(self, cookie: impl AsRef<[u8]>) -> NodeBuilder<Cookie> {
         let cookie = Cookie::new(cookie.as_ref().trim_ascii_end());
-        self.settings.cookie = cookie.map_err(|why| why.to_string());
+        self.exact_cookie(cookie.map_err(|why| why.to_string()))
+    }
+
+    pub(super) fn exact_cookie(mut self, cookie: Result<Cookie, String>) -> NodeBuilder<Cookie> {
+        self.settings.cookie = cookie;
         NodeBuilder {
             settings: self.settings,
             cookie: PhantomData,

@@ -4,6 +4,7 @@ mod arguments;
 mod builder;
 mod calls;
 mod exports;
+mod from_env;
 mod peers;
 mod port_mapper;
 mod stopping;

@@ -175,8 +175,9 @@ fn is_routable(ip: &IpAddr) -> bool {
 
 /// `alive` with the host that OTP adds to a name without one: the short host name, or the long one
 /// with `RELEASE_DISTRIBUTION=name`. `None` if this host has no long name. OTP doesn't start such a
-/// node either.
-pub(super) fn completed(alive: &str, env: &Env) -> Option<NodeName> {
+/// node either. For Trunkline's own crates.
+#[doc(hidden)]
+pub fn completed(alive: &str, env: &Env) -> Option<NodeName> {
     let uname = rustix::system::uname();
     let host = uname.nodename().to_string_lossy();
     let (short, domain) = host.split_once('.').unwrap_or((&host, ""));

@@ -32,7 +32,7 @@ pub use clouds::CloudHost;
 pub use cookie::{CookieFileError, CookieSource, FoundCookie, cookie, env_cookie, file_cookie};
 pub use env::Env;
 pub use error::PlatformError;
-pub use host::{address_towards, is_own_address, is_own_name};
+pub use host::{address_towards, completed, is_own_address, is_own_name};
 pub use kubernetes::PodHost;
 #[cfg(feature = "http-client")]
 pub use name::{NameOptions, NameSource, Named, given, name};
