@@ -83,8 +83,7 @@ async fn failover_spreads_calls_and_retries_after_system_limit_but_not_after_noc
     let (app, cuts) = (start_app(), Arc::new(AtomicUsize::new(0)));
     let mut nodes = Vec::new();
     for (name, max_calls) in [("one", 100), ("two", 100), ("full", 1)] {
-        // Hidden, so that `global` ends no other link when one is cut.
-        let node = app.builder(name).hidden().max_calls(max_calls);
+        let node = app.builder(name).max_calls(max_calls);
         let node = node.start().await.unwrap();
         let (core, peer, cuts) = (node.core().clone(), app.name.clone(), cuts.clone());
         node.export("test", "name", move |()| async move { name });
