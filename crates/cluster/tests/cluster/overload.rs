@@ -74,11 +74,9 @@ impl Stage {
     }
 }
 
-async fn refusal(answer: Answer) -> String {
-    match answer.await {
-        Err(Error::Refused(why)) => why.to_string(),
-        other => panic!("not refused: {other:?}"),
-    }
+async fn assert_refused(answer: Answer, why: &str) {
+    let error = answer.await.unwrap_err().to_string();
+    assert_eq!(error, format!("the node refuses the call: {why}"));
 }
 
 async fn until(done: impl Fn() -> bool) {
@@ -97,7 +95,7 @@ async fn calls_are_refused_while_the_waiting_ones_hold_a_quarter_of_the_budget()
     let first = stage.call(1, 10_000).await;
     let waiting = [stage.call(2, 10_000).await, stage.call(3, 10_000).await];
     for _ in 0..2 {
-        assert_eq!(refusal(stage.call(9, 0).await).await, "system_limit");
+        assert_refused(stage.call(9, 0).await, "system_limit").await;
     }
     assert_eq!(logs.with("a quarter of max_mailboxes").len(), 1);
     stage.cast(4, 10_000).await;
@@ -131,7 +129,7 @@ async fn calls_up_to_the_bound_run_in_order() {
         let sent = tokio::task::unconstrained(call).now_or_never();
         assert!(sent.is_none());
     }
-    assert_eq!(refusal(stage.call(50, 0).await).await, "system_limit");
+    assert_refused(stage.call(50, 0).await, "system_limit").await;
     stage.open();
     for call in calls {
         let _: u64 = call.await.unwrap();
@@ -200,7 +198,7 @@ async fn stop_leaves_groups_first_and_refuses_the_calls_that_could_not_begin() {
         tokio::time::pause();
         tokio::time::advance(LIMIT / 4).await;
         tokio::time::resume();
-        assert_eq!(refusal(third).await, "shutdown");
+        assert_refused(third, "shutdown").await;
         stage.open();
         assert_eq!(second.await.unwrap(), 2);
     };
