@@ -236,14 +236,14 @@ impl Reason {
                 "start the node (it starts epmd), or set the same ERL_EPMD_PORT on both sides"
             }
             Self::EpmdUnreachable { .. } => {
-                "check that the host is up, and open TCP port 4369 (ERL_EPMD_PORT) in the firewall"
+                "check whether that host is up; if it is, open TCP port 4369 (ERL_EPMD_PORT) in the firewall"
             }
             Self::NotRegistered { .. } => "start the node, or correct the part before the @",
             Self::PortUnreachable { refused: true, .. } => {
                 "the node is gone or listens on another interface: restart it"
             }
             Self::PortUnreachable { .. } => {
-                "open the node's port in the firewall; inet_dist_listen_min/max pin the port"
+                "check whether that host is up; if it is, open the node's port in the firewall (inet_dist_listen_min/max pin the port)"
             }
             Self::FamilyMismatch { .. } => {
                 "make -proto_dist fit the names on both nodes: inet6_tcp for IPv6 addresses, the default for IPv4"

@@ -112,19 +112,22 @@ fn listed_node_with_our_own_name_stays_a_peer_and_our_other_address_does_not() -
         let flags = ["-pa", &folder, "-epmd_module", "known_ports"];
         let flags: &[_] = if has_same_creation { &flags } else { &[] };
         let (_own, twin) = (node(&here, OWN, flags)?, node(&there, OWN, flags)?);
-        let (place, agent) = serve(&here, OWN, &["app@10.20.0.1", "app@10.20.0.2"])?;
+        add_host(&here, "10.20.0.2 twin.test")?;
+        let listed = if has_same_creation {
+            "app@10.20.0.2"
+        } else {
+            "app@twin.test"
+        };
+        let (place, agent) = serve(&here, OWN, &["app@10.20.0.1", listed])?;
         until_logged(&agent, TWICE, "(duplicate_name)");
         let said = until_says(&place, &["status"], "0 of 1 peers connected");
-        assert!(
-            said.contains("app@10.20.0.2") && said.contains(TWICE),
-            "{said}"
-        );
+        assert!(said.contains(listed) && said.contains(TWICE), "{said}");
         until_says(&place, &["doctor"], TWICE);
         assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
 
         drop(twin);
-        let _renamed = node(&there, "app@10.20.0.2", flags)?;
-        until_logged(&agent, "INFO connected", "app@10.20.0.2");
+        let _renamed = node(&there, listed, flags)?;
+        until_logged(&agent, "INFO connected", listed);
     }
     Ok(())
 }
@@ -224,14 +227,22 @@ fn names_that_do_not_resolve_yet_are_reported_and_join_later() -> Result<()> {
 fn epmd_module_that_knows_the_ports_needs_no_epmd() -> Result<()> {
     for release in [Release::Otp25, Release::Otp27] {
         let lab = Lab::new()?;
-        let (here, there) = (lab.host(1)?, lab.host(2)?);
-        there.firewall(&["ip saddr 10.20.0.1 tcp dport 4369 drop"])?;
+        let [here, there, third] = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+        for host in [&there, &third] {
+            host.firewall(&["iif != lo tcp dport 4369 drop"])?;
+        }
         let folder = known_ports(&lab)?;
         let flags = ["+S", "1", "-pa", &folder, "-epmd_module", "known_ports"];
         let own = Otp::on(&here, release, "app@10.20.0.1", COOKIE, &flags)?;
         let peer = Otp::on(&there, release, "app@10.20.0.2", COOKIE, &flags)?;
-        let (_, agent) = serve(&here, own.name(), &[peer.name()])?;
+        let (place, agent) = serve(&here, own.name(), &[peer.name()])?;
         until_logged(&agent, "INFO connected", peer.name());
+        // Before a third node joins, the nodes test the paths between them.
+        let last = Otp::on(&third, release, "app@10.20.0.3", COOKIE, &flags)?;
+        place.list(&[peer.name(), last.name()])?;
+        assert_eq!(place.say(&["reload"])?.code, 0);
+        until_logged(&agent, "INFO connected", last.name());
+        assert_eq!(agent.count("broken_path", ""), 0, "{}", agent.output());
     }
     Ok(())
 }

@@ -71,9 +71,11 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     cluster.confirm(&routes.sessions).await;
     let mut survey = Survey::take(&cluster, request.senders).await;
     let targeted = routes.sessions.get(..targeted).unwrap_or_default();
+    let explain =
+        |node: &_, fault: &mut _| checks::silent_host::explain_one(node, fault, &agents, &survey);
     let (duplicates, peers, processes, mnesia, certificates) = tokio::join!(
         checks::name::duplicates(&cluster, &routes.sessions),
-        checks::peers::check(&cluster, targeted, &routes.fingerprints),
+        checks::peers::check(&cluster, targeted, &routes.fingerprints, explain),
         Processes::describe(&cluster, &survey),
         checks::mnesia::check(&cluster, &routes.sessions),
         checks::certificates::check(&cluster, &routes.sessions),

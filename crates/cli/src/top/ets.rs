@@ -25,8 +25,12 @@ pub(crate) struct Table {
 }
 
 impl Tables {
-    pub(super) async fn read(route: Route<'_>) -> Result<Self, RpcError> {
-        let packed = ETS.run(route, &[("Limit", (ROWS as u64).into())]).await?;
+    pub(super) async fn read(route: Route<'_>, is_overloaded: bool) -> Result<Self, RpcError> {
+        let variables = [
+            ("Limit", (ROWS as u64).into()),
+            ("High", is_overloaded.into()),
+        ];
+        let packed = ETS.run(route, &variables).await?;
         answer::unpack(&packed, |term| match term.as_tuple()? {
             [count, tables] => Some(Self {
                 count: count.as_u64()?,

@@ -96,13 +96,13 @@ impl Poller<'_> {
         };
         let first = Route::new(me, first, self.peer.timeout.max(SCAN_TIMEOUT)).urgent();
         match focus {
-            Focus::Tables(_) => self.read_tables(first.over(hops)).await,
+            Focus::Tables(_) => self.read_tables(first.over(hops), node).await,
             _ => self.read_processes(me, first, hops, node).await,
         }
     }
 
-    async fn read_tables(&self, route: Route<'_>) -> Result<(), RpcError> {
-        let tables = Tables::read(route).await?;
+    async fn read_tables(&self, route: Route<'_>, node: &str) -> Result<(), RpcError> {
+        let tables = Tables::read(route, self.is_overloaded(node)).await?;
         let mut found = self.found.borrow_mut();
         (found.tables, found.at) = (Some(tables), Some(Instant::now()));
         Ok(())
@@ -140,7 +140,9 @@ impl Poller<'_> {
                 None if is_up && self.may_scan(node) => {
                     // The first note holds when the view is closed during the scan.
                     self.note_scan(node);
-                    let scan = scanner.scan(earlier.as_ref()).await?;
+                    let scan = scanner
+                        .scan(earlier.as_ref(), self.is_overloaded(node))
+                        .await?;
                     self.note_scan(node);
                     earlier = Some(scan.clone());
                     let mut found = self.found.borrow_mut();

@@ -1,11 +1,13 @@
 //! Reads the members of a cluster for `trunkline top`.
 
-/// The program in a file of this folder. It runs at high priority only on an overloaded node, where it would otherwise wait for the whole
-/// run queue after each time slice. The limit is that of `trunkline::health::Overload`.
+/// The program in a file of this folder. It runs at high priority if its variable `High` is true and the run queue is long, because it
+/// would otherwise wait for the whole queue after each time slice. The limit is that of `trunkline::health::Overload`.
+///
+/// A pass over all processes or tables keeps the application off a scheduler. So it gets `High` only after the overload has lasted.
 macro_rules! program {
     ($file:literal) => {
         Program::new(concat!(
-            "process_flag(priority, case statistics(total_run_queue_lengths) >= 50 * erlang:system_info(schedulers_online) of
+            "process_flag(priority, case High andalso statistics(total_run_queue_lengths) >= 50 * erlang:system_info(schedulers_online) of
                 true -> high; false -> normal end),",
             include_str!($file)
         ))

@@ -127,7 +127,7 @@ impl<'a> Poller<'a> {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
                     let (node, hops, limit) =
                         (node.clone(), hop_names(route), self.scan_limit(node));
-                    let was_overloaded = self.cluster.borrow().overload(&node).is_some();
+                    let was_overloaded = self.is_overloaded(&node);
                     let sample = async move {
                         let route = first.urgent();
                         self.sample(route.over(&hops?), limit, was_overloaded).await
@@ -164,11 +164,7 @@ impl<'a> Poller<'a> {
                         && (has_links.insert(node.clone()) || is_shown)
                     {
                         running.insert(node.clone());
-                        let is_overloaded = self
-                            .cluster
-                            .borrow()
-                            .overload(self.peer.node.as_str())
-                            .is_some();
+                        let is_overloaded = self.is_overloaded(self.peer.node.as_str());
                         let first = if is_overloaded { first.urgent() } else { first };
                         let links = async move { Reading::read(first.over(&hops)).await.ok() };
                         reads.push(links.map(|it| (node, Answer::Links(it))).boxed_local());
@@ -196,10 +192,16 @@ impl<'a> Poller<'a> {
         &self,
         route: Route<'_>,
         scan_limit: u64,
-        was_overloaded: bool,
+        mut was_overloaded: bool,
     ) -> Result<Sample, RpcError> {
         let start = Instant::now();
-        match Sample::read(route, scan_limit).await {
+        let read = async {
+            if scan_limit > 0 && !was_overloaded {
+                was_overloaded = Overload::find(route).await?.is_some();
+            }
+            Sample::read(route, scan_limit, was_overloaded).await
+        };
+        match read.await {
             // A Rust node that relays reports a timeout as a missing link.
             Err(RpcError::Disconnected)
                 if self.is_first_rust() && start.elapsed() >= self.peer.timeout =>
@@ -225,6 +227,10 @@ impl<'a> Poller<'a> {
             },
             _ => why.to_string(),
         }
+    }
+
+    pub(super) fn is_overloaded(&self, node: &str) -> bool {
+        self.cluster.borrow().overload(node).is_some()
     }
 
     pub(super) fn is_first_rust(&self) -> bool {

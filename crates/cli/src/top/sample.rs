@@ -57,8 +57,14 @@ pub(crate) struct Mailbox {
 
 impl Sample {
     /// Reads the member at the end of `route`, with its mailboxes if it has at most `scan_limit` processes.
-    pub(super) async fn read(route: Route<'_>, scan_limit: u64) -> Result<Self, RpcError> {
-        match SAMPLE.run(route, &[("Limit", scan_limit.into())]).await {
+    pub(super) async fn read(
+        route: Route<'_>,
+        scan_limit: u64,
+        is_overloaded: bool,
+    ) -> Result<Self, RpcError> {
+        let high = is_overloaded || scan_limit == 0;
+        let variables = [("Limit", scan_limit.into()), ("High", high.into())];
+        match SAMPLE.run(route, &variables).await {
             Err(RpcError::NotSupported) if route.is_rust().await? => Ok(Self {
                 is_rust: true,
                 is_hidden: route.ends_hidden(),

@@ -29,7 +29,11 @@ impl<'a> Scanner<'a> {
         let parent = me.process();
         let mut pid = Term::from(parent.pid());
         for length in 0..=hops.len() {
-            let variables = [("Parent", pid), ("Limit", (ROWS as u64).into())];
+            let variables = [
+                ("Parent", pid),
+                ("Limit", (ROWS as u64).into()),
+                ("High", true.into()),
+            ];
             pid = SCANNER.run(first.over(&hops[..length]), &variables).await?;
         }
         Ok(Self {
@@ -40,22 +44,30 @@ impl<'a> Scanner<'a> {
     }
 
     /// Visits every process. `earlier` is this scanner's last scan.
-    pub(super) async fn scan(&self, earlier: Option<&Scan>) -> Result<Scan, RpcError> {
-        let packed = self.request(Term::atom("scan")).await?;
+    pub(super) async fn scan(
+        &self,
+        earlier: Option<&Scan>,
+        is_overloaded: bool,
+    ) -> Result<Scan, RpcError> {
+        let packed = self.request(Term::atom("scan"), is_overloaded).await?;
         answer::unpack(&packed, |term| Scan::from_term(term, earlier))
     }
 
     /// Reads one process. `None` means that it has ended.
     pub(super) async fn detail(&self, pid: &Pid) -> Result<Option<Detail>, RpcError> {
-        let packed = self.request(pid.clone().into()).await?;
+        let packed = self.request(pid.clone().into(), true).await?;
         answer::unpack(&packed, |term| match term.is_atom("undefined") {
             true => Some(None),
             false => Detail::from_term(term).map(Some),
         })
     }
 
-    async fn request(&self, request: Term) -> Result<Term, RpcError> {
-        let variables = [("Pid", self.pid.clone()), ("Request", request)];
+    async fn request(&self, request: Term, high: bool) -> Result<Term, RpcError> {
+        let variables = [
+            ("Pid", self.pid.clone()),
+            ("Request", request),
+            ("High", high.into()),
+        ];
         match REQUEST.run(self.route, &variables).await? {
             ended if ended.is_atom("undefined") => Err(RpcError::Disconnected),
             packed => Ok(packed),

@@ -91,6 +91,7 @@ pub(super) async fn check_listed(
     };
     let other = Target {
         name: actual.clone(),
+        address: Some(address),
         ..listed.clone()
     };
     match differ(&probing, own, &other).await {

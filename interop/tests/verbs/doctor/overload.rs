@@ -45,12 +45,24 @@ fn overloaded_member_is_named_with_its_run_queue_and_stays_ready() -> Result<()>
     let is_ready = || get("/readyz").is_ok_and(|it| it.ends_with("200"));
     wait::until("ready", PATIENCE, || is_ready().then_some(()));
 
+    // This `top` takes one sample, so it never finds that an overload lasts.
+    let desk = Place::new(&site.desk, A, COOKIE);
+    let pty = Pty::start(&desk.command(&["top", B, "--interval", "10m", "--timeout", "20s"]))?;
+    pty.shows("2 of 2 members up")?;
+
     // A long run queue of low priority delays no other process much.
     start(&b, 200, "low")?;
     let out = site.doctor(&[A, "--timeout", "20s"])?;
     let warning = format!("! members   {B} is overloaded: it has a run queue of ");
     assert!(out.code == 0 && out.out.contains(&warning), "{out:?}");
+    pty.press("jp")?;
+    pty.shows(&format!("Processes of {B}"))?;
+    pty.shows(" processes · scanned ")?;
     stop(&b)?;
+    let scanner = "[Priority || P <- processes(), [{_, Keys}, {_, Priority}] <- [process_info(P, [dictionary, priority])],
+                                lists:member({'$process_label', trunkline_top}, Keys)]";
+    assert_eq!(b.eval(scanner)?, "[normal]");
+    drop(pty);
 
     start(&a, 1200, "normal")?;
     let failure = format!("✗ members   {A} is overloaded: it has a run queue of 12");
@@ -64,7 +76,6 @@ fn overloaded_member_is_named_with_its_run_queue_and_stays_ready() -> Result<()>
     }
 
     // `top` reads it directly, and through another member.
-    let desk = Place::new(&site.desk, A, COOKIE);
     let snapshot: Value = desk.say(&["top", A, "--json"])?.out.parse()?;
     let members = &snapshot["members"];
     assert_eq!(members[0]["overloaded"], true, "{snapshot}");

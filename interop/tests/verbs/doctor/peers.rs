@@ -1,5 +1,8 @@
 //! Clusters that never formed. The nodes' processes have the shapes of libcluster's and `dns_cluster`'s.
 
+use std::fs::OpenOptions;
+use std::io::Write as _;
+
 use anyhow::Result;
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::otp::{Otp, Release};
@@ -10,7 +13,7 @@ use crate::doctor::site::{COOKIE, Site, connect, node_on};
 use crate::import::{load, load_supervisor, run};
 
 /// Replaces the node's topologies by one. Its strategy dials no node.
-fn libcluster(node: &Otp, strategy: &str, config: &str) -> Result<()> {
+pub(super) fn libcluster(node: &Otp, strategy: &str, config: &str) -> Result<()> {
     let strategy = format!("'Elixir.Cluster.Strategy.{strategy}'");
     let module = format!("-module({strategy}).");
     load(
@@ -31,7 +34,7 @@ fn libcluster(node: &Otp, strategy: &str, config: &str) -> Result<()> {
 
 #[test]
 fn missing_host_of_libcluster_is_named_with_its_cause() -> Result<()> {
-    let site = Site::new()?;
+    let mut site = Site::new()?;
     let (second, _third) = (site.lab.host(2)?, site.lab.host(3)?);
     let node = site.node("app", "-kernel inet_dist_listen_min 9100")?;
     let app = [node.name()];
@@ -42,6 +45,21 @@ fn missing_host_of_libcluster_is_named_with_its_cause() -> Result<()> {
         "{hosts, [node(), 'app@203.0.113.1', 'app@host-1']}",
     )?;
     site.fails(&app, &[])?.says("peers", "lists no other node");
+
+    // A name for loopback is the node itself only on the node's host.
+    libcluster(&node, "Epmd", "{hosts, [node(), 'app@me.test']}")?;
+    for (host, failures) in [
+        (site.server.clone(), &[][..]),
+        (site.desk.clone(), &["peers/epmd_unreachable"]),
+    ] {
+        let file = format!("/etc/netns/{}/hosts", host.namespace());
+        writeln!(
+            OpenOptions::new().append(true).open(file)?,
+            "\n127.0.0.1 me.test"
+        )?;
+        site.desk = host;
+        site.fails(&app, failures)?;
+    }
 
     libcluster(&node, "Epmd", "{hosts, [node(), 'app@10.20.0.2']}")?;
     site.fails(&app, &["peers/epmd_unreachable"])?.says(

@@ -1,12 +1,15 @@
 //! A host that has lost its power, as `doctor` and `top` show it on a host with an agent.
 
 use anyhow::Result;
+use serde_json::Value;
 use trunkline_interop::agent::Place;
 use trunkline_interop::otp::Release;
 use trunkline_interop::pty::Pty;
 use trunkline_interop::wait;
 
+use crate::doctor::peers::libcluster;
 use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
+use crate::import::load_supervisor;
 
 const A: &str = "app@10.20.0.1";
 const B: &str = "app@10.20.0.2";
@@ -33,14 +36,22 @@ fn host_that_was_connected_has_stopped_answering_and_counts_in_top() -> Result<(
     host.firewall(&["tcp dport 4369 drop"])?;
     let out = site.doctor(&[B, "--timeout", "1s"])?.out;
     assert!(
-        out.contains("open TCP port 4369") && !out.contains("stopped answering"),
+        out.contains("host is up; if it is, open TCP port 4369")
+            && !out.contains("stopped answering"),
         "{out}"
     );
 
     host.pull_the_plug()?;
-    until_status("0 of 1 peers connected");
+    // The agent records a loss a moment after `status` shows it.
+    wait::until("the loss is recorded", PATIENCE, || {
+        let status: Value = place.say(&["status", "--json"]).ok()?.out.parse().ok()?;
+        status["health"]["last_losses"][B].is_object().then_some(())
+    });
     let stopped = "the host has stopped answering: epmd at 10.20.0.2:4369 does not answer, and the link to the node timed out ";
-    let found = site.fails(&[], &["epmd/epmd_unreachable"])?;
+    load_supervisor(&a)?;
+    libcluster(&a, "Epmd", &format!("{{hosts, ['{B}']}}"))?;
+    let found = site.fails(&[], &["epmd/epmd_unreachable", "peers/epmd_unreachable"])?;
+    found.says("peers", "the host has stopped answering");
     found.says("epmd", stopped).says("epmd", "down or cut off");
 
     let pty = Pty::start(&place.command(&["top", "--interval", "300ms"]))?;

@@ -1,10 +1,12 @@
 //! Whether a node is connected to the peers that its libcluster or dns_cluster lists, and if not, why.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
+use trunkline_discovery::platform::is_own_address;
 use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::{bridge, is_helper, other_image};
 
@@ -41,11 +43,12 @@ struct Lister<'a> {
     is_out: bool,
 }
 
-/// Asks the nodes of `sessions`. A node without such a library gets no finding.
+/// Asks the nodes of `sessions`. A node without such a library gets no finding. `explain` adds what else is known to the fault of a peer.
 pub(in crate::doctor) async fn check(
     cluster: &Cluster,
     sessions: &[Session],
     fingerprints: &Fingerprints,
+    explain: impl Fn(&NodeName, &mut Finding),
 ) -> Vec<Finding> {
     let asks = sessions.iter().filter_map(|session| {
         let facts = cluster
@@ -75,10 +78,11 @@ pub(in crate::doctor) async fn check(
     }
     let looks = missing.into_iter().take(MAX_ABSENT);
     let looks = looks.map(async |(peer, (session, lister))| {
-        (
-            peer.clone(),
-            look(peer, session, lister, fingerprints).await,
-        )
+        let mut seen = look(peer, session, lister, fingerprints).await;
+        if let Seen::Fault(fault, _) = &mut seen {
+            explain(peer, fault);
+        }
+        (peer.clone(), seen)
     });
     let seen = BTreeMap::from_iter(join_all(looks).await);
     // A peer that has just started is connected at the library's next poll.
@@ -102,8 +106,21 @@ async fn look(
 ) -> Seen {
     let first = &session.peer;
     if node.ip().is_none() && node.alive() == first.node.alive() {
-        let found = timeout(first.timeout, first.resolver.resolve(node.host())).await;
-        let addresses = found.ok().and_then(Result::ok).unwrap_or_default();
+        let resolve = async |node: &NodeName| {
+            let found = timeout(first.timeout, first.resolver.resolve(node.host())).await;
+            found.ok().and_then(Result::ok).unwrap_or_default()
+        };
+        let is_here = async || {
+            first.via.is_none() && resolve(&first.node).await.into_iter().any(is_own_address)
+        };
+        let mut addresses = resolve(node).await;
+        // A name that resolves to loopback here means this host. Only `localhost` means the node's host there too.
+        if addresses.iter().any(IpAddr::is_loopback)
+            && node.host() != "localhost"
+            && !is_here().await
+        {
+            addresses.retain(|ip| !ip.is_loopback());
+        }
         if lister.wanted.is_itself(node, &addresses) {
             return Seen::Itself;
         }
@@ -155,12 +172,11 @@ impl<'a> Lister<'a> {
     /// The listed nodes that are not connected. A node without any peer and without a readable list has only the nodes that it knows of.
     fn missing(&self) -> BTreeMap<&NodeName, &List> {
         let mut missing = self.listed();
-        let count = missing.len();
-        missing.retain(|node, _| !self.wanted.connected.contains(*node));
-        if missing.len() < count {
+        if missing.keys().any(|node| !self.is_other_family(node)) {
             // A host with A and AAAA records is listed twice.
             missing.retain(|node, it| it.query.is_none() || !self.is_other_family(node));
         }
+        missing.retain(|node, _| !self.wanted.connected.contains(*node));
         if let Some(unread) = self.unread().filter(|_| self.is_alone()) {
             for node in &self.wanted.known {
                 missing.entry(node).or_insert(unread);
@@ -238,6 +254,8 @@ impl<'a> Lister<'a> {
             match seen.get(peer) {
                 _ if is_connected(peer) => {}
                 Some(Seen::Itself) => {}
+                Some(Seen::Fault(_, Some(why)))
+                    if other_image::is_placeholder(peer, why, |it| connected.contains(it)) => {}
                 Some(seen) => {
                     let is_hint = from.nodes.is_none() || from.kind == Kind::Local;
                     let finding = of_missing(node, peer, from, seen);
@@ -357,6 +375,11 @@ mod tests {
     }
 
     fn judged_as(node: &str, lists: &str, connected: &str) -> String {
+        judged_with(node, lists, connected, None)
+    }
+
+    /// The dial of each missing peer fails for `why`, if that is given.
+    fn judged_with(node: &str, lists: &str, connected: &str, why: Option<&Reason>) -> String {
         let answer = format!(
             r#"#{{lists => [{lists}], connected => [{connected}], known => ['old@10.0.0.7', 'rem-1@10.0.0.9'],
                   is_long => false, addresses => ["10.0.0.1", "fd00::1"]}}"#
@@ -367,10 +390,11 @@ mod tests {
             is_out: false,
         };
         let seen = lister.missing().into_keys().take(MAX_ABSENT).map(|peer| {
-            let fault = lister.cannot_dial(peer);
+            let fault = why.map(|why| PEERS.fail_for(why));
+            let fault = fault.or_else(|| lister.cannot_dial(peer));
             (
                 peer.clone(),
-                fault.map_or(Seen::Reachable, |it| Seen::Fault(it, None)),
+                fault.map_or(Seen::Reachable, |it| Seen::Fault(it, why.cloned())),
             )
         });
         let findings = lister.judge(&seen.collect(), |_| false);
@@ -402,11 +426,28 @@ mod tests {
         assert_eq!(judged(&dns(&["10.0.0.1", "fd00::1"]), ""), "Ok -");
         assert_eq!(judged_as("app@pod", &dns(&["10.0.0.1"]), ""), "Ok -");
         assert_eq!(judged(&dns(&["10.0.0.2", "fd00::2"]), SECOND), "Ok -");
+        let down = judged(&dns(&["10.0.0.2", "fd00::2"]), "");
+        assert_eq!(down, "Failed not_connected");
+    }
+
+    #[test]
+    fn machine_of_a_flame_runner_is_no_missing_peer() {
+        let judged = |registered: &str| {
+            let why = Reason::NotRegistered {
+                alive: "app".into(),
+                registered: registered.into(),
+            };
+            judged_with("app@10.0.0.1", &dns(&["10.0.0.2"]), "", Some(&why))
+        };
+        assert_eq!(judged("app-flame-0123456789abcdef0123"), "Ok -");
+        assert_eq!(judged("other"), "Failed not_registered");
     }
 
     #[test]
     fn flags_that_rule_out_a_dial_are_the_cause() {
         assert_eq!(judged(&dns(&["fd00::2"]), ""), "Failed family_mismatch");
+        let own_too = judged(&dns(&["10.0.0.1", "fd00::2"]), "");
+        assert_eq!(own_too, "Failed family_mismatch");
         let short = judged_as("app@pod", &dns(&["10.0.0.2"]), "");
         assert_eq!(short, "Failed name_form");
     }

@@ -11,19 +11,36 @@ use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::{Kind, Silence};
 use crate::doctor::report::{Report, Subject};
 
+/// A link that is only slow has an acknowledgement within this time.
+const OLD_ACK_MS: u64 = 5_000;
+
+/// After this time a host may be back, behind a firewall.
+const RECENT_MS: u64 = 5 * 60_000;
+
 /// Rewrites the findings about ports that don't answer, if the links to their node show more.
 pub(crate) fn explain(report: &mut Report, agents: &[LocalAgent], survey: &Survey) {
-    let healths = Vec::from_iter(agents.iter().map(LocalAgent::health));
     for (subject, findings) in &mut report.findings {
         let Subject::Node(node) = subject else {
             continue;
         };
-        for finding in findings.iter_mut().filter(|it| it.is_host_silent) {
-            let by_agent = || healths.iter().find_map(|health| of_agent(node, health));
-            if let Some(evidence) = of_survey(node, survey).or_else(by_agent) {
-                evidence.rewrite(finding);
-            }
+        for finding in findings {
+            explain_one(node, finding, agents, survey);
         }
+    }
+}
+
+/// The same for one finding about the route to `node`.
+pub(crate) fn explain_one(
+    node: &NodeName,
+    finding: &mut Finding,
+    agents: &[LocalAgent],
+    survey: &Survey,
+) {
+    let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
+    if finding.is_host_silent
+        && let Some(evidence) = of_survey(node, survey).or_else(by_agent)
+    {
+        evidence.rewrite(finding);
     }
 }
 
@@ -33,7 +50,7 @@ enum Evidence {
     Stalled,
     /// Its link timed out this many milliseconds ago.
     TimedOut(u64),
-    /// Its link ended in another way. The node may have dialled from behind a firewall.
+    /// Its link ended in another way, or long ago. The node may have dialled from behind a firewall.
     Ended(u64),
 }
 
@@ -79,11 +96,14 @@ fn of_survey(node: &NodeName, survey: &Survey) -> Option<Evidence> {
 
 fn of_agent(node: &NodeName, health: &Health) -> Option<Evidence> {
     if let Some(link) = health.links.get(node.as_str()) {
-        return (link.state == LinkState::Stalled).then_some(Evidence::Stalled);
+        // The kernel of a frozen node still acknowledges our ticks. They go out at least twice in the time that makes its tick overdue.
+        let is_unacknowledged = link.last_ack_ms? >= OLD_ACK_MS.max(link.last_input_ms? / 2);
+        return (link.state == LinkState::Stalled && is_unacknowledged)
+            .then_some(Evidence::Stalled);
     }
     let loss = health.last_losses.get(node.as_str())?;
     Some(match loss.reason.as_str() {
-        "net_tick_timeout" => Evidence::TimedOut(loss.ago_ms),
+        "net_tick_timeout" if loss.ago_ms < RECENT_MS => Evidence::TimedOut(loss.ago_ms),
         _ => Evidence::Ended(loss.ago_ms),
     })
 }
@@ -106,11 +126,20 @@ mod tests {
         assert_eq!(lost("net_tick_timeout"), Some(Evidence::TimedOut(5)));
         assert_eq!(lost("connection_closed"), Some(Evidence::Ended(5)));
         assert_eq!(evidence(json!({})), None);
-        let back = |state| {
-            let links = json!({"b@h": {"state": state}});
+        let old = json!({"b@h": {"ago_ms": 3_600_000, "reason": "net_tick_timeout"}});
+        assert_eq!(
+            evidence(json!({"last_losses": old})),
+            Some(Evidence::Ended(3_600_000))
+        );
+        let back = |state, input_ms: u64, ack_ms: u64| {
+            let link = json!({"state": state, "last_input_ms": input_ms, "last_ack_ms": ack_ms});
+            let links = json!({"b@h": link});
             evidence(json!({"links": links, "last_losses": loss("net_tick_timeout")}))
         };
-        assert_eq!(back("good"), None);
-        assert_eq!(back("stalled"), Some(Evidence::Stalled));
+        assert_eq!(back("good", 14_000, 14_000), None);
+        assert_eq!(back("stalled", 20_000, 12_000), Some(Evidence::Stalled));
+        // A frozen node, and a link that carries data only towards us.
+        assert_eq!(back("stalled", 40_000, 14_000), None);
+        assert_eq!(back("stalled", 100, 100), None);
     }
 }

@@ -7,11 +7,13 @@
     end,
     Epmd = net_kernel:epmd_module(),
     Resolver = case erlang:function_exported(Epmd, address_please, 3) of true -> Epmd; false -> erl_epmd end,
+    %% OTP's dial calls port_please/2, so a module may lack the one with a timeout.
+    Timeout = [1500 || erlang:function_exported(Epmd, port_please, 3)],
     Try = fun(Node) ->
         [Alive, Host] = string:split(atom_to_list(Node), "@"),
         {Ip, Port} = case Resolver:address_please(Alive, Host, Family) of
             {ok, Address, Known, _} -> {Address, Known};
-            {ok, Address} -> {port, Found, _} = Epmd:port_please(Alive, Address, 1500), {Address, Found};
+            {ok, Address} -> {port, Found, _} = apply(Epmd, port_please, [Alive, Address | Timeout]), {Address, Found};
             {error, _} -> throw(unresolved)
         end,
         {ok, Socket} = gen_tcp:connect(Ip, Port, [Family], 1500),
