@@ -18,7 +18,7 @@ use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
 use crate::joining::{Board, JoinTask, Joining, Native, Own, Programs, Steps, Turn};
 use crate::own_name::probe;
-use crate::planned::{self, Notice};
+use crate::planned::{self, Detail, Notice};
 use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
 
 /// A [`Node`] of this program, kept connected by the engine.
@@ -285,7 +285,9 @@ impl Member for RustNode {
         }
     }
 
-    fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+    fn tell(&self, mut notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        // No watcher tells the end of a stop.
+        notice.detail.take_if(|it| *it == Detail::UnderWay);
         async move { planned::send_from(&self.node, &notice, &peers) }.boxed()
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 use trunkline_interop::otp::{Epmd, Otp, Release, free_port};
-use trunkline_interop::process::Process;
+use trunkline_interop::process::{Process, read_lossy};
 use trunkline_interop::verb::Desk;
 use trunkline_interop::wait;
 
@@ -36,6 +36,9 @@ impl Peer {
         let epmd = Epmd::start()?;
         let node = Otp::start(&epmd, PEER, COOKIE, &[])?;
         let desk = desk(&epmd, PEER)?;
+        let config = desk.dir().join("trunkline.toml");
+        let hook = r#"hooks.on_change = 'echo "$TRUNKLINE_TEXT" >>hooked'"#;
+        fs::write(&config, format!("{hook}\n{}", read_lossy(&config)))?;
         let agent = desk.start(&["run"], "agent.log")?;
         until_logged(&agent, "INFO attached");
         Ok(Self {
@@ -70,6 +73,49 @@ impl Peer {
         let agent = desk.start(&["run"], "agent.log")?;
         self.until_connected(name, &agent);
         Ok((node, agent, desk))
+    }
+
+    /// A connected node under `exec`. It evaluates `first` at its start, and `end` at [`end`](Self::end).
+    fn under_exec(&self, name: &str, first: &str, end: &str) -> Result<(Process, Desk)> {
+        let desk = desk(&self.epmd, name)?;
+        // The start script changes the folder, which has the dump of an earlier run.
+        fs::create_dir(desk.dir().join("app"))?;
+        let earlier = "=erl_crash_dump:0.5\nSun\nSlogan: Received SIGUSR1\n";
+        fs::write(desk.dir().join("app/erl_crash.dump"), earlier)?;
+        let script = format!(
+            "cd app && exec erl -noinput -start_epmd false -name {name} -setcookie {COOKIE} \
+             -eval '{first}, register(test, self()), io:format(\"evaluated~n\"), \
+             receive go -> {end} after 240000 -> halt() end'"
+        );
+        let mut command = desk.command(&["exec", "--", "sh", "-c", &script]);
+        command.env("TRUNKLINE_LOG", "debug");
+        let exec = Process::start(command, desk.dir().join("exec.log"))?;
+        self.until_connected(name, &exec);
+        until_logged(&exec, "the node is up");
+        until_logged(&exec, "evaluated\n");
+        Ok((exec, desk))
+    }
+
+    fn end(&self, name: &str) -> Result<String> {
+        self.node.eval(&format!("{{test, '{name}'}} ! go"))
+    }
+
+    fn until_draining(&self, name: &str) {
+        wait::until("the notice", PATIENCE, || {
+            let (_, status) = self.desk.json(&["status", PEER, "--json"]).ok()?;
+            status["health"]["draining"].to_string().find(name)
+        });
+    }
+
+    /// The first `count` lines that the hook got about the link to `name`.
+    fn hooked(&self, name: &str, count: usize) -> Vec<String> {
+        wait::until("the hook", PATIENCE, || {
+            let text = read_lossy(&self.desk.dir().join("hooked"));
+            let is_about =
+                |it: &&str| it.contains(name) && it.starts_with(&format!("{PEER}: connect"));
+            let lines = text.lines().filter(is_about).take(count);
+            Some(Vec::from_iter(lines.map(String::from))).filter(|it| it.len() == count)
+        })
     }
 
     /// Waits for a line of `events` with all these parts.
@@ -126,6 +172,9 @@ fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -
     let (a, _agent, _desk) = peer.member(Release::Otp25, "a@127.0.0.1", hangs)?;
     until_planned(&a, "a@127.0.0.1")?;
     peer.until_told(&["a@127.0.0.1 disconnected itself during a stop; back after"]);
+    let hooked = peer.hooked("a@127.0.0.1", 3);
+    let is_planned = hooked[1].contains("connection lost") && hooked[1].ends_with("· planned");
+    assert!(is_planned && hooked[2] == hooked[0], "{hooked:?}");
     drop(a);
 
     let ends = "[disconnect_node(N) || N <- nodes()], timer:sleep(50)";
@@ -136,6 +185,9 @@ fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -
     let (c, _agent, _desk) = peer.member(Release::Otp25, "c@127.0.0.1", "ok")?;
     c.eval("global:disconnect()")?;
     until_logged(&peer.agent, "WARN connection lost: connection_closed · c@");
+    let hooked = peer.hooked("c@127.0.0.1", 3);
+    let is_unplanned = hooked[1].contains("connection lost") && !hooked[1].contains("planned");
+    assert!(is_unplanned && hooked[2] == hooked[0], "{hooked:?}");
     Ok(())
 }
 
@@ -146,10 +198,7 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
         peer.member(Release::Otp29, "a@127.0.0.1", "timer:sleep(4000)")?;
     slow.eval("timer:apply_after(100, init, stop, [1])")?;
     // As with the hex package, the agent ends during the stop.
-    wait::until("the notice", PATIENCE, || {
-        let (_, status) = peer.desk.json(&["status", PEER, "--json"]).ok()?;
-        status["health"]["draining"].to_string().find("a@")
-    });
+    peer.until_draining("a@");
     agent.signal(Signal::KILL);
     agent.wait(PATIENCE);
     peer.until_told(&["a@127.0.0.1 stopped in order"]);
@@ -165,6 +214,32 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
         "b@127.0.0.1 began to stop and had not finished after",
         "when its links closed",
     ]);
+    Ok(())
+}
+
+#[test]
+fn under_exec_a_stop_is_unfinished_if_it_is_killed_before_init_stop() -> Result<()> {
+    let peer = Peer::start()?;
+    let [quick, late, hung] = ["a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"];
+    let (exec, _desk) = peer.under_exec(quick, "ok", "ok")?;
+    let deaf = "os:set_signal(sigterm, ignore)";
+    let (late_exec, _desk) = peer.under_exec(late, deaf, "init:stop()")?;
+    let (mut hung_exec, _desk) = peer.under_exec(hung, deaf, "halt(137)")?;
+    for (name, exec) in [(late, &late_exec), (hung, &hung_exec)] {
+        exec.signal(Signal::TERM);
+        peer.until_draining(name);
+    }
+    exec.signal(Signal::TERM);
+    // A shorter stop never counts as unfinished.
+    std::thread::sleep(Duration::from_secs(2));
+    peer.until_told(&[quick, "stopped in order"]);
+    // A platform kills the whole container.
+    hung_exec.signal(Signal::KILL);
+    hung_exec.wait(PATIENCE);
+    peer.end(hung)?;
+    peer.until_told(&[&format!("{hung} began to stop and had not finished after")]);
+    peer.end(late)?;
+    peer.until_told(&[late, "stopped in order"]);
     Ok(())
 }
 
@@ -189,21 +264,8 @@ fn exec_tells_a_peer_the_exit_status_and_the_kind_of_the_dump() -> Result<()> {
         ),
     ] {
         let name = format!("{name}@127.0.0.1");
-        let desk = desk(&peer.epmd, &name)?;
-        // The start script changes the folder, which has the dump of an earlier run.
-        fs::create_dir(desk.dir().join("app"))?;
-        let earlier = "=erl_crash_dump:0.5\nSun\nSlogan: Received SIGUSR1\n";
-        fs::write(desk.dir().join("app/erl_crash.dump"), earlier)?;
-        let script = format!(
-            "cd app && exec erl -noinput -start_epmd false -name {name} -setcookie {COOKIE} \
-             -eval 'register(test, self()), receive go -> {end} after 240000 -> halt() end'"
-        );
-        let mut command = desk.command(&["exec", "--", "sh", "-c", &script]);
-        command.env("TRUNKLINE_LOG", "debug");
-        let mut exec = Process::start(command, desk.dir().join("exec.log"))?;
-        peer.until_connected(&name, &exec);
-        until_logged(&exec, "the node is up");
-        peer.node.eval(&format!("{{test, '{name}'}} ! go"))?;
+        let (mut exec, _desk) = peer.under_exec(&name, "ok", end)?;
+        peer.end(&name)?;
         assert!(!exec.wait(PATIENCE).success());
         peer.until_told(&[&format!("{name} {told}")]);
     }

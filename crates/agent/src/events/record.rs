@@ -19,6 +19,8 @@ pub(super) const STOPPED: &str = "stopped";
 pub(super) const DISCONNECTED: &str = "disconnected";
 /// The same when its applications were still stopping.
 pub(super) const UNFINISHED: &str = "unfinished";
+/// The same when it had begun to stop, and nothing more is known. Older agents record no code.
+pub(super) const STOPPING: &str = "stopping";
 
 /// What a record is about.
 #[derive(

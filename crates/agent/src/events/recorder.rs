@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trunkline::attached::Sampler;
 use trunkline::eval::Route;
-use trunkline::planned::End;
+use trunkline::planned::{End, LATE, is_closed};
 use trunkline::{Cluster, ClusterEvent, MemberEvent, Term};
 use trunkline_node::DownReason;
 use trunkline_proto::{NodeName, Reason};
@@ -26,6 +26,7 @@ use crate::health::LiveHealth;
 use crate::status::millis;
 
 /// Events wait this long, because the notice of a planned stop may come just after the end of its link.
+/// With a closed link among them they wait for [`LATE`].
 const DELAY: Duration = Duration::from_millis(500);
 /// How long they then wait for the node's facts.
 const FACTS_LIMIT: Duration = Duration::from_secs(2);
@@ -166,9 +167,9 @@ impl Recorder {
         self.inbox.receive_all();
         let due = self.inbox.waiting.len();
         let reads = self.inbox.waiting.iter().any(|(_, it)| needs_facts(it));
-        let sampler = &self.sampler;
+        let (sampler, delay) = (&self.sampler, delay(&self.inbox.waiting));
         let mut facts = pin!(async move {
-            sleep(DELAY).await;
+            sleep(delay).await;
             reads.then_some(())?;
             let read = async |route: Route<'_>| Facts::read(route).await;
             sampler.with_route(&[], FACTS_LIMIT, read).await
@@ -187,6 +188,15 @@ impl Recorder {
             self.records.push(news, Readers::SHARED);
         }
     }
+}
+
+fn delay(batch: &[(u64, Input)]) -> Duration {
+    let has_closed = batch.iter().any(|(_, input)| match input {
+        Input::Link(MemberEvent::LinkDown(_, why))
+        | Input::Cluster(ClusterEvent::Engine(Event::Lost { why, .. })) => is_closed(why),
+        _ => false,
+    });
+    if has_closed { LATE } else { DELAY }
 }
 
 /// Only a node that has just reported something is asked.
@@ -300,14 +310,15 @@ impl Records {
                 let own = self.live.node.parse::<NodeName>().ok();
                 let own = own.filter(|me| is_planned(me.clone()));
                 let end = self.live.cluster.planned_end(own.as_ref().unwrap_or(&peer));
+                record.planned = is_planned(peer);
                 (record.code, record.ms) = match end {
                     Some(End::Left) => (record::LEFT.into(), 0),
                     Some(End::Stopped) => (record::STOPPED.into(), 0),
                     Some(End::Disconnected) => (record::DISCONNECTED.into(), 0),
                     Some(End::Unfinished(time)) => (record::UNFINISHED.into(), millis(time)),
-                    Some(End::Stopping) | None => Default::default(),
+                    _ if record.planned => (record::STOPPING.into(), 0),
+                    _ => Default::default(),
                 };
-                record.planned = is_planned(peer);
                 record.leaving = own.is_some();
             }
         }
@@ -406,6 +417,14 @@ fn cut(text: &str) -> Box<str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn closed_link_waits_as_long_as_its_notice_may_take() {
+        for (why, expected) in [(CLOSED, LATE), (TIMEOUT, DELAY)] {
+            let down = MemberEvent::LinkDown("b@h".parse().unwrap(), why.into());
+            assert_eq!(delay(&[(0, Input::Link(down))]), expected);
+        }
+    }
 
     #[test]
     fn long_texts_are_cut() {

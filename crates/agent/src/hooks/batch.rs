@@ -55,14 +55,19 @@ impl Batch {
     }
 
     /// Adds the event if its kind is wanted.
-    pub(super) fn add(&mut self, event: &ClusterEvent, wanted: &[Kind]) {
+    pub(super) fn add(&mut self, event: &ClusterEvent, at: SystemTime, wanted: &[Kind]) {
         if let Some(kind) = Kind::of(event).filter(|kind| wanted.contains(kind)) {
-            self.push(kind, event, &event.to_string());
+            self.push(kind, event, at, &event.to_string());
         }
     }
 
     /// Adds the planned end of a link or of the node, which is a loss and no alarm.
-    pub(super) fn add_planned_end(&mut self, event: &ClusterEvent, wanted: &[Kind]) {
+    pub(super) fn add_planned_end(
+        &mut self,
+        event: &ClusterEvent,
+        at: SystemTime,
+        wanted: &[Kind],
+    ) {
         let line = match event {
             ClusterEvent::Detached { node, .. } => {
                 format!("the node has stopped · {node} · planned")
@@ -70,18 +75,18 @@ impl Batch {
             _ => format!("{event} · planned"),
         };
         if wanted.contains(&Kind::Loss) {
-            self.push(Kind::Loss, event, &line);
+            self.push(Kind::Loss, event, at, &line);
         }
     }
 
-    fn push(&mut self, kind: Kind, event: &ClusterEvent, line: &str) {
+    fn push(&mut self, kind: Kind, event: &ClusterEvent, at: SystemTime, line: &str) {
         if self.events.iter().filter(|it| it.kind == kind).count() >= MAX_OF_A_KIND {
             self.omitted += 1;
             return;
         }
         let line = line.replace(is_control, " ");
         self.events.push(Entry {
-            time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
+            time: humantime::format_rfc3339_millis(at).to_string(),
             kind,
             peer: peer(event),
             text: line.chars().take(MAX_CHARS).collect(),
@@ -158,7 +163,7 @@ mod tests {
                 line: line(),
             },
         ] {
-            batch.add(&event, &Kind::ALL);
+            batch.add(&event, SystemTime::now(), &Kind::ALL);
         }
         let events = batch.events.into_iter().map(|it| (it.kind, it.peer));
         assert_eq!(
@@ -173,10 +178,14 @@ mod tests {
         let join = ClusterEvent::Engine(Event::Connected {
             peer: "b@h".parse().unwrap(),
         });
-        batch.add(&join, &[Kind::Alarm]);
+        batch.add(&join, SystemTime::now(), &[Kind::Alarm]);
         assert!(batch.is_empty());
-        (0..5000).for_each(|_| batch.add(&join, &Kind::ALL));
-        batch.add(&ClusterEvent::Alert("<!channel>\n\0".into()), &Kind::ALL);
+        (0..5000).for_each(|_| batch.add(&join, SystemTime::now(), &Kind::ALL));
+        batch.add(
+            &ClusterEvent::Alert("<!channel>\n\0".into()),
+            SystemTime::now(),
+            &Kind::ALL,
+        );
         let json = batch.json("a@h");
         assert_eq!(json["omitted"], 4900);
         assert_eq!(json["events"][100]["kind"], "alarm");

@@ -2,19 +2,21 @@
 
 mod batch;
 mod command;
+mod inbox;
 mod webhook;
 
 use std::pin::pin;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use trunkline::{Cluster, ClusterEvent};
+use trunkline::ClusterEvent;
 use trunkline_discovery::config::SecretText;
 
 use self::batch::Batch;
+use self::inbox::{Inbox, Received};
 use crate::configuration::HookOptions;
 use crate::state::LiveStatus;
 
@@ -31,8 +33,7 @@ pub(crate) fn start(
     for hook in [Hook::Command, Hook::Webhook] {
         let queue = Queue {
             hook,
-            cluster: status.cluster.clone(),
-            events: status.cluster.events(),
+            inbox: Inbox::new(&status.cluster, stop),
             options: options.clone(),
             next: Batch::default(),
             was_detached: false,
@@ -80,8 +81,7 @@ impl Hook {
 /// The events that wait for one hook.
 struct Queue {
     hook: Hook,
-    cluster: Cluster,
-    events: mpsc::UnboundedReceiver<ClusterEvent>,
+    inbox: Inbox,
     options: watch::Receiver<HookOptions>,
     next: Batch,
     was_detached: bool,
@@ -94,7 +94,7 @@ impl Queue {
             while self.next.is_empty() {
                 tokio::select! {
                     biased;
-                    Some(event) = self.events.recv() => self.add(&event),
+                    Some(event) = self.inbox.next() => self.add(&event),
                     () = stop.cancelled() => return,
                 }
             }
@@ -114,13 +114,20 @@ impl Queue {
         loop {
             tokio::select! {
                 biased;
-                Some(event) = self.events.recv() => self.add(&event),
+                Some(event) = self.inbox.next() => self.add(&event),
                 _ = &mut work => return,
             }
         }
     }
 
-    fn add(&mut self, event: &ClusterEvent) {
+    fn add(
+        &mut self,
+        Received {
+            event,
+            at,
+            is_planned_end,
+        }: &Received,
+    ) {
         match event {
             ClusterEvent::Detached { .. } | ClusterEvent::CookieRefused { .. } => {
                 self.was_detached = true
@@ -131,9 +138,9 @@ impl Queue {
         }
         let options = self.options.borrow();
         if self.hook.target(&options).is_some() {
-            match self.cluster.is_planned_end(event) {
-                true => self.next.add_planned_end(event, &options.events),
-                false => self.next.add(event, &options.events),
+            match is_planned_end {
+                true => self.next.add_planned_end(event, *at, &options.events),
+                false => self.next.add(event, *at, &options.events),
             }
         }
     }

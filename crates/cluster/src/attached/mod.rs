@@ -32,6 +32,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use futures_util::future::{BoxFuture, FutureExt as _, join_all};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, DropGuard};
+use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, StartError};
 use trunkline_proto::{NameError, NodeName, Reason, Step};
@@ -50,7 +51,7 @@ pub use self::two_cookies::CookieOwners;
 pub(crate) use self::two_cookies::TwoCookies;
 use crate::joining::{Board, Joining};
 use crate::own_name::old_form;
-use crate::planned::{Notice, is_stopping};
+use crate::planned::{Detail, Notice, RECEIVER, is_stopping};
 use crate::{Member, MemberError, MemberEvent, MemberEvents};
 
 /// The attached node as a [`Member`]. Dropping it closes the connection, which does not affect the
@@ -300,12 +301,19 @@ impl Member for Attached {
         Some(&self.board)
     }
 
-    fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+    fn tell(&self, mut notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
         async move {
             if let Ok(Session { beam, .. }) = self.session()
                 && let Ok(mut links) = beam.nodes("visible").await
             {
                 links.retain(|link| peers.contains(link));
+                // Only a watcher tells the end of a stop.
+                if notice.detail == Some(Detail::UnderWay) {
+                    let watcher = beam.ask("erlang", "whereis", vec![Term::atom(RECEIVER)]);
+                    if !watcher.await.is_ok_and(|it| it.as_pid().is_some()) {
+                        notice.detail = None;
+                    }
+                }
                 membership::tell(&beam, &notice, &links).await;
             }
         }

@@ -10,7 +10,7 @@ use trunkline_proto::NodeName;
 
 /// A node that disconnects itself while it stops has no link for its notice. Its agent delivers the
 /// notice within this time.
-pub(super) const LATE: Duration = Duration::from_secs(1);
+pub const LATE: Duration = Duration::from_secs(1);
 
 /// Every subscriber has asked about an end after this time.
 const REMEMBERED: Duration = Duration::from_secs(5);
@@ -60,7 +60,7 @@ impl Ends {
 }
 
 /// Whether this is the reason when the peer disconnects, or when `global` follows it.
-pub(super) fn is_closed(why: &str) -> bool {
+pub fn is_closed(why: &str) -> bool {
     let ours = [DownReason::Closed, DownReason::Disconnected];
     matches!(why, "connection_closed" | "disconnect") || ours.iter().any(|it| it.to_string() == why)
 }

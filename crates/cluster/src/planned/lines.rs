@@ -1,5 +1,5 @@
-//! Logs the ends and returns of links. The warning for a closed link waits for a late notice. Only
-//! the log waits: the engine and the subscribers get each event at once.
+//! Logs the ends and returns of links. The warning for a closed link waits for a late notice. The
+//! engine and the subscribers get each event at once.
 
 use tokio::time::Instant;
 use trunkline_proto::NodeName;

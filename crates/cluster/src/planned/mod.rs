@@ -21,7 +21,7 @@ mod plans;
 mod questions;
 mod telling;
 
-pub use ends::End;
+pub use ends::{End, LATE, is_closed};
 pub use exit::{Dump, Exit};
 pub(crate) use held::Held;
 pub(crate) use lines::LinkLines;

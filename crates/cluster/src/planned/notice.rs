@@ -45,7 +45,7 @@ pub struct Notice {
 /// What a [`Notice`] adds to its word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// `false`, with `Stopping`: its applications are stopping, and another notice follows when they have.
+    /// `false`, with `Stopping`: its applications still run, and another notice follows when they have stopped.
     UnderWay,
     /// `true`, with `Stopping`: its applications have stopped.
     Orderly,

@@ -198,6 +198,8 @@ impl Plans {
         };
         let notice = Notice {
             away: stopped.take(MAX_AWAY).collect(),
+            // The watcher says nothing before `init:stop/0`, which a signalled node may never reach.
+            detail: (self.is_signalled && word == Word::Stopping).then_some(Detail::UnderWay),
             ..Notice::new(&self.me, word)
         };
         // `Joined` is news when our node is just back.
@@ -329,7 +331,7 @@ impl Plans {
         if let Some(plan) = self.peers.get_mut(peer) {
             plan.progress = match (told, plan.progress) {
                 (Some(end), _) => Progress::Done(end),
-                (None, Progress::Unknown | Progress::Done(_))
+                (None, Progress::Unknown | Progress::Done(End::Disconnected))
                     if detail == Some(Detail::UnderWay) =>
                 {
                     Progress::Since(Instant::now())

@@ -318,6 +318,7 @@ async fn stop_is_unfinished_only_if_it_was_slow_and_its_end_was_promised() {
         (under_way, 30, None, unfinished),
         (under_way, 30, orderly, End::Stopped),
         (under_way, 30, Some(Detail::Disconnected), End::Disconnected),
+        (orderly, 0, under_way, End::Stopped),
         (under_way, 1, None, End::Stopping),
         (None, 30, None, End::Stopping),
     ] {

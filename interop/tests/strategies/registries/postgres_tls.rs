@@ -54,6 +54,7 @@ key='-nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256'
 openssl req -new $key -subj /CN=authority -keyout ca.key -out ca.csr
 ca() { printf "$3" > ext; openssl x509 -req -in ca.csr -key ca.key -days $2 ${3:+-extfile ext} -out $1.pem; }
 ca good 9 'basicConstraints = CA:TRUE'
+ca long_path 9 'basicConstraints = critical,CA:TRUE,pathlen:2147483647'
 ca old 9 ''
 ca only_usage 9 'keyUsage = keyCertSign'
 ca expired -1 'basicConstraints = CA:TRUE'
@@ -134,7 +135,7 @@ fn login_goes_only_where_and_how_psql_sends_it_or_there_is_a_warning() -> Result
     };
     for name in ["v1", "v3"] {
         db.serve(name, "1.3")?;
-        for ca in ["good", "old", "only_usage", "renewed"] {
+        for ca in ["good", "long_path", "old", "only_usage", "renewed"] {
             assert!(db.compare("tls", &fully(&db, ca)), "{name} {ca}");
         }
         for ca in ["expired", "no_ca", "no_signing", "no_constraints"] {

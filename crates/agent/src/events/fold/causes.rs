@@ -214,7 +214,7 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     let own: Vec<_> = own.filter(|it| it.node == node).collect();
     let ended = |end: &&Seen<'_>| losses.iter().any(|it| is_ended_by(**end, it, all));
     let ends: Vec<_> = own.iter().filter(ended).collect();
-    let exits = stops::exits(node, draft.at.saturating_sub(SKEW)..=until + SKEW, all);
+    let exits = stops::exits(node, &draft, until, all);
     let crash = ends.iter().copied().find(|it| it.is(Kind::Crashed));
     let is_restarted = own
         .iter()

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::causes::{bare_draft, consequence, outcome};
+use super::causes::{bare_draft, consequence, leaver, outcome};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::Kind;
@@ -94,12 +94,19 @@ impl Boot<'_> {
             let is_up = it.is(Kind::LinkUp) || it.is(Kind::LinkFound);
             is_up && it.node == end.node && it.peer() == node && it.index < end.index
         };
+        let is_seen_end = |it: Seen<'_>| {
+            it.is(Kind::PeerExited) && it.peer() == node
+                || it.is(Kind::LinkDown) && leaver(it) == Some(node)
+        };
         end.peer() == node
             && !end.record.planned
             && (from..=self.attached.at + BOOT).contains(&end.at)
             && loss.second.is_none_or(|it| it.at >= started)
             && loss.back().is_none_or(|back| back + late >= started)
             && !all.during(started..=end.at).any(is_new_link)
+            && !all
+                .during(end.at.saturating_sub(SKEW)..=started)
+                .any(is_seen_end)
     }
 }
 

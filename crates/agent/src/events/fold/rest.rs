@@ -214,7 +214,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             (1, true) => format!("{} is not back", words::nodes(away)),
             (_, true) => format!("{} are not back", words::nodes(away)),
         };
-        let routine = Routine::new(nodes.clone(), joined, at..=last + DEPLOY, all);
+        let routine = Routine::new(&stops, joined, at..=last + DEPLOY, all);
         let lines = Vec::from_iter(others.extract_if(.., |it| routine.explains(it)));
         let (nodes, time) = (words::nodes(nodes), words::time(last - at));
         let went = super::stops::went(&stops);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use super::{All, Draft, Seen};
+use super::{All, Draft, SKEW, Seen};
 use crate::events::record::Kind;
 
 /// A source may drop a node this long before its stop, or list it this long before its start.
@@ -30,8 +30,9 @@ const WITHOUT_SELF: &str = "the source lists other nodes, but not our own node";
 const RIGHT_AGAIN: &str = "the answers look right again";
 
 /// The nodes of one deploy.
-pub(super) struct Routine<'a> {
-    stopped: BTreeSet<&'a str>,
+pub(super) struct Routine<'a, 'b> {
+    /// In order.
+    stops: &'b [Draft<'a>],
     /// Each new node, with the time of its join.
     joined: BTreeMap<&'a str, u64>,
     first_stop: u64,
@@ -39,10 +40,10 @@ pub(super) struct Routine<'a> {
     all: All<'a>,
 }
 
-impl<'a> Routine<'a> {
+impl<'a, 'b> Routine<'a, 'b> {
     /// `times` goes from the first stop to the last line that may belong to the deploy.
     pub(super) fn new(
-        stopped: BTreeSet<&'a str>,
+        stops: &'b [Draft<'a>],
         joined: BTreeMap<&'a str, u64>,
         times: RangeInclusive<u64>,
         all: All<'a>,
@@ -57,7 +58,7 @@ impl<'a> Routine<'a> {
             .chain(joined.values().copied())
             .fold(first_stop, u64::min);
         Self {
-            stopped,
+            stops,
             joined,
             first_stop,
             times: first.saturating_sub(LEAD)..=*times.end(),
@@ -72,8 +73,20 @@ impl<'a> Routine<'a> {
             && draft.core.iter().all(|it| self.has(*it))
     }
 
+    fn stops_of(&self, node: &str) -> impl Iterator<Item = &Draft<'a>> {
+        self.stops.iter().filter(move |it| it.subject == Some(node))
+    }
+
+    /// Whether `node` is yet to stop or away, within `margin` of `at`. A node that is back runs the new release.
+    fn is_going(&self, node: &str, at: u64, margin: u64) -> bool {
+        let begun = self.stops_of(node).filter(|it| it.at <= at + margin);
+        let stop = begun.last().or_else(|| self.stops_of(node).next());
+        stop.is_some_and(|it| it.whole_at.is_none_or(|back| at <= back + margin))
+    }
+
     fn has(&self, seen: Seen<'_>) -> bool {
-        let has_stopped = self.stopped.contains(seen.node) && seen.at + LEAD >= self.first_stop;
+        let has_stopped =
+            self.is_going(seen.node, seen.at, LEAD) && seen.at + LEAD >= self.first_stop;
         match seen.record.event {
             Kind::AgentStopped => has_stopped,
             Kind::AgentStarted => match self.joined.get(seen.node) {
@@ -93,23 +106,27 @@ impl<'a> Routine<'a> {
         if named.is_empty() {
             named.push(seen.node);
         }
-        let is_part = |node: &&str| self.stopped.contains(node) || self.joined.contains_key(node);
+        let is_part =
+            |node: &&str| self.stops_of(node).next().is_some() || self.joined.contains_key(node);
+        let is_going = |node: &&str| self.is_going(node, seen.at, LEAD / 4);
         let begins = |starts: &[&str]| starts.iter().any(|it| what.starts_with(it));
         if what.ends_with(" nodes listed") || what == "1 node listed" {
             named.iter().all(is_part)
         } else if begins(&LEAVING) {
-            named.iter().all(|it| self.stopped.contains(it))
+            named.iter().all(is_going)
         } else if begins(&UNREADY) {
             let is_unready = |node: &&str| match self.joined.get(node) {
                 Some(joined) => seen.at <= joined + LEAD / 4,
-                None => self.stopped.contains(node) && seen.at + LEAD / 4 >= self.first_stop,
+                None => is_going(node) && seen.at + LEAD / 4 >= self.first_stop,
             };
             // A failed dial has a `peer` only if its reason passes by itself.
             let is_lasting = begins(&UNREADY[..1]) && seen.peer().is_empty();
             !is_lasting && named.iter().all(is_unready)
         } else if what == WITHOUT_SELF {
             let mut later = self.own_lines(seen.node, seen.at..=*self.times.end());
-            self.stopped.contains(seen.node)
+            // The new agent may log it before its node is back.
+            let is_old = |stop: &Draft<'_>| stop.whole_at.is_none() || seen.at <= stop.at + SKEW;
+            self.stops_of(seen.node).any(is_old)
                 || is_part(&seen.node) && later.any(|it| it.starts_with(RIGHT_AGAIN))
         } else {
             let mut earlier = self.own_lines(seen.node, *self.times.start()..=seen.at);

@@ -1,16 +1,30 @@
 //! What the records show of how a node stopped or exited. They never show why: a deploy and `System.stop(1)` look
 //! alike to the peers.
 
-use std::ops::RangeInclusive;
-
 use super::causes::leaver;
-use super::{All, Draft, Seen, words};
+use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
 
-/// The records in which peers noted how `node` exited.
-pub(super) fn exits<'a>(node: &str, times: RangeInclusive<u64>, all: All<'a>) -> Vec<Seen<'a>> {
+/// Older agents record a `leave` and a stop alike.
+const LEFT_OR_STOPPING: &str = "left or began to stop";
+
+/// The records until `until` in which peers noted the exit of `node` that caused `loss`. A node that has left, or that
+/// loses further links, has outlived `loss`.
+pub(super) fn exits<'a>(node: &str, loss: &Draft<'_>, until: u64, all: All<'a>) -> Vec<Seen<'a>> {
+    if has_left(&loss.core) {
+        return Vec::new();
+    }
+    let is_further = |it: &Seen<'_>| {
+        it.is(Kind::LinkDown)
+            && it.peer() == node
+            && loss.core.iter().all(|own| own.index != it.index)
+    };
+    let further = all.during(loss.at + SKEW..=until + SKEW).find(is_further);
+    let last = further.map_or(until + SKEW, |it| it.at - SKEW);
     let is_its = |it: &Seen<'_>| it.is(Kind::PeerExited) && it.peer() == node;
-    all.during(times).filter(is_its).collect()
+    all.during(loss.at.saturating_sub(SKEW)..=last)
+        .filter(is_its)
+        .collect()
 }
 
 /// The cause and the text, if `exec` saw the node `exit` or its end was planned. `losses` are the records of its links.
@@ -53,6 +67,7 @@ pub(super) fn describe(
             "planned",
             format!("{node} disconnected itself during a stop"),
         ),
+        _ if lacks_code(losses) => ("planned", format!("{node} {LEFT_OR_STOPPING}")),
         _ if is_planned => ("planned", format!("{node} stopped in order")),
         (None, Some((how, false))) => ("ended", format!("{node} {how}")),
         (None, None) => return None,
@@ -61,12 +76,21 @@ pub(super) fn describe(
 
 /// What the nodes of several planned incidents did.
 pub(super) fn went(stops: &[Draft<'_>]) -> &'static str {
-    let has_left = |stop: &&Draft<'_>| stop.core.iter().any(|it| *it.record.code == *LEFT);
-    match stops.iter().filter(has_left).count() {
+    match stops.iter().filter(|it| has_left(&it.core)).count() {
+        _ if stops.iter().any(|it| lacks_code(&it.core)) => LEFT_OR_STOPPING,
         0 => "stopped in order",
         all if all == stops.len() => "left as planned",
         _ => "left or stopped in order",
     }
+}
+
+fn has_left(losses: &[Seen<'_>]) -> bool {
+    losses.iter().any(|it| *it.record.code == *LEFT)
+}
+
+/// Whether only older agents recorded the plan.
+fn lacks_code(losses: &[Seen<'_>]) -> bool {
+    losses.iter().any(|it| it.record.planned) && losses.iter().all(|it| it.record.code.is_empty())
 }
 
 #[cfg(test)]

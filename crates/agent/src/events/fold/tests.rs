@@ -2,9 +2,10 @@
 
 mod deploys;
 mod outages;
+mod stops;
 
 use super::*;
-use crate::events::record::{CLOSED, TIMEOUT};
+use crate::events::record::{CLOSED, LEFT, STOPPING, TIMEOUT};
 
 /// Records are separated by `;` or by lines. Each is `MS NODE WHAT [PEER] [WORD…]`.
 fn parse(text: &str) -> Vec<(&str, Record)> {
@@ -35,7 +36,19 @@ fn parse(text: &str) -> Vec<(&str, Record)> {
             .unwrap_or(if text == TIMEOUT { 60_000 } else { 0 });
         record.leaving = words.contains(&"leaving");
         record.planned = record.leaving || words.contains(&"planned");
-        record.warning = record.event == Kind::Alarm || text.starts_with("cannot");
+        if record.planned && record.event == Kind::LinkDown && !words.contains(&"old") {
+            record.code = if words.contains(&"left") {
+                LEFT
+            } else {
+                STOPPING
+            }
+            .into();
+        }
+        if record.event == Kind::PeerExited {
+            record.text = format!("the node ended with {} · {peer}", record.text).into();
+        }
+        record.warning =
+            matches!(record.event, Kind::Alarm | Kind::PeerExited) || text.starts_with("cannot");
         record.listed = Some(!words.contains(&"unlisted"));
         record.stalled = words.contains(&"stalled");
         let silent = words.iter().find_map(|it| it.strip_prefix("silent="));

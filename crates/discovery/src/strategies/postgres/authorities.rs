@@ -156,7 +156,8 @@ fn is_ca(ca: &TbsCertificate) -> bool {
     match ca.get::<BasicConstraints>() {
         Ok(Some((_, constraints))) => constraints.ca && may_sign != Some(false),
         Ok(None) => ca.issuer == ca.subject && may_sign.unwrap_or(ca.version == Version::V1),
-        Err(_) => false,
+        // x509-cert reads no path length above 255, which OpenSSL accepts.
+        Err(_) => may_sign != Some(false),
     }
 }
 

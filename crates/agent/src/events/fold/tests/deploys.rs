@@ -130,3 +130,40 @@ fn trouble_during_a_deploy_keeps_its_line() {
         assert!(texts.concat().contains(&line), "{line}: {texts:#?}");
     }
 }
+
+#[test]
+fn trouble_of_a_node_that_is_back_under_its_name_keeps_its_line() {
+    let restarts = "0 c@h closed a@h planned; 9000 c@h link_up a@h; 30000 c@h closed b@h planned; 39000 c@h link_up b@h";
+    let rollback = "200000 c@h closed a@h planned; 209000 c@h link_up a@h";
+    let unhealthy = "c@h log fails+its+health+check:+refused+·+a@h+(web)";
+    let draining = "a@h log our+own+node+is+draining";
+    let unlisted = format!(
+        "a@h log {}",
+        without_self().to_string().replace([' ', ';'], "+")
+    );
+    for (more, is_calm) in [
+        (format!("5000 {unhealthy}"), true),
+        (format!("12000 {unhealthy}"), true),
+        (format!("100000 {unhealthy}"), false),
+        (format!("100000 {unhealthy}; {rollback}"), false),
+        (format!("205000 {unhealthy}; {rollback}"), true),
+        (format!("0 {draining}"), true),
+        (format!("100000 {draining}"), false),
+        (format!("0 {unlisted}"), true),
+        (format!("8000 {unlisted}"), false),
+        (
+            format!("8000 {unlisted}; 20000 a@h log the+answers+look+right+again"),
+            true,
+        ),
+        ("100 a@h agent_stopped; 8000 a@h agent_started".into(), true),
+        ("100000 a@h agent_stopped".into(), false),
+    ] {
+        let all = format!("{restarts}; {more}");
+        let mut records = parse(&all);
+        for (_, record) in &mut records {
+            record.warning = record.event == Kind::Log && !record.text.ends_with("right again");
+        }
+        let texts = texts(&records);
+        assert_eq!(texts.len() == 1, is_calm, "{more}: {texts:#?}");
+    }
+}

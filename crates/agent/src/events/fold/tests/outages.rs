@@ -78,3 +78,29 @@ fn time_out_before_or_after_a_restart_is_no_outage() {
     assert!(!is_outage(&format!("{seen_by_both}; {BOOT}; {RETURN}")));
     assert!(!is_outage(&format!("{BOOT}; {RETURN}; 190000 a timeout b")));
 }
+
+#[test]
+fn stop_or_exit_that_a_peer_saw_is_no_outage_although_the_disk_is_empty() {
+    let boot =
+        "605000 b agent_started; 605010 b note waiting+for+the+node+to+start; 606000 b attached
+        607000 a link_up b; 607000 c link_up b";
+    check(
+        &format!("100000 a timeout b; 600000 c closed b planned; {boot}"),
+        &[
+            "! a heard nothing from b for 60 s; whole again after 8 min 27 s",
+            "b stopped in order; back after 7 s",
+        ],
+    );
+    let hung = format!("600000 a closed b stalled; 600000 c closed b stalled; {boot}");
+    check(
+        &format!("{hung}; 600100 a peer_exited signal+9 b"),
+        &["! b crashed: it ended with signal 9; back after 7 s"],
+    );
+    // The end of another node says nothing of `b`.
+    for other in [
+        "601000 a peer_exited signal+9 d",
+        "601000 d disconnect b leaving",
+    ] {
+        assert!(is_outage(&format!("{hung}; {other}")), "{other}");
+    }
+}
