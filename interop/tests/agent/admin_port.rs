@@ -13,6 +13,9 @@ const COOKIE: &str = "admin-0123456789-abcdefghij";
 const PATIENCE: Duration = Duration::from_secs(120);
 const NODE: &str = "app@127.0.0.1";
 const CONFIG: &str = "[{kernel, [{inet_dist_listen_min, 4370}, {inet_dist_listen_max, 4370}]}].";
+/// The node listens later than the agent waits without a BEAM.
+const SLOW_BOOT: &str = "-config sys -kernel start_distribution false \
+    -eval timer:sleep(6000),{ok,_}=net_kernel:start(['app@127.0.0.1'])";
 
 fn place(lab: &Lab, n: u8) -> Result<Place> {
     let place = Place::new(&lab.host(n)?, NODE, COOKIE);
@@ -36,7 +39,7 @@ fn exec_takes_the_admin_port_after_the_node_has_its_own() -> Result<()> {
     let lab = Lab::new()?;
     let cases = [
         ("--dist-port 4370", "", 4371),
-        ("", "-config sys", 4371),
+        ("", SLOW_BOOT, 4371),
         ("", "", 4370),
     ];
     for (n, (ours, flags, port)) in (1..).zip(cases) {

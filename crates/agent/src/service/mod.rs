@@ -6,6 +6,7 @@ pub(crate) mod reload;
 mod start_log;
 
 use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
@@ -50,6 +51,7 @@ pub struct Agent {
     cluster: Cluster,
     view: Arc<LiveView>,
     reloader: Arc<Reloader>,
+    beam_runs: Arc<AtomicBool>,
     servers: JoinSet<()>,
     stop: CancellationToken,
     _claim: Claim,
@@ -213,7 +215,8 @@ impl Agent {
             page
         };
         let (tcp_view, tcp_stop) = (Arc::clone(&view), stop.clone());
-        let later = address.bind_later(cluster.clone());
+        let beam_runs = Arc::default();
+        let later = address.bind_later(cluster.clone(), Arc::clone(&beam_runs));
         servers.spawn(log_failure("the admin address", async move {
             let tcp = match tcp {
                 None => tcp_stop.run_until_cancelled(later).await,
@@ -238,6 +241,7 @@ impl Agent {
             cluster,
             view: live,
             reloader,
+            beam_runs,
             servers,
             stop,
             _claim: claim,
@@ -279,6 +283,12 @@ impl Agent {
     /// Raises an alarm for the hooks and the page, in the form `what · where · what to do`.
     pub fn alert(&self, text: String) {
         self.cluster.alert(text);
+    }
+
+    /// The node's BEAM has been seen. The default admin address then waits for it, also if it boots slowly.
+    #[doc(hidden)]
+    pub fn beam_runs(&self) {
+        self.beam_runs.store(true, Relaxed);
     }
 
     /// The node's process has ended. A failure is an alarm, and [`shutdown`](Self::shutdown) tells the peers.

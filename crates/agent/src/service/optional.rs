@@ -1,6 +1,8 @@
 //! The webhook and the admin address: the parts that an agent can work without.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -92,10 +94,21 @@ impl AdminAddress {
     }
 
     /// Listens as soon as that is possible. The agent that had the address may still be ending.
-    pub(crate) async fn bind_later(self, cluster: Cluster) -> TcpListener {
+    pub(crate) async fn bind_later(
+        self,
+        cluster: Cluster,
+        beam_runs: Arc<AtomicBool>,
+    ) -> TcpListener {
         let mut has_warned = !self.waits_for_node();
-        let end = Instant::now() + NODE_START;
-        while self.waits_for_node() && !cluster.member_answers() && Instant::now() < end {
+        let begun = Instant::now();
+        let limit = || {
+            if beam_runs.load(Relaxed) {
+                BOOT
+            } else {
+                NODE_START
+            }
+        };
+        while self.waits_for_node() && !cluster.member_answers() && begun.elapsed() < limit() {
             sleep(LOOK).await;
         }
         loop {
@@ -124,8 +137,11 @@ fn warn_of_missing_admin(error: &AdminError) {
 /// Load balancers ask `/readyz` every few seconds.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// A BEAM listens within this time of its start, unless a migration runs first. Health checks can't wait for that.
+/// A script starts its BEAM within this time, unless a migration runs first. Health checks can't wait for that.
 const NODE_START: Duration = Duration::from_secs(5);
+
+/// A BEAM with a name listens within this time, also on an overloaded host.
+const BOOT: Duration = Duration::from_secs(60);
 
 /// How often the agent's own state is read meanwhile.
 const LOOK: Duration = Duration::from_millis(20);

@@ -113,6 +113,13 @@ impl<'a> ExecAgent<'a> {
         matches!(&*self.running.borrow(), Some((_, agent)) if agent.node_answers())
     }
 
+    /// Tells the agent that its node's BEAM has been seen.
+    pub(crate) fn beam_runs(&self) {
+        if let Some((_, agent)) = &*self.running.borrow() {
+            agent.beam_runs();
+        }
+    }
+
     /// Dials no more peers, also when the agent starts only afterwards.
     pub(crate) fn stop_dialling(&self) {
         self.is_stopping.set(true);

@@ -121,6 +121,7 @@ impl Follower<'_> {
         };
         let is_settled =
             self.agent.serves(&node) && !has_other_cookie || self.serve(identity, Some(beam)).await;
+        self.agent.beam_runs();
         if is_settled && lacks_dot {
             let fix = Reason::LONG_NAME_WITHOUT_DOT.cure();
             tracing::warn!(
