@@ -94,8 +94,9 @@ async fn calls_are_refused_while_the_waiting_ones_hold_a_quarter_of_the_budget()
     let mut stage = Stage::new(builder("busy").max_mailboxes(80_000)).await;
     let first = stage.call(1, 10_000).await;
     let waiting = [stage.call(2, 10_000).await, stage.call(3, 10_000).await];
-    for _ in 0..2 {
-        assert_refused(stage.call(9, 0).await, "system_limit").await;
+    // Several times the budget. If they all waited, the node would stop reading the link.
+    for _ in 0..30 {
+        assert_refused(stage.call(9, 10_000).await, "system_limit").await;
     }
     assert_eq!(logs.with("a quarter of max_mailboxes").len(), 1);
     stage.cast(4, 10_000).await;
@@ -115,6 +116,20 @@ async fn large_call_may_wait_alone_and_behind_casts() {
     let alone = stage.call(3, 25_000).await;
     stage.open();
     assert_eq!(alone.await.unwrap(), 3);
+}
+
+#[tokio::test]
+async fn own_calls_are_not_refused_for_their_size() {
+    let mut stage = Stage::new(builder("busy").max_mailboxes(80_000)).await;
+    stage.client = stage.service.clone();
+    let mut calls = Vec::new();
+    for number in 0..4 {
+        calls.push(stage.call(number, 25_000).await);
+    }
+    stage.open();
+    for call in calls {
+        call.await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -204,4 +219,18 @@ async fn stop_leaves_groups_first_and_refuses_the_calls_that_could_not_begin() {
     };
     assert!(tokio::join!(stop, during).0.is_clean());
     assert_eq!(stage.begun(), [1, 2, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_node_that_was_in_a_group_stays_for_calls_on_their_way() {
+    for is_member in [false, true] {
+        let node = builder("idle").start().await.unwrap();
+        let (jobs, member) = (node.pg("pg"), node.process());
+        if is_member {
+            jobs.join(atom!("jobs"), &member.pid()).unwrap();
+        }
+        let begun = tokio::time::Instant::now();
+        node.shutdown(LIMIT).await;
+        assert_eq!(begun.elapsed() >= Duration::from_millis(250), is_member);
+    }
 }

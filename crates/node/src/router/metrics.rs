@@ -90,7 +90,7 @@ pub(crate) fn is_recorded(gauge: &Gauge) -> bool {
     }
 
     let converted = Cell::new(false);
-    gauge.set(Probe(&converted));
+    gauge.increment(Probe(&converted));
     converted.get()
 }
 

@@ -92,7 +92,11 @@ impl Call {
                 return Some((permit, Place::Runs(None)));
             };
             // Well below the limit, at which the node would stop reading the caller's other messages.
-            let max_bytes = router.budget.limit() / 4;
+            // The node's own calls use none of that budget.
+            let (size, max_bytes) = match *caller == router.id.node {
+                true => (0, usize::MAX),
+                false => (size, router.budget.limit() / 4),
+            };
             let place = queue.enter(call.name(), is_awaited.then_some(size), max_bytes)?;
             Some((permit, place))
         });
