@@ -89,5 +89,5 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A certificate that the agent at {{ $labels.instance }} knows ends within 14 days
+          summary: A certificate that the agent at {{ $labels.instance }} knows expires within 14 days
           description: Run trunkline status on that host for its owner and date, and renew it.

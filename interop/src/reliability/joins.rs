@@ -157,7 +157,7 @@ pub const JOINS: &[Fault] = &[
     },
     Fault {
         name: "late-path-to-runner",
-        what: "The same visitor is a runner, as FLAME starts them. Its path to the new node opens 4 s late.",
+        what: "The same unlisted node is a runner, as FLAME starts them. Its path to the new node opens 4 s late.",
         margin: Margin::Path,
         lasts: Duration::from_secs(6),
         begin: |mesh| {

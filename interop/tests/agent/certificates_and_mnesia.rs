@@ -104,7 +104,7 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
     let texts = [1, 2, 3, 4].map(|n| {
         let file = ca.path(&format!("{n}.pem"));
         let file = file.display();
-        format!("the certificate of {} ({file}) ends in 23 h", name(n))
+        format!("the certificate of {} ({file}) expires in 23 h", name(n))
     });
     let texts = texts.each_ref().map(String::as_str);
     let desk = place(&hosts[4]);

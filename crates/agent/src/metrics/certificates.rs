@@ -12,7 +12,7 @@ pub(super) fn encode(health: &Health, lines: &mut Lines<'_>) -> fmt::Result {
     let each = [("own", ends.own_end_s), ("peers", ends.peers_end_s)].into_iter();
     lines.gauges(
         "trunkline_certificate_end_timestamp_seconds",
-        "When the first certificate in the chains of this node or of its peers ends",
+        "When the first certificate in the chains of this node or of its peers expires",
         each.filter_map(|(whose, end)| Some(([("whose", whose)], end?))),
     )?;
     lines.gauge(

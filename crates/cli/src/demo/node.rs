@@ -34,7 +34,7 @@ pub(crate) fn run() -> Result<ExitCode, Failure> {
     let setup = read.ok().and_then(|_| serde_json::from_str(&line).ok());
     let Some(setup) = setup else {
         return Err(Failure::usage(
-            "this is a part of `trunkline demo`, and no verb of its own",
+            "this is a part of `trunkline demo`, not a command of its own",
             "demo-node",
             "use `trunkline demo`",
         ));

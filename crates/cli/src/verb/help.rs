@@ -1,4 +1,4 @@
-//! `trunkline help [VERB]`: the same as `trunkline VERB --help`.
+//! `trunkline help [COMMAND]`: the same as `trunkline COMMAND --help`.
 
 use std::process::ExitCode;
 
@@ -9,8 +9,8 @@ use crate::console::{output, usage};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The verb, like `ping` or `config check`
-    #[arg(value_name = "VERB")]
+    /// The command, like `ping` or `config check`
+    #[arg(value_name = "COMMAND")]
     verb: Vec<String>,
 }
 

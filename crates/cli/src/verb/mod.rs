@@ -111,11 +111,11 @@ pub(crate) enum Verb {
     Tls(tls::Args),
     /// Print or apply the rules that open the ports of the cluster to members only
     Firewall(firewall::Args),
-    /// Print a shell completion script for trunkline's verbs and flags
+    /// Print a shell completion script for trunkline's commands and flags
     Completions(completions::Args),
-    /// Print the manual page, or write one page per verb
+    /// Print the manual page, or write one page per command
     Man(man::Args),
-    /// Print the help of a verb
+    /// Print the help of a command
     Help(help::Args),
     /// Print the version
     Version,

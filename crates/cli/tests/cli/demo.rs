@@ -169,7 +169,7 @@ fn killed_node_returns_and_no_process_outlives_the_demo() {
 fn wrong_usage_exits_with_2() {
     let alone = trunkline(&["demo-node"]).output().expect("it starts");
     assert_eq!(alone.status.code(), Some(2));
-    insta::assert_snapshot!(String::from_utf8_lossy(&alone.stderr), @"trunkline: this is a part of `trunkline demo`, and no verb of its own · demo-node · use `trunkline demo`");
+    insta::assert_snapshot!(String::from_utf8_lossy(&alone.stderr), @"trunkline: this is a part of `trunkline demo`, not a command of its own · demo-node · use `trunkline demo`");
     let one = trunkline(&["demo", "--nodes", "1"])
         .output()
         .expect("it starts");

@@ -84,8 +84,8 @@ fn describe<'a>(end: &Earliest, nodes: Vec<&'a NodeName>, now: SystemTime) -> Ex
     };
     let left = time(end).duration_since(now);
     let when = match &left {
-        Ok(left) => format!("ends in {}", duration(millis(*left))),
-        Err(past) => format!("ended {} ago", duration(millis(past.duration()))),
+        Ok(left) => format!("expires in {}", duration(millis(*left))),
+        Err(past) => format!("expired {} ago", duration(millis(past.duration()))),
     };
     let file = match end.file.as_str() {
         "" => String::new(),
@@ -137,9 +137,9 @@ mod tests {
         assert_eq!(
             Vec::from_iter(found.iter().map(|one| one.text.as_str())),
             [
-                "the certificate of d@h (/tls/x.pem) ended 3 d ago, at 2029-12-29T00:00:00Z",
-                "the certificate of c@h (/tls/x.pem) ends in 1 d, at 2030-01-02T00:00:00Z",
-                "the CA \"ours\" of a@h, b@h (/tls/x.pem) ends in 13 d, at 2030-01-14T00:00:00Z",
+                "the certificate of d@h (/tls/x.pem) expired 3 d ago, at 2029-12-29T00:00:00Z",
+                "the certificate of c@h (/tls/x.pem) expires in 1 d, at 2030-01-02T00:00:00Z",
+                "the CA \"ours\" of a@h, b@h (/tls/x.pem) expires in 13 d, at 2030-01-14T00:00:00Z",
             ]
         );
         assert!(found[0].has_ended && !found[1].has_ended);

@@ -35,7 +35,7 @@ pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) ->
     }
     if let Some(more @ [next, ..]) = found.get(LINES..) {
         let nodes = list(more.iter().flat_map(|one| &one.nodes));
-        let text = format!("certificates of {nodes} end within 14 days, too");
+        let text = format!("certificates of {nodes} expire within 14 days, too");
         findings.push(TLS.warn("certificate_expires", text, next.cure));
     }
     if let (true, Some(first)) = (
