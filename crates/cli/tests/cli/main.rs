@@ -29,6 +29,7 @@ mod moving;
 mod ping;
 mod reload;
 mod run;
+mod security;
 mod slips;
 mod strategies;
 #[cfg(target_os = "linux")]

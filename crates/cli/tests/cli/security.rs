@@ -1,0 +1,95 @@
+//! `SECURITY.md` names every Erlang program that the agent or a command can run, by its file.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+#[test]
+fn security_page_names_every_erlang_program() {
+    let (names, mut missing) = (names_on_page(), programs());
+    missing.retain(|path| !names.iter().any(|name| Path::new(path).ends_with(name)));
+    assert!(
+        missing.is_empty(),
+        "add these files to SECURITY.md, and say what they do: {missing:#?}"
+    );
+}
+
+#[test]
+fn each_name_on_the_security_page_is_one_program() {
+    let programs = programs();
+    for name in names_on_page() {
+        let paths = programs.iter();
+        let found = Vec::from_iter(paths.filter(|path| Path::new(path).ends_with(&name)));
+        assert!(
+            found.len() == 1,
+            "`{name}` in SECURITY.md must be the end of one program's path, but matches {found:?}"
+        );
+    }
+}
+
+/// The names of source files that the page has in backticks.
+fn names_on_page() -> BTreeSet<String> {
+    let page = read("SECURITY.md");
+    let spans = page.split('`').skip(1).step_by(2);
+    spans
+        .filter(|span| span.ends_with(".erl") || span.ends_with(".rs"))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// The paths of all files in `crates/*/src` that hold Erlang.
+fn programs() -> BTreeSet<String> {
+    let mut programs = BTreeSet::new();
+    for entry in fs::read_dir(Path::new(ROOT).join("crates")).unwrap() {
+        let folder = format!("crates/{}/src", entry.unwrap().file_name().display());
+        if Path::new(ROOT).join(&folder).is_dir() {
+            find_programs(&folder, &mut programs);
+        }
+    }
+    programs
+}
+
+fn find_programs(folder: &str, programs: &mut BTreeSet<String>) {
+    for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap() {
+        let entry = entry.unwrap();
+        let path = format!("{folder}/{}", entry.file_name().display());
+        if entry.path().is_dir() {
+            find_programs(&path, programs);
+        } else if has_erlang(&path) {
+            programs.insert(path);
+        }
+    }
+}
+
+/// Whether the file is Erlang, or is Rust that builds a syntax tree or has Erlang text in a string.
+fn has_erlang(path: &str) -> bool {
+    if !path.ends_with(".rs") {
+        return path.ends_with(".erl");
+    }
+    let text = read(path);
+    let lines = text.lines().map(str::trim);
+    let code: String = lines.filter(|line| !line.starts_with("//")).collect();
+    let signs = [
+        "eval::tree",
+        "super::tree::",
+        "tree::call(",
+        "tree::form(",
+        "\"-eval\"",
+    ];
+    let mut sources = code.split("Program::new(").skip(1);
+    signs.iter().any(|sign| code.contains(sign))
+        || sources.any(|source| !is_erl_file(source, &code))
+}
+
+/// Whether the argument at the start of `source` is an included file, or a constant that holds one.
+fn is_erl_file(source: &str, code: &str) -> bool {
+    let argument = source.split(')').next().unwrap();
+    argument.starts_with("include_str!(")
+        || code.contains(&format!("const {argument}: &str = include_str!("))
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
