@@ -1,4 +1,4 @@
-//! The only process that we run on the attached node. It forwards the link events of `net_kernel`
+//! The process that we keep on the attached node. It forwards the link events of `net_kernel`
 //! and the notices of peers, and tells the peers when the node stops.
 //!
 //! `erl_eval` runs it from an expression, so no module is loaded there. It is linked to us and ends

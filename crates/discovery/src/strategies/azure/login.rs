@@ -15,8 +15,7 @@ use crate::platform::metadata::{Said, Service};
 
 const ELSEWHERE: &str = "give this machine a managed identity with the role Reader, \
     or set tenant_id, client_id and secret_access_key";
-const CHECK_SECRET: &str =
-    "check tenant_id, client_id and secret_access_key, which ends after a time";
+const CHECK_SECRET: &str = "check tenant_id, client_id and secret_access_key, which expires";
 const CHECK_FEDERATION: &str = "check tenant_id and client_id, and that the identity has a federated \
     credential with the token's issuer and subject";
 const SUPPORTED: &str = "log in with an application's secret (tenant_id, client_id and \

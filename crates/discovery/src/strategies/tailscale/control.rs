@@ -30,7 +30,7 @@ const ADVICE: Advice<'_> = Advice {
     fixes: &[
         (
             401,
-            "make a new access token, they end after 90 days at most, or use an OAuth client",
+            "make a new access token, which expires after 90 days at most, or use an OAuth client",
         ),
         (403, "give the OAuth client the scope devices:core:read"),
         (404, "correct tailnet, or leave it out"),
