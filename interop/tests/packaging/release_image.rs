@@ -1,13 +1,17 @@
-//! The Dockerfile in the README of the hex package builds an image, and two containers of it form a cluster.
+//! Follows the install page and the Docker guide, with the Dockerfile in the package's README: two containers form a cluster.
 
 use std::fs;
+use std::process::Command;
 
 use trunkline_interop::netns::Lab;
 use trunkline_interop::podman::Podman;
+use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
 use crate::release_hello::{COOKIE, Elixir, PATIENCE, Project, README, line};
+
+const INSTALL: &str = "docs/install.md";
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -49,6 +53,13 @@ fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
             podman.run(&status),
             podman.run(&["logs", name])
         );
+        // The guide's health check, and its last step.
+        let ping = ["exec", name, "/app/bin/trunkline", "ping"];
+        podman.run(&ping).unwrap();
+        wait::until("a whole cluster", PATIENCE, || {
+            let said = podman.run(&["exec", name, "bin/trunkline", "status"]);
+            said.ok().filter(|it| it.contains("1 of 1 peers connected"))
+        });
     }
 }
 
@@ -78,9 +89,12 @@ fn build(podman: &Podman, lab: &Lab) {
     let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
     let dockerfile = Vec::from_iter(lines).join("\n");
     project.write("Dockerfile", &dockerfile.replace("my_app", "hello"));
-    // Podman runs in another folder.
-    let typed = line(README, "docker build ").replace("=..", &format!("={context}/.."));
-    let typed = typed.strip_suffix(" .").unwrap().split(' ').skip(1);
-    let build = Vec::from_iter(typed.chain(["--layers=false", context]));
+    assert!(dockerfile.contains(&line(INSTALL, "COPY vendor/")));
+
+    let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
+    let (_, block) = install.split_once("```sh\n").unwrap();
+    let (copy, _) = block.split_once("```").unwrap();
+    run(Command::new("sh").args(["-ec", copy]).current_dir(context)).unwrap();
+    let build = ["build", "--layers=false", "--tag", "my_app", context];
     podman.run(&build).unwrap();
 }
