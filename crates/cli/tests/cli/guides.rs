@@ -228,7 +228,7 @@ fn fenced(guide: &str, text: &str) -> Vec<Block> {
     all
 }
 
-/// A folder with the environment of the guide's platform and stand-ins for missing programs.
+/// A folder with the environment of the guide's platform.
 struct Host {
     dir: tempfile::TempDir,
     vars: Vec<(&'static str, &'static str)>,
@@ -252,11 +252,7 @@ impl Host {
             ],
         };
         let dir = tempfile::tempdir().unwrap();
-        let this = Self { dir, vars };
-        for program in ["fly", "docker"] {
-            this.file(&format!("bin/{program}"), "#!/bin/sh\n", 0o700);
-        }
-        this
+        Self { dir, vars }
     }
 
     fn file(&self, name: &str, text: &str, mode: u32) {
@@ -268,8 +264,7 @@ impl Host {
 
     fn command(&self, program: &str) -> Command {
         let binary = Path::new(TRUNKLINE).parent().unwrap();
-        let bin = self.dir.path().join("bin");
-        let path = format!("{}:{}:/usr/bin:/bin", bin.display(), binary.display());
+        let path = format!("{}:/usr/bin:/bin", binary.display());
         let mut command = Command::new(program);
         command.env_clear().current_dir(self.dir.path());
         command

@@ -7,6 +7,9 @@ use std::process::Command;
 
 use crate::support::{TRUNKLINE, texts, trunkline};
 
+/// The line of the release's unit that the guide replaces for `exec`.
+const START: &str = "ExecStart=/opt/my_app/bin/my_app start";
+
 #[test]
 #[ignore = "needs systemd-analyze: cargo xtask test system"]
 fn units_in_the_systemd_guide_are_valid() {
@@ -15,11 +18,14 @@ fn units_in_the_systemd_guide_are_valid() {
     fs::copy(TRUNKLINE, &program).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     let text = include_str!("../../../../../docs/guides/systemd.md");
+    let is_exec = |line: &&str| line.starts_with("ExecStart=trunkline exec ");
+    let exec = text.lines().find(is_exec).unwrap();
     let mut units = Vec::new();
     for block in text.split("\n```ini ").skip(1) {
         let (name, rest) = block.split_once('\n').unwrap();
         let (unit, _) = rest.split_once("\n```").unwrap();
-        parsed(unit);
+        let unit = unit.replace(START, exec);
+        parsed(&unit);
         // Programs and users of the guide are not here.
         let unit = unit
             .replace(
