@@ -1,6 +1,6 @@
 //! The command line, and the flags and the output of the verbs. Each verb has a file with `Args` and `run`, and a variant of [`Verb`].
 //!
-//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/` and a row in `docs/README.md`.
+//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/`, and a row in its `README.md` and in `docs/SUMMARY.md`.
 
 mod completions;
 mod config;

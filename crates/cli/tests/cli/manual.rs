@@ -1,4 +1,4 @@
-//! The manual is complete: the index leads to every page, every link resolves, and its lists match the binary.
+//! The manual is complete: `SUMMARY.md` lists every page, every link resolves, and its lists match the binary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -28,23 +28,19 @@ fn relative_links_and_anchors_resolve() {
 }
 
 #[test]
-fn index_links_to_every_page_directly_or_through_the_index_of_its_folder() {
+fn summary_lists_every_page() {
     let docs = root().join("docs");
-    let index = docs.join("README.md");
-    let listed = targets(&index);
+    let summary = docs.join("SUMMARY.md");
+    let listed = targets(&summary);
     let mut unlisted = pages(&docs);
     assert!(unlisted.len() > 50, "only {} pages", unlisted.len());
-    unlisted.retain(|page| {
-        let folder_index = page.with_file_name("README.md");
-        let is_in_folder = listed.contains(&folder_index) && targets(&folder_index).contains(page);
-        *page != index && !listed.contains(page) && !is_in_folder
-    });
-    assert!(unlisted.is_empty(), "{unlisted:#?}");
-    assert!(targets(&root().join("README.md")).contains(&index));
+    unlisted.retain(|page| *page != summary && !listed.contains(page));
+    assert!(unlisted.is_empty(), "docs/SUMMARY.md lacks {unlisted:#?}");
+    assert!(targets(&root().join("README.md")).contains(&docs.join("README.md")));
 }
 
 #[test]
-fn index_names_every_verb() {
+fn summary_and_the_table_of_commands_name_every_command() {
     let help = stdout(&mut trunkline("--help"));
     let (_, verbs) = help.split_once("Commands:\n").unwrap();
     let rows = verbs.lines().take_while(|line| !line.is_empty());
@@ -52,23 +48,58 @@ fn index_names_every_verb() {
     let verbs = rows.filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
     let verbs = Vec::from_iter(verbs.filter(|verb| !["", "help", "version"].contains(verb)));
     assert!(verbs.len() > 20, "{verbs:?}");
-    let index = read(&root().join("docs/README.md"));
-    for verb in verbs {
-        let link = format!("[`{verb}`](commands/{verb}.md)");
-        assert!(index.contains(&link), "docs/README.md lacks {link}");
+    for (list, folder) in [("SUMMARY.md", "commands/"), ("commands/README.md", "")] {
+        let text = read(&root().join("docs").join(list));
+        for verb in &verbs {
+            let link = format!("[`{verb}`]({folder}{verb}.md)");
+            assert!(text.contains(&link), "docs/{list} lacks {link}");
+        }
+    }
+}
+
+/// Messages name a guide by its title, because the manual has no fixed address.
+#[test]
+fn guides_that_messages_name_have_these_titles() {
+    let named = [
+        (
+            "connect/control.rs",
+            "from-anywhere",
+            "Reach a node from your own machine",
+        ),
+        ("release/relx.rs", "relx", "rebar3"),
+    ];
+    for (source, guide, words) in named {
+        let code = read(&root().join("crates/cli/src").join(source));
+        assert!(code.contains(words), "{source} lacks {words}");
+        let page = read(&root().join(format!("docs/guides/{guide}.md")));
+        let title = page.lines().next().unwrap();
+        assert!(title.contains(words), "{source} names {words}, not {title}");
     }
 }
 
 #[test]
-fn readmes_name_exactly_the_built_in_strategies() {
+fn man_pages_that_the_systemd_units_name_exist() {
+    let dir = tempfile::tempdir().unwrap();
+    stdout(trunkline("man --dir").arg(dir.path()));
+    let mut checked = 0;
+    for unit in fs::read_dir(root().join("packaging/systemd")).unwrap() {
+        for rest in read(&unit.unwrap().path()).split("man:").skip(1) {
+            let (name, _) = rest.split_once("(1)").unwrap();
+            assert!(dir.path().join(format!("{name}.1")).exists(), "{name}");
+            checked += 1;
+        }
+    }
+    assert!(checked >= 4, "only {checked} pages");
+}
+
+#[test]
+fn readme_of_discovery_names_exactly_the_built_in_strategies() {
     let list: Value = serde_json::from_str(&stdout(&mut trunkline("strategies --json"))).unwrap();
     let rows = list["strategies"].as_array().unwrap().iter();
     let built_in = BTreeSet::from_iter(rows.map(|row| row["name"].as_str().unwrap()));
-    for readme in ["README.md", "crates/discovery/README.md"] {
-        let text = read(&root().join(readme));
-        let named = BTreeSet::from_iter(last_column(&text, "| strategies |"));
-        assert_eq!(named, built_in, "{readme}");
-    }
+    let text = read(&root().join("crates/discovery/README.md"));
+    let named = BTreeSet::from_iter(last_column(&text, "| strategies |"));
+    assert_eq!(named, built_in);
 }
 
 #[test]
