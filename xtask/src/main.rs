@@ -1,6 +1,7 @@
-//! `cargo xtask VERB`: what a developer does with this repository beside `cargo build`.
+//! `cargo xtask COMMAND`: what a developer does with this repository beside `cargo build`.
 
 mod bench;
+mod book;
 mod check;
 mod dist;
 mod hex;
@@ -23,12 +24,13 @@ use anyhow::{Result, bail};
 use crate::dist::Profile;
 
 const USAGE: &str = "\
-usage: cargo xtask VERB
+usage: cargo xtask COMMAND
   check   before a commit: formatting, clippy, lint and cargo test
   test    the tests that need OTP, servers and namespaces [TOPIC] [arguments of cargo nextest run]
   test --all    the long tier: every test, with a new seed [PART…]
   setup   only install what these tests need [TOPIC]
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
+  book    build the manual into target/book/html/, and check its links
   platforms     check that the code compiles for macOS, and the libraries with their oldest Rust
   bench   measure, and write the tables of docs/performance.md (or one step: codec, wire, agent, counted)
   sim     play faults in 10,000 simulated clusters [--seeds N] [--seed S] [--rule lead|redial]
@@ -48,6 +50,7 @@ fn main() -> ExitCode {
         Some("test") if rest.first().is_some_and(|it| it == "--all") => long_tier::run(&rest[1..]),
         Some("test") => test::run(&rest),
         Some("lint") => lint::run(),
+        Some("book") => book::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),
         Some("bench") => bench::run(&rest),
         Some("sim") => sim::run(&rest),

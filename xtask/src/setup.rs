@@ -88,6 +88,9 @@ const CONDA: &[Conda] = &[
     Conda { folder: "gleam", program: "gleam", package: "gleam", topic: "packaging", tests: "release_guides::gleam" },
     Conda { folder: "lint", program: "actionlint", package: "actionlint", topic: "lint", tests: "workflows" },
     Conda { folder: "lint", program: "cargo-deny", package: "cargo-deny", topic: "lint", tests: "licences" },
+    // A new minor version of either changes its options.
+    Conda { folder: "mdbook", program: "mdbook", package: "mdbook=0.5", topic: "book", tests: "the book" },
+    Conda { folder: "mdbook", program: "lychee", package: "lychee=0.23", topic: "book", tests: "the book's links" },
 ];
 
 /// Installs what `topic` needs, or what all topics need. Returns the tests that can't run, because micromamba is missing.
@@ -147,7 +150,8 @@ fn is_installed(program_or_file: &str) -> bool {
 /// The part of [`install`] that comes from conda-forge.
 pub(crate) fn conda(topic: Option<&str>) -> Result<Vec<&'static str>> {
     let folder = |it: &Conda| root().join("target").join(it.folder);
-    let wanted = |it: &&Conda| topic.map_or(it.topic != "lint", |topic| topic == it.topic);
+    let is_for_tests = |it: &Conda| !["lint", "book"].contains(&it.topic);
+    let wanted = |it: &&Conda| topic.map_or_else(|| is_for_tests(it), |topic| topic == it.topic);
     let is_missing = |it: &&Conda| !folder(it).join("bin").join(it.program).exists();
     let missing: Vec<_> = CONDA.iter().filter(wanted).filter(is_missing).collect();
     if find("micromamba").is_none() {
