@@ -1,4 +1,4 @@
-# A tag v1.2.3 becomes a release (RELEASING.md). A run that is started by hand does everything except the job `publish`.
+# A tag v1.2.3 becomes a release (RELEASING.md). A run that is started by hand does everything except the jobs `publish` and `pages`.
 name: release
 on:
   push:
@@ -72,9 +72,25 @@ jobs:
           name: release
           path: dist/release
           if-no-files-found: error
+  book:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container:
+      image: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+        with:
+          cache: book
+      - run: cargo xtask book
+      - uses: actions/upload-pages-artifact@v5
+        with:
+          path: target/book/html
+          # A failed job can be run again for 30 days. The default is one day.
+          retention-days: 30
   publish:
     if: github.event_name == 'push'
-    needs: [long, dry-run]
+    needs: [long, dry-run, book]
     runs-on: ubuntu-24.04
     # The first release waits 40 minutes for the rate limit of crates.io.
     timeout-minutes: 120
@@ -120,3 +136,18 @@ jobs:
             gh release create "${flags[@]}" --notes-file - "$GITHUB_REF_NAME" dist/release/*
         env:
           GH_TOKEN: ${{ github.token }}
+  pages:
+    # A pre-release leaves the book as it is.
+    if: ${{ !contains(github.ref_name, '-') }}
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      id-token: write
+      pages: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v5
