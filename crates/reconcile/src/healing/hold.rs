@@ -27,7 +27,7 @@ pub enum Hold {
     #[deprecated = "silence holds no join back"]
     DeadLink(Path),
     /// A visible node that no source lists can't connect to a node of the other mesh.
-    #[deprecated = "a visitor holds no join back"]
+    #[deprecated = "an unlisted node holds no join back"]
     Visitor {
         /// That visible node.
         visitor: NodeName,

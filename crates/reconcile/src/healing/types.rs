@@ -172,10 +172,10 @@ pub enum Ask {
         vias: [NodeName; 2],
     },
     /// Have all sources answer again.
-    #[deprecated = "no longer asked for: visitors are not sent off"]
+    #[deprecated = "no longer asked for: unlisted nodes are not sent off"]
     List,
     /// Call `global:disconnect/0` on a visitor.
-    #[deprecated = "no longer asked for: visitors are not sent off"]
+    #[deprecated = "no longer asked for: unlisted nodes are not sent off"]
     SendOff {
         /// As in [`Ask::Test`].
         via: NodeName,
@@ -185,7 +185,7 @@ pub enum Ask {
         peer: NodeName,
     },
     /// Call `global:disconnect/0` on our own node.
-    #[deprecated = "no longer asked for: no node takes itself out for a visitor"]
+    #[deprecated = "no longer asked for: no node takes itself out for an unlisted node"]
     StayOut {
         /// The visitor.
         visitor: NodeName,
