@@ -16,12 +16,42 @@ defmodule Trunkline do
   @config ~S'export TRUNKLINE_CONFIG="${TRUNKLINE_CONFIG:-$RELEASE_ROOT/trunkline.toml}"'
   @name ~S'eval "$(trunkline env --with-cookie)"'
 
+  @typedoc """
+  The main keys of `status/0`. `links` has all visible nodes that are connected, and `unlisted` those that no topology lists any more.
+  """
+  @type status :: %{
+          :version => String.t(),
+          :uptime_ms => non_neg_integer(),
+          :node => %{:name => String.t(), :attached => boolean(), :reason => reason() | nil, optional(atom()) => term()},
+          :topologies => [topology()],
+          :links => [String.t()],
+          :unlisted => [peer()],
+          :first_round_ended => boolean(),
+          optional(atom()) => term()
+        }
+
+  @typedoc "A topology. Its `state` is `active`, `left` or `off`, and `listed` counts this node too."
+  @type topology :: %{
+          :name => String.t(),
+          :strategy => String.t(),
+          :state => String.t(),
+          :listed => non_neg_integer(),
+          :peers => [peer()],
+          optional(atom()) => term()
+        }
+
+  @typedoc "A peer. Its `state` is `connected` while the link is up."
+  @type peer :: %{:node => String.t(), :state => String.t(), :reason => reason() | nil, optional(atom()) => term()}
+
+  @typedoc "Why a node is not connected, and the fix."
+  @type reason :: %{:code => String.t(), :text => String.t(), :cure => String.t(), optional(atom()) => term()}
+
   @doc """
   The status of this node's agent: a map with the keys of `trunkline status --json`, as atoms. Names of nodes are strings.
 
   Returns `{:error, :no_agent}` where the package runs no agent, as in `mix test`, and `{:error, :timeout}` after 5 s without an answer.
   """
-  @spec status() :: {:ok, map()} | {:error, :no_agent | :timeout}
+  @spec status() :: {:ok, status()} | {:error, :no_agent | :timeout}
   def status, do: Trunkline.Agent.call(:status, 5_000)
 
   @doc """
@@ -42,7 +72,8 @@ defmodule Trunkline do
       its cookie. If the project's `rel/env.sh.eex` calls `trunkline env`, that line stays the only one. It gets `--with-cookie`
       unless the script sets `RELEASE_COOKIE`.
     * `trunkline.toml` in the release (`rel/overlays/trunkline.toml` in the project) becomes the configuration.
-    * With `config :trunkline, topologies: …` and without `RELEASE_NODE`, a start runs `runtime.exs` once more, to find the name.
+    * Without `RELEASE_NODE`, a start runs `runtime.exs` once more to find the name, if that file mentions `:trunkline` or
+      another file has `config :trunkline, topologies: …`.
 
   A release that is built on macOS or Windows stays as it is, unless `config :trunkline, target: …` names a binary.
   """
@@ -53,7 +84,7 @@ defmodule Trunkline do
     if target = Binary.target() do
       binary = Binary.install(target)
       if release.applications[:trunkline], do: refuse_old(binary)
-      File.cp!(binary, Path.join(release.path, "bin/trunkline"))
+      Binary.copy!(binary, Path.join(release.path, "bin/trunkline"))
       remove_copies(release)
       env_sh = Path.join(release.version_path, "env.sh")
       config = if File.exists?(Path.join(release.path, "trunkline.toml")), do: [@config], else: []
@@ -73,12 +104,9 @@ defmodule Trunkline do
     end
   end
 
-  # The line that lets `trunkline env` ask the release for its topologies. Other releases run runtime.exs only once.
+  # The line that lets the command ask the release for its topologies. crates/cli/src/import/asking.rs reads it.
   defp ask(release) do
-    runtime = Path.join(release.version_path, "runtime.exs")
-    # `topologies` stands after `:trunkline`, and before the next call of `config`.
-    call = ~r/^[^#\n]*:trunkline\b((?!\bconfig[ (]).)*?\btopologies\b/ms
-    may_have = Topologies.configured?() or (File.exists?(runtime) and File.read!(runtime) =~ call)
+    may_have = Topologies.possible?(Path.join(release.version_path, "runtime.exs"))
     line = ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/#{release.name}"'
     if may_have and release.applications[:trunkline] != nil, do: [line], else: []
   end

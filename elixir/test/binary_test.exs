@@ -14,7 +14,7 @@ defmodule Trunkline.BinaryTest do
     on_exit(fn ->
       File.rm_rf!(folder)
       File.rm(installed())
-      Enum.each([:release, :sha256], &Application.delete_env(:trunkline, &1))
+      Enum.each([:release, :sha256, :target], &Application.delete_env(:trunkline, &1))
     end)
 
     %{folder: folder}
@@ -30,6 +30,28 @@ defmodule Trunkline.BinaryTest do
     assert Binary.here({:unix, :darwin}, ~c"aarch64-apple-darwin23.0") == :"macos-arm64"
     assert Binary.here({:unix, :darwin}, ~c"x86_64-apple-darwin23.0") == :"macos-amd64"
     assert Binary.here({:win32, :nt}, ~c"win32") == nil
+  end
+
+  test "an unknown target is refused with the known ones, unless the project's files have it", %{folder: folder} do
+    set(release: folder, target: :aarch64)
+    assert_raise Mix.Error, ~r/:aarch64` is unknown: use one of :amd64, :arm64, :"macos-arm64"/, &Binary.target/0
+    File.write!(Path.join(folder, "trunkline-aarch64"), "")
+    assert Binary.target() == :aarch64
+    set(target: "arm64")
+    assert Binary.target() == :arm64
+  end
+
+  test "MIX_TARGET without target: is a warning" do
+    Binary.target()
+    refute_received {:mix_shell, :error, _}
+    Mix.target(:rpi4)
+    on_exit(fn -> Mix.target(:host) end)
+    assert Binary.target() == Binary.here()
+    assert_received {:mix_shell, :error, [warning]}
+    assert warning =~ ~r/MIX_TARGET is rpi4.*target: …/
+    set(target: :arm64)
+    assert Binary.target() == :arm64
+    refute_received {:mix_shell, :error, _}
   end
 
   test "a folder has its own checksums", %{folder: folder} do

@@ -53,15 +53,23 @@ defmodule Trunkline.ReleaseTest do
     File.mkdir_p!(Path.dirname(copy))
     File.write!(copy, "")
     runtime = Path.join(release.version_path, "runtime.exs")
-    File.write!(runtime, "# config :trunkline, topologies: []\n")
+    File.write!(runtime, "config :libcluster, topologies: []\n")
     assert env_sh(release, @name) == @path <> @name
     refute File.exists?(copy)
 
-    File.write!(runtime, "config :trunkline, await: 0\nconfig :libcluster, topologies: []\n")
-    assert env_sh(release, @name) == @path <> @name
+    for text <- ["config :trunkline,\n  # See config docs.\n  topologies: []\n", "config :trunkline, options\n"] do
+      File.write!(runtime, text)
+      assert env_sh(release, @name) == @path <> ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/app"\n' <> @name
+    end
+  end
 
-    File.write!(runtime, "config :trunkline,\n  await: 0,\n  topologies: []\n")
-    assert env_sh(release, @name) == @path <> ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/app"\n' <> @name
+  test "the step replaces a binary that is running", %{release: release} do
+    binary = Path.join(release.path, "bin/trunkline")
+    File.cp!(System.find_executable("sh"), binary)
+    port = Port.open({:spawn_executable, binary}, [:binary, arg0: "sh", args: ["-c", "echo up; read line"]])
+    assert_receive {^port, {:data, "up\n"}}, 60_000
+    env_sh(release, "")
+    assert File.read!(binary) == "binary"
   end
 
   test "env.sh names the node after the project's own lines", %{release: release} do

@@ -256,12 +256,17 @@ fn find(globals: &Globals, env: &Env) -> Option<(PathBuf, Place)> {
     found.map(|path| (path, Place::System))
 }
 
-/// The file's place in the release whose `bin/` has this program. The hex package puts both there.
+/// The file's place in the release that has this program. The hex package puts both there.
 fn in_own_release() -> Option<PathBuf> {
+    own_release().map(|root| root.join(HERE))
+}
+
+/// The root of the release whose `bin/` has this program.
+pub(crate) fn own_release() -> Option<PathBuf> {
     let program = current_exe().ok()?.canonicalize().ok()?;
     let root = program.parent()?.parent()?;
     let is_release = root.join("releases/start_erl.data").exists();
-    is_release.then(|| root.join(HERE))
+    is_release.then(|| root.to_owned())
 }
 
 /// Says where no configuration file was found.

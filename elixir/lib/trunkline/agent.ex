@@ -109,7 +109,14 @@ defmodule Trunkline.Agent do
   defp open({binary, options} = launch) do
     flags = [{"--topologies", Topologies.configured?()}, {"--without-step", options[:without_step]}]
     args = ["--log-format", "text", @verb] ++ for({flag, true} <- flags, do: flag) ++ ["--", Atom.to_string(node())]
-    variables = [TRUNKLINE_CONFIG: options[:config], RELEASE_COOKIE: options[:cookie] && Node.get_cookie()]
+
+    # `Node.set_cookie/1` may have replaced the cookie that the node started with.
+    variables = [
+      RELEASE_COOKIE: Node.get_cookie(),
+      TRUNKLINE_CONFIG: options[:config],
+      TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?()
+    ]
+
     env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
     settings = [:binary, :exit_status, :stderr_to_stdout, line: 4096, args: args, env: env]
     port = Port.open({:spawn_executable, binary}, settings)

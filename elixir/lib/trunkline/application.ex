@@ -5,7 +5,7 @@ defmodule Trunkline.Application do
 
   require Logger
 
-  alias Trunkline.Launch
+  alias Trunkline.{Launch, Libcluster}
 
   @default_await 5_000
 
@@ -15,6 +15,7 @@ defmodule Trunkline.Application do
   # An application that depends on this one starts when this function has returned.
   @impl true
   def start(_type, _args) do
+    if Node.alive?(), do: Libcluster.warn_of_topologies()
     launch = Launch.find()
     children = if launch, do: [Trunkline.Events, {Trunkline.Agent, launch}], else: []
 

@@ -16,13 +16,35 @@ defmodule Trunkline.Binary do
   """
 
   @doc "The binary for a release, as the release files name it. By default only a release that is built on Linux has one."
+  @spec target() :: atom()
   def target do
     case Application.get_env(:trunkline, :target) do
-      nil -> if :os.type() == {:unix, :linux}, do: here()
+      nil -> if :os.type() == {:unix, :linux}, do: default_target()
       # An environment variable is a string.
-      target -> :"#{target}"
+      target -> known!(:"#{target}")
     end
   end
+
+  # The name of a Mix target doesn't tell its processor.
+  defp default_target do
+    if Mix.target() != :host and here() != nil do
+      Mix.shell().error(
+        "trunkline: MIX_TARGET is #{Mix.target()}, but the release gets the binary for this machine, #{here()}: " <>
+          "set `config :trunkline, target: …` to one of #{targets()}"
+      )
+    end
+
+    here()
+  end
+
+  # The project's own release files may have further targets.
+  defp known!(target) do
+    if @packages[target] || Application.get_env(:trunkline, :sha256, [])[target] || local(target),
+      do: target,
+      else: Mix.raise("trunkline: `config :trunkline, target: #{inspect(target)}` is unknown: use one of #{targets()}")
+  end
+
+  defp targets, do: Enum.map_join(Keyword.keys(@packages), ", ", &inspect/1)
 
   @doc "The binary for this machine; `nil` where Trunkline doesn't run."
   def here(system \\ :os.type(), architecture \\ :erlang.system_info(:system_architecture)) do
@@ -72,6 +94,10 @@ defmodule Trunkline.Binary do
 
     path
   end
+
+  @doc "Copies a binary. The one at `to` may be running."
+  @spec copy!(Path.t(), Path.t()) :: :ok
+  def copy!(from, to), do: write!(to, File.read!(from))
 
   # The binary's URL or path, and its checksum. mix.lock pins the binary of a package.
   defp source(target, file) do
@@ -133,7 +159,7 @@ defmodule Trunkline.Binary do
     end
   end
 
-  # Renamed when complete: another task may run the old one.
+  # Renamed when complete: the old one may be running, and Linux then refuses to write to it.
   defp write!(path, binary) do
     new = "#{path}.#{System.pid()}"
     File.mkdir_p!(Path.dirname(path))

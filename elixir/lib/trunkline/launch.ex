@@ -7,7 +7,7 @@ defmodule Trunkline.Launch do
   alias Trunkline.{Binary, Topologies}
 
   @typedoc "The binary, and its options for `Trunkline.Agent`."
-  @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil, cookie: boolean()]}
+  @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}
 
   @doc "`nil` where no agent starts. `mix phx.server` and `bin/my_app eval` have no node name, so they get none."
   @spec find() :: t() | nil
@@ -16,7 +16,7 @@ defmodule Trunkline.Launch do
       not Node.alive?() or Application.get_env(:trunkline, :agent) == false -> nil
       set?("TRUNKLINE_EXEC") -> leave_to("trunkline exec")
       root = release_root() -> in_release(root)
-      Topologies.configured?() -> bundled(cookie: true)
+      Topologies.configured?() -> bundled([])
       true -> nil
     end
   end

@@ -185,15 +185,93 @@ fn mistake_stops_the_first_start_and_no_later_one() -> Result<()> {
 fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> {
     let lab = Lab::new()?;
     let app = App::install(&lab, 1)?;
-    let mut script = app.host.command(app.root.join("bin/app"));
-    script.arg("start").envs([NO_LIMIT, TOPOLOGIES]);
-    let node = app.host.start(script, "app.log")?;
+    let node = app.start_unnamed(&[NO_LIMIT, TOPOLOGIES])?;
     line(&node, "init: peers [], singleton on app@10.20.0.1");
     line(
         &node,
         "topology lab (epmd), because config :trunkline says so",
     );
     assert_eq!(app.trunkline(&["reload"])?.trim(), "nothing changed");
+
+    let mut discover = app.host.command(app.root.join("bin/trunkline"));
+    let found = run(discover.arg("discover").envs([TOPOLOGIES]))?;
+    assert!(found.starts_with("lab (epmd): 2 nodes"), "{found}");
+    Ok(())
+}
+
+/// `Node.set_cookie/1` raises in the run that asks the release for its topologies, because that node has no name.
+#[test]
+fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node() -> Result<()> {
+    let lab = Lab::new()?;
+    let [named, alone, unnamed] = [1, 2, 3].map(|n| App::install(&lab, n).unwrap());
+    for app in [&named, &alone, &unnamed] {
+        app.add_to_runtime_exs("Node.set_cookie(:tr7nkl1neTestCookie9)")?;
+    }
+    let node = named.start(&[NO_LIMIT, TOPOLOGIES])?;
+    line(&node, "trunkline: attached");
+    run(named.script().arg("pid"))?;
+
+    let node = alone.start_unnamed(&[NO_LIMIT])?;
+    line(&node, "warning: did not read config :trunkline");
+    line(&node, "init: peers []");
+    assert!(!node.output().contains("TestCookie"), "{}", node.output());
+    assert!(!alone.host.dir().join("erl_crash.dump").exists());
+
+    assert_refused(
+        unnamed.start_unnamed(&[NO_LIMIT, TOPOLOGIES])?,
+        "set RELEASE_NODE",
+    );
+    Ok(())
+}
+
+#[test]
+fn empty_topologies_and_those_of_libcluster_are_explained() -> Result<()> {
+    let lab = Lab::new()?;
+    let app = App::install(&lab, 1)?;
+    app.add_to_runtime_exs(
+        "config :libcluster, topologies: [web: [strategy: Cluster.Strategy.Gossip]]",
+    )?;
+    let node = app.start(&[(TOPOLOGIES.0, "[]"), ("DNS_CLUSTER_QUERY", "localhost")])?;
+    let said = line(&node, "so the default topology dns is used");
+    assert!(said.contains("agent: false"), "{said}");
+    let said = line(&node, "config :libcluster, topologies:");
+    assert!(said.contains("[warning]"), "{said}");
+    Ok(())
+}
+
+#[test]
+fn recipe_for_a_strategy_of_ones_own_connects_the_nodes() -> Result<()> {
+    let guide =
+        fs::read_to_string(workspace::root().join("docs/guides/moving-from-libcluster.md"))?;
+    let (_, recipe) = guide.split_once("## A strategy of your own").unwrap();
+    let blocks = Vec::from_iter(
+        recipe
+            .split("```elixir")
+            .filter_map(|it| Some(it.split_once("```")?.0)),
+    );
+    let [config, writer] = blocks[..] else {
+        panic!("two blocks: {blocks:?}");
+    };
+    let lab = Lab::new()?;
+    let [a, b] = [1, 2].map(|n| App::install(&lab, n).unwrap());
+    a.add_to_runtime_exs(config)?;
+    b.configure(&list(2).replace("\"app@10.20.0.1\", ", ""))?;
+    let file = a.host.dir().join("nodes");
+    let nodes = [
+        a.start(&[NO_LIMIT, ("NODES_FILE", file.to_str().unwrap())])?,
+        b.start(&[])?,
+    ];
+    for node in &nodes {
+        line(node, "init: peers []");
+    }
+    let code = format!(
+        "defmodule MyApp.Discovery, do: def(nodes, do: {{:ok, [:\"app@10.20.0.2\"]}})\n{writer}\n\
+         {{:ok, writer}} = MyApp.NodesFile.start_link([])\nProcess.unlink(writer)"
+    );
+    run(a.script().args(["rpc", &code]))?;
+    line(&nodes[0], "trunkline: connected · app@10.20.0.2");
+    let log = nodes[0].output();
+    assert!(!log.contains("[warning]"), "{log}");
     Ok(())
 }
 
@@ -263,6 +341,11 @@ impl App {
         Ok(fs::write(self.host.dir().join("trunkline.toml"), text)?)
     }
 
+    fn add_to_runtime_exs(&self, code: &str) -> Result<()> {
+        let file = self.root.join("releases/0.1.0/runtime.exs");
+        Ok(fs::write(&file, fs::read_to_string(&file)? + code)?)
+    }
+
     fn script(&self) -> Command {
         let mut script = self.host.command(self.root.join("bin/app"));
         script.env("RELEASE_NODE", format!("app@{}", self.host.private()));
@@ -271,6 +354,13 @@ impl App {
 
     fn start(&self, variables: &[(&str, &str)]) -> Result<Process> {
         let mut script = self.script();
+        script.arg("start").envs(variables.iter().copied());
+        self.host.start(script, "app.log")
+    }
+
+    /// Starts the release without `RELEASE_NODE`.
+    fn start_unnamed(&self, variables: &[(&str, &str)]) -> Result<Process> {
+        let mut script = self.host.command(self.root.join("bin/app"));
         script.arg("start").envs(variables.iter().copied());
         self.host.start(script, "app.log")
     }

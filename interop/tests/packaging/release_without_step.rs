@@ -45,8 +45,22 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
     let without_query = "[web: [strategy: Cluster.Strategy.DNSPoll, config: [query: nil]]]";
     let vars = [(TOPOLOGIES.0, without_query)];
     assert_refused(release.start(&lab.host(10)?, &vars)?, "query");
+    mix_task_checks_the_projects_topologies(&project, &misspelt)?;
     boots_without_a_cluster(&release)?;
     starts_no_agent_that_is_not_wanted(&release)
+}
+
+fn mix_task_checks_the_projects_topologies(project: &Path, misspelt: &str) -> Result<()> {
+    let mut check = mix(Command::new("mix"), project);
+    check.args(["trunkline", "config", "check"]);
+    let output = check.env(TOPOLOGIES.0, misspelt).output()?;
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        said.contains("hosts") && said.contains("MIX_ENV=prod"),
+        "{said}"
+    );
+    Ok(())
 }
 
 /// What doesn't stop CMD under `exec` doesn't stop the boot.

@@ -17,7 +17,7 @@ use self::suspicious::suspicious;
 use crate::configuration::document::Document;
 use crate::configuration::references::{self, option_of};
 use crate::configuration::{
-    AgentConfig, ConfigError, FileConfig, NodeOptions, SECTIONS, nearest_strategy, node,
+    AgentConfig, ConfigError, Fallback, FileConfig, NodeOptions, SECTIONS, nearest_strategy, node,
 };
 use crate::identity;
 
@@ -57,6 +57,16 @@ impl fmt::Display for Finding {
 
 /// Checks the text of a file, or with `None` the environment alone. It sends nothing.
 pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
+    check_with_fallback(file, None, env)
+}
+
+/// As [`check`], with the topologies for a file that has none. No part of the promise of compatibility.
+#[doc(hidden)]
+pub fn check_with_fallback(
+    file: Option<(&Path, &str)>,
+    fallback: Option<Fallback>,
+    env: &Env,
+) -> Checked {
     let document = match file.map(|(path, text)| parse(path, text)).transpose() {
         Ok(document) => document,
         Err(mistakes) => {
@@ -108,6 +118,7 @@ pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
                 written,
                 path,
                 document,
+                fallback,
                 &placeholders,
                 &mut mistakes,
                 &mut warnings,
@@ -165,13 +176,15 @@ fn understand(
     written: FileConfig,
     path: Option<&Path>,
     document: Option<Document>,
+    fallback: Option<Fallback>,
     env: &Env,
     mistakes: &mut Vec<Finding>,
     warnings: &mut Vec<Finding>,
 ) -> Option<(AgentConfig, Vec<Topology>)> {
-    let has_topology = !written.topologies.is_empty();
+    let has_topology = !written.topologies.is_empty() || fallback.is_some();
     let complete = AgentConfig::complete(written, path, document, env);
     let built = complete.and_then(|config| {
+        let config = config.with_fallback(fallback);
         let topologies = config.build(&identity::build_cx(env)?)?;
         Ok((config, topologies))
     });

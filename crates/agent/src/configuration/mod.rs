@@ -102,6 +102,13 @@ impl Fallback {
         let topologies = topologies(tables).map_err(|error| locate(None, error))?;
         Ok(Self { topologies, chosen })
     }
+
+    /// The topologies in the form of `[topologies]`. They may hold secrets.
+    pub fn tables(&self) -> Table {
+        let each = self.topologies.iter();
+        each.map(|topology| (topology.name.clone(), topology.table.clone().into()))
+            .collect()
+    }
 }
 
 /// One `[topologies.NAME]`.

@@ -68,6 +68,11 @@ impl Failure {
         self.code == 2
     }
 
+    /// What happened, where, and what to do.
+    pub(crate) fn into_parts(self) -> (String, String, String) {
+        (self.what, self.place, self.cure)
+    }
+
     /// Where it happened.
     pub(crate) fn place(&self) -> &str {
         &self.place

@@ -26,7 +26,12 @@ pub(super) fn find(
             )
         })?;
     }
-    let all = root.get("topologies").and_then(Value::as_table);
+    let written = root.get("topologies").and_then(Value::as_table);
+    let of_application = cx.fallback().map(|fallback| fallback.tables());
+    let all = match &of_application {
+        Some(tables) if written.is_none_or(Table::is_empty) => Some(tables),
+        _ => written,
+    };
     let mut matching = all.into_iter().flatten().filter_map(|(name, table)| {
         let path = format!("topologies.{name}");
         let resolved = references::topology(&path, table.as_table()?, &cx.env);

@@ -2,13 +2,10 @@
 //!
 //! The topologies may hold tokens, so they come through a pipe and stay in memory. What the import would leave out is refused here.
 
-use std::process::{Command, Stdio};
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::Table;
 use trunkline_agent::config::Fallback;
-use trunkline_discovery::Env;
 use trunkline_etf::{Limits, Term};
 
 use super::data::Data;
@@ -20,7 +17,8 @@ use crate::context::Context;
 /// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration file take precedence.
 pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
     let taken = fall_back_on(line, cx);
-    let Some(file) = cx.file_with_topologies() else {
+    let is_empty = taken.is_ok() && cx.fallback().is_none();
+    let Some(file) = cx.file_with_topologies().filter(|_| !is_empty) else {
         return taken;
     };
     let what = format!("ignoring these topologies: {} has its own", file.display());
@@ -40,36 +38,9 @@ fn fall_back_on(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
     Ok(warnings)
 }
 
-/// Gives `cx` the topologies of the release whose `env.sh` calls this command. That script runs before `runtime.exs`, so the release
-/// evaluates its configuration once for this.
-pub(crate) fn ask_release(cx: &Context) -> Result<(), Failure> {
-    let script = cx.env.path(SCRIPT);
-    let Some(script) = script.filter(|_| cx.file_with_topologies().is_none()) else {
-        return Ok(());
-    };
-    let failed = |why: String| {
-        let what = format!("cannot read the release's topologies: {why}");
-        let cure = "correct the release's configuration, or set RELEASE_NODE";
-        Failure::operation(what, format!("{} eval", script.display()), cure)
-    };
-    let mut eval = Command::new(script);
-    eval.args(["eval", "Trunkline.Topologies.print()"]);
-    eval.env(ASKED, "true").stderr(Stdio::inherit());
-    let output = eval.output().map_err(|error| failed(error.to_string()))?;
-    if !output.status.success() {
-        return Err(failed(output.status.to_string()));
-    }
-    // `runtime.exs` may print too.
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let line = printed.lines().rfind(|line| line.starts_with(MARK));
-    let line = line.ok_or_else(|| failed("it printed none".into()))?;
-    // The agent logs the warnings.
-    take(line, cx).map(drop)
-}
-
-/// Whether [`ask_release`] runs the `env.sh` that calls this command.
-pub(crate) fn is_being_asked(env: &Env) -> bool {
-    env.get(ASKED).is_some()
+/// Whether `line` has the form that [`take`] reads.
+pub(super) fn is_line(line: &str) -> bool {
+    line.starts_with(MARK)
 }
 
 /// `[topologies]` for a keyword list in libcluster's shape, and the warnings.
@@ -132,12 +103,6 @@ const SHAPE: &str = "write topologies: [NAME: [strategy: MODULE, config: [OPTION
 
 /// The start of the line. The Base64 of the term's external format follows.
 const MARK: &str = "term:";
-
-/// The variable with the release's script. The package's step sets it where the release's configuration may have topologies.
-const SCRIPT: &str = "TRUNKLINE_ASK_RELEASE";
-
-/// The variable that is set while that script runs for [`ask_release`].
-const ASKED: &str = "TRUNKLINE_ASKED";
 
 #[cfg(test)]
 mod tests {

@@ -19,6 +19,7 @@ use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
 use crate::flags::duration;
+use crate::import::asking::{self, Unread};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -39,6 +40,9 @@ pub(crate) struct Args {
 const OWN_NAME_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
+    if let Some(unread) = asking::use_topologies(cx)? {
+        unread.failure(Unread::CURE).warn();
+    }
     let config = cx.agent_config(&cx.env)?;
     let topologies = config.build(&build_cx(&cx.env)?)?;
     block_on(async {

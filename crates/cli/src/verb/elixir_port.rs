@@ -19,10 +19,11 @@ use tokio::sync::mpsc;
 use toml::toml;
 use trunkline::ClusterEvent;
 use trunkline_agent::config::{Fallback, MAX_FILE, Mode};
+use trunkline_agent::identity::build_cx;
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::status::AgentStatus;
-use trunkline_agent::{Agent, Identity};
+use trunkline_agent::{Agent, AgentConfig, Identity};
 use trunkline_discovery::platform::{StrategyChoice, default_strategy};
 use trunkline_proto::{NameForm, Reason};
 use trunkline_reconcile::Event;
@@ -31,7 +32,7 @@ use super::run::listen;
 use crate::console::failure::Failure;
 use crate::console::{output, stderr};
 use crate::context::Context;
-use crate::import::application;
+use crate::import::{application, asking};
 use crate::open_files;
 use crate::reach::cookies;
 use crate::reach::node_arg;
@@ -90,6 +91,9 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             }
             Err(failure) => return Err(failure),
         };
+        if cx.env.get(EMPTY_TOPOLOGIES).is_some() && cx.file_with_topologies().is_none() {
+            name_default(&agent.status());
+        }
         stderr::write_answer(Message::Started.line());
         let mut events = agent.events();
         {
@@ -123,7 +127,8 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
     if let Some(line) = topologies {
         application::take(line, cx)?.iter().for_each(Failure::warn);
     }
-    if (args.without_step || args.topologies) && cx.fallback().is_none() {
+    let has_topologies = cx.fallback().is_some();
+    if (args.without_step || args.topologies) && !has_topologies {
         narrow_default(cx)?;
     }
     let config = cx.agent_config(&cx.env)?;
@@ -131,9 +136,48 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
         let what = "mode = \"member\" is for trunkline run: here the release is the node";
         return Err(Failure::usage(what, "[node]", "remove the key"));
     }
+    if has_topologies && !config.has_written_topology() {
+        refuse_blind_name(&identity, &config, cx)?;
+    }
     let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
     let cookie = cookie.ok_or_else(cookies::none)?;
     Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
+}
+
+/// Fails if `env` has named the node without knowing the application's topologies. Its peers may look for another name.
+fn refuse_blind_name(
+    identity: &Identity,
+    config: &AgentConfig,
+    cx: &Context,
+) -> Result<(), Failure> {
+    let node = identity.node.as_str();
+    // A later line of `env.sh` may have set another name.
+    if cx.env.text(asking::NAMED_WITHOUT) != Some(node) {
+        return Ok(());
+    }
+    let topologies = config.build(&build_cx(&cx.env)?)?;
+    if topologies.iter().all(|topology| topology.off.is_some()) {
+        return Ok(());
+    }
+    Err(Failure::usage(
+        format!(
+            "{node} was named without its topologies, because runtime.exs fails in a node without a name"
+        ),
+        "config :trunkline, topologies:",
+        "set RELEASE_NODE to the name that the peers look for",
+    ))
+}
+
+/// With libcluster an empty list switches clustering off. Here it doesn't, because working clusters may have that line.
+fn name_default(status: &AgentStatus) {
+    let mut topologies = status.topologies.iter();
+    if let Some(topology) = topologies.find(|topology| topology.off.is_none()) {
+        tracing::info!(
+            "no topology is listed, so the default topology {} is used · config :trunkline, topologies: · \
+             to switch it off, write config :trunkline, agent: false",
+            topology.name
+        );
+    }
 }
 
 /// The dependency alone must not join all machines that a token or a platform shows. Only Fly's variables and `DNS_CLUSTER_QUERY` name peers.
@@ -236,6 +280,9 @@ impl Message {
         format!("term:{}\n", STANDARD.encode(term.to_vec()))
     }
 }
+
+/// The package sets this variable for `config :trunkline, topologies: []`. Unlike a flag, it doesn't stop an older binary.
+const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
 
 /// [`Agent::shutdown`] takes at most two seconds.
 const STOP_LIMIT: Duration = Duration::from_millis(2500);

@@ -15,7 +15,7 @@ use trunkline_proto::Cookie;
 use crate::console::failure::Failure;
 use crate::console::output;
 use crate::context::Context;
-use crate::import::application;
+use crate::import::asking::{self, Answer, Application};
 use crate::reach::cookies;
 use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image};
 use crate::runtime;
@@ -106,12 +106,10 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         let image = image::exports(platform, args.naming.name.as_ref(), &args.release);
         return format.render(&args.refuse_cookie().and(image)?);
     }
-    if application::is_being_asked(&cx.env) {
+    if asking::is_being_asked(&cx.env) {
         return Ok(Vec::new());
     }
-    if args.needs_name(&cx.env) && args.derives_name(&cx.env) {
-        application::ask_release(cx)?;
-    }
+    let lacks_topologies = ask_release(args, cx)?;
     let agent = agent_of_release(&cx.env).await;
     let asker = name::Asker::Env(agent.as_ref().map(|agent| &agent.node));
     let named = match args.naming.find(asker, args.release.force, None, cx).await {
@@ -162,7 +160,34 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     if let Some(env) = &with_flags {
         exports.keep_erl_flags(env);
     }
+    if lacks_topologies {
+        let name = named.node.as_str().into();
+        exports.always.push((asking::NAMED_WITHOUT, name));
+    }
     format.render(&exports)
+}
+
+/// Gives `cx` the topologies of the calling release, if the name depends on them. Returns whether they are needed and unknown.
+///
+/// `runtime.exs` may work only in a node with a name, and may have no topology at all. So the node's agent decides whether the boot goes on.
+fn ask_release(args: &Args, cx: &Context) -> Result<bool, Failure> {
+    let is_derived = args.needs_name(&cx.env) && args.derives_name(&cx.env);
+    let release = Application::of_env_sh(&cx.env);
+    let Some(release) = release.filter(|_| is_derived && cx.file_with_topologies().is_none())
+    else {
+        return Ok(false);
+    };
+    match release.ask(cx) {
+        // The agent logs the warnings.
+        Answer::Read(_) => Ok(false),
+        Answer::Refused(mistake) => Err(mistake),
+        Answer::Unread(_) if cx.name_options(None)?.config.is_some() => Ok(false),
+        Answer::Unread(unread) => {
+            let cure = "the node is named without them; that command shows the error, and with RELEASE_NODE it isn't run";
+            unread.failure(cure).warn();
+            Ok(true)
+        }
+    }
 }
 
 /// `env` with the flags that the calling command of a mix release lacks to reach the agent's node, such as those for TLS.

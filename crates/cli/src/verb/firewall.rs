@@ -10,6 +10,7 @@ use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::firewall::{self, Backend, Network, PortRange, Report, Request};
 use crate::flags::duration;
+use crate::import::asking::{self, Unread};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -65,6 +66,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             "run the command on the host that it should protect",
         )?;
     }
+    let warning = ask_application(args, is_local, cx)?;
     let request = Request {
         backend: args.backend,
         apply: args.apply,
@@ -75,7 +77,33 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         topology: args.topology.as_deref(),
         timeout: args.timeout,
     };
-    print(args, &block_on(firewall::run(&request, cx))?)
+    // A failure must not hide the warning, which may be its cause.
+    let report = block_on(firewall::run(&request, cx));
+    let mut report = report.inspect_err(|_| warning.iter().for_each(Failure::warn))?;
+    report
+        .warnings
+        .extend(warning.iter().map(Failure::to_string));
+    print(args, &report)
+}
+
+/// Gives `cx` the topologies of `config :trunkline`. Rules from other topologies could lock members out, so only a dry run goes on
+/// without them, with the returned warning.
+fn ask_application(args: &Args, is_local: bool, cx: &Context) -> Result<Option<Failure>, Failure> {
+    if args.remove || args.no_discovery {
+        return Ok(None);
+    }
+    let Some(unread) = asking::use_topologies(cx)? else {
+        return Ok(None);
+    };
+    if !args.apply {
+        return Ok(Some(unread.failure(Unread::CURE)));
+    }
+    let other = match is_local {
+        true => ", or give --no-discovery --allow NETWORK",
+        false => "",
+    };
+    let cure = format!("the firewall is unchanged; {}{other}", Unread::CURE);
+    Err(unread.failure(&cure))
 }
 
 fn print(args: &Args, report: &Report) -> Result<ExitCode, Failure> {

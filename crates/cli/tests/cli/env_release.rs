@@ -11,13 +11,15 @@ use tempfile::TempDir;
 use trunkline_etf::Term;
 
 use crate::support::host::Host;
-use crate::support::{TRUNKLINE, seen, trunkline, write_program};
+use crate::support::{TRUNKLINE, free_port, seen, trunkline, write_program};
 
 const DNS: &str = "[topologies.web]\nstrategy = 'dns'\nquery = 'localhost'\n";
 
 /// A topology that names no node on this host.
 const ELSEWHERE: &str =
     "[topologies.web]\nstrategy = 'epmd'\nhosts = ['a@127.0.0.1', 'b@127.0.0.1']\n";
+
+const UNREAD: &str = "did not read config :trunkline";
 
 /// The folder of a release.
 struct Release(TempDir);
@@ -59,6 +61,17 @@ impl Release {
         fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
         let ask = [("TRUNKLINE_ASK_RELEASE", script.to_str().unwrap())];
         self.env(command, &[&ask, vars].concat())
+    }
+
+    /// `bin/trunkline ARGS` in a release with the package's step, whose `eval` runs these lines of a shell.
+    fn own_with_eval(&self, args: &str, eval: &str) -> String {
+        let mut command = self.own(args);
+        write_program(&self.path("bin/hello"), &format!("#!/bin/sh\n{eval}\n"));
+        fs::set_permissions(self.path("bin/hello"), fs::Permissions::from_mode(0o755)).unwrap();
+        let line = "export TRUNKLINE_ASK_RELEASE=\"$RELEASE_ROOT/bin/hello\"\n";
+        fs::write(self.path("releases/0.1.0/env.sh"), line).unwrap();
+        command.env("ERL_EPMD_PORT", free_port().to_string());
+        seen(command.env("RELEASE_NODE", "hello@127.0.0.1"))
     }
 
     /// `bin/trunkline ARGS` in another folder.
@@ -321,9 +334,96 @@ fn topologies_of_the_application_name_the_node_or_stop_the_start() {
         seen.starts_with("exit 2") && seen.contains("node_basnme"),
         "{seen}"
     );
-    let seen = release.env_with_eval("start", "exit 3", &[]);
+}
+
+#[test]
+fn release_that_cannot_be_asked_is_named_without_its_topologies() {
+    let seen = Release::new("").env_with_eval("start", "echo hush >&2; exit 3", &[]);
+    assert_starts_as(&seen, "hello@");
+    assert!(seen.contains(&format!("warning: {UNREAD}")), "{seen}");
+    assert!(!seen.contains("hush"), "{seen}");
+    let marker = "export TRUNKLINE_NAMED_WITHOUT_TOPOLOGIES='hello@";
+    assert!(seen.contains(marker), "{seen}");
+
+    let named = Release::new("[node]\nname = 'hello@127.0.0.1'\n");
+    let seen = named.env_with_eval("start", "exit 3", &[]);
+    assert_starts_as(&seen, "hello@127.0.0.1");
+    assert!(!seen.contains(marker) && !seen.contains(UNREAD), "{seen}");
+}
+
+#[test]
+fn check_and_discover_read_the_topologies_of_their_release() {
+    let release = Release::new("");
+    let good = print_topology("{node_basename, shop}");
+    let checked = release.own_with_eval("config check", &good);
+    let found = release.own_with_eval("discover", &good);
+    for (seen, part) in [(checked, "topology web (dns)"), (found, "shop@127.0.0.1")] {
+        assert!(seen.starts_with("exit 0") && seen.contains(part), "{seen}");
+        assert!(!seen.contains("stderr"), "{seen}");
+    }
+
+    for verb in [
+        "config check",
+        "config check --json",
+        "discover",
+        "firewall nftables",
+    ] {
+        let seen = release.own_with_eval(verb, &print_topology("{polling_interval, soon}"));
+        assert!(seen.starts_with("exit 2"), "{verb}: {seen}");
+        assert!(seen.contains("polling_interval"), "{verb}: {seen}");
+    }
+
+    let seen = Release::new(DNS).own_with_eval("config check", &good);
+    assert!(seen.contains("ignoring these topologies"), "{seen}");
+}
+
+#[test]
+fn commands_say_that_they_did_not_read_the_topologies_of_their_release() {
+    let release = Release::new("");
+    let seen = release.own_with_eval("config check --strict", "exit 3");
     assert!(
-        seen.starts_with("exit 1") && seen.contains("cannot read the release's topologies"),
+        seen.starts_with("exit 0") && seen.contains(UNREAD),
+        "{seen}"
+    );
+    assert!(seen.contains("stdout:   not read: "), "{seen}");
+    let seen = release.own_with_eval("discover", "exit 3");
+    assert!(seen.contains(&format!("warning: {UNREAD}")), "{seen}");
+
+    // The file's topologies take precedence, so nothing is missing.
+    for verb in ["config check", "discover"] {
+        let seen = Release::new(DNS).own_with_eval(verb, "exit 3");
+        assert!(
+            seen.starts_with("exit 0") && !seen.contains(UNREAD),
+            "{seen}"
+        );
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn firewall_is_not_applied_without_the_topologies_of_its_release() {
+    let release = Release::new("");
+    let seen = release.own_with_eval("firewall nftables --port 9100 --apply", "exit 3");
+    assert!(
+        seen.starts_with("exit 1") && seen.contains(UNREAD),
+        "{seen}"
+    );
+    assert!(seen.contains("the firewall is unchanged"), "{seen}");
+
+    let fixed = "firewall nftables --port 9100 --no-discovery --allow 10.0.0.0/24";
+    let seen = release.own_with_eval(fixed, "exit 3");
+    assert!(
+        seen.starts_with("exit 0") && !seen.contains(UNREAD),
+        "{seen}"
+    );
+}
+
+#[test]
+fn firewall_of_a_provider_looks_among_the_topologies_of_its_release() {
+    let verb = "firewall digitalocean --port 9100";
+    let seen = Release::new("").own_with_eval(verb, &print_topology("{node_basename, shop}"));
+    assert!(
+        seen.contains("found no topology with the strategy digitalocean"),
         "{seen}"
     );
 }
@@ -337,6 +437,9 @@ fn release_is_asked_for_its_topologies_only_when_they_name_the_node() {
         ("", "version", &[]),
     ] {
         let seen = Release::new(config).env_with_eval(command, "exit 3", vars);
-        assert!(seen.starts_with("exit 0"), "{seen}");
+        assert!(
+            seen.starts_with("exit 0") && !seen.contains(UNREAD),
+            "{seen}"
+        );
     }
 }

@@ -9,22 +9,31 @@ defmodule Mix.Tasks.Trunkline do
 
   It is installed when it is missing. The exit code is the command's. Its configuration is `rel/overlays/trunkline.toml`,
   unless `--config`, `TRUNKLINE_CONFIG` or `./trunkline.toml` gives another.
+
+  `config check`, `discover` and `firewall` also read `config :trunkline, topologies:`, for the present `MIX_ENV`.
   """
 
   use Mix.Task
 
-  alias Trunkline.Binary
+  alias Trunkline.{Binary, Topologies}
 
   @impl true
   def run(args) do
     Mix.Task.run("loadpaths")
     target = Binary.here() || Mix.raise("mix trunkline needs Linux or macOS, on x86-64 or ARM64")
 
-    case System.cmd(Binary.install(target), args, into: IO.stream(), env: config()) do
+    case System.cmd(Binary.install(target), args, into: IO.stream(), env: config() ++ project()) do
       {_, 0} -> :ok
       # The command has said why.
       {_, status} -> exit({:shutdown, status})
     end
+  end
+
+  # The command runs Mix again when it needs the topologies, so that other verbs work without the secrets of runtime.exs.
+  defp project do
+    runtime = Path.join(Path.dirname(Mix.Project.config()[:config_path]), "runtime.exs")
+    mix = if Topologies.possible?(runtime), do: System.find_executable("mix") || "mix"
+    [{"TRUNKLINE_MIX_ENV", to_string(Mix.env())}, {"TRUNKLINE_ASK_MIX", mix}]
   end
 
   defp config do

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use trunkline_agent::config::{Checked, Finding, check, text_from, text_of};
+use trunkline_agent::config::{Checked, Finding, check_with_fallback, text_from, text_of};
 use trunkline_discovery::Env;
 
 use super::report::{Report, sources};
@@ -12,6 +12,7 @@ use crate::app_config;
 use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
+use crate::import::asking::{self, Answer, Unread};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -37,13 +38,26 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             file
         }
     });
-    let checked = check(named.zip(text.as_deref()), &cx.env);
+    // A file that the user names may be meant for another host or application.
+    let answer = args.file.is_none().then(|| asking::ask(cx));
+    let mut checked = check_with_fallback(named.zip(text.as_deref()), cx.fallback(), &cx.env);
+    let unread = answer.and_then(|answer| add(answer, &mut checked));
+    let unread = unread.filter(|_| cx.file_with_topologies().is_none());
     let warned = args.strict && !checked.warnings.is_empty();
     let ok = checked.mistakes.is_empty() && !warned;
+    // This warning is about the shell, not the configuration, so `--strict` doesn't count it.
+    let warning = unread.as_ref().map(|unread| unread.failure(Unread::CURE));
+    checked.warnings.extend(warning.map(finding));
     if args.output.json {
         output::json(&Report::new(named, ok, &checked))?;
     } else if ok {
-        let text = text_for_people(named, &checked, &cx.env);
+        let has_application = cx.fallback().is_some() && cx.file_with_topologies().is_none();
+        let mut text = text_for_people(named, has_application, &checked, &cx.env);
+        if unread.is_some() {
+            text.push_str(
+                "  not read: config :trunkline, whose topologies would take precedence\n",
+            );
+        }
         output::text(&output::escaped_lines(text.lines()))?;
     }
     if let (Some(file), Some(text)) = (named, &text) {
@@ -60,6 +74,19 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     } else {
         ExitCode::from(2)
     })
+}
+
+/// Adds the application's findings to those of the file. Returns why there are none, if it could not be asked.
+fn add(answer: Answer, checked: &mut Checked) -> Option<Unread> {
+    match answer {
+        Answer::Read(warnings) => checked.warnings.extend(warnings.into_iter().map(finding)),
+        Answer::Refused(mistake) => {
+            checked.mistakes.push(finding(mistake));
+            checked.understood = None;
+        }
+        Answer::Unread(unread) => return Some(unread),
+    }
+    None
 }
 
 fn is_stdin(file: &Path) -> bool {
@@ -79,8 +106,29 @@ fn failure(finding: &Finding) -> Failure {
     Failure::usage(&finding.what, &finding.place, &finding.cure)
 }
 
-fn text_for_people(file: Option<&Path>, checked: &Checked, env: &Env) -> String {
+fn finding(failure: Failure) -> Finding {
+    let (what, place, cure) = failure.into_parts();
+    Finding {
+        what,
+        place,
+        cure,
+        line: None,
+        section: None,
+        key: None,
+    }
+}
+
+fn text_for_people(
+    file: Option<&Path>,
+    has_application: bool,
+    checked: &Checked,
+    env: &Env,
+) -> String {
     let mut text = match file {
+        Some(file) if has_application => {
+            format!("{} and config :trunkline: no mistakes\n", file.display())
+        }
+        None if has_application => "config :trunkline: no mistakes\n".to_owned(),
         Some(file) => format!("{}: no mistakes\n", file.display()),
         None => format!(
             "no file, configured by the environment: no mistakes\n  there is {}\n",

@@ -1,0 +1,185 @@
+//! Asks a release or a Mix project for its `config :trunkline, topologies:`, for commands that run outside of the node.
+//!
+//! Only Elixir can evaluate `runtime.exs`, so a child process does that and prints the line that [`application::take`] reads.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use trunkline_discovery::Env;
+
+use super::application;
+use crate::console::failure::Failure;
+use crate::console::stderr;
+use crate::context::{Context, own_release};
+
+/// An Elixir application that may have topologies.
+pub(crate) enum Application {
+    /// A release with the package's step, and its script.
+    Release(PathBuf),
+    /// The project in which `mix trunkline` runs, and the program `mix`.
+    Project(PathBuf),
+}
+
+/// What came of asking an application.
+pub(crate) enum Answer {
+    /// The context has the topologies, if there are any. These are the warnings about them.
+    Read(Vec<Failure>),
+    /// The topologies have a mistake that stops the boot.
+    Refused(Failure),
+    /// The application could not evaluate its configuration, perhaps because this shell lacks a secret.
+    Unread(Unread),
+}
+
+/// Why an application's topologies are not known.
+pub(crate) struct Unread {
+    /// What was not read, and why.
+    pub(crate) what: String,
+    /// The command that shows the error.
+    pub(crate) command: String,
+}
+
+/// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs under `mix trunkline`.
+pub(crate) fn ask(cx: &Context) -> Answer {
+    let answer = match Application::of_command(&cx.env) {
+        Some(application) => application.ask(cx),
+        None => Answer::Read(Vec::new()),
+    };
+    // Mix reads `dev` by default, and most topologies are written for `prod`.
+    if let (Some(name), Answer::Read(_) | Answer::Refused(_)) = (cx.env.text(MIX_ENV), &answer) {
+        stderr::write(format!(
+            "trunkline: read config :trunkline with MIX_ENV={name}\n"
+        ));
+    }
+    answer
+}
+
+/// As [`ask`], for a command that only uses the topologies. It prints the warnings, and fails for a mistake.
+pub(crate) fn use_topologies(cx: &Context) -> Result<Option<Unread>, Failure> {
+    if cx.file_with_topologies().is_some() {
+        return Ok(None);
+    }
+    match ask(cx) {
+        Answer::Read(warnings) => {
+            warnings.iter().for_each(Failure::warn);
+            Ok(None)
+        }
+        Answer::Refused(mistake) => Err(mistake),
+        Answer::Unread(unread) => Ok(Some(unread)),
+    }
+}
+
+/// Whether [`Application::ask`] runs the `env.sh` that calls this command.
+pub(crate) fn is_being_asked(env: &Env) -> bool {
+    env.get(ASKED).is_some()
+}
+
+impl Application {
+    /// The release whose `env.sh` calls this command.
+    pub(crate) fn of_env_sh(env: &Env) -> Option<Self> {
+        env.path(SCRIPT).map(|script| Self::Release(script.into()))
+    }
+
+    fn of_command(env: &Env) -> Option<Self> {
+        if is_being_asked(env) {
+            return None;
+        }
+        if env.get(MIX_ENV).is_some() {
+            return env.path(MIX).map(|mix| Self::Project(mix.into()));
+        }
+        Self::of_env_sh(env).or_else(|| script_of(&own_release()?, env).map(Self::Release))
+    }
+
+    /// Evaluates the application's configuration once, and gives `cx` its topologies.
+    pub(crate) fn ask(&self, cx: &Context) -> Answer {
+        match self.line(&cx.env).map(|line| application::take(&line, cx)) {
+            Ok(Ok(warnings)) => Answer::Read(warnings),
+            Ok(Err(mistake)) => Answer::Refused(mistake),
+            Err(why) => Answer::Unread(Unread {
+                what: format!("did not read config :trunkline, topologies: {why}"),
+                command: self.shown(&cx.env),
+            }),
+        }
+    }
+
+    fn line(&self, env: &Env) -> Result<String, String> {
+        let mut command;
+        match self {
+            Self::Release(script) => {
+                command = Command::new(script);
+                command.arg("eval");
+            }
+            Self::Project(mix) => {
+                command = Command::new(mix);
+                command.args(["run", "--no-start", "-e"]);
+                command.envs(env.get(MIX_ENV).map(|name| ("MIX_ENV", name)));
+            }
+        }
+        command.arg("Trunkline.Topologies.print()");
+        // A stack trace or a crash dump would show secrets, such as the argument of `Node.set_cookie/1`.
+        command.stderr(Stdio::null());
+        command.envs([(ASKED, "true"), ("ERL_CRASH_DUMP_SECONDS", "0")]);
+        let output = command.output();
+        let output = output.map_err(|error| format!("cannot run the application: {error}"))?;
+        if !output.status.success() {
+            let status = output.status;
+            return Err(format!("evaluating the configuration failed ({status})"));
+        }
+        // `runtime.exs` and the compiler may print too.
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let line = printed.lines().rfind(|line| application::is_line(line));
+        let line = line.ok_or("the application printed none")?;
+        Ok(line.to_owned())
+    }
+
+    /// A command for the user that evaluates the configuration in the same way.
+    fn shown(&self, env: &Env) -> String {
+        match self {
+            Self::Release(script) => format!("{} eval :ok", script.display()),
+            Self::Project(_) => {
+                let name = env.text(MIX_ENV).unwrap_or_default();
+                format!("MIX_ENV={name} mix run --no-start -e :ok")
+            }
+        }
+    }
+}
+
+impl Unread {
+    /// The usual fix.
+    pub(crate) const CURE: &str =
+        "that command shows the error; set the variables that runtime.exs needs";
+
+    /// The message, with the exit code of a failed operation.
+    pub(crate) fn failure(&self, cure: &str) -> Failure {
+        Failure::operation(&self.what, &self.command, cure)
+    }
+}
+
+/// The script that the package's step has named in `env.sh` of the release in `root`.
+fn script_of(root: &Path, env: &Env) -> Option<PathBuf> {
+    let releases = root.join("releases");
+    let versions = fs::read_to_string(releases.join("start_erl.data")).ok()?;
+    let version = env.text("RELEASE_VSN");
+    let version = version.or_else(|| versions.split_whitespace().nth(1))?;
+    let env_sh = fs::read(releases.join(version).join("env.sh")).ok()?;
+    let start = format!("export {SCRIPT}=\"$RELEASE_ROOT/");
+    let env_sh = String::from_utf8_lossy(&env_sh);
+    let mut lines = env_sh.lines();
+    let script = lines.find_map(|line| line.strip_prefix(&start)?.strip_suffix('"'))?;
+    Some(root.join(script))
+}
+
+/// The variable with the name that `env` gave the node although the release's topologies were unknown.
+pub(crate) const NAMED_WITHOUT: &str = "TRUNKLINE_NAMED_WITHOUT_TOPOLOGIES";
+
+/// The variable with the release's script. The package's step sets it where the release's configuration may have topologies.
+const SCRIPT: &str = "TRUNKLINE_ASK_RELEASE";
+
+/// The variable with the program `mix`. `mix trunkline` sets it where the project's configuration may have topologies.
+const MIX: &str = "TRUNKLINE_ASK_MIX";
+
+/// The variable with the environment of `mix trunkline`, such as `dev`.
+const MIX_ENV: &str = "TRUNKLINE_MIX_ENV";
+
+/// The variable that is set while the application runs for [`Application::ask`].
+const ASKED: &str = "TRUNKLINE_ASKED";
