@@ -2,6 +2,7 @@
 //!
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
+use trunkline_discovery::dns::Family;
 use trunkline_discovery::platform::{self, Env, NameOptions, NameSource, Named, PlatformError};
 use trunkline_discovery::strategies::depends_on_release;
 use trunkline_proto::NodeName;
@@ -10,6 +11,7 @@ use super::{Identity, epmd_port};
 use crate::configuration::{AgentConfig, ConfigError};
 pub use crate::names::name::{bad_address, parse};
 use crate::names::registered::visible_nodes;
+use crate::release::erl_flags::ErlFlags;
 use crate::release::{Launch, release_node};
 
 /// The verb that needs the name.
@@ -125,7 +127,7 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
             }
             Source::Derived if is_undecided(asker, options, env) => None,
             Source::Derived => {
-                let named = platform::name(env, &derived).await;
+                let named = platform::name_preferring(env, &derived, family(asker, env)).await;
                 named.map_err(|error| why = error).ok().map(Into::into)
             }
             Source::FirstInEpmd(config) if in_epmd.is_err() && config.connects_this_host() => {
@@ -139,6 +141,18 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
         }
     }
     Err(Unnamed::Platform(why))
+}
+
+/// The address family of the node's distribution.
+fn family(asker: Asker<'_>, env: &Env) -> Family {
+    let flags = match asker {
+        Asker::Exec(launch) => launch.flags(env),
+        _ => ErlFlags::of(env),
+    };
+    match flags.find("-proto_dist") {
+        Some(flag) if flag.value.starts_with("inet6") => Family::V6,
+        _ => Family::V4,
+    }
 }
 
 /// The name in `env.sh`, else the first one in the flags if it has a host.

@@ -1,12 +1,13 @@
-//! A release that wants no cluster starts although nothing names its node.
+//! A release that wants no cluster keeps its own name when nothing names its node, or a platform gives it an unusable name.
 
 use std::ffi::OsStr;
 
 use trunkline_agent::Identity;
-use trunkline_agent::identity::{build_cx, name};
-use trunkline_discovery::platform::{Env, Platform, StrategyChoice, default_strategy};
+use trunkline_agent::identity::name;
+use trunkline_discovery::platform::{Env, Platform, PlatformError, detect, is_own_address};
 
-use super::args::NameArgs;
+use super::args::{NameArgs, NoName};
+use super::wish::Wish;
 use crate::context::Context;
 
 /// Whether the release will start without distribution.
@@ -15,50 +16,98 @@ pub(crate) fn is_undistributed(env: &Env) -> bool {
 }
 
 /// The name that the mix release `release` has without Trunkline, if no peer looks for another one. For a node that nothing else names.
-pub(crate) fn name(release: &OsStr, naming: &NameArgs, cx: &Context) -> Option<Identity> {
+pub(crate) fn name(
+    release: &OsStr,
+    no_name: &NoName,
+    naming: &NameArgs,
+    cx: &Context,
+) -> Option<Identity> {
+    if naming.platform.is_some_and(|it| it != Platform::Kubernetes) {
+        return None;
+    }
+    let (wish, own) = without_trunkline(release, cx)?;
+    let node = &own.node;
+    let error = no_name.cause.as_ref();
+    match (wish, error.filter(|it| **it != PlatformError::NoPlatform)) {
+        (Wish::Cluster { .. }, _) | (Wish::Guessed, None) => return None,
+        // The platform's topology may form a cluster, and a wrong name would outlast an outage.
+        (Wish::Guessed, Some(error)) if !is_lasting(error, &cx.env) => return None,
+        (_, Some(error)) => tracing::warn!(
+            "starting without a cluster as {node}: {error} · {} · for a cluster, {}",
+            error.place(),
+            error.cure()
+        ),
+        (_, None) => log(wish, &own),
+    }
+    Some(own)
+}
+
+/// The release's own name, if the node wants no cluster and can't work with `named`, which a recognised platform may have given it.
+/// `starts` is whether the node is about to start.
+pub(super) fn instead_of(
+    named: &Identity,
+    release: &OsStr,
+    starts: bool,
+    cx: &Context,
+) -> Option<Identity> {
+    let platform: Platform = named.source.parse().ok()?;
+    let is_short = cx.env.text("RELEASE_DISTRIBUTION") == Some("sname");
+    let is_refused = is_short && named.node.host().contains('.');
+    // A container sees the metadata service of its Droplet. `bin/app rpc` would dial the Droplet.
+    let is_foreign =
+        platform == Platform::Droplet && named.node.ip().is_some_and(|ip| !is_own_address(ip));
+    if !is_refused && !is_foreign {
+        return None;
+    }
+    let (wish, own) = without_trunkline(release, cx)?;
+    match wish {
+        Wish::Cluster { .. } => return None,
+        // The platform's topology finds a container behind published ports.
+        Wish::Guessed if !is_refused => return None,
+        _ if !starts => {}
+        Wish::Guessed => tracing::warn!(
+            "starting without a cluster as {}: RELEASE_DISTRIBUTION is sname, and peers would look for {} · environment · \
+             for a cluster, unset it; for none, set DNS_CLUSTER_QUERY=:ignore",
+            own.node,
+            named.node
+        ),
+        _ => log(wish, &own),
+    }
+    Some(own)
+}
+
+/// What the user wants, and the name that the release's script would give the node.
+fn without_trunkline(release: &OsStr, cx: &Context) -> Option<(Wish, Identity)> {
     let mut env = cx.env.clone();
     if env.get("RELEASE_NODE").is_some() {
         return None;
     }
     env.set("RELEASE_NAME", release);
-    let why = no_cluster(&env, naming, cx)?;
+    let wish = Wish::of(&env, cx)?;
     env.set("RELEASE_NODE", release);
     // With `RELEASE_DISTRIBUTION=name` on a host without a domain, OTP can't add the host.
     let on_loopback = || format!("{}@127.0.0.1", release.to_str()?).parse().ok();
     let node = name::given(None, &env).unwrap_or_else(|_| on_loopback())?;
-    match why {
-        NoCluster::Off => tracing::info!("every topology is off: starting alone as {node}"),
-        NoCluster::Unconfigured => tracing::warn!(
+    let source = "the release's name and this host's".to_owned();
+    Some((wish, Identity { node, source }))
+}
+
+/// Whether `error` shows that this is no machine that its platform can name. Otherwise it may be an outage.
+fn is_lasting(error: &PlatformError, env: &Env) -> bool {
+    match error {
+        PlatformError::NoTaskAddress => true,
+        PlatformError::Missing { platform, .. } => *platform == Platform::Fly,
+        _ => detect(env).is_some_and(|detected| detected.is_guess()) && !error.is_usage(),
+    }
+}
+
+fn log(wish: Wish, Identity { node, .. }: &Identity) {
+    match wish {
+        Wish::Off => tracing::info!("every topology is off: starting alone as {node}"),
+        Wish::Unconfigured => tracing::warn!(
             "no topology is configured: starting as {node}, without peers on other hosts · no trunkline.toml with a topology · \
              for a cluster, write one or set DNS_CLUSTER_QUERY"
         ),
+        _ => tracing::info!("no topology looks for other hosts: starting as {node}"),
     }
-    let source = "the release's name and this host's".to_owned();
-    Some(Identity { node, source })
-}
-
-enum NoCluster {
-    /// Every topology is switched off.
-    Off,
-    /// Neither a file nor the environment has a topology.
-    Unconfigured,
-}
-
-fn no_cluster(env: &Env, naming: &NameArgs, cx: &Context) -> Option<NoCluster> {
-    let config = trunkline_agent::AgentConfig::load(cx.config_file().ok()?, env).ok()?;
-    let config = config.with_fallback(cx.fallback());
-    // A cloud's metadata service may fail for a moment, and the cloud's token may be set only for the agent.
-    let platform = naming
-        .platform
-        .or_else(|| config.own_name(env).platform_here(env));
-    if platform.is_some_and(|it| it != Platform::Kubernetes) {
-        return None;
-    }
-    let has_topology = config.has_written_topology() || cx.fallback().is_some();
-    if !has_topology && default_strategy(env).choice == StrategyChoice::LocalEpmd {
-        return Some(NoCluster::Unconfigured);
-    }
-    let topologies = config.build(&build_cx(env).ok()?).ok()?;
-    let is_off = topologies.iter().all(|topology| topology.off.is_some());
-    is_off.then_some(NoCluster::Off)
 }

@@ -7,9 +7,13 @@ use trunkline_agent::identity::name::{self, Asker, Unnamed};
 use trunkline_agent::identity::release::gleam::Shipment;
 use trunkline_agent::identity::release::{self, Launch};
 use trunkline_agent::{ConfigError, Identity};
-use trunkline_discovery::platform::{self, CloudHost, Env, NameOptions, Network, Platform};
+use trunkline_discovery::platform::{
+    self, CloudHost, Env, NameOptions, Network, Platform, PlatformError,
+};
 use trunkline_proto::{Basename, NodeName};
 
+use super::alone;
+use super::wish::Wish;
 use crate::console::failure::Failure;
 use crate::context::Context;
 
@@ -36,6 +40,37 @@ pub(crate) struct NameArgs {
     pub(crate) metadata_url: Option<String>,
 }
 
+/// Why [`NameArgs::find`] has no name.
+pub(crate) struct NoName {
+    pub(crate) failure: Failure,
+    /// The platform's error, if that is the reason.
+    pub(super) cause: Option<PlatformError>,
+}
+
+impl NoName {
+    fn new(why: Unnamed, is_env: bool, cx: &Context) -> Self {
+        // The name may come from an option whose variable is not set.
+        if let Some(missing) = cx.missing_value().filter(|_| !is_env) {
+            return missing.into();
+        }
+        let cause = match &why {
+            Unnamed::Platform(cause) => Some(cause.clone()),
+            Unnamed::Epmd(_) => None,
+        };
+        let is_usage = cause.as_ref().is_none_or(PlatformError::is_usage);
+        let why = ConfigError::from(why);
+        let failure = Failure::new(if is_usage { 2 } else { 1 }, why.what, why.place, why.cure);
+        Self { failure, cause }
+    }
+}
+
+impl From<Failure> for NoName {
+    fn from(failure: Failure) -> Self {
+        let cause = None;
+        Self { failure, cause }
+    }
+}
+
 impl NameArgs {
     /// The platform: the flag, else the recognised one.
     pub(crate) fn platform(&self, env: &Env) -> Option<Platform> {
@@ -43,14 +78,29 @@ impl NameArgs {
             .or_else(|| platform::detect(env).map(|detected| detected.platform))
     }
 
-    /// The node's name. Flags win over the configuration. `release` is the name of the release that will start.
+    /// The platform whose variables the node gets. `ECTO_IPV6` and IPv6 distribution would break a release that is not on Fly.
+    pub(crate) fn platform_of_node(&self, cx: &Context) -> Option<Platform> {
+        self.platform(&cx.env).filter(|_| !self.is_off_fly(cx))
+    }
+
+    /// Whether only `FLY_APP_NAME` says that this is Fly, and the host lacks the address that every Machine has.
+    fn is_off_fly(&self, cx: &Context) -> bool {
+        self.platform.is_none()
+            && cx.env.get("FLY_APP_NAME").is_some()
+            && cx.env.get("FLY_PRIVATE_IP").is_none()
+            && Wish::of(&cx.env, cx).is_some_and(|wish| wish != Wish::Cluster { on_fly: true })
+    }
+
+    /// The node's name. Flags win over the configuration. `release` is the name of the release that will start, and `starts` whether
+    /// the command starts its node.
     pub(crate) async fn find(
         &self,
         asker: Asker<'_>,
         force: bool,
         release: Option<&OsStr>,
+        starts: bool,
         cx: &Context,
-    ) -> Result<Identity, Failure> {
+    ) -> Result<Identity, NoName> {
         let config = cx.name_options(release)?;
         // Under `exec` the agent has the same environment, and reports it as a mistake.
         let is_env = matches!(asker, Asker::Env(_));
@@ -74,19 +124,27 @@ impl NameArgs {
         if let (Some(name), None) = (release, env.get("RELEASE_NAME")) {
             env.set("RELEASE_NAME", name);
         }
-        let found = name::find(asker, &options, &env).await.map_err(|why| {
-            // The name may come from an option whose variable is not set.
-            if let Some(missing) = cx.missing_value().filter(|_| !is_env) {
-                return missing;
-            }
-            let is_usage = !matches!(&why, Unnamed::Platform(why) if !why.is_usage());
-            let why = ConfigError::from(why);
-            Failure::new(if is_usage { 2 } else { 1 }, why.what, why.place, why.cure)
-        })?;
+        let mut found = name::find(asker, &options, &env).await;
+        if found.is_err() && self.is_off_fly(cx) {
+            env.remove("FLY_APP_NAME");
+            found = name::find(asker, &options, &env).await.or(found);
+        }
+        let found = found.map_err(|why| NoName::new(why, is_env, cx))?;
         if !force && self.name.is_none() {
             name::warn_of_two_names(options.config.as_ref(), &cx.env, &found.node, "add --force");
         }
-        Ok(found)
+        let release = env.get("RELEASE_NAME");
+        let release = release.filter(|_| !force && !self.names_platform());
+        let own = release.and_then(|release| alone::instead_of(&found, release, starts, cx));
+        Ok(own.unwrap_or(found))
+    }
+
+    /// Whether a flag says where this runs, or asks for an address of the platform.
+    const fn names_platform(&self) -> bool {
+        self.platform.is_some()
+            || self.network.is_some()
+            || self.ipv6
+            || self.metadata_url.is_some()
     }
 
     /// The clouds of the topologies and that of the flag, with the other flags.

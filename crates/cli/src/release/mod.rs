@@ -11,6 +11,7 @@ mod format;
 pub(crate) mod image;
 pub(crate) mod relx;
 mod shell;
+mod wish;
 
 pub(crate) use args::{NameArgs, ReleaseArgs, Tool};
 pub(crate) use env_sh_line::env_sh_line;

@@ -112,18 +112,19 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     let lacks_topologies = ask_release(args, cx)?;
     let agent = agent_of_release(&cx.env).await;
     let asker = name::Asker::Env(agent.as_ref().map(|agent| &agent.node));
-    let named = match args.naming.find(asker, args.release.force, None, cx).await {
+    let (force, starts) = (args.release.force, args.needs_name(&cx.env));
+    let named = match args.naming.find(asker, force, None, starts, cx).await {
         Ok(named) => named,
-        Err(error) if error.is_usage() => return Err(error),
+        Err(error) if error.failure.is_usage() => return Err(error.failure),
         // `bin/my_app version`, or `eval` in CI, needs no name. The release runs as without trunkline.
-        Err(error) if format == Format::Sh && !args.needs_name(&cx.env) => {
-            tracing::debug!("no name is needed here: {error}");
+        Err(error) if format == Format::Sh && !starts => {
+            tracing::debug!("no name is needed here: {}", error.failure);
             return Ok(Vec::new());
         }
         Err(error) => {
             let release = cx.env.get("RELEASE_NAME");
-            let alone = release.and_then(|it| alone::name(it, &args.naming, cx));
-            alone.ok_or_else(|| cx.mistake().unwrap_or(error))?
+            let alone = release.and_then(|it| alone::name(it, &error, &args.naming, cx));
+            alone.ok_or_else(|| cx.mistake().unwrap_or(error.failure))?
         }
     };
     if args.needs_name(&cx.env) {
@@ -151,7 +152,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         flags: &ErlFlags::of(env),
         node: Some(&named.node),
         named_by_flag: args.naming.name.is_some(),
-        platform: args.naming.platform(&cx.env),
+        platform: args.naming.platform_of_node(cx),
         cookie: cookie.as_ref(),
         tool: release.tool(&cx.env),
         args: &release,

@@ -218,7 +218,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         flags: &flags,
         node: named.as_ref().filter(|_| !has_own).map(|it| &it.node),
         named_by_flag: args.naming.name.is_some(),
-        platform: args.naming.platform(&env),
+        platform: args.naming.platform_of_node(cx),
         cookie: exported.map(|it| &it.secret_cookie),
         tool: starter,
         args: &args.release,
@@ -264,7 +264,11 @@ async fn find_name(
     let (launch, env) = (program.launch(), &cx.env);
     let (asker, force) = (name::Asker::Exec(launch), args.release.force);
     let release = launch.release_name();
-    let found = args.naming.find(asker, force, release.as_deref(), cx).await;
+    let starts = !program.starts_no_node();
+    let found = args
+        .naming
+        .find(asker, force, release.as_deref(), starts, cx)
+        .await;
     let naming = Naming::of(
         program,
         found.as_ref().ok(),
@@ -272,15 +276,15 @@ async fn find_name(
         env,
     );
     let named = match found {
-        Err(failure) if naming != Naming::Exec && !failure.is_usage() => {
-            tracing::debug!("CMD has to name its node: {failure}");
+        Err(error) if naming != Naming::Exec && !error.failure.is_usage() => {
+            tracing::debug!("CMD has to name its node: {}", error.failure);
             None
         }
-        Err(failure) if !failure.is_usage() && !program.starts_no_node() => {
-            let alone = release.and_then(|it| alone::name(&it, &args.naming, cx));
-            Some(alone.ok_or_else(|| cx.mistake().unwrap_or(failure))?)
+        Err(error) if !error.failure.is_usage() && starts => {
+            let alone = release.and_then(|it| alone::name(&it, &error, &args.naming, cx));
+            Some(alone.ok_or_else(|| cx.mistake().unwrap_or(error.failure))?)
         }
-        found => Some(found?),
+        found => Some(found.map_err(|error| error.failure)?),
     };
     conflicts::refuse_unbootable_cmd(
         launch,

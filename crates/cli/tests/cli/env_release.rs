@@ -190,7 +190,10 @@ fn exec_starts_a_release_whose_topologies_are_off() {
 #[test]
 fn release_that_wants_a_cluster_does_not_start_without_a_name() {
     let bad_name = [("RELEASE_NODE", "@h"), ("DNS_CLUSTER_QUERY", "")];
-    let on_fly = [("FLY_APP_NAME", "hello"), ("DNS_CLUSTER_QUERY", "")];
+    let on_fly = [
+        ("FLY_APP_NAME", "hello"),
+        ("DNS_CLUSTER_QUERY", "hello.internal"),
+    ];
     for (config, vars) in [(ELSEWHERE, [].as_slice()), ("", &bad_name), ("", &on_fly)] {
         let seen = Release::new(config).env("start", vars);
         assert!(seen.starts_with("exit 1\nstdout: echo"), "{seen}");

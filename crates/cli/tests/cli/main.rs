@@ -12,6 +12,7 @@ mod discover;
 mod discover_fly;
 mod env;
 mod env_fly;
+mod env_guesses;
 mod env_release;
 mod events;
 mod exec;

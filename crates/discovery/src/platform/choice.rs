@@ -184,7 +184,9 @@ const TOKEN: &str = "DIGITALOCEAN_TOKEN";
 
 impl Detected {
     /// Whether only a token shows the platform, so that the cloud of a topology is more certain.
-    pub(super) fn is_guess(&self) -> bool {
+    /// For Trunkline's own crates.
+    #[doc(hidden)]
+    pub fn is_guess(&self) -> bool {
         self.because == TOKEN
     }
 }
@@ -288,7 +290,7 @@ pub const CHOOSING: [&str; 4] = [
 /// The strategy for a configuration without topologies.
 pub fn default_strategy(env: &Env) -> DefaultStrategy {
     let query = env.text("DNS_CLUSTER_QUERY").map(str::to_owned);
-    let (choice, because) = if env.get("FLY_APP_NAME").is_some() {
+    let (choice, because) = if fly::is_default(env) {
         (StrategyChoice::Fly, "FLY_APP_NAME")
     } else if let Some(query) = query {
         (StrategyChoice::Dns { query }, "DNS_CLUSTER_QUERY")

@@ -53,6 +53,15 @@ pub fn query(app: &str) -> String {
     format!("{app}.internal")
 }
 
+/// Whether `fly` is the topology when none is configured. A host without a Machine's address is not on
+/// Fly, so a query outside Fly's DNS takes precedence there.
+pub(super) fn is_default(env: &Env) -> bool {
+    let query = env.text("DNS_CLUSTER_QUERY");
+    let is_elsewhere = env.get("FLY_PRIVATE_IP").is_none()
+        && query.is_some_and(|query| !query.contains(".internal"));
+    env.get("FLY_APP_NAME").is_some() && !is_elsewhere
+}
+
 /// The part before the `@`, which all machines of one deployment share.
 fn of_deployment(app: &str, image_ref: Option<&str>) -> String {
     match image_ref.and_then(release) {

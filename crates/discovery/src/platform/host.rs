@@ -6,12 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, ready};
+use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{sleep, timeout};
 use trunkline_proto::NodeName;
 
 use super::{Env, OwnAddress};
-use crate::dns::Resolver;
+use crate::dns::{Family, Resolver};
 
 /// The limit for looking up all names together, because a starting release waits for them.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -111,36 +112,68 @@ pub(super) async fn own_address(
     topologies: &[OwnAddress],
     hosts: &[String],
     listed: &[NodeName],
+    preferred: Family,
 ) -> Option<IpAddr> {
-    let mut lookups = Vec::new();
-    for topology in topologies.iter().filter(|it| !it.is_service()) {
-        lookups.push(topology.addresses());
-    }
+    let topologies = topologies.iter().filter(|topology| !topology.is_service());
+    let found = address_among(lookups(topologies, hosts, listed), preferred).await;
+    found
+        .or_else(|| first_task_address(hosts))
+        .or_else(outward_address)
+}
+
+/// The addresses of the nodes that the topologies list, as far as they can be read in time.
+pub(super) async fn listed_addresses(
+    topologies: &[OwnAddress],
+    hosts: &[String],
+    listed: &[NodeName],
+    preferred: Family,
+) -> Vec<IpAddr> {
+    let topologies = topologies.iter().filter(|topology| topology.lists_nodes());
+    let found = answers(lookups(topologies, hosts, listed), preferred);
+    found.collect().await
+}
+
+type Lookup = BoxFuture<'static, Vec<IpAddr>>;
+
+fn lookups<'a>(
+    topologies: impl Iterator<Item = &'a OwnAddress>,
+    hosts: &[String],
+    listed: &[NodeName],
+) -> Vec<Lookup> {
+    let mut lookups: Vec<_> = topologies.map(OwnAddress::addresses).collect();
     for host in hosts {
         let host = host.clone();
         lookups.push(async move { addresses(&host).await }.boxed());
     }
     let listed = listed.iter().filter_map(NodeName::ip);
     lookups.push(ready(listed.filter(|ip| !ip.is_loopback()).collect()).boxed());
-    let found = address_among(lookups).await;
-    found
-        .or_else(|| first_task_address(hosts))
-        .or_else(outward_address)
+    lookups
+}
+
+/// The addresses that the lookups find in time, in order. IPv6 moves to the front only within one
+/// answer, because a later lookup may find a family that the topology leaves out.
+fn answers(lookups: Vec<Lookup>, preferred: Family) -> BoxStream<'static, IpAddr> {
+    let answers = stream::iter(lookups).buffered(SIDE_BY_SIDE);
+    let ordered = move |mut answer: Vec<IpAddr>| {
+        if preferred == Family::V6 {
+            answer.sort_by_key(IpAddr::is_ipv4);
+        }
+        stream::iter(answer)
+    };
+    let in_time = answers.take_until(sleep(PATIENCE));
+    in_time.flat_map(ordered).boxed()
 }
 
 /// The first address that the lookups find and this host has. If it has none of them, the one from
 /// which it reaches the first that has a route: DNS lists a container only after its start.
-pub(super) async fn address_among(lookups: Vec<BoxFuture<'static, Vec<IpAddr>>>) -> Option<IpAddr> {
-    let until = Instant::now() + PATIENCE;
-    let mut answers = stream::iter(lookups).buffered(SIDE_BY_SIDE);
+pub(super) async fn address_among(lookups: Vec<Lookup>, preferred: Family) -> Option<IpAddr> {
+    let mut found = answers(lookups, preferred);
     let mut towards = None;
-    while let Ok(Some(answer)) = timeout_at(until, answers.next()).await {
-        for ip in answer {
-            if is_own_address(ip) {
-                return Some(ip);
-            }
-            towards = towards.or_else(|| address_towards(ip).ok().filter(is_routable));
+    while let Some(ip) = found.next().await {
+        if is_own_address(ip) {
+            return Some(ip);
         }
+        towards = towards.or_else(|| address_towards(ip).ok().filter(is_routable));
     }
     towards
 }

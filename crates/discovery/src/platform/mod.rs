@@ -13,6 +13,8 @@ pub mod droplet;
 mod env;
 mod error;
 pub mod fly;
+#[cfg(feature = "http-client")]
+mod guess;
 mod host;
 pub(crate) mod kubernetes;
 #[cfg(feature = "http-client")]
@@ -35,6 +37,6 @@ pub use error::PlatformError;
 pub use host::{address_towards, completed, is_own_address, is_own_name};
 pub use kubernetes::PodHost;
 #[cfg(feature = "http-client")]
-pub use name::{NameOptions, NameSource, Named, given, name};
+pub use name::{NameOptions, NameSource, Named, given, name, name_preferring};
 pub use own_address::OwnAddress;
 pub use weakness::Weakness;

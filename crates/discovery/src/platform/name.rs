@@ -7,8 +7,9 @@ use trunkline_proto::{Basename, NodeName};
 use super::droplet::Metadata;
 use super::kubernetes::{self, PodHost};
 use super::{
-    CloudHost, Env, Network, OwnAddress, Platform, PlatformError, clouds, detect, fly, host,
+    CloudHost, Env, Network, OwnAddress, Platform, PlatformError, clouds, detect, fly, guess, host,
 };
+use crate::dns::Family;
 use crate::naming::Naming;
 
 /// The operator's settings for the name. By default everything is detected.
@@ -124,7 +125,21 @@ impl fmt::Display for NameSource {
 /// The node's name: the [`given`] one, otherwise the listed node of this host, otherwise one with an
 /// address that a service knows, otherwise the platform's. The local EPMD would be the last source. Callers ask it themselves, because it is
 /// only valid for attaching to a running node.
+///
+/// A Droplet that only the host shows is a guess. An address of this host that a topology lists
+/// replaces one that neither the host nor the list has.
 pub async fn name(env: &Env, options: &NameOptions) -> Result<Named, PlatformError> {
+    name_preferring(env, options, Family::V4).await
+}
+
+/// As [`name`], with an address of the `preferred` family where a topology lists both. For
+/// Trunkline's own crates.
+#[doc(hidden)]
+pub async fn name_preferring(
+    env: &Env,
+    options: &NameOptions,
+    preferred: Family,
+) -> Result<Named, PlatformError> {
     if let Some(named) = given(env, options)? {
         return Ok(named);
     }
@@ -141,21 +156,49 @@ pub async fn name(env: &Env, options: &NameOptions) -> Result<Named, PlatformErr
         return named(NodeName::from_ip(basename, ip), NameSource::Host);
     }
     let Some(platform) = options.platform_here(env) else {
-        let basename = options.host_basename.as_ref();
-        let basename = basename.ok_or(PlatformError::NoPlatform)?;
-        let ip = host::own_address(&options.own_addresses, &options.hosts, &options.listed).await;
-        let ip = ip.ok_or(PlatformError::NoPlatform)?;
-        return named(NodeName::from_ip(basename, ip), NameSource::Host);
+        return on_other_host(options, preferred).await;
     };
-    let node = match platform {
-        Platform::Fly => fly::node_name(env, options.fly_basename.as_ref())?,
-        Platform::Kubernetes => {
-            kubernetes::node_name(env, options.pod_basename.as_ref(), &options.pod_host)?
+    let found = on_platform(platform, env, options).await;
+    if guess::is_guess(platform, options) {
+        let better = match &found {
+            Ok(node) => guess::corrected(node, platform, options, preferred).await,
+            Err(_) if platform != Platform::Droplet => None,
+            Err(_) if detect(env).is_some_and(|detected| detected.is_guess()) => {
+                return on_other_host(options, preferred).await;
+            }
+            Err(_) => guess::from_list(options, preferred).await,
+        };
+        if let Some(better) = better {
+            return Ok(better);
         }
-        Platform::Droplet => droplet(options).await?,
-        cloud => clouds::node_name(cloud, options, env).await?,
-    };
-    named(node, NameSource::Platform(platform))
+    }
+    named(found?, NameSource::Platform(platform))
+}
+
+async fn on_platform(
+    platform: Platform,
+    env: &Env,
+    options: &NameOptions,
+) -> Result<NodeName, PlatformError> {
+    match platform {
+        Platform::Fly => fly::node_name(env, options.fly_basename.as_ref()),
+        Platform::Kubernetes => {
+            kubernetes::node_name(env, options.pod_basename.as_ref(), &options.pod_host)
+        }
+        Platform::Droplet => droplet(options).await,
+        cloud => clouds::node_name(cloud, options, env).await,
+    }
+}
+
+async fn on_other_host(options: &NameOptions, preferred: Family) -> Result<Named, PlatformError> {
+    let basename = options.host_basename.as_ref();
+    let basename = basename.ok_or(PlatformError::NoPlatform)?;
+    let (hosts, listed) = (&options.hosts, &options.listed);
+    let ip = host::own_address(&options.own_addresses, hosts, listed, preferred).await;
+    Ok(Named {
+        node: NodeName::from_ip(basename, ip.ok_or(PlatformError::NoPlatform)?),
+        source: NameSource::Host,
+    })
 }
 
 /// The name that a person set by flag, configuration or `RELEASE_NODE`.

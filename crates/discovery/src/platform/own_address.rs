@@ -10,6 +10,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
 use super::host;
+use crate::dns::Family;
 
 type Ask = dyn Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync;
 
@@ -18,8 +19,18 @@ type Ask = dyn Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync;
 #[derive(Clone)]
 pub struct OwnAddress {
     ask: Arc<Ask>,
-    /// Whether the answer is our address. Otherwise it has addresses in the network of the peers.
-    is_service: bool,
+    answer: Answer,
+}
+
+/// What the addresses in the answer are.
+#[derive(Clone, Copy)]
+enum Answer {
+    /// Our address.
+    Own,
+    /// The addresses by which a topology names its nodes.
+    Nodes,
+    /// Any addresses in the network of the peers.
+    Network,
 }
 
 impl OwnAddress {
@@ -29,7 +40,7 @@ impl OwnAddress {
     ) -> Self {
         Self {
             ask: Arc::new(move || ask().map(Vec::from_iter).boxed()),
-            is_service: true,
+            answer: Answer::Own,
         }
     }
 
@@ -40,20 +51,35 @@ impl OwnAddress {
     ) -> Self {
         Self {
             ask: Arc::new(peers),
-            is_service: false,
+            answer: Answer::Network,
+        }
+    }
+
+    /// As [`towards`](Self::towards), for a topology that names its nodes by the addresses that
+    /// `nodes` finds. They can correct a platform that is only guessed.
+    pub(crate) fn among(
+        nodes: impl Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            ask: Arc::new(nodes),
+            answer: Answer::Nodes,
         }
     }
 
     /// Asks now.
     pub async fn ask(&self) -> Option<IpAddr> {
-        match self.is_service {
+        match self.is_service() {
             true => self.addresses().await.pop(),
-            false => host::address_among(vec![self.addresses()]).await,
+            false => host::address_among(vec![self.addresses()], Family::V4).await,
         }
     }
 
     pub(crate) const fn is_service(&self) -> bool {
-        self.is_service
+        matches!(self.answer, Answer::Own)
+    }
+
+    pub(super) const fn lists_nodes(&self) -> bool {
+        matches!(self.answer, Answer::Nodes)
     }
 
     pub(super) fn addresses(&self) -> BoxFuture<'static, Vec<IpAddr>> {

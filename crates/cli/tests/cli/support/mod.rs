@@ -1,6 +1,7 @@
 //! Runs the real binary with only the variables that the test sets.
 
 pub(crate) mod host;
+pub(crate) mod start;
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -125,11 +126,16 @@ pub(crate) struct Metadata {
 impl Metadata {
     /// Starts the service with these replies. A reply that begins with `!` is a status line.
     pub(crate) fn with(answers: &[(&str, &str)]) -> Self {
+        Self::at("127.0.0.1:0", answers)
+    }
+
+    /// The same at another address, for a test in its own network namespace.
+    pub(crate) fn at(address: &str, answers: &[(&str, &str)]) -> Self {
         let answers: BTreeMap<String, String> = answers
             .iter()
             .map(|(path, text)| (format!("/metadata/v1/{path}"), (*text).to_owned()))
             .collect();
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let listener = TcpListener::bind(address).unwrap();
         let url = format!("http://{}/metadata/v1", listener.local_addr().unwrap());
         let asked = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&asked);

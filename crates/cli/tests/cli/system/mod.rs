@@ -1,6 +1,7 @@
 //! Tests that need programs of Linux. `cargo test` lists them as ignored, and `cargo xtask test system` runs them.
 
 mod exec;
+mod guesses;
 mod manual;
 mod sockets;
 mod units;

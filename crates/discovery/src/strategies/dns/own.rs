@@ -24,14 +24,14 @@ pub(super) fn address(queries: &[String], config: &Config) -> Option<OwnAddress>
         .map(|it| parse_nameserver(it).ok());
     let resolver = Resolver::with_servers(servers.collect::<Option<_>>()?).with_deadline(DEADLINE);
     let mut types = config.resource_types.clone();
-    // IPv4 comes first.
+    // IPv4 comes first, unless the node prefers IPv6.
     types.sort_unstable();
     let questions = queries.iter().flat_map(|query| {
         let types = types.iter();
         types.map(|record| (query.clone(), *record))
     });
     let questions: Vec<_> = questions.collect();
-    Some(OwnAddress::towards(move || {
+    Some(OwnAddress::among(move || {
         let lookups = questions.iter().cloned();
         let lookups = lookups.map(|(query, record)| hosts(resolver.clone(), query, record));
         let all = join_all(lookups);

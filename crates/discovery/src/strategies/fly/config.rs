@@ -20,6 +20,9 @@ pub(super) const BASENAME: &str =
 /// The variable that the guide sets in `fly.toml`.
 pub(super) const VARIABLE: &str = "DNS_CLUSTER_QUERY";
 
+/// The query with which dns_cluster is off.
+pub(super) const IGNORE: &str = ":ignore";
+
 /// Reads `node_basename`. Only the address of a machine is always known, so there are no labels for
 /// a template.
 pub(super) fn naming(text: &str) -> Option<Naming> {
@@ -58,7 +61,7 @@ pub(super) struct Checked {
     pub(super) app: Option<String>,
 }
 
-/// `None` if an empty query switches the strategy off, here or in `DNS_CLUSTER_QUERY`.
+/// `None` if an empty query or `:ignore` switches the strategy off, here or in `DNS_CLUSTER_QUERY`.
 pub(super) fn read(
     place: &Place<'_>,
     table: &Table,
@@ -69,7 +72,7 @@ pub(super) fn read(
     one_basename(place.path, &mut config)?;
     labels(place.path, &mut config)?;
     let query = query(place.path, &config, env)?;
-    if query.as_deref() == Some("") {
+    if matches!(query.as_deref(), Some("" | IGNORE)) {
         return Ok(None);
     }
     let app = app(place.path, &config, query.as_deref(), env)?;
@@ -145,7 +148,7 @@ fn query(path: &str, config: &Config, env: &Env) -> Result<Option<String>, Confi
         },
         _ => return Ok(None),
     };
-    if text.is_empty() || crate::dns::is_name(&text) {
+    if text.is_empty() || text == IGNORE || crate::dns::is_name(&text) {
         return Ok(Some(text));
     }
     Err(ConfigError::bad_value(

@@ -54,11 +54,15 @@ fn own_names(table: &Table, env: &Env) -> Option<Names> {
 
 fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, ConfigError> {
     let Some(checked) = config::read(place, table, &cx.env)? else {
-        let place = match table.contains_key("query") {
-            true => "query",
-            false => config::VARIABLE,
+        let (place, query) = match table.get("query") {
+            Some(query) => ("query", query.as_str()),
+            None => (config::VARIABLE, cx.env.text(config::VARIABLE)),
         };
-        return Ok(Sources::Off(format!("{place} is empty")));
+        let query = query.filter(|query| *query == config::IGNORE);
+        return Ok(Sources::Off(format!(
+            "{place} is {}",
+            query.unwrap_or("empty")
+        )));
     };
     let outside = config::outside(&checked, &cx.env);
     let Checked {
