@@ -1,64 +1,12 @@
 //! `trunkline discover` with the environment of a Fly Machine and a name server that answers like Fly's.
 
 use std::fs;
-use std::net::{Ipv6Addr, UdpSocket};
 
+use crate::support::name_server::{Says, name_server};
 use crate::support::{seen, trunkline};
 use insta::assert_snapshot;
 
-/// An answer of the name server.
-enum Says {
-    Addresses(&'static [&'static str]),
-    Text(&'static str),
-    /// An error by its number: 2 SERVFAIL, 3 NXDOMAIN.
-    Code(u8),
-}
-
 const TXT: u8 = 16;
-
-/// Starts a name server and returns its `host:port`.
-fn name_server(script: fn(name: &str, kind: u8) -> Says) -> String {
-    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let address = socket.local_addr().unwrap().to_string();
-    std::thread::spawn(move || {
-        let mut packet = [0; 1500];
-        loop {
-            let (len, from) = socket.recv_from(&mut packet).unwrap();
-            socket
-                .send_to(&reply(&packet[..len], script), from)
-                .unwrap();
-        }
-    });
-    address
-}
-
-/// RFC 1035 section 4: a header of 12 bytes, the question, and records that point to its name.
-fn reply(packet: &[u8], script: fn(&str, u8) -> Says) -> Vec<u8> {
-    let mut labels = Vec::new();
-    let mut at = 12;
-    while packet[at] != 0 {
-        let end = at + 1 + usize::from(packet[at]);
-        labels.push(String::from_utf8_lossy(&packet[at + 1..end]).to_lowercase());
-        at = end;
-    }
-    let kind = packet[at + 2];
-    let (code, records) = match script(&labels.join("."), kind) {
-        Says::Code(code) => (code, Vec::new()),
-        Says::Text(text) => (0, vec![[&[text.len() as u8][..], text.as_bytes()].concat()]),
-        Says::Addresses(ips) => {
-            let octets = |ip: &&str| ip.parse::<Ipv6Addr>().unwrap().octets().to_vec();
-            (0, ips.iter().map(octets).collect())
-        }
-    };
-    let mut reply = packet[..at + 5].to_vec();
-    reply[2..4].copy_from_slice(&[0x85, 0x80 | code]);
-    reply[6..12].copy_from_slice(&[0, records.len() as u8, 0, 0, 0, 0]);
-    for data in records {
-        reply.extend([0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 5, 0, data.len() as u8]);
-        reply.extend(data);
-    }
-    reply
-}
 
 /// `discover` on machine `6e82dd00f75687`, with a topology that asks this name server.
 fn discover(args: &str, server: &str, options: &str) -> String {

@@ -1,6 +1,7 @@
 //! Runs the real binary with only the variables that the test sets.
 
 pub(crate) mod host;
+pub(crate) mod name_server;
 pub(crate) mod start;
 
 use std::collections::BTreeMap;

@@ -1,9 +1,10 @@
 //! The name on a host that looks like a Droplet, or has two address families. Each test runs in its own mount and network
-//! namespace, with the firmware, the hosts file and the metadata service that it makes there.
+//! namespace, with the firmware, the name server and the metadata service that it makes there.
 
 use std::process::Command;
 use std::{env, fs, thread};
 
+use crate::support::name_server::{Says, name_server_at};
 use crate::support::start::{name_in, start};
 use crate::support::{Metadata, stdout};
 
@@ -29,17 +30,26 @@ const SETUP: &str = "
     mount -t tmpfs none /sys
     mkdir -p /sys/class/dmi/id
     echo 'nameserver 127.0.0.1' >/sys/resolv.conf
-    printf '%s\\n' '172.18.0.3 containers others dual' '172.18.0.2 containers both dual' \\
-        '10.132.0.6 droplets others' '10.132.0.5 droplets both' '104.131.20.105 public' \\
-        '127.0.1.1 others' 'fd00::3 dual' 'fd00::2 dual' >/sys/hosts
     mount --bind /sys/resolv.conf /etc/resolv.conf
-    mount --bind /sys/hosts /etc/hosts
 ";
+
+fn lists(name: &str, _: u8) -> Says {
+    Says::Addresses(match name {
+        "containers" => &["172.18.0.3", "172.18.0.2"],
+        "droplets" => &["10.132.0.6", "10.132.0.5"],
+        "both" => &["172.18.0.2", "10.132.0.5"],
+        "others" => &["172.18.0.3", "10.132.0.6"],
+        "public" => &["104.131.20.105"],
+        "dual" => &["172.18.0.3", "172.18.0.2", "fd00::3", "fd00::2"],
+        _ => return Says::Code(2),
+    })
+}
 
 /// Runs the calling test again in new namespaces, where it does `test`.
 fn in_namespaces(test: impl FnOnce()) {
     const INSIDE: &str = "TEST_IN_NAMESPACES";
     if env::var_os(INSIDE).is_some() {
+        name_server_at("127.0.0.1:53", lists);
         return test();
     }
     let mut command = Command::new("/usr/bin/unshare");
