@@ -1,6 +1,7 @@
 //! The topology when none is configured: the environment chooses it.
 
 use trunkline_discovery::Env;
+use trunkline_discovery::config::ConfigError;
 use trunkline_discovery::platform::{StrategyChoice, default_strategy};
 
 use super::TopologyOptions;
@@ -22,3 +23,18 @@ pub(super) fn choose(env: &Env) -> (TopologyOptions, String) {
     }
     (TopologyOptions::new(strategy, strategy, options), why)
 }
+
+/// Restates a mistake in the chosen topology, which the user never wrote, as one in the environment.
+pub(super) fn explain(mut error: ConfigError, env: &Env) -> ConfigError {
+    if matches!(error.key.as_deref(), Some("query" | QUERY)) {
+        let query = env.given(QUERY).unwrap_or_default().to_string_lossy();
+        let allowed = "a domain name, or several with commas between them";
+        return ConfigError::bad_value(PLACE, QUERY, &format!("{query:?}"), allowed);
+    }
+    error.place = PLACE.into();
+    error
+}
+
+const QUERY: &str = "DNS_CLUSTER_QUERY";
+
+const PLACE: &str = "the environment";

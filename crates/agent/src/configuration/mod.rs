@@ -4,6 +4,7 @@
 
 mod admin;
 pub(crate) mod document;
+mod elixir;
 mod engine;
 mod environment;
 mod error;
@@ -26,6 +27,8 @@ use trunkline_discovery::strategies::{self, Strategy, Topology};
 use trunkline_reconcile::Config;
 
 pub use admin::{AdminOptions, FIELDS as ADMIN_FIELDS};
+#[doc(hidden)]
+pub use elixir::in_elixir;
 pub use engine::FIELDS as ENGINE_FIELDS;
 pub use error::ConfigError;
 pub use example::example;
@@ -99,7 +102,10 @@ impl Fallback {
     /// # Errors
     /// A topology with a bad name.
     pub fn new(tables: Table, chosen: &'static str) -> Result<Self, ConfigError> {
-        let topologies = topologies(tables).map_err(|error| locate(None, error))?;
+        let mut topologies = topologies(tables).map_err(|error| locate(None, error))?;
+        for topology in &mut topologies {
+            topology.origin = Origin::Elixir;
+        }
         Ok(Self { topologies, chosen })
     }
 
@@ -118,6 +124,15 @@ pub struct TopologyOptions {
     pub name: String,
     /// Its keys, `strategy` included. `Debug` leaves them out, because they may hold a secret.
     table: Table,
+    origin: Origin,
+}
+
+/// Where a topology is from. A message about it uses the words that the user wrote there.
+#[derive(Clone, Copy, PartialEq)]
+enum Origin {
+    File,
+    Environment,
+    Elixir,
 }
 
 impl AgentConfig {
@@ -253,10 +268,12 @@ impl AgentConfig {
     /// # Errors
     /// The first wrong option, with its line.
     pub fn build(&self, cx: &BuildCx) -> Result<Vec<Topology>, ConfigError> {
-        let is_fallback = self.fallback.is_some() && !self.has_written_topology();
-        let document = self.document.as_ref().filter(|_| !is_fallback);
         let each = self.topologies.iter();
         each.map(|options| {
+            let document = self
+                .document
+                .as_ref()
+                .filter(|_| options.origin == Origin::File);
             let built = options.build(cx);
             built.map_err(|error| locate(document, error))
         })
@@ -269,7 +286,11 @@ impl TopologyOptions {
     fn new(name: &str, strategy: &str, mut table: Table) -> Self {
         table.insert("strategy".into(), strategy.into());
         let name = name.into();
-        Self { name, table }
+        Self {
+            name,
+            table,
+            origin: Origin::Environment,
+        }
     }
 }
 
@@ -292,6 +313,11 @@ impl TopologyOptions {
     /// Builds it. It sends nothing.
     pub(crate) fn build(&self, cx: &BuildCx) -> Result<Topology, options::ConfigError> {
         strategies::build(&self.name, &self.table, cx).map_err(|error| {
+            match self.origin {
+                Origin::Environment => return environment::explain(error, &cx.env),
+                Origin::Elixir => return error.reworded(in_elixir),
+                Origin::File => {}
+            }
             let written = self.table.get("strategy").and_then(Value::as_str);
             let is_unknown = error.key.as_deref() == Some("strategy")
                 && written.is_some_and(|name| strategies::instead(name).is_none());
@@ -454,7 +480,11 @@ fn topologies(tables: Table) -> Result<Vec<TopologyOptions>, options::ConfigErro
                 "use a name like [topologies.web]",
             ))
         }
-        Value::Table(table) => Ok(TopologyOptions { name, table }),
+        Value::Table(table) => Ok(TopologyOptions {
+            name,
+            table,
+            origin: Origin::File,
+        }),
         _ => Err(options::ConfigError::new(
             "topologies",
             None,

@@ -255,6 +255,28 @@ fn environment_chooses_the_topology_when_none_is_configured() {
 }
 
 #[test]
+fn dns_cluster_query_has_several_names_and_its_mistake_names_it() {
+    for platform in [("PATH", "/bin"), ("FLY_APP_NAME", "a")] {
+        let build = |query| {
+            let vars = [platform, ("DNS_CLUSTER_QUERY", query)];
+            let cx = BuildCx::new(Env::from_iter(vars));
+            let config = load("[engine]\n", &vars).map_err(|error| error.to_string())?;
+            config.build(&cx).map_err(|error| error.to_string())
+        };
+        let built = format!("{:?}", build("a.internal, b.internal").unwrap());
+        assert!(
+            built.contains("/a.internal") && built.contains("/b.internal"),
+            "{built}"
+        );
+        assert_eq!(
+            build("a.internal,b c").unwrap_err(),
+            "DNS_CLUSTER_QUERY = \"a.internal,b c\" is not allowed · the environment · \
+             expected a domain name, or several with commas between them"
+        );
+    }
+}
+
+#[test]
 fn token_without_a_topology_is_warned_of() {
     let asks =
         |text: &str, vars: &[(&str, &str)]| load(text, vars).unwrap().unconfigured().is_some();

@@ -5,12 +5,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::Table;
-use trunkline_agent::config::Fallback;
+use trunkline_agent::config::{Fallback, in_elixir};
 use trunkline_etf::{Limits, Term};
 
 use super::data::Data;
 use super::original::{MAX_TOPOLOGIES, Original};
 use super::topology::{Note, Topology};
+use super::{forms, ignored};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
@@ -54,13 +55,16 @@ fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
     }
     let (mut tables, mut warnings) = (Table::new(), Vec::new());
     for (name, spec) in pairs {
-        let failure =
-            |note: &Note| Failure::usage(&note.what, format!("{PLACE} {name}"), &note.cure);
-        let topology = Topology::live(&original(name, spec).map_err(|note| failure(&note))?);
+        let failure = |note: &Note| {
+            let place = format!("{PLACE} {name}");
+            Failure::usage(in_elixir(&note.what), place, in_elixir(&note.cure))
+        };
+        let (original, ignored) = original(name, spec).map_err(|note| failure(&note))?;
+        let topology = Topology::live(&original);
         if let Some(refusal) = topology.refusals.first() {
             return Err(failure(refusal));
         }
-        warnings.extend(topology.notes.iter().map(failure));
+        warnings.extend(ignored.iter().chain(&topology.notes).map(failure));
         let strategy = topology.strategy.map(|row| ("strategy", row.name.into()));
         let settings = topology.settings.into_iter().map(|it| (it.key, it.value));
         let table = settings
@@ -79,12 +83,23 @@ fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
     Ok((tables, warnings))
 }
 
-fn original(name: &str, spec: &Data) -> Result<Original, Note> {
-    let pairs = spec.pairs().unwrap_or_default();
-    if let Some((key, _)) = pairs.iter().find(|(key, _)| !KEYS.contains(key)) {
+/// The topology without the keys that libcluster ignores, and the warnings about those.
+fn original(name: &str, spec: &Data) -> Result<(Original, Vec<Note>), Note> {
+    let keys = spec
+        .pairs()
+        .unwrap_or_default()
+        .into_iter()
+        .map(|(key, _)| key);
+    let unknown = Vec::from_iter(keys.filter(|key| !KEYS.contains(key)));
+    let module = spec.get("strategy").and_then(Data::text);
+    if let Some(key) = unknown.first()
+        && !module.is_some_and(forms::is_of_libcluster)
+    {
         return Err(Note::new(format!("unknown key `{key}`"), SHAPE));
     }
-    Original::of(name, spec).map_err(|note| Note::new(note.what, SHAPE))
+    let mut original = Original::of(name, spec).map_err(|note| Note::new(note.what, SHAPE))?;
+    let warnings = ignored::remove(&mut original, &unknown);
+    Ok((original, warnings))
 }
 
 /// The keys of a topology in libcluster 3.5.
@@ -126,6 +141,97 @@ mod tests {
         ))
     }
 
+    fn named(strategy: &str, options: &str) -> String {
+        translated(&format!(
+            "{{strategy, {strategy}}}, {{config, [{options}]}}"
+        ))
+    }
+
+    fn postgres(options: &str) -> String {
+        named(
+            "'Elixir.LibclusterPostgres.Strategy'",
+            &format!("{CHANNEL}, {options}"),
+        )
+    }
+
+    const QUERY: &str = r#"{query, <<"a.test">>}"#;
+    const CHANNEL: &str = r#"{channel_name, <<"shop">>}"#;
+
+    #[test]
+    fn keys_that_libcluster_ignores_are_one_warning() {
+        let options = r#"{service, <<"web">>}, {kubernetes_namespace, <<"shop">>}, {poll_interval, 1000}, {mode, nil}"#;
+        let all = [
+            of("Kubernetes.DNS", options),
+            of("LocalEpmd", "{hosts, ['a@h']}"),
+            translated("{strategy, 'Elixir.Cluster.Strategy.Gossip'}, {port, 1}"),
+        ];
+        insta::assert_snapshot!(all.join("\n"), @r#"
+        { service = "web", strategy = "kubernetes_dns" }ignoring kubernetes_namespace, poll_interval: Cluster.Strategy.Kubernetes.DNS ignores them too · config :trunkline, topologies: web · remove them, or write polling_interval for poll_interval
+        { strategy = "local_epmd" }ignoring hosts: Cluster.Strategy.LocalEpmd ignores it too · config :trunkline, topologies: web · remove it
+        { strategy = "gossip" }ignoring port: Cluster.Strategy.Gossip ignores it too · config :trunkline, topologies: web · remove it, or move options into config: [OPTIONS]
+        "#);
+    }
+
+    #[test]
+    fn namespace_is_ignored_beside_a_service_with_a_dot() {
+        let seen = |module, service| {
+            of(
+                module,
+                &format!(r#"{{service, <<"{service}">>}}, {{namespace, <<"shop">>}}"#),
+            )
+        };
+        let whole = seen("Kubernetes.DNS", "web.shop.svc.cluster.local");
+        let start = r#"{ service = "web.shop.svc.cluster.local", strategy = "kubernetes_dns" }ignoring namespace"#;
+        assert!(whole.starts_with(start), "{whole}");
+        for (module, service) in [
+            ("Kubernetes.DNS", "web"),
+            ("Kubernetes.DNS", "_epmd._tcp.web"),
+            ("Kubernetes.DNSSRV", "db.web"),
+        ] {
+            let kept = format!(
+                r#"{{ namespace = "shop", service = "{service}", strategy = "kubernetes_dns" }}"#
+            );
+            assert_eq!(seen(module, service), kept);
+        }
+    }
+
+    #[test]
+    fn query_may_have_commas_as_its_variable_does() {
+        let expected = r#"{ query = ["a.test", "b.test"], strategy = "dns" }"#;
+        assert_eq!(of("DNSPoll", r#"{query, <<"a.test,b.test">>}"#), expected);
+    }
+
+    #[test]
+    fn repo_config_is_taken_without_a_warning() {
+        let repo = r#"{telemetry_prefix, [shop, repo]}, {otp_app, shop}, {timeout, 15000}, {pool_size, 10},
+            {socket_options, [inet6]}, {migration_primary_key, [{type, uuid}]}, {after_connect, {m, f, []}}, {ssl, true},
+            {scheme, <<"ecto">>}, {username, <<"me">>}, {password, <<"hush">>}, {database, <<"shop">>}, {hostname, <<"db">>},
+            {sslmode, <<"require">>}, {channel_binding, <<"require">>}"#;
+        let expected = r#"{ channel_name = "shop", database = "shop", hostname = "db", password = "hush", ssl = true, strategy = "postgres", username = "me" }"#;
+        assert_eq!(postgres(repo), expected);
+        let ours = postgres(r#"{scheme, <<"ecto">>}, {sslmode, <<"require">>}, {password, <<>>}"#);
+        assert_eq!(
+            ours,
+            r#"{ channel_name = "shop", sslmode = "require", strategy = "postgres" }"#
+        );
+    }
+
+    #[test]
+    fn fixes_are_written_in_elixir() {
+        let all = [
+            of("Droplet", ""),
+            of("DNSPoll", ""),
+            of("Epmd", "{hosts, [app]}"),
+            of("Gossip", "{multicast_addr, {10, 0, 0, 1}}"),
+        ];
+        insta::assert_snapshot!(all.join("\n"), @r#"
+        refused: token is missing · config :trunkline, topologies: web · set it to a string, System.fetch_env!("NAME") or File.read!("/path")
+        refused: query is missing · config :trunkline, topologies: web · set it to a domain name, System.fetch_env!("NAME"), {"app", query} or a list of these; "" switches it off
+        refused: hosts has "app", and the @ of name@host is missing · config :trunkline, topologies: web · expected a list of node names, ["app@10.0.0.5", …]
+        refused: multicast_addr: "10.0.0.1" is not a multicast address · config :trunkline, topologies: web · write one between 224.0.0.0 and 239.255.255.255, or set broadcast_only: true
+        "#);
+    }
+
     #[test]
     fn droplet_topology_keeps_its_token() {
         let options =
@@ -150,8 +256,31 @@ mod tests {
         for (seen, name) in [
             (of("Mine", ""), "Cluster.Strategy.Mine"),
             (of("DNSPoll", "{query, nil}"), "query"),
-            (dns("{pollin_interval, 5000}"), "polling_interval"),
-            (dns("{poll_interval, 5000}"), "polling_interval"),
+            (of("DNSPoll", r#"{qery, <<"a.test">>}"#), "query is missing"),
+            (of("DNSPoll", "oops"), "config"),
+            (
+                named("dns", &format!("{QUERY}, {{pollin_interval, 5}}")),
+                "polling_interval",
+            ),
+            (
+                named("dns", &format!("{QUERY}, {{poll_interval, 5}}")),
+                "polling_interval",
+            ),
+            (
+                named("'Elixir.DNSCluster'", &format!("{QUERY}, {{hosts, []}}")),
+                "hosts",
+            ),
+            (
+                named("postgres", &format!("{CHANNEL}, {{otp_app, shop}}")),
+                "otp_app",
+            ),
+            (postgres(r#"{hostnme, <<"db">>}"#), "hostname"),
+            (postgres(r#"{socket_dir, <<"/run">>}"#), "socket_dir"),
+            (
+                postgres("{ssl, [{cacerts, [<<48, 130, 1>>]}]}"),
+                "in cacertfile",
+            ),
+            (postgres("{ssl, [{cacerts, []}]}"), "in cacertfile"),
             (dns("{polling_interval, soon}"), "polling_interval"),
             (dns("{resolver, fun inet:getaddrs/2}"), "resolver"),
             (of("Droplet", r#"{token, {system, <<"hush">>}}"#), "token"),

@@ -13,6 +13,8 @@ pub(super) enum Data {
     /// `:ip`, `true`, `nil`, or `MyApp.Module`.
     Atom(String),
     Text(String),
+    /// A binary that is not UTF-8, such as a certificate.
+    Bytes(Vec<u8>),
     Integer(i64),
     Float(f64),
     List(Vec<Self>),
@@ -51,7 +53,7 @@ fn of_term(term: &Term, depth: usize) -> Data {
         View::Float(number) => Data::Float(number),
         View::Binary(bytes) => match std::str::from_utf8(bytes) {
             Ok(text) => Data::Text(text.to_owned()),
-            Err(_) => Data::Code("a binary that is not a string".into()),
+            Err(_) => Data::Bytes(bytes.to_vec()),
         },
         View::List(items) => charlist(items).map_or_else(|| Data::List(all(items)), Data::Text),
         View::Tuple(items) => Data::Tuple(all(items)),
@@ -97,6 +99,7 @@ impl Data {
     pub(super) fn size(&self) -> usize {
         let inner = match self {
             Self::Atom(text) | Self::Text(text) | Self::Code(text) => text.len(),
+            Self::Bytes(bytes) => bytes.len(),
             Self::Variable {
                 name,
                 place,
@@ -178,6 +181,7 @@ impl Data {
                 None => Value::Array(items.iter().map(Self::toml).collect::<Result<_, _>>()?),
             },
             Self::Map(_) => table(self.pairs().ok_or("a map whose keys are not strings")?)?,
+            Self::Bytes(_) => return Err("a binary that is not a string".into()),
             Self::Code(what) => return Err(what.clone()),
         })
     }

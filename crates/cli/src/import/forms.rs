@@ -59,6 +59,10 @@ fn query(given: &Data) -> Data {
             [one] => query(one),
             all => Data::List(all.iter().map(query).collect()),
         },
+        // The value of `DNS_CLUSTER_QUERY` may have several names.
+        Data::Text(names) if names.contains(',') => {
+            Data::List(names.split(',').map(text).collect())
+        }
         off if off.is_atom("ignore") => text(""),
         // An unset variable switches the topology off here, too.
         Data::Variable {
@@ -90,6 +94,11 @@ pub(super) fn is_default(key: &str, given: &Data) -> bool {
 pub(super) fn has_effect(module: &str, key: &str) -> bool {
     let read = READ.iter().find(|(name, _)| *name == module);
     read.is_none_or(|(_, keys)| keys.contains(&key))
+}
+
+/// Whether `module` is a strategy of libcluster itself, so that all keys that it reads are known.
+pub(super) fn is_of_libcluster(module: &str) -> bool {
+    module.starts_with("Cluster.Strategy.") && READ.iter().any(|(name, _)| *name == module)
 }
 
 /// Whether `module` lists a registry that something else fills, so that the agent must not write to it.

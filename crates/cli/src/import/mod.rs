@@ -2,10 +2,13 @@
 
 pub(crate) mod application;
 pub(crate) mod asking;
+mod cacerts;
 mod data;
+mod ecto;
 mod elixir;
 mod environment;
 mod forms;
+mod ignored;
 mod login;
 mod node;
 mod original;

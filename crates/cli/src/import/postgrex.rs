@@ -1,5 +1,6 @@
 //! Postgrex's options for TLS, which are lists of options of OTP's `ssl`.
 
+use super::cacerts::{SYSTEM_FILES, file_of};
 use super::data::Data;
 
 type Options = Vec<(String, Data)>;
@@ -34,14 +35,24 @@ pub(super) fn flattened(strategy: &str, given: &[(String, Data)]) -> Options {
     options
 }
 
+/// The advice for an option that [`flattened`] has left without a counterpart.
+pub(super) fn advice(key: &str) -> Option<&'static str> {
+    (key == "ssl.cacerts")
+        .then_some("only the system's list is taken: name a PEM file with these CAs in cacertfile")
+}
+
 /// `None` if `list` is no keyword list. An option without a counterpart is called `ssl.NAME`.
 fn ours(list: &Data) -> Option<Options> {
     let is = |key: &str, atom: &str| list.get(key).is_some_and(|value| value.is_atom(atom));
     let verifies = !is("verify", "verify_none");
+    let system = list
+        .get("cacerts")
+        .and_then(|list| file_of(list, SYSTEM_FILES));
+    let has_file = system.is_some() || list.get("cacertfile").is_some();
     let mode = |mode: &str| ("sslmode".to_owned(), Data::Text(mode.into()));
     let mut options = vec![if !verifies {
         mode("require")
-    } else if is("server_name_indication", "disable") && list.get("cacertfile").is_some() {
+    } else if is("server_name_indication", "disable") && has_file {
         // In OTP this also switches the check of the host's name off.
         mode("verify-ca")
     } else {
@@ -50,9 +61,13 @@ fn ours(list: &Data) -> Option<Options> {
     for (key, value) in list.pairs()? {
         match key {
             "cacertfile" | "cacerts" if !verifies => {}
+            // In OTP `cacerts` takes precedence.
+            "cacertfile" | "cacerts" if system.is_some() => {
+                options.extend(system.map(|file| ("cacertfile".into(), Data::Text(file.into()))));
+            }
             "cacertfile" => options.push((key.to_owned(), value.clone())),
             // The system's CAs are trusted anyway.
-            "cacerts" if value.code().contains(":public_key.cacerts_get") => {}
+            "cacerts" if value.code().starts_with("`:public_key.cacerts_get()` ") => {}
             _ if DISPENSABLE.contains(&key) => {}
             _ => options.push((format!("ssl.{key}"), value.clone())),
         }

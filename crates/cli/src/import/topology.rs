@@ -11,6 +11,7 @@ use trunkline_discovery::config::{Field, Millis, check_keys};
 use trunkline_discovery::strategies::{COMMON, Strategy, find, instead, renamed};
 
 use super::data::Data;
+use super::ecto;
 use super::environment;
 use super::forms;
 use super::login;
@@ -90,7 +91,8 @@ impl Topology {
             topology.note(what, cure);
             return topology;
         };
-        for (key, value) in &postgrex::flattened(row.name, &original.options) {
+        let options = ecto::without_repo_keys(module, &original.options);
+        for (key, value) in &postgrex::flattened(row.name, &options) {
             let (key, value) = forms::ours(row.name, key, value);
             topology.take(row, key, &value, variables);
         }
@@ -173,14 +175,17 @@ impl Topology {
         }
         let Some(field) = field(row, key) else {
             let retired = row.retired.iter().find(|(name, _)| *name == key);
-            let why = retired.map_or("there is no such option here", |(_, why)| why);
+            let known = retired
+                .map(|(_, why)| *why)
+                .or_else(|| postgrex::advice(key));
+            let why = known.unwrap_or("there is no such option here");
             if key == "poll_interval" && field(row, "polling_interval").is_some() {
                 self.refuse_unknown(row, key, None);
             }
             if forms::is_dispensable(key) {
                 return self.note(format!("left out: {key}"), why);
             }
-            self.refuse_unknown(row, key, retired.map(|(_, why)| *why));
+            self.refuse_unknown(row, key, known);
             let what = format!(
                 "switched off: {key} may change which nodes it finds, and is left out ({why})"
             );
@@ -375,7 +380,7 @@ impl Topology {
     }
 }
 
-fn field(row: &Strategy, key: &str) -> Option<&'static Field> {
+pub(super) fn field(row: &Strategy, key: &str) -> Option<&'static Field> {
     row.fields
         .iter()
         .chain(COMMON)

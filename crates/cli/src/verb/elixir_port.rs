@@ -203,7 +203,8 @@ async fn has_other_agent(node: &str, cx: &Context) -> bool {
 
 /// Empty if it can't be read.
 fn first_line() -> String {
-    let mut lines = stdin().lock().take(MAX_FILE).lines();
+    // Each `cacerts: :public_key.cacerts_get()` takes about 600 kB.
+    let mut lines = stdin().lock().take(16 * MAX_FILE).lines();
     lines.next().and_then(Result::ok).unwrap_or_default()
 }
 

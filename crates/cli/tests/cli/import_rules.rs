@@ -174,6 +174,11 @@ fn option_that_changes_where_a_topology_looks_switches_it_off() {
             "switched off: ssl.certfile may change",
         ),
         (
+            POSTGRES,
+            "channel_name: app, ssl: [cacerts: :public_key.cacerts_get() ++ Shop.cas()]",
+            "a PEM file with these CAs in cacertfile",
+        ),
+        (
             "Cluster.Strategy.DNSPoll",
             "query: app, resolver: &Shop.resolve/1",
             "switched off: resolver may change",

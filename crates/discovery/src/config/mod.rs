@@ -116,6 +116,15 @@ impl ConfigError {
         self
     }
 
+    /// The same error with both clauses passed through `reword`. For Trunkline's own crates.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reworded(mut self, reword: impl Fn(&str) -> String) -> Self {
+        self.what = reword(&self.what);
+        self.cure = reword(&self.cure);
+        self
+    }
+
     /// The error in one of several `sources` that this one repeats, else this one. The place of the
     /// second source is `topologies.web/2`.
     pub fn origin(&self) -> &Self {

@@ -217,7 +217,7 @@ pub enum StrategyChoice {
     Fly,
     /// `dns` with this query.
     Dns {
-        /// The DNS name to look up. It is empty if `DNS_CLUSTER_QUERY` was set to an empty value,
+        /// The DNS names to look up, with commas between them. It is empty if `DNS_CLUSTER_QUERY` was set to an empty value,
         /// which switches discovery off.
         query: String,
     },
@@ -247,7 +247,11 @@ impl StrategyChoice {
         let name = match self {
             Self::Fly => "fly",
             Self::Dns { query } => {
-                options.insert("query".into(), query.into());
+                let query = match query.contains(',') {
+                    true => Vec::from_iter(query_names(&query)).into(),
+                    false => query.into(),
+                };
+                options.insert("query".into(), query);
                 "dns"
             }
             Self::Kubernetes => "kubernetes",
@@ -265,6 +269,12 @@ impl StrategyChoice {
         };
         (name, options)
     }
+}
+
+/// The names in a value of `DNS_CLUSTER_QUERY`, which has commas between them.
+pub(crate) fn query_names(query: &str) -> impl Iterator<Item = &str> {
+    let names = query.split(',').map(str::trim);
+    names.filter(|name| !name.is_empty())
 }
 
 /// The variables by which [`default_strategy`] chooses, in order.

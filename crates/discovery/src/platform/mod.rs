@@ -25,6 +25,7 @@ mod own_address;
 mod weakness;
 
 pub(crate) use choice::TASK;
+pub(crate) use choice::query_names;
 pub use choice::{
     CHOOSING, CHOSEN_BY, DefaultStrategy, Detected, Network, Platform, StrategyChoice,
     default_strategy, detect,

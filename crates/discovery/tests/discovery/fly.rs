@@ -367,6 +367,14 @@ async fn dns_cluster_query() {
         sources("query = 'hello.internal'", ewr).await,
         ["web/hello.internal"]
     );
+    let both = on_fly(&query("hello.internal, db.internal,hello.internal,"));
+    let both = seen(&dns.options(""), ME, &both).await;
+    assert!(
+        matches!(&both[..], [db, hello]
+            if db.starts_with("web/db.internal: hello-01H@fdaa::4 app=db") && !db.contains("note")
+                && hello.starts_with("web/hello.internal: hello-01H@fdaa::1")),
+        "{both:?}"
+    );
     // Another app by its query, as in dns_cluster.
     let db = seen(
         &dns.options("node_basename = 'db'"),

@@ -8,12 +8,13 @@ use super::domains::{app_of, is_label};
 use crate::config::{ConfigError, Millis};
 use crate::kit::options::{NAMESERVERS, Options as _, POLLING_INTERVAL, options, takes};
 use crate::naming::Naming;
-use crate::platform::Env;
+use crate::platform::{Env, query_names};
 use crate::strategies::Place;
 
 const LABEL: &str = "a name of letters, digits, - and _";
 const REGIONS: &str = "a list of regions, [\"iad\", \"ams\"]; an empty one means all";
-const QUERY: &str = "a domain name; \"\" switches the topology off";
+const QUERY: &str =
+    "a domain name, or several with commas between them; \"\" switches the topology off";
 pub(super) const BASENAME: &str =
     "letters, digits, _ and -, for example \"app\", or \"learn\" to ask each machine's EPMD";
 
@@ -55,9 +56,9 @@ options! {
 pub(super) struct Checked {
     pub(super) config: Config,
     pub(super) interval: Duration,
-    /// The name to look up instead of the app's own ones.
-    pub(super) query: Option<String>,
-    /// The app. Only absent if a `query` outside Fly's DNS is set.
+    /// The names to look up instead of the app's own ones.
+    pub(super) queries: Vec<String>,
+    /// The app; of several, that of this machine. Only absent if a `query` outside Fly's DNS is set.
     pub(super) app: Option<String>,
 }
 
@@ -75,11 +76,17 @@ pub(super) fn read(
     if matches!(query.as_deref(), Some("" | IGNORE)) {
         return Ok(None);
     }
-    let app = app(place.path, &config, query.as_deref(), env)?;
+    let mut queries = Vec::from_iter(query_names(&query.unwrap_or_default()).map(str::to_owned));
+    queries.sort_unstable();
+    queries.dedup();
+    let here = env.text("FLY_APP_NAME");
+    let mut names = queries.iter().map(String::as_str);
+    let own = names.clone().find(|name| app_of(name).or(here) == here);
+    let app = app(place.path, &config, own.or_else(|| names.next()), env)?;
     Ok(Some(Checked {
         config,
         interval,
-        query,
+        queries,
         app,
     }))
 }
@@ -148,8 +155,9 @@ fn query(path: &str, config: &Config, env: &Env) -> Result<Option<String>, Confi
         },
         _ => return Ok(None),
     };
-    if text.is_empty() || text == IGNORE || crate::dns::is_name(&text) {
-        return Ok(Some(text));
+    let names = Vec::from_iter(query_names(&text));
+    if text == IGNORE || names.iter().copied().all(crate::dns::is_name) {
+        return Ok(Some(names.join(",")));
     }
     Err(ConfigError::bad_value(
         path,

@@ -68,23 +68,29 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     let Checked {
         config,
         interval,
-        query,
+        queries,
         app,
     } = checked;
     let resolver = resolver(place, &config.nameservers, cx)?.with_deadline(cx.timeout);
     let machines = Arc::new(Machines::new(app.clone(), resolver.clone()));
     let group = config.process_group.as_deref();
-    let wanted = match query {
-        Some(query) => vec![Wanted::query(query)],
-        None => Wanted::of(app.as_deref().unwrap_or_default(), &config.regions, group),
+    let wanted = match queries.is_empty() {
+        false => queries.into_iter().map(Wanted::query).collect(),
+        true => Wanted::of(app.as_deref().unwrap_or_default(), &config.regions, group),
     };
     let mut sources = Vec::with_capacity(wanted.len());
     for (nth, wanted) in wanted.into_iter().enumerate() {
         let id = format!("{}/{}", place.topology, wanted.names.join(","));
+        // Each of several queries may be for another app.
+        let asked = wanted.names.first().and_then(|name| domains::app_of(name));
+        let other = asked.filter(|asked| config.app.is_none() && Some(*asked) != app.as_deref());
         let question = Question {
+            naming: Naming::new(place.path, &config, other.or(app.as_deref()), cx)?,
+            machines: match other {
+                Some(other) => Arc::new(Machines::new(Some(other.into()), resolver.clone())),
+                None => Arc::clone(&machines),
+            },
             wanted,
-            naming: Naming::new(place.path, &config, app.as_deref(), cx)?,
-            machines: Arc::clone(&machines),
             resolver: resolver.fresh(),
             own: Own::new(&cx.env, outside.clone().filter(|_| nth == 0)),
         };

@@ -1,0 +1,54 @@
+//! Keys of `config :trunkline` that libcluster ignores. A release has booted with them, so they are only a warning.
+
+use trunkline_discovery::config::nearest;
+use trunkline_discovery::strategies::find;
+
+use super::data::Data;
+use super::forms;
+use super::original::{Original, UNREADABLE};
+use super::topology::{Note, field};
+
+/// Removes the options that neither libcluster's strategy nor ours reads, and returns the warnings. `beside` are the unknown keys
+/// beside `strategy`.
+pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
+    let namespace = remove_namespace(original);
+    let module = original.module.as_str();
+    let Some(row) = find(module).filter(|_| forms::is_of_libcluster(module)) else {
+        return Vec::new();
+    };
+    let ignored = original.options.extract_if(.., |(key, _)| {
+        key != UNREADABLE && !forms::has_effect(module, key) && field(row, key).is_none()
+    });
+    let ignored = ignored.filter(|(_, value)| !value.is_atom("nil"));
+    let mut keys = Vec::from_iter(ignored.map(|(key, _)| key));
+    let mut cures = Vec::from_iter(keys.iter().filter_map(|key| {
+        let near = nearest(key, row.fields.iter().map(|field| field.name))?;
+        Some(format!("write {near} for {key}"))
+    }));
+    if !beside.is_empty() {
+        cures.push("move options into config: [OPTIONS]".into());
+    }
+    keys.extend(beside.iter().map(|key| (*key).to_owned()));
+    let them = if keys.len() == 1 { "it" } else { "them" };
+    cures.insert(0, format!("remove {them}"));
+    let what = format!("ignoring {}: {module} ignores {them} too", keys.join(", "));
+    let all = (!keys.is_empty()).then(|| Note::new(what, cures.join(", or ")));
+    all.into_iter().chain(namespace).collect()
+}
+
+/// `Kubernetes.DNS` never reads `namespace`. Here it completes the name of a service, and would double one that has a dot.
+fn remove_namespace(original: &mut Original) -> Option<Note> {
+    let options = &mut original.options;
+    let (_, service) = options.iter().find(|(key, _)| key == "service")?;
+    // `_epmd._tcp.web` is the short name of a port's SRV records.
+    let is_whole = matches!(service, Data::Text(name) | Data::Atom(name) if name.contains('.') && !name.starts_with('_'));
+    if original.module != "Cluster.Strategy.Kubernetes.DNS" || !is_whole {
+        return None;
+    }
+    let at = options
+        .iter()
+        .position(|(key, value)| key == "namespace" && !value.is_atom("nil"))?;
+    options.remove(at);
+    let what = "ignoring namespace: service has a dot, so it names the namespace itself";
+    Some(Note::new(what, "remove namespace"))
+}
