@@ -135,7 +135,7 @@ impl Application {
     /// A command for the user that evaluates the configuration in the same way.
     fn shown(&self, env: &Env) -> String {
         match self {
-            Self::Release(script) => format!("{} eval :ok", script.display()),
+            Self::Release(script) => format!("{ASKED}=true {} eval :ok", script.display()),
             Self::Project(_) => {
                 let name = env.text(MIX_ENV).unwrap_or_default();
                 format!("MIX_ENV={name} mix run --no-start -e :ok")

@@ -62,8 +62,8 @@ pub(super) fn instead_of(
     let (wish, own) = without_trunkline(release, cx)?;
     match wish {
         Wish::Cluster { .. } => return None,
-        // The platform's topology finds a container behind published ports.
-        Wish::Guessed if !is_refused => return None,
+        // The platform's topology finds a container behind published ports. Its token may be set only for the agent.
+        Wish::Guessed | Wish::Unconfigured if !is_refused => return None,
         _ if !starts => {}
         Wish::Guessed => tracing::warn!(
             "starting without a cluster as {}: RELEASE_DISTRIBUTION is sname, and peers would look for {} · environment · \
@@ -96,6 +96,7 @@ fn without_trunkline(release: &OsStr, cx: &Context) -> Option<(Wish, Identity)> 
 fn is_lasting(error: &PlatformError, env: &Env) -> bool {
     match error {
         PlatformError::NoTaskAddress => true,
+        PlatformError::MetadataBusy { .. } | PlatformError::NoAddress { .. } => false,
         PlatformError::Missing { platform, .. } => *platform == Platform::Fly,
         _ => detect(env).is_some_and(|detected| detected.is_guess()) && !error.is_usage(),
     }

@@ -161,7 +161,7 @@ fn refuse_blind_name(
     }
     Err(Failure::usage(
         format!(
-            "{node} was named without its topologies, because runtime.exs fails in a node without a name"
+            "{node} was named without its topologies, because evaluating runtime.exs failed before the start"
         ),
         "config :trunkline, topologies:",
         "set RELEASE_NODE to the name that the peers look for",

@@ -1,5 +1,7 @@
 //! A platform's variables neither overrule the user nor stop a boot. `system/guesses.rs` has the cases that need a network.
 
+use trunkline_discovery::platform::{Env, StrategyChoice, default_strategy};
+
 use crate::support::start::{name_in, start};
 use crate::support::{Metadata, seen, trunkline};
 
@@ -47,6 +49,19 @@ fn fly_app_name_off_fly_stops_no_boot_and_sets_no_ipv6() {
     }
     let written = "[topologies.a]\nstrategy = 'fly'\nnode_basename = 'hello'";
     assert_eq!(name_in(&start(written, &[app])), "stops");
+}
+
+#[test]
+fn only_a_query_that_ends_in_internal_chooses_fly_off_fly() {
+    for (query, is_fly) in [
+        ("web.internal.example.com", false),
+        ("web.internal.", true),
+        ("a.example.com,b.internal", true),
+    ] {
+        let env = Env::from_iter([("FLY_APP_NAME", "shop"), (QUERY, query)]);
+        let choice = default_strategy(&env).choice;
+        assert_eq!(choice == StrategyChoice::Fly, is_fly, "{query}");
+    }
 }
 
 #[test]

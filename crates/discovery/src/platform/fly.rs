@@ -57,8 +57,9 @@ pub fn query(app: &str) -> String {
 /// Fly, so a query outside Fly's DNS takes precedence there.
 pub(super) fn is_default(env: &Env) -> bool {
     let query = env.text("DNS_CLUSTER_QUERY");
+    let is_internal = |name: &str| name.trim_end_matches('.').ends_with(".internal");
     let is_elsewhere = env.get("FLY_PRIVATE_IP").is_none()
-        && query.is_some_and(|query| !query.contains(".internal"));
+        && query.is_some_and(|query| !super::query_names(query).any(is_internal));
     env.get("FLY_APP_NAME").is_some() && !is_elsewhere
 }
 

@@ -163,7 +163,9 @@ pub async fn name_preferring(
         let better = match &found {
             Ok(node) => guess::corrected(node, platform, options, preferred).await,
             Err(_) if platform != Platform::Droplet => None,
-            Err(_) if detect(env).is_some_and(|detected| detected.is_guess()) => {
+            Err(PlatformError::Metadata { .. })
+                if detect(env).is_some_and(|detected| detected.is_guess()) =>
+            {
                 return on_other_host(options, preferred).await;
             }
             Err(_) => guess::from_list(options, preferred).await,

@@ -101,7 +101,6 @@ fn container_on_a_droplet_is_named_by_its_listed_address() {
             &[(QUERY, "")][..],
             &[(QUERY, ""), rpc],
             &[(QUERY, ":ignore")],
-            &[],
         ] {
             assert_named("", vars, ALONE);
         }
@@ -119,6 +118,7 @@ fn container_behind_published_ports_keeps_the_droplets_address() {
         }
         assert_named(POSTGRES, &[], "hello@10.132.0.5");
         assert_named(GOSSIP, &[], "hello@10.132.0.5");
+        assert_named("", &[], "web-1@10.132.0.5");
         assert_named("", &[TOKEN, (QUERY, "")], "web-1@10.132.0.5");
         let both = format!("{DIGITALOCEAN}[topologies.b]\nstrategy = 'dns'\nquery = 'containers'");
         assert_named(&both, &[], "web-1@10.132.0.5");
