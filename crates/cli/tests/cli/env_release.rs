@@ -332,9 +332,9 @@ fn topologies_of_the_application_name_the_node_or_stop_the_start() {
     let seen = release.env_with_eval("start", &print_topology("{node_basename, shop}"), &[]);
     assert_starts_as(&seen, "shop@");
 
-    let seen = release.env_with_eval("start", &print_topology("{node_basnme, shop}"), &[]);
+    let seen = release.env_with_eval("start", &print_topology("{polling_interval, soon}"), &[]);
     assert!(
-        seen.starts_with("exit 2") && seen.contains("node_basnme"),
+        seen.starts_with("exit 2") && seen.contains("polling_interval"),
         "{seen}"
     );
 }

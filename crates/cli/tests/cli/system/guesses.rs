@@ -157,6 +157,19 @@ fn token_off_digitalocean_changes_no_name() {
 
 #[test]
 #[ignore = "needs unshare: cargo xtask test system"]
+fn busy_metadata_service_shows_a_droplet_whose_firmware_is_hidden() {
+    in_namespaces(|| {
+        add_address("169.254.169.254");
+        let busy = "!429 Too Many Requests";
+        let private = ("interfaces/private/0/ipv4/address", busy);
+        Metadata::at("169.254.169.254:80", &[("hostname", busy), private]);
+        assert_named("", &[TOKEN], "stops");
+        assert_named(POSTGRES, &[TOKEN], "stops");
+    });
+}
+
+#[test]
+#[ignore = "needs unshare: cargo xtask test system"]
 fn droplet_without_metadata_boots_only_with_a_certain_name() {
     in_namespaces(|| {
         show_firmware();
