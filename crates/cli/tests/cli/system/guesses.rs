@@ -13,7 +13,7 @@ const TOKEN: (&str, &str) = ("DIGITALOCEAN_TOKEN", "t");
 const ALONE: &str = "hello@HOST";
 const DIGITALOCEAN: &str =
     "[topologies.a]\nstrategy = 'digitalocean'\ntoken = 't'\ntag_name = 'web'\n";
-const POSTGRES: &str = "[topologies.b]\nstrategy = 'postgres'\nurl = 'postgres://u@127.0.0.1/db'\n";
+const POSTGRES: &str = "[topologies.b]\nstrategy = 'postgres'\nurl = 'postgres://u@127.0.0.1/db'\nchannel_name = 'c'\n";
 const GOSSIP: &str =
     "[topologies.c]\nstrategy = 'gossip'\nsecret = 's'\nmulticast_if = '172.18.0.2'\n";
 
@@ -157,12 +157,10 @@ fn token_off_digitalocean_changes_no_name() {
 
 #[test]
 #[ignore = "needs unshare: cargo xtask test system"]
-fn busy_metadata_service_shows_a_droplet_whose_firmware_is_hidden() {
+fn metadata_service_without_an_address_shows_a_droplet_whose_firmware_is_hidden() {
     in_namespaces(|| {
         add_address("169.254.169.254");
-        let busy = "!429 Too Many Requests";
-        let private = ("interfaces/private/0/ipv4/address", busy);
-        Metadata::at("169.254.169.254:80", &[("hostname", busy), private]);
+        Metadata::at("169.254.169.254:80", &[("id", "1"), ("hostname", "web-1")]);
         assert_named("", &[TOKEN], "stops");
         assert_named(POSTGRES, &[TOKEN], "stops");
     });
