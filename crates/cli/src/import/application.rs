@@ -256,7 +256,10 @@ mod tests {
         for (seen, name) in [
             (of("Mine", ""), "Cluster.Strategy.Mine"),
             (of("DNSPoll", "{query, nil}"), "query"),
-            (of("DNSPoll", r#"{qery, <<"a.test">>}"#), "query is missing"),
+            (
+                of("DNSPoll", r#"{qery, <<"a.test">>}"#),
+                "did you mean query?",
+            ),
             (of("DNSPoll", "oops"), "config"),
             (
                 named("dns", &format!("{QUERY}, {{pollin_interval, 5}}")),

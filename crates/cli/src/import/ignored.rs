@@ -16,8 +16,17 @@ pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
     let Some(row) = find(module).filter(|_| forms::is_of_libcluster(module)) else {
         return Vec::new();
     };
+    // A missing option stops the boot, and then its misspelt form must be named.
+    let is_given = |name| original.options.iter().any(|(key, _)| key == name);
+    let missing = row
+        .fields
+        .iter()
+        .filter(|field| field.required && !is_given(field.name));
+    let missing = Vec::from_iter(missing.map(|field| field.name));
     let ignored = original.options.extract_if(.., |(key, _)| {
-        key != UNREADABLE && !forms::has_effect(module, key) && field(row, key).is_none()
+        let is_read =
+            key == UNREADABLE || forms::has_effect(module, key) || field(row, key).is_some();
+        !is_read && nearest(key, missing.iter().copied()).is_none()
     });
     let ignored = ignored.filter(|(_, value)| !value.is_atom("nil"));
     let mut keys = Vec::from_iter(ignored.map(|(key, _)| key));
