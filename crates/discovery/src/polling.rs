@@ -46,6 +46,7 @@ pub struct Polling<P> {
     timeout: Duration,
     question: Option<Question>,
     may_register: bool,
+    backs_off: bool,
 }
 
 impl<P: Poll> Polling<P> {
@@ -58,6 +59,7 @@ impl<P: Poll> Polling<P> {
             timeout: Duration::from_secs(30),
             question: None,
             may_register: true,
+            backs_off: true,
         }
     }
 
@@ -72,6 +74,12 @@ impl<P: Poll> Polling<P> {
     /// With `false` no poll registers our own node: the option `register`.
     pub(crate) fn registering(mut self, may_register: bool) -> Self {
         self.may_register = may_register;
+        self
+    }
+
+    /// Errors don't slow the polls down. That is for DNS, which has no quota.
+    pub(crate) fn steady(mut self) -> Self {
+        self.backs_off = false;
         self
     }
 
@@ -97,7 +105,10 @@ impl<P: Poll> Polling<P> {
     }
 
     async fn repeat(&self, cx: SourceCx) {
-        let mut pace = Pace::new(self.interval);
+        let mut pace = match self.backs_off {
+            true => Pace::new(self.interval),
+            false => Pace::steady(self.interval),
+        };
         let question = self.question;
         let mut turns = question.and_then(|name| Turns::new(&cx, name, self.interval));
         let mut after = After::default();

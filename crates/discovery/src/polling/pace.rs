@@ -26,6 +26,8 @@ const JITTER: f64 = 0.1;
 #[derive(Clone, Debug)]
 pub(crate) struct Pace {
     interval: Duration,
+    /// The longest wait after an error.
+    most: Duration,
     /// Whether it has answered once.
     answered: bool,
     failures: u32,
@@ -47,10 +49,19 @@ impl Pace {
     pub(crate) fn new(interval: Duration) -> Self {
         Self {
             interval,
+            most: MAX_BACKOFF.max(interval),
             answered: false,
             failures: 0,
             refusals: 0,
             last_quota: None,
+        }
+    }
+
+    /// A schedule that errors don't slow down.
+    pub(crate) fn steady(interval: Duration) -> Self {
+        Self {
+            most: interval,
+            ..Self::new(interval)
         }
     }
 
@@ -85,7 +96,7 @@ impl Pace {
     }
 
     fn backoff(&mut self, error: &DiscoverError) -> Duration {
-        let most = MAX_BACKOFF.max(self.interval);
+        let most = self.most;
         let doubled = |wait: Duration, nth: u32| wait.saturating_mul(1 << (nth - 1).min(16));
         match (error.is_lasting(), self.answered) {
             (true, true) => most,
@@ -95,7 +106,9 @@ impl Pace {
                 doubled(self.interval.min(MAX_FIRST_BACKOFF), self.refusals).min(most)
             }
             (false, true) => doubled(self.interval, self.failures).min(most),
-            (false, false) => doubled(self.interval, self.failures).min(MAX_FIRST_BACKOFF),
+            (false, false) => {
+                doubled(self.interval, self.failures).min(MAX_FIRST_BACKOFF.min(most))
+            }
         }
     }
 
@@ -205,6 +218,18 @@ mod tests {
         let mut slow = Pace::new(S(300));
         slow.after(&Ok(()), None, 0.0);
         assert_eq!(slow.after(&down(), None, 0.0).sleep, S(300));
+    }
+
+    #[test]
+    fn steady_pace_keeps_its_interval_after_errors() {
+        for has_answered in [true, false] {
+            let mut pace = Pace::steady(S(2));
+            if has_answered {
+                pace.after(&Ok(()), None, 0.0);
+            }
+            let waits = [(); 6].map(|()| pace.after(&down(), None, 0.0).sleep);
+            assert_eq!(waits, [S(2); 6]);
+        }
     }
 
     #[test]

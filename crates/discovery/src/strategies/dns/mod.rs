@@ -208,9 +208,9 @@ fn source(
     match cluster {
         Some(resolver) => {
             let ask = Headless::new(ask, resolver);
-            BuiltSource::new(id, Polling::new(ask, Kind::Sampling, interval))
+            BuiltSource::new(id, Polling::new(ask, Kind::Sampling, interval).steady())
         }
-        None => BuiltSource::new(id, Polling::new(ask, Kind::Sampling, interval)),
+        None => BuiltSource::new(id, Polling::new(ask, Kind::Sampling, interval).steady()),
     }
 }
 

@@ -94,7 +94,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             resolver: resolver.fresh(),
             own: Own::new(&cx.env, outside.clone().filter(|_| nth == 0)),
         };
-        let polling = Polling::new(question, Kind::Sampling, interval);
+        let polling = Polling::new(question, Kind::Sampling, interval).steady();
         sources.push(BuiltSource::new(id, polling));
     }
     Ok(Sources::Ask(sources))
