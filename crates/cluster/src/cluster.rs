@@ -172,7 +172,7 @@ impl Cluster {
         member.map(|it| it.held_back()).unwrap_or_default()
     }
 
-    /// Sets how the member is connected to peers from now on. Default: [`Joins::Tested`].
+    /// Sets how the member is connected to peers from now on. Default: [`Joins::Auto`].
     pub fn set_joins(&self, joins: Joins) {
         if let Some(member) = self.member.upgrade() {
             member.set_joins(joins);

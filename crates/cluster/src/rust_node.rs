@@ -129,7 +129,7 @@ impl RustNode {
             // `net_kernel:allow/1` on the peer may allow the node and not its probe.
             Ok(_) | Err(Reason::NotAllowed { .. }) => return self.dial(target, None).await,
             Err(why) => {
-                joining.unanswered();
+                joining.unanswered(&target.name);
                 return Err(why).into();
             }
         };

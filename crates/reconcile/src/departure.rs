@@ -10,8 +10,9 @@ use trunkline_proto::NodeName;
 use crate::Engine;
 use crate::evidence::{Kind, SourceId, TopologyId};
 
-/// A source that has skipped a living node causes no departure for this time.
-const SKIPS: Duration = Duration::from_secs(60 * 60);
+/// A source that has let a living node depart causes no departure for this time. Meanwhile each
+/// living node that it skips renews that. One skip alone is an ordinary failed readiness probe.
+const SKIPS: Duration = Duration::from_secs(2 * 60);
 
 impl Engine {
     /// A source's answer has this member. Call it before the member's presence is updated.
@@ -20,11 +21,11 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
-        self.departed.remove(listed);
+        let mut had_departed = self.departed.remove(listed);
         let Some(member) = topology.members.get(listed) else {
             return;
         };
-        self.departed.remove(member.name());
+        had_departed |= self.departed.remove(member.name());
         let seen = member.presence.0.get(source);
         let missed = seen
             .filter(|it| it.kind == Kind::Sampling)
@@ -34,6 +35,7 @@ impl Engine {
         if let (Some(missed), Some(linked), Some(source)) =
             (missed, linked, topology.sources.get_mut(source))
             && linked <= missed
+            && (had_departed || source.skips_until > self.now)
         {
             source.skips_until = until;
         }

@@ -49,10 +49,10 @@ pub const FIELDS: &[Field] = &[
     .default("\"30s\""),
     Field::new(
         "joins",
-        "\"tested\" or \"direct\"",
-        "whether all paths between two meshes are tested before they join, or each listed peer is dialled without a test",
+        "\"auto\", \"tested\" or \"direct\"",
+        "when all paths between two meshes are tested before they join: after a failure, always, or never",
     )
-    .default("\"tested\""),
+    .default("\"auto\""),
     Field::new(
         "removal_misses",
         "a whole number of at least 1",
@@ -122,7 +122,8 @@ impl EngineOptions {
     pub(super) const fn joins(&self) -> Joins {
         match self.joins {
             Some(WrittenJoins::Direct) => Joins::Direct,
-            Some(WrittenJoins::Tested) | None => Joins::Tested,
+            Some(WrittenJoins::Tested) => Joins::Tested,
+            Some(WrittenJoins::Auto) | None => Joins::Auto,
         }
     }
 
@@ -221,6 +222,7 @@ enum Removed {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum WrittenJoins {
+    Auto,
     Tested,
     Direct,
 }

@@ -93,7 +93,7 @@ fn check_shows_what_an_agent_would_do() {
     assert_eq!(understood["node"]["name"], "app@10.0.0.5");
     assert_eq!(understood["node"]["cookie"], "$TOKEN");
     assert_eq!(understood["engine"]["removal_grace"], 30_000);
-    assert_eq!(understood["engine"]["joins"], "tested");
+    assert_eq!(understood["engine"]["joins"], "auto");
     assert_eq!(understood["topologies"][1]["sources"][0], "list/hosts");
     assert_eq!(understood["topologies"][0]["off"], "hosts is empty");
 }
@@ -404,9 +404,11 @@ fn check_reads_from_stdin_what_it_reads_from_a_file() {
 }
 
 #[test]
-fn joins_is_tested_or_direct() {
+fn joins_is_auto_tested_or_direct() {
+    let said = check("[engine]\njoins = 'tested'");
+    assert!(said.contains("joins: tested"), "{said}");
     let said = check("[engine]\njoins = 'direct'");
     assert!(said.contains("joins: direct"), "{said}");
     let said = check("[engine]\njoins = 'plain'");
-    assert!(said.contains(r#""tested" or "direct""#), "{said}");
+    assert!(said.contains(r#""auto", "tested" or "direct""#), "{said}");
 }

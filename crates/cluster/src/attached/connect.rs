@@ -119,7 +119,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         Err(why @ Reason::NotAllowed { .. }) => Some(why),
         Err(reason) => {
             if let Some(joining) = joining {
-                joining.unanswered();
+                joining.unanswered(&target.name);
             }
             return Attempt {
                 result: Err(reason),

@@ -74,7 +74,7 @@ impl JoinTask {
                 // A listing comes before the requests that follow from it, and a link event before
                 // the result of the dial that caused it.
                 biased;
-                Ok(()) = joins.changed() => Input::Direct(!self.board.is_tested()),
+                Ok(()) = joins.changed() => Input::Mode(self.board.mode()),
                 Ok(()) = listing.changed() => Input::Listed(listing.borrow_and_update().clone()),
                 Some(request) = self.requests.0.recv() => match request {
                     Request::Input(input) => input,

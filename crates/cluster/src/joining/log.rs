@@ -30,8 +30,8 @@ pub(super) fn event(
             MemberEvent::AlertOver(format!("{} can connect again · {me}", list(&paths)))
         }
         HealingEvent::DialsByItself(path) => MemberEvent::Alert(format!(
-            "the application connects this node by itself although {path} can't connect: OTP cuts links between \
-             other nodes each time · {me} · set -kernel dist_auto_connect never, or repair the path",
+            "this node was connected although {path} can't connect, so OTP has cut links between other nodes · {me} · \
+             repair the path; if a call of the application made the link, -kernel dist_auto_connect never prevents that",
         )),
         HealingEvent::HeldBack(hold) => {
             let cause = unresolved.explain(&hold);

@@ -28,6 +28,7 @@ use std::sync::Mutex;
 
 use tokio::sync::{mpsc, watch};
 use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::joiner::Mode;
 use trunkline_reconcile::healing::{Hold, Listing, Path};
 
 pub(crate) use joiner::JoinTask;
@@ -44,10 +45,12 @@ use crate::cluster::lock;
 #[non_exhaustive]
 pub enum Joins {
     /// Two meshes are tested first, and stay apart while a test or dial between them fails.
-    #[default]
     Tested,
     /// Each listed peer is dialled without a test, one at a time, as libcluster does.
     Direct,
+    /// A peer is dialled at once, and tested only after a failure. At most one node is kept out.
+    #[default]
+    Auto,
 }
 
 /// What a member and its joiner tell each other. It outlives the joiner.
@@ -75,8 +78,17 @@ impl Board {
         }
     }
 
+    /// Whether the agent runs rounds at all.
     pub(crate) fn is_tested(&self) -> bool {
-        *self.joins.borrow() == Joins::Tested
+        self.mode() != Mode::Direct
+    }
+
+    fn mode(&self) -> Mode {
+        match *self.joins.borrow() {
+            Joins::Auto => Mode::Auto,
+            Joins::Tested => Mode::Tested,
+            Joins::Direct => Mode::Direct,
+        }
     }
 
     pub(crate) fn set_joins(&self, joins: Joins) {

@@ -107,8 +107,8 @@ impl Joining {
     }
 
     /// A listed peer doesn't answer the agent.
-    pub(crate) fn unanswered(&self) {
-        self.send(Input::Unanswered);
+    pub(crate) fn unanswered(&self, peer: &NodeName) {
+        self.send(Input::Unanswered(peer.clone()));
     }
 
     /// An event of a visible link.

@@ -110,7 +110,15 @@ impl Steps {
                 self.run([me, me], disconnect, TEST_LIMIT).await.ok();
                 Outcome::Nothing
             }
+            Job::Links(node) => Outcome::Reached(self.links([me, &node]).await),
         }
+    }
+
+    /// The visible links of a node. `None` if it doesn't say.
+    async fn links(&self, [via, at]: Via<'_>) -> Option<BTreeSet<NodeName>> {
+        let route = Route::new(self.caller(via), via, CLAIM_LIMIT).to(at);
+        let links = route.call("erlang", "nodes", vec![]).await.ok()?;
+        Some(node_names(&links))
     }
 
     /// Reads the mesh of our own node or of a peer. Connects to the peer first.
@@ -193,9 +201,7 @@ impl Steps {
             Err(MemberError::Detached) => return None,
         }
         for node in BTreeSet::from(at) {
-            let route = Route::new(self.caller(at[0]), at[0], CLAIM_LIMIT).to(node);
-            let links = route.call("erlang", "nodes", vec![]).await.ok()?;
-            claims.nodes.extend(node_names(&links));
+            claims.nodes.extend(self.links([at[0], node]).await?);
             claims.nodes.insert(node.clone());
         }
         Some(claims)

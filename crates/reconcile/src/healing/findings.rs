@@ -22,6 +22,8 @@ pub(super) struct Findings {
     failed: BTreeMap<Path, Failed>,
     /// The pairs whose dial failed for other agents.
     refused: BTreeMap<Path, Refusal>,
+    /// The paths that were broken when our mesh last changed, and when each is forgotten.
+    unsettled: BTreeMap<Path, Instant>,
     /// The paths that an event has called broken.
     reported: BTreeSet<Path>,
     /// The causes that [`HealingEvent::HeldBack`] has reported.
@@ -48,6 +50,7 @@ impl Findings {
             found: BTreeSet::new(),
             failed: BTreeMap::new(),
             refused: BTreeMap::new(),
+            unsettled: BTreeMap::new(),
             reported: BTreeSet::new(),
             said: BTreeSet::new(),
             early: Some(BTreeSet::new()),
@@ -105,13 +108,49 @@ impl Findings {
     /// All peers that answer are connected, so no path between other nodes is broken.
     pub(super) fn all_connected(&mut self) {
         self.found.clear();
-        self.said.clear();
+        let is_unsettled = |path| self.unsettled.contains_key(path);
+        let lasting = self
+            .said
+            .iter()
+            .filter(|hold| hold.path().is_some_and(is_unsettled));
+        self.said = lasting.cloned().collect();
         self.broken.retain(|path| path.has(&self.me));
         let over: Vec<_> = self.reported.difference(&self.broken).cloned().collect();
         self.report_repaired(over);
         if self.broken.is_empty() {
             self.early = Some(BTreeSet::new());
         }
+    }
+
+    /// The broken paths and the unsettled ones. A path may come twice.
+    pub(super) fn known(&self) -> impl Iterator<Item = &Path> {
+        self.broken.iter().chain(self.unsettled())
+    }
+
+    pub(super) fn unsettled(&self) -> impl Iterator<Item = &Path> {
+        self.unsettled.keys()
+    }
+
+    /// Keeps the broken paths known until then, unless they are [repaired](Self::repaired).
+    pub(super) fn unsettle(&mut self, until: Instant) {
+        let paths = self.broken.iter().map(|path| (path.clone(), until));
+        self.unsettled.extend(paths);
+    }
+
+    /// Drops these unsettled paths without a report. `is_over` also gets the end of each one's time.
+    pub(super) fn settle(&mut self, is_over: impl Fn(&Path, Instant) -> bool) {
+        self.unsettled.retain(|path, until| {
+            let is_over = is_over(path, *until);
+            if is_over && !self.broken.contains(path) {
+                self.reported.remove(path);
+                self.said.retain(|hold| hold.path() != Some(path));
+            }
+            !is_over
+        });
+    }
+
+    pub(super) fn next_settled(&self) -> Option<Instant> {
+        self.unsettled.values().copied().min()
     }
 
     /// The known paths that keep these meshes apart.
@@ -137,11 +176,20 @@ impl Findings {
         let before = self.found.clone();
         for (path, works) in results {
             match works {
-                Some(true) => drop(self.found.remove(*path)),
-                Some(false) => drop(self.found.insert((*path).clone())),
+                Some(true) => {
+                    self.found.remove(*path);
+                }
+                Some(false) => {
+                    self.found.insert((*path).clone());
+                }
                 None => {}
             }
         }
+        // A pair whose dial fails passes its test.
+        let passed = results.iter().filter(|(path, works)| {
+            *works == Some(true) && self.unsettled.contains_key(path) && !self.is_refused(path)
+        });
+        self.repaired(Vec::from_iter(passed.map(|(path, _)| (*path).clone())));
         self.repaired(before.difference(&self.found).cloned().collect::<Vec<_>>());
         self.found != before
     }
@@ -182,6 +230,12 @@ impl Findings {
         refusal.filter(|_| !self.found.contains(path))
     }
 
+    /// Whether the dial of this pair is known or was reported to fail.
+    fn is_refused(&self, path: &Path) -> bool {
+        let is_said = |hold: &Hold| matches!(hold, Hold::Refused(pair, _) if pair == path);
+        self.refusal(path).is_some() || self.said.iter().any(is_said)
+    }
+
     /// The failed dials that are certain. One failure alone may be a race with a restart.
     pub(super) fn refusals(&self) -> impl Iterator<Item = (&Path, Refusal)> {
         let is_certain = |it: &Failed| it.times > 1 || it.refusal == Refusal::Cookie;
@@ -205,15 +259,19 @@ impl Findings {
             self.broken.remove(path);
             self.found.remove(path);
             self.failed.remove(path);
+            if self.unsettled.remove(path).is_some() {
+                self.said.retain(|hold| hold.path() != Some(path));
+            }
         }
         self.report_repaired(paths);
     }
 
-    /// Drops these paths without a report.
+    /// Drops these paths without a report. An unsettled one stays known.
     pub(super) fn forget(&mut self, is_over: impl Fn(&Path) -> bool) {
-        for paths in [&mut self.broken, &mut self.found, &mut self.reported] {
-            paths.retain(|path| !is_over(path));
-        }
+        self.broken.retain(|path| !is_over(path));
+        self.found.retain(|path| !is_over(path));
+        self.reported
+            .retain(|path| !is_over(path) || self.unsettled.contains_key(path));
     }
 
     pub(super) fn link_up(&mut self, peer: &NodeName, wanted: bool) {
@@ -267,7 +325,7 @@ impl Findings {
     }
 
     fn report_repaired(&mut self, mut paths: Vec<Path>) {
-        paths.retain(|path| self.reported.remove(path));
+        paths.retain(|path| !self.unsettled.contains_key(path) && self.reported.remove(path));
         if !paths.is_empty() {
             self.events.push_back(HealingEvent::Mended(paths));
         }

@@ -45,7 +45,15 @@ pub enum Hold {
 impl Hold {
     /// Whether a test or a dial has failed. Only that withholds a dial past its deadline.
     pub(super) const fn is_evidence(&self) -> bool {
-        matches!(self, Self::Broken(_) | Self::Refused(..) | Self::Larger(_))
+        self.path().is_some()
+    }
+
+    /// The path that is the evidence.
+    pub(super) const fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Broken(path) | Self::Refused(path, _) | Self::Larger(path) => Some(path),
+            _ => None,
+        }
     }
 
     /// The stable name of this cause.

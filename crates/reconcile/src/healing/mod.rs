@@ -197,7 +197,9 @@ impl Healing {
         let before = core::mem::replace(&mut self.listing, listing);
         let before = before.listed.iter().chain(&before.missing);
         let removed: Vec<_> = before.filter(|node| self.listing.lacks(node)).collect();
-        (self.findings).forget(|path| removed.iter().any(|node| path.has(node)));
+        let is_gone = |path: &Path| removed.iter().any(|node| path.has(node));
+        self.findings.settle(|path, _| is_gone(path));
+        self.findings.forget(is_gone);
     }
 
     /// As [`Healing::viewed`], for a driver that carries out only [`Ask::Look`], [`Ask::Test`] and

@@ -210,8 +210,8 @@ pub enum HealingEvent {
     Broken(Vec<Path>),
     /// These nodes can connect again.
     Mended(Vec<Path>),
-    /// Our node must stay out because of this path, but something in its application connects it
-    /// anyway. `global` cuts links each time.
+    /// Our node must stay out because of this path, but an application or an untested dial has
+    /// connected it. `global` cuts links each time.
     DialsByItself(Path),
     /// Our node can open a connection to this peer, but they don't connect.
     #[deprecated = "a failed dial is reported as `HeldBack`, and retried"]

@@ -109,18 +109,48 @@ fn sample_needs_three_answers() {
     assert_eq!(answers, [vec![], vec![], vec![5]]);
 }
 
-#[test]
-fn sample_that_has_skipped_a_living_node_causes_no_departure_for_an_hour() {
-    for (has_restarted, wait, expected) in [(false, 3500, 0), (false, 3600, 1), (true, 0, 1)] {
-        let mut world = fleet(Kind::Sampling, Config::default());
-        after(&mut world, &[1, 2, 3, 5]);
-        if has_restarted {
-            world.cut(4);
-            world.dial_in(4);
-        }
-        after(&mut world, &[1, 2, 3, 4, 5]);
-        world.run(wait);
-        let answers = [(); 3].map(|()| after(&mut world, &[1, 2, 3, 4]));
-        assert_eq!(answers[2].len(), expected, "{has_restarted} {wait}");
+/// Node 4 is missing from this many answers, and is then listed again.
+fn skip(world: &mut World, answers: usize) {
+    for _ in 0..answers {
+        after(world, &[1, 2, 3, 5]);
     }
+    after(world, &[1, 2, 3, 4, 5]);
+}
+
+/// Whether node 5 departs when three answers lack it.
+fn is_trusted(world: &mut World) -> bool {
+    let answers = [(); 3].map(|()| after(world, &[1, 2, 3, 4]));
+    answers[2] == [5]
+}
+
+#[test]
+fn sample_that_has_let_a_living_node_depart_causes_no_departure_for_two_minutes() {
+    for (misses, wait, expected) in [(2, 0, true), (3, 90, false), (3, 120, true)] {
+        let mut world = fleet(Kind::Sampling, Config::default());
+        skip(&mut world, misses);
+        world.run(wait);
+        assert_eq!(is_trusted(&mut world), expected, "{misses} {wait}");
+    }
+}
+
+#[test]
+fn one_miss_renews_the_distrust_of_a_sample() {
+    let mut world = fleet(Kind::Sampling, Config::default());
+    skip(&mut world, 3);
+    world.run(90);
+    skip(&mut world, 1);
+    world.run(90);
+    assert!(!is_trusted(&mut world));
+}
+
+#[test]
+fn node_that_has_restarted_since_it_departed_causes_no_distrust() {
+    let mut world = fleet(Kind::Sampling, Config::default());
+    for _ in 0..3 {
+        after(&mut world, &[1, 2, 3, 5]);
+    }
+    world.cut(4);
+    world.dial_in(4);
+    after(&mut world, &[1, 2, 3, 4, 5]);
+    assert!(is_trusted(&mut world));
 }

@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName, Reason};
-use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Outcome, Output};
+use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Mode, Outcome, Output};
 use trunkline_reconcile::healing::{Ask, Listing, Path, View};
 
 use crate::world::node;
+
+mod auto;
 
 fn nodes(numbers: &[u8]) -> BTreeSet<NodeName> {
     numbers.iter().copied().map(node).collect()
@@ -28,7 +30,14 @@ struct Agent {
 }
 
 impl Agent {
+    /// An agent that tests every peer first.
     fn new(links: &[u8], answer: impl Fn(&Job) -> Option<Outcome> + 'static) -> Self {
+        let mut agent = Self::auto(links, answer);
+        agent.tell(Input::Mode(Mode::Tested));
+        agent
+    }
+
+    fn auto(links: &[u8], answer: impl Fn(&Job) -> Option<Outcome> + 'static) -> Self {
         let mut agent = Self {
             joiner: Joiner::new(node(5), 1),
             millis: 0,
@@ -145,7 +154,7 @@ fn failed_test_withholds_the_dial_while_it_is_recent() {
 #[test]
 fn queue_dials_one_peer_at_a_time_and_failed_ones_last() {
     let mut agent = Agent::new(&[], |_| None);
-    agent.tell(Input::Direct(true));
+    agent.tell(Input::Mode(Mode::Direct));
     agent.greet(&[1, 3, 2]);
     agent.run(7000);
     agent.tell(Input::Ended(node(1)));
@@ -282,14 +291,16 @@ fn link_stays_if_a_member_keeps_the_node_or_our_own_node_does_not_say() {
 }
 
 #[test]
-fn agent_that_reaches_no_member_drops_one_node_but_not_two() {
+fn agent_drops_no_node_while_it_has_remaining_members_and_none_answers() {
     let (alone, in_company) = (&[(5, false)][..], &[(5, false), (3, false)][..]);
     for (departed, keeps, drops) in [
-        (&[1][..], alone, 1),
+        (&[1][..], alone, 0),
         (&[1, 2], alone, 0),
         (&[1, 2], in_company, 2),
+        (&[1, 2, 3], alone, 3),
     ] {
-        let mut agent = Agent::new(&[1, 2, 3], knock(keeps));
+        // Node 9 was never listed, so it has no say.
+        let mut agent = Agent::new(&[1, 2, 3, 9], knock(keeps));
         agent.departed(departed);
         agent.run(60_000);
         assert_eq!(agent.drops().len(), drops, "{departed:?} {keeps:?}");
@@ -315,7 +326,7 @@ fn knock_does_not_end_a_link_that_was_made_after_it_began() {
 #[test]
 fn direct_joins_drop_no_node() {
     let mut agent = Agent::new(&[1, 2], knock(&[(5, false), (2, false)]));
-    agent.tell(Input::Direct(true));
+    agent.tell(Input::Mode(Mode::Direct));
     agent.departed(&[1]);
     agent.run(60_000);
     assert_eq!(agent.knocks(), []);

@@ -73,7 +73,8 @@ impl Agent {
             }
             Seen::Refuses(reason) => self.end(number, Err(reason), shared),
             _ if last => {
-                self.tell(Input::Unanswered, shared);
+                let unanswered = Input::Unanswered(task.name.clone());
+                self.tell(unanswered, shared);
                 let step = Step::Epmd;
                 self.end(number, Err(Reason::Timeout { step }), shared);
             }

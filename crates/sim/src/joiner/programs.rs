@@ -69,6 +69,16 @@ pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) ->
             node: peer,
             members,
         } => return knock(node, peer, members, age, shared),
+        Job::Links(peer) => match relay(node, [shared.names.of(node), peer], CLAIM_LIMIT, shared) {
+            Ok((peer, took)) => {
+                let links = shared
+                    .otp
+                    .links(peer)
+                    .map(|link| shared.names.of(link).clone());
+                (took, Outcome::Reached(Some(links.collect())))
+            }
+            Err(took) => (took, Outcome::Reached(None)),
+        },
         Job::Disconnect(peer) => {
             (shared.number_of(peer)).inspect(|peer| shared.otp.disconnect(node, *peer));
             (QUICK, Outcome::Nothing)

@@ -167,6 +167,8 @@ fn text_for_people(
     line(format_args!("  node: {node}{cookie}{tls}"));
     if config.joins == trunkline::Joins::Direct {
         line(format_args!("  joins: direct, paths are not tested"));
+    } else if config.joins == trunkline::Joins::Tested {
+        line(format_args!("  joins: tested, also before the first dial"));
     }
     line(format_args!("  admin: {listen}{token}, ready with {nodes}"));
     for (topology, names) in topologies.iter().zip(names) {

@@ -158,7 +158,8 @@ impl EngineOut {
             lasting_backoff_max: millis(config.lasting_backoff_max),
             joins: match joins {
                 Joins::Direct => "direct",
-                _ => "tested",
+                Joins::Tested => "tested",
+                _ => "auto",
             },
             removal_misses: config.removal_misses,
             removal_grace: millis(config.removal_grace),

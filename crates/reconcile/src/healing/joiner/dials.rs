@@ -3,14 +3,18 @@
 //! Each peer that has greeted the agent has a deadline, whatever the rounds do. Then it leaves the
 //! rounds and is queued for a direct dial. The queue dials one peer at a time, as libcluster does:
 //! many dials at once miss the time limits of OTP's handshakes, and `global` cuts links.
+//!
+//! [`Mode::Auto`] adds two conditions. A peer enters the rounds only after a failure. And evidence
+//! keeps at most one node out: `global` leaves one out in any case, but two can be a cluster of their own.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 
 use trunkline_proto::{Instant, NodeName, Reason};
 
-use super::{Answer, CLOSED, Joiner, Output};
+use super::{Answer, CLOSED, Joiner, Mode, Output};
 use crate::healing::round::CROWD;
-use crate::healing::times::{DEADLINE, DEADLINE_TESTING, later};
+use crate::healing::times::{DEADLINE, DEADLINE_TESTING, REMEMBERED, later};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dials {
@@ -20,6 +24,8 @@ pub(super) struct Dials {
     dialling: Option<NodeName>,
     /// When the last direct dial of each listed peer failed.
     failed: BTreeMap<NodeName, Instant>,
+    /// The peers whose link has ended lately, and when that is forgotten.
+    lost: BTreeMap<NodeName, Instant>,
 }
 
 impl Dials {
@@ -27,6 +33,11 @@ impl Dials {
     pub(super) fn has(&self, peer: &NodeName) -> bool {
         let waits = self.withheld.contains_key(peer) || self.queued.contains(peer);
         waits || self.dialling.as_ref() == Some(peer)
+    }
+
+    pub(super) fn link_down(&mut self, now: Instant, peer: &NodeName) {
+        self.lost.retain(|_, until| *until > now);
+        self.lost.insert(peer.clone(), later(now, REMEMBERED));
     }
 }
 
@@ -41,11 +52,28 @@ impl Joiner {
         if self.healing.links.contains(&peer) {
             return (self.outputs).push_back(Output::Answer(peer, Answer::Over(Ok(()))));
         }
+        let is_tested = match self.mode {
+            Mode::Auto => self.has_failed(&peer),
+            Mode::Tested => true,
+            Mode::Direct => false,
+        };
         // The rest of a cold start follows its first part into the queue.
-        if !self.is_direct && self.dials.queued.len() < CROWD {
+        if is_tested && self.dials.queued.len() < CROWD {
             self.healing.wanted(now, &peer);
         }
         (self.dials.withheld).insert(peer, (now, later(now, DEADLINE)));
+    }
+
+    /// Whether a link or a dial to this peer has failed, or a broken path ends at it or at our node.
+    fn has_failed(&self, peer: &NodeName) -> bool {
+        let (healing, dials) = (&self.healing, &self.dials);
+        let mut paths = healing.findings.known();
+        dials
+            .lost
+            .get(peer)
+            .is_some_and(|until| *until > healing.now)
+            || dials.failed.contains_key(peer)
+            || paths.any(|path| path.has(peer) || path.has(&healing.me))
     }
 
     /// Ends the wait of a peer, unless its direct dial has begun.
@@ -80,8 +108,35 @@ impl Joiner {
         }
     }
 
+    /// Ends the wait of the peers that evidence keeps out past their deadline, if there are several.
+    /// Both ends of one broken path are out after a cut, but by then the rounds have taken one back.
+    /// A node without links is itself the one that is out.
+    fn keep_at_most_one_out(&mut self) {
+        let healing = &self.healing;
+        if self.mode != Mode::Auto || healing.links.is_empty() {
+            return;
+        }
+        let is_held = |peer| {
+            healing
+                .waiting
+                .get(peer)
+                .is_some_and(|waiting| waiting.held_until > healing.now)
+        };
+        let out = self.dials.withheld.iter().filter(|(peer, (greeted, _))| {
+            later(*greeted, DEADLINE_TESTING) <= healing.now && is_held(*peer)
+        });
+        let out = Vec::from_iter(out.map(|(peer, _)| peer.clone()));
+        if out.len() > 1 {
+            self.unsettle();
+            for peer in &out {
+                self.healing.stop_waiting(peer);
+            }
+        }
+    }
+
     /// Queues the peers whose deadline has passed, and starts the next dial.
     pub(super) fn dial_overdue(&mut self) {
+        self.keep_at_most_one_out();
         let (healing, dials) = (&mut self.healing, &mut self.dials);
         let is_testing = healing.is_testing() || healing.is_joining();
         dials.withheld.retain(|peer, (greeted, due)| {
@@ -90,7 +145,7 @@ impl Joiner {
             }
             // No round joins a peer that it doesn't wait for.
             *due = match healing.waiting.get(peer) {
-                Some(waiting) if !self.is_direct => waiting.held_until.max(*due),
+                Some(waiting) if self.mode != Mode::Direct => waiting.held_until.max(*due),
                 _ => healing.now,
             };
             if *due <= healing.now {
@@ -109,6 +164,13 @@ impl Joiner {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.dials.withheld.values().map(|(_, due)| *due).min()
+        let times = self.dials.withheld.values().map(|(greeted, due)| {
+            let deadline = later(*greeted, DEADLINE_TESTING);
+            match self.mode == Mode::Auto && deadline > self.healing.now {
+                true => deadline.min(*due),
+                false => *due,
+            }
+        });
+        times.min()
     }
 }

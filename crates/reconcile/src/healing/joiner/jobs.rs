@@ -31,8 +31,8 @@ impl Jobs {
     }
 
     fn insert(&mut self, job: Job, is_aside: bool) {
-        // A look or a test that is under way serves both requests.
-        let is_shared = matches!(job, Job::Ask(Ask::Look { .. })) || is_aside;
+        // A read or a test that is under way serves both requests.
+        let is_shared = matches!(job, Job::Ask(Ask::Look { .. }) | Job::Links(_)) || is_aside;
         let serves = |it: &Entry| it.job == job && it.is_aside == is_aside;
         if !(is_shared && self.all.values().any(serves)) {
             self.number = self.number.wrapping_add(1);
@@ -123,6 +123,7 @@ impl Joiner {
         }
         match (job, outcome) {
             (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
+            (Job::Links(node), Outcome::Reached(Some(links))) => self.links_read(&node, &links),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
                 self.visitors_tested(&from, &to, &reached);
             }

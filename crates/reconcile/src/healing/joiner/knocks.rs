@@ -8,7 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 
 use trunkline_proto::{Instant, NodeName};
 
-use super::{Job, Joiner, Output};
+use super::{Job, Joiner, Mode, Output};
 use crate::healing::Listing;
 use crate::healing::times::{KNOCK, KNOCKING, later};
 
@@ -57,11 +57,12 @@ impl Joiner {
     pub(super) fn knocked(&mut self, node: NodeName, keeps: &BTreeMap<NodeName, bool>) {
         let (me, listing) = (&self.healing.me, &self.healing.listing);
         let is_dead = keeps.contains_key(me) && !keeps.values().any(|keeps| *keeps);
-        // Our node may be the one that is cut off.
-        let is_alone = keeps.keys().all(|it| it == me || listing.lacks(it));
-        let are_several = (listing.departed.iter())
-            .any(|it| *it != node && !keeps.contains_key(it) && self.may_drop(it));
-        if is_dead && !(is_alone && are_several) && self.may_drop(&node) {
+        // If no remaining member answers, our node may be the one that is cut off. `listed` can't
+        // tell who remains, because it still has the nodes that a doubted answer lacks.
+        let remains = |peer: &&NodeName| !listing.lacks(peer) && !listing.departed.contains(*peer);
+        let mut members = self.healing.links.iter().filter(remains).peekable();
+        let is_cut_off = members.peek().is_some() && !members.any(|peer| keeps.contains_key(peer));
+        if is_dead && !is_cut_off && self.may_drop(&node) {
             self.knocks.due.remove(&node);
             self.jobs.add(Job::Disconnect(node.clone()));
             self.outputs.push_back(Output::Dropped(node));
@@ -70,6 +71,8 @@ impl Joiner {
 
     fn may_drop(&self, node: &NodeName) -> bool {
         let healing = &self.healing;
-        !self.is_direct && healing.listing.departed.contains(node) && healing.links.contains(node)
+        self.mode != Mode::Direct
+            && healing.listing.departed.contains(node)
+            && healing.links.contains(node)
     }
 }

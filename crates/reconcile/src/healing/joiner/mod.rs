@@ -5,13 +5,15 @@
 //!
 //! | file | rule |
 //! |---|---|
-//! | `dials` | A: a dial is withheld only on evidence |
+//! | `dials` | A: a dial is withheld only on evidence, which by default keeps at most one node out |
 //! | `knocks` | B: only a node that libcluster would disconnect is dropped |
 //! | `jobs` | the order and number of the requests to nodes |
+//! | `unsettled` | a broken path is reported without gaps |
 
 mod dials;
 mod jobs;
 mod knocks;
+mod unsettled;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -24,6 +26,18 @@ use dials::Dials;
 use jobs::Jobs;
 use knocks::Knocks;
 
+/// When a peer is tested before it is dialled.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Mode {
+    /// After a failure. Evidence keeps at most one node out.
+    #[default]
+    Auto,
+    /// Always. Evidence keeps any number of nodes out.
+    Tested,
+    /// Never: no round runs, and no node is dropped.
+    Direct,
+}
+
 /// What happened.
 #[derive(Clone, Debug)]
 pub enum Input {
@@ -33,8 +47,8 @@ pub enum Input {
     GiveUp(NodeName),
     /// The attempt at this peer has ended, with its direct dial if it made one.
     Ended(NodeName),
-    /// A listed peer doesn't answer.
-    Unanswered,
+    /// This listed peer doesn't answer.
+    Unanswered(NodeName),
     /// A visible link of our node came up.
     Up(NodeName),
     /// It has ended.
@@ -43,8 +57,8 @@ pub enum Input {
     Links(BTreeSet<NodeName>),
     /// What the sources list.
     Listed(Listing),
-    /// Whether joins are direct: no round runs, and no node is dropped.
-    Direct(bool),
+    /// How peers are joined from now on.
+    Mode(Mode),
     /// The job with this number has ended.
     Done(u64, Outcome),
     /// [`Joiner::poll_timeout`] is due.
@@ -92,6 +106,8 @@ pub enum Job {
     },
     /// End the link of our node to this one.
     Disconnect(NodeName),
+    /// Read the visible links of this node, through our own.
+    Links(NodeName),
 }
 
 /// The result of a [`Job`].
@@ -99,7 +115,7 @@ pub enum Job {
 pub enum Outcome {
     /// Of [`Ask::Look`]. `None` if `global` doesn't keep that node's mesh complete.
     Looked(Result<Option<View>, Reason>),
-    /// Of [`Ask::Test`] and [`Ask::Dial`]: the nodes that were reached. `None` without a report.
+    /// Of [`Ask::Test`], [`Ask::Dial`] and [`Job::Links`]: the nodes that were reached. `None` without a report.
     Reached(Option<BTreeSet<NodeName>>),
     /// Of [`Ask::Claim`].
     Claimed(Option<Claims>),
@@ -115,7 +131,7 @@ pub enum Outcome {
 #[derive(Clone, Debug)]
 pub struct Joiner {
     healing: Healing,
-    is_direct: bool,
+    mode: Mode,
     dials: Dials,
     knocks: Knocks,
     jobs: Jobs,
@@ -123,6 +139,8 @@ pub struct Joiner {
     called: BTreeSet<NodeName>,
     /// The broken paths to visitors, and when each is forgotten.
     visitors: BTreeMap<Path, Instant>,
+    /// No [`Job::Links`] begins before this.
+    next_settling: Instant,
     outputs: VecDeque<Output>,
 }
 
@@ -138,12 +156,13 @@ impl Joiner {
         (healing.claims, healing.has_queue) = (Some(BTreeMap::new()), true);
         Self {
             healing,
-            is_direct: false,
+            mode: Mode::default(),
             dials: Dials::default(),
             knocks: Knocks::default(),
             jobs: Jobs::default(),
             called: BTreeSet::new(),
             visitors: BTreeMap::new(),
+            next_settling: Instant::ZERO,
             outputs: VecDeque::new(),
         }
     }
@@ -153,10 +172,16 @@ impl Joiner {
         self.healing.now = now;
         match input {
             Input::Greeted(peer) => self.greeted(peer),
-            Input::GiveUp(peer) => self.answer(&peer, Err(CLOSED)),
+            Input::GiveUp(peer) => {
+                self.answer(&peer, Err(CLOSED));
+                self.healing.findings.settle(|path, _| path.has(&peer));
+            }
             Input::Ended(peer) => self.ended(&peer),
-            Input::Unanswered if !self.is_direct => self.healing.unanswered(now),
-            Input::Unanswered => {}
+            Input::Unanswered(_) if self.mode == Mode::Direct => {}
+            Input::Unanswered(peer) => {
+                self.note_silence(&peer);
+                self.healing.unanswered(now);
+            }
             Input::Up(peer) => self.up(&peer),
             Input::Down(peer) => self.down(&peer),
             Input::Links(links) => {
@@ -168,12 +193,13 @@ impl Joiner {
                 self.note_departures(&listing);
                 self.healing.listed(now, listing);
             }
-            Input::Direct(is_direct) => self.is_direct = is_direct,
+            Input::Mode(mode) => self.mode = mode,
             Input::Done(number, outcome) => self.done(number, outcome),
             Input::Timeout => self.healing.handle_timeout(now),
         }
         self.dial_overdue();
         self.knock();
+        self.check_unsettled();
         self.start_jobs();
         self.hang_up();
         self.visitors.retain(|_, until| *until > now);
@@ -191,12 +217,10 @@ impl Joiner {
             self.healing.poll_timeout(),
             self.next_deadline(),
             self.knocks.next(),
+            self.next_unsettled(),
+            self.visitors.values().copied().min(),
         ];
-        (times
-            .into_iter()
-            .flatten()
-            .chain(self.visitors.values().copied()))
-        .min()
+        times.into_iter().flatten().min()
     }
 
     /// What the rounds have found.
@@ -211,12 +235,13 @@ impl Joiner {
 
     /// All paths that are known to be broken, those to visitors included.
     pub fn broken(&self) -> BTreeSet<Path> {
-        let paths = self.healing.broken().iter().chain(self.visitors.keys());
+        let paths = self.healing.findings.known().chain(self.visitors.keys());
         paths.cloned().collect()
     }
 
     fn up(&mut self, peer: &NodeName) {
         if !self.healing.links.contains(peer) {
+            self.unsettle();
             self.healing.link_up(self.healing.now, peer);
             (self.visitors).remove(&Path::new(self.healing.me.clone(), peer.clone()));
             self.answer(peer, Ok(()));
@@ -225,7 +250,9 @@ impl Joiner {
 
     fn down(&mut self, peer: &NodeName) {
         if self.healing.links.contains(peer) {
+            self.unsettle();
             self.healing.link_down(self.healing.now, peer);
+            self.dials.link_down(self.healing.now, peer);
             self.jobs.outdate_look(peer);
             self.healing.reading.remove(peer);
             // A knock that is under way says nothing about the next link.

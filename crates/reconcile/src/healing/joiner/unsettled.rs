@@ -1,0 +1,66 @@
+//! Keeps broken paths reported while the meshes change.
+//!
+//! A round knows only the paths between the meshes that it has read. After an untested dial our node
+//! is linked to both ends of a broken path, until `global` cuts links some seconds later. So a path
+//! that was broken before such a change stays known until its ends are linked, its test passes or
+//! one end is gone, and for [`UNSETTLED`] at most.
+
+use alloc::collections::BTreeSet;
+
+use trunkline_proto::{Instant, NodeName};
+
+use super::{Job, Joiner, Mode};
+use crate::healing::Path;
+use crate::healing::times::{SETTLING, UNSETTLED, later};
+
+impl Joiner {
+    /// Our mesh is about to change, so the next rounds may not see the paths that are broken now.
+    pub(super) fn unsettle(&mut self) {
+        if self.mode == Mode::Auto {
+            let until = later(self.healing.now, UNSETTLED);
+            self.healing.findings.unsettle(until);
+        }
+    }
+
+    /// A peer that doesn't answer is gone, unless our own path to it is broken. Only other agents
+    /// can tell us that, and with two broken paths they see it only between their dials.
+    pub(super) fn note_silence(&mut self, peer: &NodeName) {
+        let own = Path::new(self.healing.me.clone(), peer.clone());
+        let known = BTreeSet::from_iter(self.healing.findings.known());
+        if !known.contains(&own) {
+            self.healing.findings.settle(|path, _| path.has(peer));
+        } else if known.len() > 1 {
+            self.unsettle();
+        }
+    }
+
+    /// Forgets the old paths, and asks whether the ends of the others are linked.
+    pub(super) fn check_unsettled(&mut self) {
+        let (now, healing) = (self.healing.now, &mut self.healing);
+        healing.findings.settle(|_, until| until <= now);
+        if self.next_settling > now {
+            return;
+        }
+        let ends = healing.findings.unsettled().map(Path::ends);
+        let is_linked = |end| healing.links.contains(end);
+        for (end, _) in ends.filter(|(one, other)| is_linked(*one) && is_linked(*other)) {
+            self.jobs.add(Job::Links(end.clone()));
+            self.next_settling = later(now, SETTLING);
+        }
+    }
+
+    /// The result of a [`Job::Links`].
+    pub(super) fn links_read(&mut self, node: &NodeName, links: &BTreeSet<NodeName>) {
+        let paths = links.iter().map(|to| Path::new(node.clone(), to.clone()));
+        self.healing.findings.repaired(paths);
+    }
+
+    pub(super) fn next_unsettled(&self) -> Option<Instant> {
+        let expiry = self.healing.findings.next_settled()?;
+        let is_ahead = self.next_settling > self.healing.now;
+        Some(match is_ahead {
+            true => expiry.min(self.next_settling),
+            false => expiry,
+        })
+    }
+}

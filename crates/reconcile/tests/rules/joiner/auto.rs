@@ -1,0 +1,183 @@
+//! The two rules of [`Mode::Auto`], and what it reports meanwhile.
+
+use trunkline_reconcile::healing::HealingEvent;
+
+use super::*;
+
+fn path(one: u8, other: u8) -> Path {
+    Path::new(node(one), node(other))
+}
+
+/// Our node is linked to node 6, which can't connect to the single nodes `out`.
+fn beside_6(out: &'static [u8]) -> Box<Script> {
+    Box::new(move |job| match job {
+        Job::Ask(Ask::Look { node: asked }) => {
+            let mut view = View::default();
+            view.mesh.nodes = match *asked == node(5) {
+                true => nodes(&[5, 6]),
+                false => [asked.clone()].into(),
+            };
+            view.mesh.agents.clone_from(&view.mesh.nodes);
+            Some(Outcome::Looked(Ok(Some(view))))
+        }
+        Job::Ask(Ask::Test { from, to, .. }) => {
+            let is_broken = |to: &NodeName| {
+                let tested = Path::new(from.clone(), to.clone());
+                out.iter().any(|end| tested == path(*end, 6))
+            };
+            let reached = to.iter().filter(|to| !is_broken(to)).cloned();
+            Some(Outcome::Reached(Some(reached.collect())))
+        }
+        _ => None,
+    })
+}
+
+/// `global` has cut the links to the nodes `out`, and they greet again.
+fn after_cut(out: &'static [u8]) -> Agent {
+    let mut agent = Agent::auto(&[&[6], out].concat(), beside_6(out));
+    agent.tell(Input::Links(nodes(&[6])));
+    agent.greet(out);
+    agent
+}
+
+fn repairs(agent: &Agent) -> usize {
+    let is_repair = |output: &Output| matches!(output, Output::Event(HealingEvent::Mended(_)));
+    agent.when(is_repair).len()
+}
+
+#[test]
+fn first_dial_is_not_tested() {
+    let mut agent = Agent::auto(&[6], beside_6(&[1]));
+    agent.greet(&[1]);
+    assert_eq!(agent.dials(1), [0]);
+    assert_eq!(agent.when(|output| matches!(output, Output::Start(..))), []);
+}
+
+#[test]
+fn peer_is_tested_for_a_minute_after_its_link_has_ended() {
+    for (wait, dials) in [(59_000, 0), (60_000, 1)] {
+        let mut agent = Agent::auto(&[1, 6], beside_6(&[1]));
+        agent.tell(Input::Down(node(1)));
+        agent.run(wait);
+        agent.greet(&[1]);
+        agent.run(120_000);
+        assert_eq!(agent.dials(1).len(), dials, "{wait}");
+    }
+}
+
+#[test]
+fn peer_whose_dial_has_failed_is_tested() {
+    let mut agent = Agent::auto(&[6], beside_6(&[1]));
+    agent.greet(&[1]);
+    agent.tell(Input::Ended(node(1)));
+    agent.greet(&[1]);
+    agent.run(60_000);
+    assert_eq!(agent.dials(1), [0]);
+}
+
+#[test]
+fn node_that_is_out_tests_a_newcomer_and_holds_all_others() {
+    let mut agent = Agent::auto(&[1, 3], |job| {
+        look(job, &[1, 2, 3, 4]).or_else(|| test(job, 2))
+    });
+    agent.tell(Input::Links(nodes(&[])));
+    agent.greet(&[1, 3]);
+    agent.run(10_000);
+    agent.greet(&[4]);
+    agent.run(60_000);
+    assert_eq!([1, 3, 4].map(|peer| agent.dials(peer)), [[]; 3]);
+}
+
+#[test]
+fn two_peers_that_evidence_holds_are_dialled_at_their_deadline() {
+    for (mode, dials) in [(Mode::Auto, &[5000][..]), (Mode::Tested, &[])] {
+        let mut agent = after_cut(&[1, 2]);
+        agent.tell(Input::Mode(mode));
+        agent.run(6000);
+        assert_eq!(agent.dials(1), dials, "{mode:?}");
+        assert_eq!(agent.joiner.withholds(&node(2)), mode == Mode::Tested);
+    }
+}
+
+#[test]
+fn restart_of_a_healthy_member_does_not_release_the_node_that_is_out() {
+    let mut agent = after_cut(&[1]);
+    agent.tell(Input::Up(node(2)));
+    agent.run(20_000);
+    agent.tell(Input::Down(node(2)));
+    agent.greet(&[2]);
+    agent.run(20_000);
+    assert_eq!((agent.dials(1).len(), agent.dials(2).len()), (0, 1));
+}
+
+/// The two peers are dialled, and `global` has not cut a link yet.
+fn linked_to_all_ends() -> Agent {
+    let mut agent = after_cut(&[1, 2]);
+    agent.run(5000);
+    agent.tell(Input::Links(nodes(&[1, 2, 6])));
+    agent.run(7000);
+    assert_eq!(agent.joiner.broken(), [path(1, 6), path(2, 6)].into());
+    agent
+}
+
+#[test]
+fn two_broken_paths_are_reported_once_and_without_gaps() {
+    let mut agent = linked_to_all_ends();
+    for _ in 0..20 {
+        agent.tell(Input::Links(nodes(&[6])));
+        agent.greet(&[1, 2]);
+        for second in 1..=12 {
+            agent.run(1000);
+            if second == 5 {
+                agent.tell(Input::Links(nodes(&[1, 2, 6])));
+            }
+            assert_eq!(agent.joiner.broken(), [path(1, 6), path(2, 6)].into());
+        }
+    }
+    let events = agent.outputs.iter().filter_map(|(_, output)| match output {
+        Output::Event(HealingEvent::Broken(paths)) => Some(paths.len()),
+        _ => None,
+    });
+    assert_eq!((events.sum::<usize>(), repairs(&agent)), (2, 0));
+}
+
+#[test]
+fn path_is_reported_until_its_ends_are_linked_or_one_is_gone() {
+    let mut agent = linked_to_all_ends();
+    agent.tell(Input::Down(node(2)));
+    agent.tell(Input::Unanswered(node(2)));
+    assert_eq!(
+        (agent.joiner.broken(), repairs(&agent)),
+        ([path(1, 6)].into(), 0)
+    );
+
+    let mut agent = after_cut(&[1, 2]);
+    agent.run(5000);
+    agent.answer = Box::new(|job| {
+        let is_asked = *job == Job::Links(node(1));
+        is_asked.then(|| Outcome::Reached(Some(nodes(&[5, 6]))))
+    });
+    agent.tell(Input::Links(nodes(&[1, 2, 6])));
+    agent.run(1000);
+    assert_eq!(
+        (agent.joiner.broken(), repairs(&agent)),
+        ([path(2, 6)].into(), 1)
+    );
+}
+
+#[test]
+fn path_is_reported_until_its_test_passes() {
+    let mut agent = linked_to_all_ends();
+    agent.answer = beside_6(&[2]);
+    agent.tell(Input::Links(nodes(&[6])));
+    agent.greet(&[1, 2]);
+    agent.run(3000);
+    assert!(!agent.joiner.broken().contains(&path(1, 6)));
+}
+
+#[test]
+fn path_is_forgotten_within_a_minute_of_its_last_failure() {
+    let mut agent = linked_to_all_ends();
+    agent.run(48_000);
+    assert_eq!(agent.joiner.broken(), [].into());
+}
