@@ -8,16 +8,15 @@ use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
-use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
+use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Message, Node, NodeEvent, NodeEvents, NodeType, Process, Target};
-use trunkline_proto::{Flags, NodeName, Reason};
+use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::attached::hidden_nodes::HiddenNodes;
 use crate::attached::membership;
-use crate::joining::{Board, JoinTask, Joining, Native, Own, Programs, Steps, Turn};
-use crate::own_name::probe;
+use crate::joining::{Board, Greeter, JoinTask, Joining, Native, Own, Programs, Seen, Steps, Turn};
 use crate::planned::{self, Detail, Notice};
 use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
 
@@ -111,21 +110,17 @@ impl RustNode {
         Some(joining)
     }
 
-    async fn greeting(&self, target: &Target) -> Result<Option<Greeting>, Reason> {
-        let config = ProbeConfig {
-            depth: Depth::Greeting,
-            ..self.probing.clone()
-        };
-        Ok(probe(&config, target).await.result?.greeting)
-    }
-
     /// Has a visible peer joined. Dials any other one, and one whose turn the joiner gives.
-    async fn join(&self, target: &Target) -> Attempt {
+    async fn join(&self, target: &Target, proof: Proof) -> Attempt {
         let Some(joining) = &self.joining else {
             return self.dial(target, None).await;
         };
-        let creation = match self.greeting(target).await {
-            Ok(Some(greeting)) if greeting.flags.contains(Flags::PUBLISHED) => greeting.creation,
+        let (seen, kept) = match Greeter::should_connect(&self.board, proof) {
+            true => joining.greeter.connect(&self.probing, target).await,
+            false => (Seen::of(&self.probing, target).await, None),
+        };
+        let creation = match seen.result.map(|()| seen.creation) {
+            Ok(Some(creation)) if seen.is_visible => creation,
             // `net_kernel:allow/1` on the peer may allow the node and not its probe.
             Ok(_) | Err(Reason::NotAllowed { .. }) => return self.dial(target, None).await,
             Err(why) => {
@@ -133,7 +128,7 @@ impl RustNode {
                 return Err(why).into();
             }
         };
-        match joining.join(&self.probing, target, creation).await {
+        match joining.join(&self.probing, target, creation, kept).await {
             (Answer::Dial, turn) => self.dial(target, Some(turn)).await,
             (Answer::Over(result), _) => Attempt {
                 result,
@@ -145,9 +140,9 @@ impl RustNode {
 
     /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor does
     /// it dial another incarnation than the one that greeted, or a peer that is too slow to be dialled twice.
-    async fn dial(&self, target: &Target, turn: Option<Turn<'_>>) -> Attempt {
+    async fn dial(&self, target: &Target, mut turn: Option<Turn<'_>>) -> Attempt {
         if self.is_visible() {
-            let checked = match &turn {
+            let checked = match &mut turn {
                 Some(turn) => turn.check(&self.probing).await,
                 None => membership::check_peer(&self.probing, target, None).await,
             };
@@ -223,17 +218,16 @@ async fn forward(
 
 impl Member for RustNode {
     /// Our own dial is a full handshake, so it always proves the cookie.
-    fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
-        async move { self.join(&to_target(target)).await }.boxed()
+    fn connect(&self, target: Dial, proof: Proof) -> BoxFuture<'_, Attempt> {
+        async move { self.join(&to_target(target), proof).await }.boxed()
     }
 
     fn look(&self, target: Dial) -> BoxFuture<'_, Attempt> {
         async move {
-            let seen = self.greeting(&to_target(target)).await;
-            let greeting = seen.as_ref().ok().and_then(Option::as_ref);
+            let seen = Seen::of(&self.probing, &to_target(target)).await;
             Attempt {
-                creation: greeting.map(|greeting| greeting.creation),
-                result: seen.map(drop),
+                creation: seen.creation,
+                result: seen.result,
                 proved: false,
             }
         }

@@ -2,8 +2,7 @@
 
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
-use trunkline_proto::handshake::Greeting;
-use trunkline_proto::{Cookie, Creation, Flags, Reason, Step};
+use trunkline_proto::{Cookie, Reason, Step};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -11,6 +10,7 @@ use super::beam::Beam;
 use super::membership::check_peer;
 use super::{Session, duplicate_names};
 use crate::MemberError;
+use crate::joining::{Greeter, Seen};
 use crate::own_name::probe;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
@@ -28,13 +28,21 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         return Err(reason).into();
     }
     let target = Box::pin(session.own.locate(beam, target)).await;
+    let joining = session.joining.as_ref();
     // Of two cookies, it isn't known yet which one the peer has.
-    let first = if proof == Proof::First && !session.two_cookies.is_on() {
-        Depth::Handshake
-    } else {
-        Depth::Greeting
+    let knows_cookie = !session.two_cookies.is_on();
+    let mut proved = false;
+    let (mut seen, kept) = match joining {
+        Some(joining) if knows_cookie && Greeter::should_connect(&session.board, proof) => {
+            joining.greeter.connect(probing, &target).await
+        }
+        _ if knows_cookie && proof == Proof::First => {
+            let probed = handshake(probing, &target).await;
+            proved = reached_handshake(&probed);
+            (probed.into(), None)
+        }
+        _ => (Seen::of(probing, &target).await, None),
     };
-    let mut seen = run(probing, first, &target).await;
     if let Err(Reason::NameMismatch { actual }) = &seen.result
         && let Err(reason) = Box::pin(duplicate_names::check_listed(session, &target, actual)).await
     {
@@ -42,20 +50,13 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     }
     let mut attempt = Attempt {
         result: Ok(()),
-        creation: creation(&seen),
-        proved: reached_handshake(&seen),
+        creation: seen.creation,
+        proved,
     };
-    let visible = |greeting: &Greeting| greeting.flags.contains(Flags::PUBLISHED);
-    let greeting = seen
-        .result
-        .as_ref()
-        .ok()
-        .and_then(|found| found.greeting.as_ref());
-    let is_visible = greeting.is_some_and(visible);
-    let joining = session.joining.as_ref();
-    let joined = match (joining, attempt.creation) {
+    let is_visible = seen.is_visible;
+    let mut joined = match (joining, attempt.creation) {
         (Some(joining), Some(creation)) if is_visible => {
-            Some(Box::pin(joining.join(probing, &target, creation)).await)
+            Some(Box::pin(joining.join(probing, &target, creation, kept)).await)
         }
         _ => None,
     };
@@ -82,16 +83,14 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             }
         }
     }
-    let (probing, greeted) = (&probing, attempt.creation);
-    let check = || async {
-        match &joined {
-            Some((_, turn)) => turn.check(probing).await,
-            None => check_peer(probing, &target, greeted).await,
-        }
-    };
+    let probing = &probing;
     let refused = match seen.result {
-        Ok(_) if is_visible => {
-            match Box::pin(check()).await {
+        Ok(()) if is_visible => {
+            let checked = match &mut joined {
+                Some((_, turn)) => Box::pin(turn.check(probing)).await,
+                None => Box::pin(check_peer(probing, &target, attempt.creation)).await,
+            };
+            match checked {
                 // The engine decides whether the new incarnation is wanted too.
                 Ok(true) => {
                     attempt.result = Err(CLOSED);
@@ -114,7 +113,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
                 _ => None,
             }
         }
-        Ok(_) => None,
+        Ok(()) => None,
         // `net_kernel:allow/1` on the peer may allow the node and not its probe.
         Err(why @ Reason::NotAllowed { .. }) => Some(why),
         Err(reason) => {
@@ -170,7 +169,7 @@ async fn admit(
 /// it has, the dial may have met one from the other side. Only a second failure is reported as a
 /// difference.
 async fn prove(beam: &Beam, probing: &Probing, target: &Target) -> Result<(), Reason> {
-    run(probing, Depth::Handshake, target).await.result?;
+    handshake(probing, target).await.result?;
     match beam.connect_node(&target.name).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(differs()),
@@ -184,25 +183,20 @@ pub(super) async fn look(probing: &Probing, session: Option<&Session>, dial: Dia
     if let Some(Session { own, beam, .. }) = session {
         target = Box::pin(own.locate(beam, target)).await;
     }
-    let seen = run(probing, Depth::Greeting, &target).await;
+    let seen = Seen::of(probing, &target).await;
     Attempt {
-        creation: creation(&seen),
-        result: seen.result.map(drop),
+        creation: seen.creation,
+        result: seen.result,
         proved: false,
     }
 }
 
-async fn run(probing: &Probing, depth: Depth, target: &Target) -> Probe {
+async fn handshake(probing: &Probing, target: &Target) -> Probe {
     let config = ProbeConfig {
-        depth,
+        depth: Depth::Handshake,
         ..probing.clone()
     };
     probe(&config, target).await
-}
-
-fn creation(seen: &Probe) -> Option<Creation> {
-    let greeting = seen.result.as_ref().ok()?.greeting.as_ref()?;
-    Some(greeting.creation)
 }
 
 fn reached_handshake(seen: &Probe) -> bool {

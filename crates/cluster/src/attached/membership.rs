@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use trunkline_etf::Term;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Node, NodeBuilder, Target};
+use trunkline_proto::handshake::Connected;
 use trunkline_proto::{Cookie, Creation, NodeName, Reason};
 use trunkline_reconcile::Membership;
 
@@ -118,20 +119,30 @@ pub(crate) async fn check_peer(
     target: &Target,
     greeted: Option<Creation>,
 ) -> Result<bool, Reason> {
-    let Some((caller, creation)) = connect_as_probe(probing, target).await? else {
+    let Some((caller, peer)) = connect_as_probe(probing, target).await? else {
         return Ok(false);
     };
-    match read(&caller, &target.name, probing.timeout.min(CHECK_LIMIT)).await {
+    check_connected(&caller, &target.name, probing).await?;
+    Ok(greeted.is_some_and(|greeted| greeted != peer.creation))
+}
+
+/// Fails with [`Reason::Left`] if `peer`, which `caller` is connected to, says that it has left.
+pub(crate) async fn check_connected(
+    caller: &Node,
+    peer: &NodeName,
+    probing: &ProbeConfig,
+) -> Result<(), Reason> {
+    match read(caller, peer, probing.timeout.min(CHECK_LIMIT)).await {
         Some(Membership::Left) => Err(Reason::Left),
-        _ => Ok(greeted.is_some_and(|greeted| greeted != creation)),
+        _ => Ok(()),
     }
 }
 
-/// A new hidden node that is connected to `target`, and the target's incarnation. `None` if no node can be started.
-pub(super) async fn connect_as_probe(
+/// A new hidden node that is connected to `target`, and what the handshake showed. `None` if no node can be started.
+pub(crate) async fn connect_as_probe(
     probing: &ProbeConfig,
     target: &Target,
-) -> Result<Option<(Node, Creation)>, Reason> {
+) -> Result<Option<(Node, Connected)>, Reason> {
     let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
     loop {
         let Some(caller) = start_caller(name.get().clone(), probing).await else {
@@ -140,13 +151,16 @@ pub(super) async fn connect_as_probe(
         let connected = caller.connect(target).await;
         let connected = connected.map_err(|error| error.into_reason());
         if !name.switches_after(&connected) {
-            return connected.map(|peer| Some((caller, peer.creation)));
+            return connected.map(|peer| Some((caller, peer)));
         }
     }
 }
 
 async fn start_caller(me: NodeName, probing: &ProbeConfig) -> Option<Node> {
-    let caller = caller(me, probing.cookie.clone()?, probing);
+    let mut caller = caller(me, probing.cookie.clone()?, probing);
+    if let Some(family) = probing.family {
+        caller = caller.family(family);
+    }
     caller.follow_tick_time(false).start().await.ok()
 }
 

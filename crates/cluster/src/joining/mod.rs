@@ -3,6 +3,7 @@
 //!
 //! | file | what it does |
 //! |---|---|
+//! | `greeting` | gets a peer's greeting, and keeps that connection until its dial |
 //! | `request` | how a member hands peers and link events to the joiner |
 //! | `joiner` | the task: feeds the machine, and starts what it asks for |
 //! | `steps` | what it asks for: look, test, claim, dial, knock, disconnect |
@@ -14,6 +15,7 @@
 //!
 //! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes in `native.rs`.
 
+mod greeting;
 mod joiner;
 mod log;
 mod native;
@@ -31,6 +33,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::joiner::Mode;
 use trunkline_reconcile::healing::{Hold, Listing, Path};
 
+pub(crate) use greeting::{Greeter, Seen};
 pub(crate) use joiner::JoinTask;
 pub(crate) use native::Native;
 pub(crate) use programs::Programs;

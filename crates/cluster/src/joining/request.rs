@@ -12,6 +12,7 @@ use trunkline_node::{Node, Target};
 use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, Input};
 
+use super::greeting::{Greeter, Kept};
 use crate::MemberEvent;
 use crate::attached::membership::check_peer;
 use crate::cluster::lock;
@@ -31,6 +32,7 @@ pub(crate) struct Joining {
     requests: mpsc::UnboundedSender<Request>,
     /// The number of running attempts.
     turns: Arc<AtomicU32>,
+    pub(crate) greeter: Greeter,
 }
 
 /// The other end of a [`Joining`].
@@ -61,6 +63,7 @@ impl Joining {
         let joining = Self {
             requests: sender,
             turns: Arc::default(),
+            greeter: Greeter::new(),
         };
         (joining, Requests(requests))
     }
@@ -72,6 +75,7 @@ impl Joining {
         probing: &ProbeConfig,
         target: &Target,
         creation: Creation,
+        mut kept: Option<Kept>,
     ) -> (Answer, Turn<'_>) {
         let probing = ProbeConfig {
             depth: Depth::Greeting,
@@ -84,11 +88,17 @@ impl Joining {
             creation,
             asked: Arc::default(),
         };
-        let turn = Turn(self, greeted.clone());
+        let mut turn = Turn {
+            joining: self,
+            greeted: greeted.clone(),
+            kept: None,
+        };
         self.requests.send(Request::Join(greeted, answer)).ok();
         let gone = async {
             loop {
                 sleep(PROBE_AGAIN).await;
+                // The probe needs the name that the connection has.
+                kept = None;
                 sleep(PROBE_AGAIN * (self.turns.load(Ordering::Relaxed) / 16)).await;
                 probe(&probing, target).await.result?;
             }
@@ -98,6 +108,7 @@ impl Joining {
             answer = answered => answer.unwrap_or(Answer::Dial),
             result = gone => Answer::Over(result),
         };
+        turn.kept = kept;
         (answer, turn)
     }
 
@@ -131,16 +142,22 @@ impl Joining {
 }
 
 /// Lasts as long as the attempt at one peer.
-pub(crate) struct Turn<'a>(&'a Joining, Greeted);
+pub(crate) struct Turn<'a> {
+    joining: &'a Joining,
+    greeted: Greeted,
+    kept: Option<Kept>,
+}
 
 impl Turn<'_> {
     /// As [`check_peer`], unless a look has just had an answer from the incarnation that greeted us.
-    pub(crate) async fn check(&self, probing: &ProbeConfig) -> Result<bool, Reason> {
+    /// Asks over the connection of the greeting if that is still open, and closes it.
+    pub(crate) async fn check(&mut self, probing: &ProbeConfig) -> Result<bool, Reason> {
+        let kept = self.kept.take();
         let Greeted {
             target,
             creation,
             asked,
-        } = &self.1;
+        } = &self.greeted;
         let lately = || {
             lock(asked)
                 .take()
@@ -149,11 +166,19 @@ impl Turn<'_> {
         let is_same = |caller: &Node| {
             caller.connection(&target.name).map(|it| it.creation) == Some(*creation)
         };
+        let ask = async {
+            if let Some(kept) = kept
+                && let Some(checked) = kept.check(probing, &target.name).await
+            {
+                return checked.map(|()| false);
+            }
+            check_peer(probing, target, Some(*creation)).await
+        };
         let checked = match lately() {
             Some((_, Ok(caller))) if is_same(&caller) => return Ok(false),
             // The peer logs each refused handshake.
             Some((_, Err(reason @ (Reason::CookieMismatch | Reason::Left)))) => return Err(reason),
-            _ => check_peer(probing, target, Some(*creation)).await,
+            _ => ask.await,
         };
         // An overloaded peer may answer the look, which has asked earlier, and not the check.
         match lately() {
@@ -165,7 +190,8 @@ impl Turn<'_> {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        self.0.turns.fetch_sub(1, Ordering::Relaxed);
-        self.0.send(Input::Ended(self.1.target.name.clone()));
+        self.joining.turns.fetch_sub(1, Ordering::Relaxed);
+        let peer = self.greeted.target.name.clone();
+        self.joining.send(Input::Ended(peer));
     }
 }

@@ -4,6 +4,7 @@
 mod calls;
 mod elixir_types;
 mod exports;
+mod greetings;
 mod limits;
 mod logs;
 mod node;

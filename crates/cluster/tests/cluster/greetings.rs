@@ -1,0 +1,224 @@
+//! The connections that a Rust member makes to a peer before it dials it.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use trunkline::{Joins, Member as _, MemberEvents, RustNode, term};
+use trunkline_node::Node;
+use trunkline_node::epmd::server::Server;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_proto::{Cookie, Reason};
+use trunkline_reconcile::{Attempt, Dial, Proof};
+
+use crate::pretend::{name, until};
+
+const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+const COOKIE: &str = "a cookie of Rust nodes";
+
+/// No connection times out while a test holds it.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+#[tokio::test]
+async fn greeting_and_question_share_one_connection() {
+    let scene = Scene::new().await;
+    let peer = scene.peer("peer", COOKIE).await;
+    assert_eq!(scene.connect(&peer).await.unwrap().result, Ok(()));
+    assert_eq!(peer.connections(), 2);
+    until(|| peer.node.connected() == [name("me@127.0.0.1")]).await;
+}
+
+#[tokio::test]
+async fn peer_that_leaves_in_the_queue_is_not_dialled() {
+    let scene = Scene::new().await;
+    let ahead = scene.block_queue().await;
+    let peer = scene.peer("peer", COOKIE).await;
+    let attempt = scene.connect(&peer);
+    until(|| peer.has_probe()).await;
+    peer.leave();
+    ahead.admit(1);
+    assert_eq!(attempt.await.unwrap().result, Err(Reason::Left));
+    assert_eq!(peer.connections(), 1);
+}
+
+#[tokio::test]
+async fn peer_is_asked_anew_when_its_connection_ends_in_the_queue() {
+    let scene = Scene::new().await;
+    let ahead = scene.block_queue().await;
+    let peer = scene.peer("peer", COOKIE).await;
+    let attempt = scene.connect(&peer);
+    until(|| peer.has_probe()).await;
+    peer.node.disconnect(&name(PROBE));
+    peer.leave();
+    ahead.admit(1);
+    assert_eq!(attempt.await.unwrap().result, Err(Reason::Left));
+    assert_eq!(peer.connections(), 2);
+}
+
+#[tokio::test]
+async fn long_wait_closes_the_connection_so_that_probes_reach_the_peer() {
+    let scene = Scene::new().await;
+    let ahead = scene.block_queue().await;
+    let peer = scene.peer("peer", COOKIE).await;
+    let attempt = scene.connect(&peer);
+    until(|| peer.has_probe()).await;
+    while peer.connections() < 2 {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(1)).await;
+        tokio::time::resume();
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    until(|| !peer.has_probe()).await;
+    ahead.admit(1);
+    assert_eq!(attempt.await.unwrap().result, Ok(()));
+}
+
+#[tokio::test]
+async fn eight_connections_are_kept_and_the_other_peers_are_asked_too() {
+    let scene = Scene::new().await;
+    let ahead = scene.block_queue().await;
+    let mut peers = Vec::new();
+    for i in 0..10 {
+        let peer = scene.peer(&format!("peer{i}"), COOKIE).await;
+        peer.leave();
+        peers.push(peer);
+    }
+    let attempts = Vec::from_iter(peers.iter().map(|peer| scene.connect(peer)));
+    until(|| peers.iter().filter(|peer| peer.has_probe()).count() >= 8).await;
+    ahead.admit(1);
+    for attempt in attempts {
+        assert_eq!(attempt.await.unwrap().result, Err(Reason::Left));
+    }
+    let asked_at_once = peers.iter().filter(|peer| peer.connections() == 1);
+    assert_eq!(asked_at_once.count(), 8);
+}
+
+#[tokio::test]
+async fn refused_cookie_is_not_offered_again_for_the_question() {
+    let scene = Scene::new().await;
+    let peer = scene.peer("peer", "another cookie").await;
+    let attempt = scene.connect(&peer).await.unwrap();
+    assert_eq!(attempt.result, Err(Reason::CookieMismatch));
+    // These are the refused handshake, a greeting, and the dial.
+    assert_eq!(peer.connections(), 3);
+}
+
+const PROBE: &str = "rem-trunkline-probe-me@127.0.0.1";
+
+/// A visible member that dials its peers directly.
+struct Scene {
+    member: Arc<RustNode>,
+    epmd: Server,
+    _events: MemberEvents,
+}
+
+/// A visible node behind a proxy that counts its connections.
+struct Peer {
+    node: Node,
+    port: u16,
+    accepted: Arc<AtomicUsize>,
+    /// The proxy holds a connection until it gets a permit.
+    gate: Arc<Semaphore>,
+}
+
+impl Scene {
+    async fn new() -> Self {
+        let epmd = Server::bind(&[SocketAddr::new(HERE, 0)]).unwrap();
+        let probing = ProbeConfig {
+            cookie: Some(Cookie::new(COOKIE).unwrap()),
+            epmd_port: epmd.port(),
+            timeout: PATIENCE,
+            ..ProbeConfig::new(name(PROBE))
+        };
+        let (member, events) = RustNode::new(start(&epmd, "me", COOKIE).await, probing);
+        member.set_joins(Joins::Direct);
+        Self {
+            member: Arc::new(member),
+            epmd,
+            _events: events,
+        }
+    }
+
+    async fn peer(&self, alive: &str, cookie: &str) -> Peer {
+        let peer = Peer::behind_proxy(start(&self.epmd, alive, cookie).await).await;
+        peer.admit(100);
+        peer
+    }
+
+    /// Returns a peer whose dial holds the turn until it is admitted.
+    async fn block_queue(&self) -> Peer {
+        let peer = Peer::behind_proxy(start(&self.epmd, "ahead", COOKIE).await).await;
+        peer.admit(1);
+        self.connect(&peer);
+        until(|| peer.connections() == 2).await;
+        peer
+    }
+
+    fn connect(&self, peer: &Peer) -> JoinHandle<Attempt> {
+        let member = Arc::clone(&self.member);
+        let dial = Dial {
+            node: peer.node.name().clone(),
+            address: None,
+            port: Some(peer.port),
+        };
+        tokio::spawn(async move { member.connect(dial, Proof::WhenItFails).await })
+    }
+}
+
+impl Peer {
+    async fn behind_proxy(node: Node) -> Self {
+        let listener = TcpListener::bind((HERE, 0)).await.unwrap();
+        let peer = Self {
+            port: listener.local_addr().unwrap().port(),
+            node,
+            accepted: Arc::default(),
+            gate: Arc::new(Semaphore::new(0)),
+        };
+        let (accepted, gate) = (Arc::clone(&peer.accepted), Arc::clone(&peer.gate));
+        let port = peer.node.port().unwrap();
+        tokio::spawn(async move {
+            while let Ok((mut client, _)) = listener.accept().await {
+                accepted.fetch_add(1, Ordering::Relaxed);
+                gate.acquire().await.unwrap().forget();
+                let mut server = TcpStream::connect((HERE, port)).await.unwrap();
+                tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+            }
+        });
+        peer
+    }
+
+    fn admit(&self, connections: usize) {
+        self.gate.add_permits(connections);
+    }
+
+    fn connections(&self) -> usize {
+        self.accepted.load(Ordering::Relaxed)
+    }
+
+    fn has_probe(&self) -> bool {
+        self.node.connection(&name(PROBE)).is_some()
+    }
+
+    /// Answers as a BEAM node does after `trunkline leave`.
+    fn leave(&self) {
+        let membership = |_, _| async { Ok(term!(left)) };
+        self.node.export("application", "get_env", membership);
+    }
+}
+
+async fn start(epmd: &Server, alive: &str, cookie: &str) -> Node {
+    let node = Node::builder(name(&format!("{alive}@127.0.0.1")))
+        .cookie(Cookie::new(cookie).unwrap())
+        .epmd_port(epmd.port())
+        .connect_timeout(PATIENCE)
+        .visible()
+        .listen([HERE], 0);
+    let node = node.start().await.unwrap();
+    node.serve_calls();
+    node
+}
