@@ -19,7 +19,7 @@ use trunkline_reconcile::Membership;
 use super::beam::{ANSWER_LIMIT, Beam};
 use super::{databases, watcher};
 use crate::MemberError;
-use crate::eval::node_atom;
+use crate::eval::{Route, node_atom};
 use crate::own_name::OwnName;
 use crate::planned::{Notice, RECEIVER};
 
@@ -107,7 +107,9 @@ async fn check_can_leave(beam: &Beam) -> Result<(), MemberError> {
 /// The membership of a connected node. `None` if it doesn't answer.
 pub(crate) async fn read(caller: &Node, node: &NodeName, limit: Duration) -> Option<Membership> {
     let args = vec![Term::atom("trunkline"), Term::atom(KEY), Term::nil()];
-    let stored = caller.erpc(node, "application", "get_env", args, limit);
+    // An overloaded node answers a handshake at once. This lookup in a table must not be slower.
+    let route = Route::new(caller, node, limit).urgent();
+    let stored = route.call("application", "get_env", args);
     Some(parse(&stored.await.ok()?))
 }
 
