@@ -7,14 +7,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::evidence::{Answer, Kind, SourceId, TopologyId, Unknown};
+use trunkline_reconcile::evidence::{Answer, SourceId, TopologyId, Unknown};
+use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::healing::joiner::{CLOSED, Input};
-use trunkline_reconcile::{Action, Config, Engine, Event, OnRemoved};
+use trunkline_reconcile::{Action, Config, Engine, Event};
 
+use crate::departures::Departures;
 use crate::joiner::{Done, JoinTask};
 use crate::otp::What;
 use crate::shared::Shared;
-use crate::world::{Line, Rule};
+use crate::world::Line;
 use task::{Goal, Task};
 
 pub(crate) use task::{Seen, probe};
@@ -36,8 +38,6 @@ pub(crate) struct Agent {
     tasks: BTreeMap<u64, Task>,
     /// How many of the tasks connect.
     connects: usize,
-    /// The process was suspended since the last answer.
-    paused: bool,
     /// The tasks whose peers have been handed to the joiner.
     joining: BTreeMap<NodeName, u64>,
     /// Dials that the node makes for the agent. `queue` has the tasks that wait until one ends.
@@ -89,8 +89,10 @@ impl Agent {
     pub(crate) fn start(node: usize, config: Config, shared: &mut Shared) -> Self {
         let life = shared.number();
         let me = shared.names.of(node).clone();
+        let kind = shared.source.kind();
+        shared.truth.departures[node] = Departures::new(&config, kind);
         let mut engine = Engine::new(me, config, shared.chance.draw(&[life, 3]));
-        engine.add_source(source(), TopologyId("web".into()), Kind::Authoritative);
+        engine.add_source(source(), TopologyId("web".into()), kind);
         let agent = Self {
             node,
             life,
@@ -101,7 +103,6 @@ impl Agent {
             joiner: None,
             tasks: BTreeMap::new(),
             connects: 0,
-            paused: false,
             joining: BTreeMap::new(),
             dials: 0,
             queue: VecDeque::new(),
@@ -118,6 +119,14 @@ impl Agent {
     /// Distinguishes the agent from others of its node.
     pub(crate) const fn life(&self) -> u64 {
         self.life
+    }
+
+    /// The broken paths that it reports.
+    pub(crate) fn broken(&self) -> BTreeSet<Path> {
+        self.joiner
+            .as_ref()
+            .map(JoinTask::broken)
+            .unwrap_or_default()
     }
 
     /// Moves its clock.
@@ -146,9 +155,8 @@ impl Agent {
             Wake::Answer(answer) => {
                 self.engine.observe(now, &source(), (*answer).clone());
                 self.log(shared);
-                if let (Some(joiner), Ok(answer)) = (&mut self.joiner, *answer) {
-                    let is_old = std::mem::take(&mut self.paused);
-                    joiner.invariants.answered(&answer, is_old, shared.now);
+                if let Ok(answer) = *answer {
+                    shared.answered(self.node, &answer);
                 }
                 self.tell(Input::Listed(self.engine.listing(now)), shared);
                 self.wake(shared, shared.interval, Wake::Ask);
@@ -230,7 +238,9 @@ impl Agent {
 
     fn log(&mut self, shared: &mut Shared) {
         while let Some(event) = self.engine.poll_event() {
-            self.paused |= matches!(event, Event::Frozen { .. });
+            if matches!(event, Event::Frozen { .. }) {
+                shared.truth.departures[self.node].pause();
+            }
             shared.say(self.node, Line::Engine(event));
         }
     }
@@ -262,11 +272,10 @@ impl Agent {
             return self.wake(shared, ATTACH_RETRY, Wake::Attach);
         }
         self.attached = true;
-        if shared.rule == Rule::Lead && shared.otp.keeps_whole() {
+        if let Some(mode) = shared.rule.mode().filter(|_| shared.otp.keeps_whole()) {
             let mut joiner = JoinTask::new(self.node, self.life, shared);
-            joiner.invariants.keeps = self.engine.config().on_removed == OnRemoved::KeepAll;
+            joiner.handle(Input::Mode(mode), shared);
             let listing = self.engine.listing(self.now(shared));
-            joiner.invariants.listed.clone_from(&listing.listed);
             joiner.handle(Input::Listed(listing), shared);
             self.joiner = Some(joiner);
         }
@@ -369,5 +378,5 @@ fn agent_of(node: &NodeName) -> NodeName {
 }
 
 fn source() -> SourceId {
-    SourceId("web/api".into())
+    SourceId("web/source".into())
 }

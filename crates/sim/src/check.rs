@@ -31,21 +31,48 @@ impl Outcome {
         self.losses_listed <= self.losses_alone
     }
 
-    /// The losses of plain dialling in the same scenario, if the agents cost links and more than that.
-    pub fn is_beaten(&self, scenario: &Scenario) -> Option<usize> {
-        let rule = Rule::Plain;
-        let plain = || {
-            check(&Scenario {
+    /// Compares the scenario with plain dialling, if the agents cost links and lose more than that.
+    /// Whom `global` throws out is a race, so both play it again with other delays.
+    pub fn excess(&self, scenario: &Scenario) -> Option<Excess> {
+        let losses = |rule, seed| {
+            let scenario = Scenario {
                 rule,
+                seed,
                 ..scenario.clone()
-            })
-            .losses
+            };
+            check(&scenario).losses as f64
         };
-        (!self.is_free())
-            .then(plain)
-            .filter(|plain| *plain < self.losses)
+        if self.is_free() || self.losses as f64 <= losses(Rule::Plain, scenario.seed) {
+            return None;
+        }
+        let seeds = (1..=JITTERS).map(|jitter| scenario.seed ^ u64::from(jitter) << 32);
+        let excess = seeds.map(|seed| losses(scenario.rule, seed) - losses(Rule::Plain, seed));
+        Some(Excess {
+            mean: excess.sum::<f64>() / f64::from(JITTERS),
+            // Both ends report the loss of a link.
+            allowed: 2 * (scenario.otp.nodes - 1),
+        })
     }
 }
+
+/// How many more losses the agents have than plain dialling.
+#[derive(Clone, Copy, Debug)]
+pub struct Excess {
+    /// The mean over runs with other delays.
+    pub mean: f64,
+    /// The losses of one node's links.
+    pub allowed: usize,
+}
+
+impl Excess {
+    /// Whether the mean is at most one node's links.
+    pub fn is_allowed(&self) -> bool {
+        self.mean <= self.allowed as f64
+    }
+}
+
+/// How often a scenario is played again.
+const JITTERS: u32 = 8;
 
 /// The limit for a cold start.
 pub(crate) const START: Duration = Duration::from_secs(60);
@@ -70,10 +97,11 @@ pub fn trace(scenario: &Scenario) -> Outcome {
 }
 
 fn play(scenario: &Scenario, traced: bool) -> Outcome {
-    let mut world = World::new(
-        scenario.otp,
+    let mut world = World::beside(
+        Otp::new(scenario.otp, scenario.seed),
         scenario.config.clone(),
         scenario.rule,
+        scenario.source,
         scenario.seed,
     );
     let mut wrong = Vec::new();

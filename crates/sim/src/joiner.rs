@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::Ask;
 use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Outcome, Output};
+use trunkline_reconcile::healing::{Ask, Path};
 
 use crate::agent::Wake;
 use crate::otp::Ticket;
 use crate::shared::Shared;
 use crate::world::Line;
+use invariants::Waits;
 use programs::{DIAL_LIMIT, Progress, QUICK, relay};
 
-pub(crate) use invariants::Invariants;
 pub(crate) use programs::Claim;
 
 /// Joins peers to the mesh of one node.
@@ -31,7 +31,7 @@ pub(crate) struct JoinTask {
     dials: BTreeMap<u64, Dials>,
     timer: Option<Instant>,
     pub(crate) answers: Vec<(NodeName, Answer)>,
-    pub(crate) invariants: Invariants,
+    waits: Waits,
 }
 
 /// The dials of one node.
@@ -53,7 +53,7 @@ pub(crate) enum Done {
     /// The time limit of these dials is over.
     Dialled(u64),
     /// This peer greeted then. Invariant A is checked.
-    Withheld(NodeName, Instant),
+    Waits(NodeName, Instant),
 }
 
 impl JoinTask {
@@ -68,34 +68,37 @@ impl JoinTask {
             dials: BTreeMap::new(),
             timer: None,
             answers: Vec::new(),
-            invariants: Invariants::default(),
+            waits: Waits::default(),
         }
     }
 
     pub(crate) fn handle(&mut self, input: Input, shared: &mut Shared) {
+        self.watch_queue(shared.now);
         match &input {
             Input::Greeted(peer) => self.watch(peer, shared),
             Input::Done(..) => shared.note(self.node, || format!("{input:?}")),
             Input::Timeout => self.timer = None,
             _ => {}
         }
-        self.joiner.handle(shared.now, input);
+        self.joiner.handle(shared.now, (shared.falsify)(input));
         while let Some(output) = self.joiner.poll_output() {
             if !matches!(output, Output::Event(_) | Output::HangUp(_)) {
                 shared.note(self.node, || format!("{output:?}"));
             }
             match output {
                 Output::Start(number, job) => self.run(number, job, shared.now, shared),
-                Output::Answer(peer, answer) => self.answers.push((peer, answer)),
+                Output::Answer(peer, answer) => {
+                    self.waits.answered(&peer, &answer, shared.now);
+                    self.answers.push((peer, answer));
+                }
                 Output::HangUp(peer) => shared.disconnect_agent(self.node, &peer),
                 Output::Event(event) => shared.say(self.node, Line::Healing(event)),
-                Output::Dropped(node) => self.check_drop(&node, shared),
-                Output::Visitor(..) => {}
+                Output::Dropped(_) | Output::Visitor(..) => {}
             }
         }
         let healing = self.joiner.healing();
         if healing.is_testing() || healing.is_joining() {
-            self.invariants.tested = shared.now;
+            self.waits.tested = shared.now;
         }
         (shared.published).insert(self.node, (healing.found().clone(), healing.refused()));
         let due = self.joiner.poll_timeout().map(|due| due.max(shared.now));
@@ -104,6 +107,10 @@ impl JoinTask {
             let timeout = Done::Input(Box::new(Input::Timeout));
             self.wake(due.saturating_since(shared.now), timeout, shared);
         }
+    }
+
+    pub(crate) fn broken(&self) -> BTreeSet<Path> {
+        self.joiner.broken()
     }
 
     pub(crate) fn done(&mut self, number: u64, done: Done, shared: &mut Shared) {
@@ -116,7 +123,7 @@ impl JoinTask {
                     self.handle(Input::Done(job, Outcome::Reached(None)), shared);
                 }
             }
-            Done::Withheld(peer, greeted) => self.check_dial(peer, greeted, shared),
+            Done::Waits(peer, greeted) => self.check_dial(peer, greeted, shared),
         }
     }
 

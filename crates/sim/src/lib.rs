@@ -7,16 +7,18 @@
 //! | `check` | plays a scenario, and says which rules were broken |
 //! | `trouble` | makes a common fault from a seed, for the yardstick |
 //! | `yardstick`, `meter` | plays it with agents and with plain dialling, and compares the figures |
-//! | `fault`, `source` | the faults, as values |
+//! | `fault`, `source` | the faults, as values, and the kinds of source |
 //! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
-//! | `agent`, `joiner` | one agent: the real engine and the real `Joiner`, with modelled I/O; `joiner/invariants` checks A and B |
-//! | `plain` | plain dialling: what libcluster does in place of an agent |
+//! | `agent`, `joiner` | one agent: the real engine and the real `Joiner`, with modelled I/O |
+//! | `joiner/invariants`, `departures`, `truth` | check invariants A and B against what really happened |
+//! | `plain` | plain dialling: what libcluster or dns_cluster does in place of an agent |
 //! | `otp`, `network` | the model of OTP nodes and of the paths between them |
 //! | `schedule`, `chance`, `names` | events by time, randomness from a seed, node names by number |
 
 mod agent;
 mod chance;
 mod check;
+mod departures;
 mod fault;
 mod joiner;
 mod meter;
@@ -29,14 +31,15 @@ mod schedule;
 mod shared;
 mod source;
 mod trouble;
+mod truth;
 mod world;
 mod yardstick;
 
-pub use check::{Outcome, WHOLE, check, trace};
+pub use check::{Excess, Outcome, WHOLE, check, trace};
 pub use fault::{Cluster, Fault, TimedFault};
 pub use meter::Figures;
 pub use scenario::Scenario;
-pub use source::Answers;
+pub use source::{Answers, Source};
 pub use trouble::{Case, Trouble};
 pub use world::{Line, Rule, Said, World};
 pub use yardstick::{Comparison, HEALTHY, Played};

@@ -6,17 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use trunkline_sim::{Case, Comparison, Rule, Scenario, TimedFault, Trouble, check, trace};
+use trunkline_sim::{
+    Case, Comparison, Excess, Rule, Scenario, Source, TimedFault, Trouble, check, trace,
+};
 
 const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases] [--seed S] [--case S] \
-                     [--rule lead|redial|plain]";
-
-/// One scenario in this many may cost more links than plain dialling. Whom `global` throws out is a
-/// race, and a join beside a dead link or an overloaded member is as blind as plain dialling is.
-const RARE: u64 = 200;
+                     [--rule auto|tested|redial|plain]";
 
 fn main() -> ExitCode {
-    let (mut seeds, mut seed, mut case, mut rule) = (10_000, None, None, Rule::Lead);
+    let (mut seeds, mut seed, mut case, mut rule) = (10_000, None, None, None);
     let (mut scenarios, mut cases) = (true, true);
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
@@ -27,20 +25,25 @@ fn main() -> ExitCode {
             ("--case", _, Ok(number)) => case = Some(number),
             ("--only", "scenarios", _) => cases = false,
             ("--only", "cases", _) => scenarios = false,
-            ("--rule", "lead", _) => rule = Rule::Lead,
-            ("--rule", "redial", _) => rule = Rule::Redial,
-            ("--rule", "plain", _) => rule = Rule::Plain,
+            ("--rule", "auto", _) => rule = Some(Rule::Auto),
+            ("--rule", "tested", _) => rule = Some(Rule::Tested),
+            ("--rule", "redial", _) => rule = Some(Rule::Redial),
+            ("--rule", "plain", _) => rule = Some(Rule::Plain),
             _ => {
                 eprintln!("{USAGE}");
                 return ExitCode::from(2);
             }
         }
     }
-    let passed = match (seed, case) {
-        (Some(seed), _) => show_scenario(&scenario(seed, rule)),
-        (_, Some(seed)) => show_case(&Case::random(seed), rule),
-        _ => (!scenarios || play_scenarios(seeds, rule)) & (!cases || play_cases(seeds, rule)),
-    };
+    let mut passed = true;
+    for rule in rule.map_or_else(|| Rule::JOINS.to_vec(), |rule| vec![rule]) {
+        println!("\n# {rule:?}\n");
+        passed &= match (seed, case) {
+            (Some(seed), _) => show_scenario(&scenario(seed, rule)),
+            (_, Some(seed)) => show_case(&Case::random(seed), rule),
+            _ => (!scenarios || play_scenarios(seeds, rule)) & (!cases || play_cases(seeds, rule)),
+        };
+    }
     if passed {
         ExitCode::SUCCESS
     } else {
@@ -57,7 +60,7 @@ fn scenario(seed: u64, rule: Rule) -> Scenario {
 
 /// Plays one scenario and prints all its events.
 fn show_scenario(scenario: &Scenario) -> bool {
-    println!("{:?}", scenario.otp);
+    println!("{:?}, {:?}", scenario.otp, scenario.source);
     let outcome = trace(scenario);
     show(&scenario.faults, &outcome.history);
     let whole = outcome.whole_after;
@@ -70,7 +73,10 @@ fn show_scenario(scenario: &Scenario) -> bool {
 /// Plays one case and prints all its events.
 fn show_case(case: &Case, rule: Rule) -> bool {
     let members: Vec<_> = case.start.iter().map(|timed| &timed.fault).collect();
-    println!("{:?} after {members:?}", case.trouble);
+    println!(
+        "{:?} with {:?} after {members:?}",
+        case.trouble, case.source
+    );
     let played = case.play(rule, true);
     show(&case.faults, &played.history);
     println!("{:?}", played.figures);
@@ -98,49 +104,56 @@ fn play_scenarios(seeds: u64, rule: Rule) -> bool {
     let play = |seed| {
         let scenario = scenario(seed, rule);
         let outcome = check(&scenario);
-        (outcome.is_beaten(&scenario), outcome)
+        (outcome.excess(&scenario), outcome)
     };
     for (seed, result) in play_all(seeds, play) {
-        let Some((plain, outcome)) = result else {
+        let Some((excess, outcome)) = result else {
             failed += 1;
             println!("seed {seed}: panicked");
             continue;
         };
+        let source = Scenario::random(seed).source;
         for wrong in &outcome.wrong {
-            println!("seed {seed}: {wrong}");
+            println!("seed {seed} ({source:?}): {wrong}");
         }
-        failed += u64::from(!outcome.wrong.is_empty());
+        let is_costly = excess.is_some_and(|excess| !excess.is_allowed());
+        failed += u64::from(is_costly || !outcome.wrong.is_empty());
         costly += u64::from(!outcome.is_free());
         slowest = slowest.max(outcome.whole_after.unwrap_or_default());
-        if let Some(plain) = plain {
-            beaten += 1;
+        beaten += u64::from(excess.is_some());
+        if let Some(Excess { mean, allowed }) = excess.filter(|_| is_costly) {
             println!(
-                "seed {seed}: lost {} links, {plain} with plain dialling",
-                outcome.losses
+                "seed {seed} ({source:?}): loses {mean:.1} links more than plain dialling, {allowed} may be"
             );
         }
     }
     println!(
         "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, and {beaten} of them more than \
-         plain dialling, {} may · whole {slowest:?} after the last fault at the latest",
-        seeds / RARE
+         plain dialling in one run · whole {slowest:?} after the last fault at the latest"
     );
-    failed == 0 && beaten <= seeds / RARE
+    failed == 0
 }
 
 /// Plays common faults, and compares them with plain dialling.
 fn play_cases(seeds: u64, rule: Rule) -> bool {
-    let mut rows = Trouble::ALL.map(|trouble| (trouble, Comparison::default()));
+    let rows = Source::ALL.map(|source| Trouble::ALL.map(|trouble| (trouble, source)));
+    let mut rows = Vec::from_iter(
+        rows.as_flattened()
+            .iter()
+            .map(|row| (*row, Comparison::default())),
+    );
     let mut failed = 0;
     for (seed, result) in play_all(seeds, |seed| Case::random(seed).compare(rule)) {
-        let trouble = Case::random(seed).trouble;
+        let Case {
+            trouble, source, ..
+        } = Case::random(seed);
         let panicked = || (Comparison::default(), vec!["panicked".to_owned()]);
         let (comparison, wrong) = result.unwrap_or_else(panicked);
         for wrong in &wrong {
-            println!("case {seed} ({trouble:?}): {wrong}");
+            println!("case {seed} ({trouble:?}, {source:?}): {wrong}");
         }
         failed += u64::from(!wrong.is_empty());
-        if let Some((_, sum)) = rows.iter_mut().find(|(row, _)| *row == trouble) {
+        if let Some((_, sum)) = rows.iter_mut().find(|(row, _)| *row == (trouble, source)) {
             *sum += comparison;
         }
     }
@@ -148,11 +161,11 @@ fn play_cases(seeds: u64, rule: Rule) -> bool {
         "\nMeans of a case, as agents / plain dialling + margin. The longest time out is a maximum.\n"
     );
     println!(
-        "| fault | cases | wrongful nodedowns | node-seconds apart | seconds until names | longest out | missed |"
+        "| fault | source | cases | wrongful nodedowns | node-seconds apart | seconds until names | longest out | missed |"
     );
-    println!("|---|---|---|---|---|---|---|");
-    for (trouble, sum) in &rows {
-        show_row(*trouble, sum);
+    println!("|---|---|---|---|---|---|---|---|");
+    for (row, sum) in &rows {
+        show_row(*row, sum);
     }
     let missed = rows.iter().filter(|(_, sum)| !sum.misses().is_empty());
     let missed = missed.count();
@@ -160,7 +173,7 @@ fn play_cases(seeds: u64, rule: Rule) -> bool {
     failed == 0 && missed == 0
 }
 
-fn show_row(trouble: Trouble, sum: &Comparison) {
+fn show_row((trouble, source): (Trouble, Source), sum: &Comparison) {
     let Comparison { agents, plain, .. } = sum;
     let cases = f64::from(sum.cases.max(1));
     let times = |times: [Duration; 3]| {
@@ -168,7 +181,7 @@ fn show_row(trouble: Trouble, sum: &Comparison) {
         format!("{agents:.1} / {plain:.1} + {margin:.1}")
     };
     println!(
-        "| {trouble:?} | {} | {:.1} / {:.1} | {} | {} | {:.1} / {:.1} | {} |",
+        "| {trouble:?} | {source:?} | {} | {:.1} / {:.1} | {} | {} | {:.1} / {:.1} | {} |",
         sum.cases,
         agents.nodedowns as f64 / cases,
         plain.nodedowns as f64 / cases,

@@ -1,11 +1,17 @@
-//! Plain dialling, as libcluster does it: the node connects each listed name every five seconds,
-//! and disconnects what has left the list.
+//! Plain dialling: the node connects each listed name every five seconds.
+//!
+//! With complete answers it models libcluster, which disconnects what has left the list, and takes a
+//! failed DNS lookup for an empty list. With samples half of libcluster's clusters never become whole,
+//! so there it models dns_cluster, which never disconnects.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use trunkline_proto::Instant;
+
 use crate::agent::Wake;
 use crate::shared::Shared;
+use crate::source::Source;
 
 /// The process that does this in one node.
 #[derive(Clone, Debug)]
@@ -19,10 +25,13 @@ pub(crate) struct Dialler {
 }
 
 impl Dialler {
-    /// It starts with its node, and asks the source at once.
+    /// It starts with its node, and asks the source at once. The first nodes of a world are spread over
+    /// one interval: real ones don't poll in the same instant.
     pub(crate) fn start(node: usize, shared: &mut Shared) -> Self {
         let life = shared.number();
-        shared.wake(node, life, Duration::ZERO, Wake::Ask);
+        let spread = shared.interval * u32::from(shared.now == Instant::ZERO);
+        let wait = shared.chance.between(Duration::ZERO, spread, &[life, 9]);
+        shared.wake(node, life, wait, Wake::Ask);
         Self {
             node,
             life,
@@ -46,6 +55,8 @@ impl Dialler {
                     let peers = answer.peers.iter();
                     let listed = peers.filter_map(|peer| shared.number_of(&peer.node));
                     self.follow(listed.collect(), shared);
+                } else if shared.source == Source::Dns {
+                    self.follow(BTreeSet::new(), shared);
                 }
                 shared.wake(self.node, life, shared.interval, Wake::Ask);
             }
@@ -55,8 +66,10 @@ impl Dialler {
 
     /// All dials start at once, so a peer that doesn't answer delays no other.
     fn follow(&mut self, listed: BTreeSet<usize>, shared: &mut Shared) {
-        for peer in self.listed.difference(&listed) {
-            shared.otp.disconnect(self.node, *peer);
+        if shared.source != Source::Samples {
+            for peer in self.listed.difference(&listed) {
+                shared.otp.disconnect(self.node, *peer);
+            }
         }
         for peer in listed.iter().filter(|peer| **peer != self.node) {
             shared.otp.call(self.node, *peer);

@@ -7,7 +7,7 @@ use trunkline_reconcile::{Config, OnRemoved};
 use crate::chance::Generator;
 use crate::fault::{Fault, TimedFault};
 use crate::otp::OtpConfig;
-use crate::source::Answers;
+use crate::source::{Answers, Source};
 use crate::world::Rule;
 
 /// A cluster and its faults.
@@ -21,12 +21,14 @@ pub struct Scenario {
     pub config: Config,
     /// How the agents connect the nodes.
     pub rule: Rule,
+    /// What the agents ask.
+    pub source: Source,
     /// The faults, once the mesh is complete.
     pub faults: Vec<TimedFault>,
 }
 
 impl Scenario {
-    /// A random cluster with random faults.
+    /// A random cluster with a random source and random faults.
     pub fn random(seed: u64) -> Self {
         let mut random = Generator::new(seed);
         let nodes = random.from(2, 9);
@@ -48,7 +50,8 @@ impl Scenario {
             seed,
             otp,
             config,
-            rule: Rule::Lead,
+            rule: Rule::Auto,
+            source: Source::ALL[random.from(0, Source::ALL.len() - 1)],
             faults,
         }
     }
@@ -68,7 +71,8 @@ impl Scenario {
             seed,
             otp: OtpConfig::new(nodes),
             config: Config::default(),
-            rule: Rule::Lead,
+            rule: Rule::Auto,
+            source: Source::Api,
             faults: vec![TimedFault {
                 begins,
                 lasts,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 use trunkline_reconcile::evidence::{Answer, Unknown};
+use trunkline_reconcile::healing::joiner::Input;
 use trunkline_reconcile::healing::{Path, Refusal};
 
 use crate::agent::{ANY, Wake};
@@ -13,7 +14,8 @@ use crate::joiner::Claim;
 use crate::names::Names;
 use crate::otp::Otp;
 use crate::schedule::Schedule;
-use crate::source::Answers;
+use crate::source::{Answers, Source};
+use crate::truth::Truth;
 use crate::world::{Line, Rule, Said};
 
 /// The state that all agents share.
@@ -33,7 +35,8 @@ pub(crate) struct Shared {
     pub(crate) said: Vec<Said>,
     /// All events as text, for a trace.
     pub(crate) history: Option<Vec<(Instant, String)>>,
-    pub(crate) source: Answers,
+    pub(crate) source: Source,
+    pub(crate) answers: Answers,
     /// Agents that are connected to other nodes than their own, as pairs of agent and node.
     pub(crate) agent_links: BTreeSet<(usize, usize)>,
     /// The broken paths and failed dials that each agent wrote into its node, if it joins meshes.
@@ -44,10 +47,9 @@ pub(crate) struct Shared {
     pub(crate) load: Vec<Duration>,
     /// The nodes that the source lists for an agent, if these are not those of `listed`.
     pub(crate) own_lists: BTreeMap<usize, Vec<bool>>,
-    /// When a test or dial from or to each node last failed.
-    pub(crate) failed: Vec<Option<Instant>>,
-    /// When the first node last knocked at the second in vain.
-    pub(crate) unreached: BTreeMap<(usize, usize), Instant>,
+    pub(crate) truth: Truth,
+    /// Changes each input of the joiners.
+    pub(crate) falsify: fn(Input) -> Input,
     pub(crate) breaches: Vec<String>,
     counter: u64,
 }
@@ -57,7 +59,7 @@ const LATENCY: Duration = Duration::from_millis(1);
 
 impl Shared {
     /// The source lists the nodes that run.
-    pub(crate) fn new(otp: Otp, rule: Rule, seed: u64) -> Self {
+    pub(crate) fn new(otp: Otp, rule: Rule, source: Source, seed: u64) -> Self {
         Self {
             now: Instant::ZERO,
             // Sources may list nodes that don't exist.
@@ -70,14 +72,15 @@ impl Shared {
             has_agent: vec![false; otp.len()],
             said: Vec::new(),
             history: None,
-            source: Answers::default(),
+            source,
+            answers: Answers::default(),
             agent_links: BTreeSet::new(),
             published: BTreeMap::new(),
             claims: vec![Vec::new(); otp.len()],
             load: vec![Duration::ZERO; otp.len()],
             own_lists: BTreeMap::new(),
-            failed: vec![None; otp.len()],
-            unreached: BTreeMap::new(),
+            truth: Truth::new(otp.len()),
+            falsify: std::convert::identity,
             breaches: Vec::new(),
             counter: 0,
             otp,
@@ -100,12 +103,20 @@ impl Shared {
     /// The answer to the n-th request that the agent of `node` makes to the source.
     pub(crate) fn ask(&self, node: usize, question: u64) -> (Duration, Result<Answer, Unknown>) {
         let listed = self.own_lists.get(&node).unwrap_or(&self.listed);
-        self.source.answer(&self.names, listed, question)
+        let (wait, mut answer) = self.answers.answer(&self.names, listed, question);
+        if let Ok(answer) = &mut answer {
+            let below = |end| {
+                self.chance
+                    .below(end, &[node as u64, question, end as u64, 8])
+            };
+            self.source.sample(answer, below);
+        }
+        (wait, answer)
     }
 
     /// A test or dial between these nodes has failed.
     pub(crate) fn fails(&mut self, one: usize, other: usize) {
-        (self.failed[one], self.failed[other]) = (Some(self.now), Some(self.now));
+        self.truth.fails(one, other, self.now);
     }
 
     /// Adds a line to the history, if there is one.

@@ -2,9 +2,42 @@
 
 use std::time::Duration;
 
-use trunkline_reconcile::evidence::{Answer, Unknown};
+use trunkline_reconcile::evidence::{Answer, Kind, Unknown};
 
 use crate::names::Names;
+
+/// The kind of source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// An API, whose answers are complete.
+    Api,
+    /// DNS with complete answers. An agent can't know that they are.
+    Dns,
+    /// DNS that answers with three random records, as Consul's does.
+    Samples,
+}
+
+/// The size of a sample.
+const SAMPLE: usize = 3;
+
+impl Source {
+    /// All kinds.
+    pub const ALL: [Self; 3] = [Self::Api, Self::Dns, Self::Samples];
+
+    pub(crate) const fn kind(self) -> Kind {
+        match self {
+            Self::Api => Kind::Authoritative,
+            Self::Dns | Self::Samples => Kind::Sampling,
+        }
+    }
+
+    /// Cuts an answer down to a sample, if the source gives those. `below` draws a number below its argument.
+    pub(crate) fn sample(self, answer: &mut Answer, below: impl Fn(usize) -> usize) {
+        while self == Self::Samples && answer.peers.len() > SAMPLE {
+            answer.peers.remove(below(answer.peers.len()));
+        }
+    }
+}
 
 /// How the source answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +94,7 @@ impl Answers {
             Self::Flapping(other) if question % 2 == 1 => other.answer(names, fleet, question),
             Self::Flapping(_) => Self::All.answer(names, fleet, question),
             Self::Error => {
-                let (what, cure) = ("the API answers 500".into(), "wait".into());
+                let (what, cure) = ("the server fails".into(), "wait".into());
                 (LATENCY, Err(Unknown { what, cure }))
             }
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::chance::Generator;
 use crate::fault::{Fault, TimedFault};
+use crate::source::Source;
 
 /// A kind of fault: one row of the yardstick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +50,8 @@ pub struct Case {
     pub seed: u64,
     /// Its kind.
     pub trouble: Trouble,
+    /// What the agents ask.
+    pub source: Source,
     /// How many nodes ever run.
     pub nodes: usize,
     /// Starts the first members, each at its own time so that they don't poll together.
@@ -101,17 +104,16 @@ impl Trouble {
 }
 
 impl Case {
-    /// Three to eight members, and the trouble whose turn it is.
+    /// Three to eight members, and the trouble and source whose turn it is.
     pub fn random(seed: u64) -> Self {
-        Self::of(
-            Trouble::ALL[(seed % Trouble::ALL.len() as u64) as usize],
-            seed,
-        )
+        let (turn, troubles) = (seed as usize, Trouble::ALL.len());
+        let source = Source::ALL[turn / troubles % Source::ALL.len()];
+        Self::of(Trouble::ALL[turn % troubles], source, seed)
     }
 
-    /// Three to eight members with this trouble.
-    pub fn of(trouble: Trouble, seed: u64) -> Self {
-        let mut builder = Builder::new(seed, trouble);
+    /// Three to eight members with this trouble and source.
+    pub fn of(trouble: Trouble, source: Source, seed: u64) -> Self {
+        let mut builder = Builder::new(seed, trouble, source);
         builder.add_trouble();
         builder.case
     }
@@ -141,7 +143,7 @@ struct Builder {
 const SPARES: usize = 4;
 
 impl Builder {
-    fn new(seed: u64, trouble: Trouble) -> Self {
+    fn new(seed: u64, trouble: Trouble, source: Source) -> Self {
         let mut random = Generator::new(seed);
         let size = random.from(
             if trouble == Trouble::TwoDeadHosts {
@@ -174,6 +176,7 @@ impl Builder {
         let case = Case {
             seed,
             trouble,
+            source,
             nodes,
             start: members.iter().enumerate().map(arrival).collect(),
             faults: Vec::new(),

@@ -1,10 +1,12 @@
 //! A cluster: nodes, an agent for each, and one source for all agents.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
 use trunkline_proto::Instant;
-use trunkline_reconcile::healing::HealingEvent;
+use trunkline_reconcile::healing::joiner::{Input, Mode};
+use trunkline_reconcile::healing::{HealingEvent, Path};
 use trunkline_reconcile::{Config, Event};
 
 use crate::agent::{Agent, Wake};
@@ -13,7 +15,7 @@ use crate::meter::Meter;
 use crate::otp::{Otp, OtpConfig, What};
 use crate::plain::Dialler;
 use crate::shared::Shared;
-use crate::source::Answers;
+use crate::source::{Answers, Source};
 
 /// A cluster whose nodes have agents.
 #[derive(Clone, Debug)]
@@ -68,24 +70,40 @@ impl fmt::Display for Line {
 pub enum Rule {
     /// Each node dials every listed one that it has no link to.
     Redial,
-    /// Two meshes are joined only if the join will hold ([`trunkline_reconcile::healing`]).
-    Lead,
-    /// There are no agents. Each node dials every listed one every five seconds, as libcluster does.
+    /// `joins = "auto"`: only a peer with a known fault is tested ([`trunkline_reconcile::healing`]).
+    Auto,
+    /// `joins = "tested"`: two meshes are joined only if the join will hold.
+    Tested,
+    /// There are no agents. Each node dials every listed one every five seconds, as the libraries do.
     Plain,
 }
 
+impl Rule {
+    /// The rules that are checked against plain dialling.
+    pub const JOINS: [Self; 2] = [Self::Auto, Self::Tested];
+
+    /// The mode of the joiner, if the agents have one.
+    pub(crate) const fn mode(self) -> Option<Mode> {
+        match self {
+            Self::Auto => Some(Mode::Auto),
+            Self::Tested => Some(Mode::Tested),
+            Self::Redial | Self::Plain => None,
+        }
+    }
+}
+
 impl World {
-    /// Nodes without links. Their agents start now, and query the source every five seconds.
+    /// Nodes without links. Their agents start now, and query an API every five seconds.
     pub fn new(otp: OtpConfig, config: Config, rule: Rule, seed: u64) -> Self {
-        Self::beside(Otp::new(otp, seed), config, rule, seed)
+        Self::beside(Otp::new(otp, seed), config, rule, Source::Api, seed)
     }
 
-    /// The same for existing nodes, at time zero. Nodes that don't run are not listed.
-    pub fn beside(otp: Otp, config: Config, rule: Rule, seed: u64) -> Self {
+    /// The same for existing nodes and any source, at time zero. Nodes that don't run are not listed.
+    pub fn beside(otp: Otp, config: Config, rule: Rule, source: Source, seed: u64) -> Self {
         let nodes = otp.len();
         let mut world = Self {
             players: vec![Player::None; nodes],
-            shared: Shared::new(otp, rule, seed),
+            shared: Shared::new(otp, rule, source, seed),
             config,
             held: Vec::new(),
             meter: None,
@@ -111,6 +129,25 @@ impl World {
     /// Sets the time between two requests of an agent to the source.
     pub fn ask_every(&mut self, interval: Duration) {
         self.shared.interval = interval;
+    }
+
+    /// Changes each input of the joiners from now on, to show that the checks notice a faulty agent.
+    pub fn falsify_inputs(&mut self, falsify: fn(Input) -> Input) {
+        self.shared.falsify = falsify;
+    }
+
+    /// The broken paths that the agent of this node reports.
+    pub fn broken(&self, node: usize) -> BTreeSet<Path> {
+        match &self.players[node] {
+            Player::Agent(agent) => agent.broken(),
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// The path between two nodes.
+    pub fn path(&self, one: usize, other: usize) -> Path {
+        let names = &self.shared.names;
+        Path::new(names.of(one).clone(), names.of(other).clone())
     }
 
     /// The nodes.
@@ -198,6 +235,11 @@ impl World {
             if reports.is_empty() {
                 return;
             }
+            for report in &reports {
+                if let What::Up(peer) | What::Down(peer, _) = report.what {
+                    self.shared.truth.link_changes(report.node, peer, report.at);
+                }
+            }
             for reports in reports {
                 self.shared
                     .note(reports.node, || format!("{:?}", reports.what));
@@ -239,6 +281,7 @@ impl World {
 
     /// Delivers the events that waited for this node.
     fn release(&mut self, released: usize) {
+        self.shared.truth.resumed[released] = self.shared.now;
         for (node, life, wake) in std::mem::take(&mut self.held) {
             if node == released {
                 self.shared.wakes.add(self.shared.now, (node, life, wake));
@@ -266,7 +309,7 @@ impl Cluster for World {
         self.report_to_agents();
         let is_plain = self.shared.rule == Rule::Plain;
         match *fault {
-            Fault::Source(ref answers) => self.shared.source = answers.clone(),
+            Fault::Source(ref answers) => self.shared.answers = answers.clone(),
             Fault::OwnList(node, ref lacking) => {
                 let mut list = self.shared.listed.clone();
                 lacking.iter().for_each(|node| list[*node] = false);
@@ -301,7 +344,7 @@ impl Cluster for World {
         self.shared.otp.end(fault);
         self.report_to_agents();
         match *fault {
-            Fault::Source(_) => self.shared.source = Answers::default(),
+            Fault::Source(_) => self.shared.answers = Answers::default(),
             Fault::OwnList(node, _) => drop(self.shared.own_lists.remove(&node)),
             Fault::Overload(ref nodes) => self.set_load(nodes, Duration::ZERO),
             Fault::Restart(node) if self.shared.rule == Rule::Plain => self.start_player(node),

@@ -34,7 +34,7 @@ impl Case {
     pub fn play(&self, rule: Rule, traced: bool) -> Played {
         let mut otp = Otp::new(OtpConfig::new(self.nodes), self.seed);
         (0..self.nodes).for_each(|node| otp.kill(node));
-        let mut world = World::beside(otp, Config::default(), rule, self.seed);
+        let mut world = World::beside(otp, Config::default(), rule, self.source, self.seed);
         let mut wrong = Vec::new();
         world.inject(&self.start);
         if world.run_until_whole(START).is_none() {

@@ -73,8 +73,8 @@ impl Agent {
             }
             Seen::Refuses(reason) => self.end(number, Err(reason), shared),
             _ if last => {
-                let unanswered = Input::Unanswered(task.name.clone());
-                self.tell(unanswered, shared);
+                let name = task.name.clone();
+                self.tell(Input::Unanswered(name), shared);
                 let step = Step::Epmd;
                 self.end(number, Err(Reason::Timeout { step }), shared);
             }
@@ -156,6 +156,9 @@ impl Agent {
             return;
         };
         self.dials -= 1;
+        if let Some(peer) = task.peer.filter(|_| !connected) {
+            shared.fails(self.node, peer);
+        }
         if connected {
             self.end(number, Ok(()), shared);
         } else if task.goal == Goal::Connect(Proof::No) {

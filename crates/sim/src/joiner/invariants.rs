@@ -1,13 +1,14 @@
-//! Checks the invariants of ADR 14 against what happened in the world, in every scenario and case.
+//! Checks invariant A of ADR 14 against what happened in the world, in every scenario and case.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::evidence::Answer;
+use trunkline_reconcile::healing::joiner::Answer;
 
 use super::{Done, JoinTask};
 use crate::shared::Shared;
+use crate::world::Rule;
 
 /// The deadlines of a dial, without and with a test of the agent.
 const DEADLINES: [Duration; 2] = [Duration::from_millis(2001), Duration::from_millis(5001)];
@@ -15,86 +16,129 @@ const DEADLINES: [Duration; 2] = [Duration::from_millis(2001), Duration::from_mi
 /// Evidence lasts 10 s after a round has read it, and its finder repeats it within 10 s.
 const RECENT: Duration = Duration::from_secs(20);
 
-/// The last knock begins 10 s after a departure, and takes 3 s at most.
-const KNOCKS: Duration = Duration::from_secs(13);
+/// Evidence lasts 10 s, and a round may have read the meshes 1.3 s before.
+const MESHES: Duration = Duration::from_millis(11_300);
 
-/// What the checks remember.
+/// The question whether a peer has left takes 5 s at most, and its dial 7 s.
+const QUEUE: Duration = Duration::from_secs(15);
+
+/// What the checks remember of the peers that wait for a dial.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Invariants {
+pub(super) struct Waits {
     /// When the agent last had a test or a join of its own running.
     pub(super) tested: Instant,
+    /// When each peer greeted that has no answer yet.
     greeted: BTreeMap<NodeName, Instant>,
-    /// The last good answer that had a node, and when each missing node first was missing.
-    pub(crate) listed: BTreeSet<NodeName>,
-    missing: BTreeMap<NodeName, Instant>,
-    /// `on_removed = "keep"`.
-    pub(crate) keeps: bool,
+    /// When the queue last was empty, or began a dial.
+    moved: Instant,
 }
 
-impl Invariants {
-    /// The source has answered. `is_old` says that the agent was paused since the answer before.
-    pub(crate) fn answered(&mut self, answer: &Answer, is_old: bool, now: Instant) {
-        let mut listed = BTreeSet::from_iter(answer.peers.iter().map(|it| it.node.clone()));
-        self.missing.retain(|node, _| !listed.contains(node));
-        if is_old || listed.is_empty() {
-            listed.extend(self.listed.iter().cloned());
+impl Waits {
+    pub(super) fn answered(&mut self, peer: &NodeName, answer: &Answer, now: Instant) {
+        self.greeted.remove(peer);
+        if *answer == Answer::Dial {
+            self.moved = now;
         }
-        (self.missing).extend(self.listed.difference(&listed).map(|it| (it.clone(), now)));
-        self.listed = listed;
     }
 }
 
 impl JoinTask {
     pub(super) fn watch(&mut self, peer: &NodeName, shared: &mut Shared) {
-        self.invariants.greeted.insert(peer.clone(), shared.now);
-        let done = Done::Withheld(peer.clone(), shared.now);
+        self.waits.greeted.insert(peer.clone(), shared.now);
+        let done = Done::Waits(peer.clone(), shared.now);
         self.wake(DEADLINES[0], done, shared);
     }
 
-    /// A: a dial is withheld only on evidence.
-    pub(super) fn check_dial(&self, peer: NodeName, greeted: Instant, shared: &mut Shared) {
-        if !self.joiner.withholds(&peer) || self.invariants.greeted.get(&peer) != Some(&greeted) {
-            return;
+    /// Call it before each input.
+    pub(super) fn watch_queue(&mut self, now: Instant) {
+        let mut peers = self.waits.greeted.keys();
+        if peers.all(|peer| self.joiner.withholds(peer)) {
+            self.waits.moved = now;
         }
-        let (now, otp) = (shared.now, &shared.otp);
-        // An agent that was frozen gets its own overdue timer first.
-        if self.timer.is_some_and(|timer| timer < now) {
-            return self.wake(
-                Duration::from_millis(1),
-                Done::Withheld(peer, greeted),
-                shared,
-            );
-        }
-        let ends = [self.node].into_iter().chain(shared.number_of(&peer));
-        let members = Vec::from_iter(ends.flat_map(|end| otp.links(end).chain([end])));
-        let is_recent = |at: Instant| now.saturating_since(at) <= RECENT;
-        let wait = if self.invariants.tested >= greeted && now < greeted + DEADLINES[1] {
-            (greeted + DEADLINES[1]).saturating_since(now)
-        } else if members
-            .iter()
-            .any(|it| shared.failed[*it].is_some_and(is_recent))
-        {
-            DEADLINES[1]
-        } else {
-            let what = format!("withholds the dial of {peer} without evidence");
-            return shared.breach(self.node, &what);
-        };
-        self.wake(wait, Done::Withheld(peer, greeted), shared);
     }
 
-    /// B: only a node that libcluster would disconnect is dropped, and only if it was silent.
-    pub(super) fn check_drop(&self, name: &NodeName, shared: &mut Shared) {
-        let Some(node) = shared.number_of(name) else {
+    /// Checks a peer that waits, and plans the next check.
+    pub(super) fn check_dial(&self, peer: NodeName, greeted: Instant, shared: &mut Shared) {
+        if self.waits.greeted.get(&peer) != Some(&greeted) {
             return;
+        }
+        let next = if self.timer.is_some_and(|timer| timer < shared.now) {
+            // An agent that was frozen gets its own overdue timer first.
+            Ok(Duration::from_millis(1))
+        } else if self.joiner.withholds(&peer) {
+            self.check_withheld(&peer, greeted, shared)
+        } else {
+            self.check_queue(shared)
         };
-        let is_recent = |at: &Instant| shared.now.saturating_since(*at) <= KNOCKS;
-        let has_departed = self.invariants.missing.get(name).is_some_and(is_recent);
-        let was_silent = shared
-            .unreached
-            .get(&(self.node, node))
-            .is_some_and(is_recent);
-        if self.invariants.keeps || !has_departed || !was_silent {
-            shared.breach(self.node, &format!("drops {name}"));
+        match next {
+            Ok(wait) => self.wake(wait, Done::Waits(peer, greeted), shared),
+            Err(what) => shared.breach(self.node, &what),
         }
     }
+
+    /// A dial is withheld only on evidence, and with `"auto"` evidence keeps one peer out at most.
+    fn check_withheld(
+        &self,
+        peer: &NodeName,
+        greeted: Instant,
+        shared: &Shared,
+    ) -> Result<Duration, String> {
+        let left = |greeted: Instant| (greeted + DEADLINES[1]).saturating_since(shared.now);
+        let is_overdue = left(greeted).is_zero();
+        let is_tested = self.waits.tested >= greeted && !is_overdue;
+        let number = shared.number_of(peer);
+        if !is_tested && !number.is_some_and(|peer| has_evidence(self.node, peer, shared)) {
+            return Err(format!("withholds the dial of {peer} without evidence"));
+        }
+        if !is_overdue {
+            return Ok(left(greeted));
+        }
+        let peers = self.waits.greeted.iter();
+        let out = peers.filter(|(peer, at)| self.joiner.withholds(peer) && left(**at).is_zero());
+        // A busy node reports no links.
+        let has_links =
+            shared.otp.responds(self.node) && shared.otp.links(self.node).next().is_some();
+        match out.count() {
+            out @ 2.. if shared.rule == Rule::Auto && has_links => {
+                Err(format!("keeps {out} peers out"))
+            }
+            _ => Ok(DEADLINES[0]),
+        }
+    }
+
+    /// The queue goes on. Its own node must run for that.
+    fn check_queue(&self, shared: &Shared) -> Result<Duration, String> {
+        let since = match shared.otp.responds(self.node) {
+            true => self.waits.moved.max(shared.truth.resumed[self.node]),
+            false => shared.now,
+        };
+        let left = (since + QUEUE).saturating_since(shared.now);
+        if left.is_zero() {
+            return Err(format!("has begun no queued dial for {QUEUE:?}"));
+        }
+        Ok(left)
+    }
+}
+
+/// Whether a test or dial has failed between the meshes of these nodes, or between the mesh of `node`
+/// and one that is larger than the peer's. A mesh counts as it was at any time that a round may have seen.
+fn has_evidence(node: usize, peer: usize, shared: &Shared) -> bool {
+    let Shared { otp, truth, .. } = shared;
+    let is_within = |at: Instant, span| shared.now.saturating_since(at) <= span;
+    let has_changed = |one, other| {
+        let changed = truth.link_changed(one, other);
+        changed.is_some_and(|at| is_within(at, MESHES))
+    };
+    let mesh = |end: usize| -> BTreeSet<usize> {
+        let was_member = |it: &usize| otp.is_linked(end, *it) || has_changed(end, *it);
+        (0..otp.len()).filter(was_member).chain([end]).collect()
+    };
+    let (ours, theirs) = (mesh(node), mesh(peer));
+    let smallest = 1 + otp.links(peer).filter(|it| !has_changed(peer, *it)).count();
+    let failures = truth.failures().filter(|(_, at)| is_within(*at, RECENT));
+    let mut ends = failures.flat_map(|((one, other), _)| [(one, other), (other, one)]);
+    ends.any(|(near, far)| {
+        let is_larger = || !otp.is_linked(node, far) && mesh(far).len() > smallest;
+        ours.contains(&near) && (theirs.contains(&far) || is_larger())
+    })
 }

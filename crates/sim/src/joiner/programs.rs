@@ -9,6 +9,7 @@ use trunkline_reconcile::healing::{Ask, Claims, View};
 
 use crate::agent::{Seen, probe};
 use crate::shared::Shared;
+use crate::truth::Knock;
 
 /// How long a program takes if every node answers.
 pub(super) const QUICK: Duration = Duration::from_millis(5);
@@ -80,7 +81,10 @@ pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) ->
             Err(took) => (took, Outcome::Reached(None)),
         },
         Job::Disconnect(peer) => {
-            (shared.number_of(peer)).inspect(|peer| shared.otp.disconnect(node, *peer));
+            if let Some(peer) = shared.number_of(peer) {
+                shared.check_drop(node, peer);
+                shared.otp.disconnect(node, peer);
+            }
             (QUICK, Outcome::Nothing)
         }
     };
@@ -235,8 +239,20 @@ fn knock(
     } else {
         KNOCK_LIMIT
     };
-    if !reaches(node) {
-        shared.unreached.insert((node, peer), shared.now);
-    }
+    let otp = &shared.otp;
+    let answering: BTreeSet<_> = otp
+        .links(node)
+        .filter(|it| otp.answers(node, *it))
+        .collect();
+    let is_reached = reaches(node)
+        || answering
+            .iter()
+            .any(|it| otp.is_linked(*it, peer) && reaches(*it));
+    let knock = Knock {
+        at: shared.now,
+        is_reached,
+        answering,
+    };
+    shared.truth.knocks.insert((node, peer), knock);
     Progress::Done(took.saturating_sub(age), Outcome::Knocked(keeps))
 }

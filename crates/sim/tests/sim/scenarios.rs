@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use trunkline_reconcile::Config;
+use trunkline_reconcile::healing::HealingEvent;
 use trunkline_sim::otp::{Otp, OtpConfig};
-use trunkline_sim::{Answers, Cluster as _, Fault, Rule, Scenario, World, check};
+use trunkline_sim::{Answers, Cluster as _, Fault, Line, Rule, Scenario, Source, World, check};
 
 /// Seeds of fixed faults that `cargo xtask sim` found. Add yours.
 const FOUND: [u64; 15] = [
@@ -15,16 +16,26 @@ const fn secs(secs: u64) -> Duration {
     Duration::from_secs(secs)
 }
 
+/// Seeds take `"auto"` and `"tested"` in turn, which halves the time of a sample.
+fn in_turn(scenario: Scenario) -> Scenario {
+    let rule = Rule::JOINS[scenario.seed as usize % Rule::JOINS.len()];
+    Scenario { rule, ..scenario }
+}
+
 #[track_caller]
 fn holds(scenario: &Scenario) {
     let outcome = check(scenario);
     assert_eq!(outcome.wrong, [""; 0], "{scenario:#?}");
-    assert_eq!(outcome.is_beaten(scenario), None, "{scenario:#?}");
+    let excess = outcome.excess(scenario);
+    assert!(
+        excess.is_none_or(|it| it.is_allowed()),
+        "{excess:?}: {scenario:#?}"
+    );
 }
 
 #[test]
 fn one_fault_costs_no_more_links_than_without_agents() {
-    for scenario in (0..60).map(Scenario::simple) {
+    for scenario in (0..60).map(Scenario::simple).map(in_turn) {
         let outcome = check(&scenario);
         assert_eq!(outcome.wrong, [""; 0], "{scenario:#?}");
         assert!(outcome.is_free(), "{scenario:#?}");
@@ -35,12 +46,20 @@ fn one_fault_costs_no_more_links_than_without_agents() {
 fn several_faults_at_once_heal() {
     (0..60)
         .map(Scenario::random)
+        .map(in_turn)
         .for_each(|scenario| holds(&scenario));
 }
 
 #[test]
 fn found_seeds_cost_no_more_links_than_plain_dialling() {
-    FOUND.map(Scenario::random).iter().for_each(holds);
+    for scenario in FOUND.map(Scenario::random) {
+        for rule in Rule::JOINS {
+            holds(&Scenario {
+                rule,
+                ..scenario.clone()
+            });
+        }
+    }
 }
 
 #[test]
@@ -51,6 +70,33 @@ fn redialling_agents_tear_a_mesh_with_one_broken_pair_again_and_again() {
     scenario.rule = Rule::Redial;
     let outcome = check(&scenario);
     assert!(outcome.losses > 3 * outcome.losses_alone);
+}
+
+/// Rule 2 has the nodes dial across both paths again and again.
+#[test]
+fn two_lasting_broken_paths_are_reported_without_gaps() {
+    let pairs = [(0, 1), (2, 3)];
+    for seed in 0..4 {
+        let mut otp = OtpConfig::new(6);
+        otp.ticktime = secs(8);
+        let mut world = World::new(otp, Config::default(), Rule::Auto, seed);
+        world.run(world.now() + secs(40));
+        world.begin(&Fault::Broken(pairs.into()));
+        world.run(world.now() + secs(40));
+        for _ in 0..480 {
+            world.run(world.now() + Duration::from_millis(250));
+            for (one, other) in pairs {
+                let path = world.path(one, other);
+                let silent = (0..6).filter(|node| !world.broken(*node).contains(&path));
+                let (silent, at) = (Vec::from_iter(silent), world.now());
+                assert_eq!(silent, [0; 0], "seed {seed}: {path} at {at:?}");
+            }
+        }
+        for said in world.take_said() {
+            let is_mended = matches!(said.line, Line::Healing(HealingEvent::Mended(_)));
+            assert!(!is_mended, "seed {seed}: {said:?}");
+        }
+    }
 }
 
 #[test]
@@ -70,7 +116,7 @@ fn log_lines_grow_with_changes_and_not_with_time() {
         Fault::Freeze(4),
     ];
     for fault in faults.into_iter().chain(answers.map(Fault::Source)) {
-        let mut world = World::new(OtpConfig::new(6), Config::default(), Rule::Lead, 1);
+        let mut world = World::new(OtpConfig::new(6), Config::default(), Rule::Auto, 1);
         world.run(world.now() + secs(120));
         world.begin(&fault);
         world.run(world.now() + secs(600));
@@ -109,7 +155,7 @@ fn partition_that_ends_while_nodes_notice_it_heals() {
 /// acts.
 #[test]
 fn firewall_that_spares_old_links_keeps_no_other_node_out() {
-    let mut world = World::new(OtpConfig::new(8), Config::default(), Rule::Lead, 1);
+    let mut world = World::new(OtpConfig::new(8), Config::default(), Rule::Auto, 1);
     world.run(world.now() + secs(60));
     world.begin(&Fault::Guard(0, 1));
     world.begin(&Fault::Guard(1, 0));
@@ -140,7 +186,7 @@ fn source_that_lists_half_of_the_fleet_costs_no_link() {
 #[ignore = "takes seconds with --release, and minutes without: cargo xtask sim runs it"]
 fn large_fleets_take_a_restarted_node_back() {
     let start = |otp| {
-        let mut world = World::beside(otp, Config::default(), Rule::Lead, 1);
+        let mut world = World::beside(otp, Config::default(), Rule::Auto, Source::Api, 1);
         world.ask_every(secs(60));
         world
     };
