@@ -115,7 +115,7 @@ impl Wanted {
         ensure!(!rows.is_empty(), "this table has none of these faults");
         let trials = self.trials(&rows).into_iter();
         let (alone, together): (Vec<_>, Vec<_>) = trials.partition(|(_, it)| it.fault.cold_start);
-        if self.settings.player != Some(Player::PlainDialling) {
+        if !self.settings.player.is_some_and(Player::is_library) {
             // Builds the command now: a build beside running trials would spoil their times.
             workspace::trunkline();
         }
@@ -201,9 +201,9 @@ impl Wanted {
 
     fn add(&self, row: &mut Row, player: Player, outcome: Outcome) -> Result<()> {
         match player {
-            Player::Agents => row.agents.push(outcome),
+            Player::Agents | Player::Tested => row.agents.push(outcome),
             Player::Direct => row.direct.push(outcome),
-            Player::PlainDialling => row.plain.push(outcome),
+            Player::Libcluster | Player::DnsCluster => row.plain.push(outcome),
         }
         if let Some(comparison) = row.comparison().filter(|_| !self.only_print) {
             let path = workspace::root().join("docs/reliability.md");

@@ -7,7 +7,6 @@ use anyhow::Result;
 use super::machine::{COOKIE, name};
 use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
-use super::setup::Player;
 
 impl Mesh {
     /// Drops every packet between these pairs of hosts.
@@ -116,15 +115,15 @@ impl Mesh {
         self.machine_mut(n).kill_agent();
     }
 
-    /// Starts an agent that was killed. Plain dialling has none.
+    /// Starts an agent that was killed. The libraries have none.
     ///
     /// # Errors
     /// When it can't be started.
     pub fn restart_agent(&mut self, n: u8) -> Result<()> {
-        match self.setup.player {
-            Player::Agents | Player::Direct => self.start_players(&[n]),
-            Player::PlainDialling => Ok(()),
+        if self.setup.player.is_library() {
+            return Ok(());
         }
+        self.start_players(&[n])
     }
 
     /// Stops every process on a host, as suspending the machine does.

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use super::lists::Source;
 use super::record::{self, Event};
 use super::rust_member::RustMember;
 use super::setup::{Player, Setup};
@@ -159,13 +160,20 @@ impl Machine {
         }
         let list = self.list_file();
         match (setup.player, &self.rust_member) {
-            (Player::PlainDialling, Some(member)) => {
+            (Player::Libcluster | Player::DnsCluster, Some(member)) => {
                 member.dial_plainly(&list);
                 Ok(())
             }
-            (Player::PlainDialling, None) => {
-                let keep = setup.keeps_unlisted();
-                let call = format!("plain_dialling:start({list:?}, {keep})");
+            (Player::Libcluster, None) => {
+                let on_error = match setup.source {
+                    Source::Dns => "empty",
+                    _ => "keep",
+                };
+                let call = format!("plain_dialling:libcluster({list:?}, {on_error})");
+                self.eval(&call).map(drop)
+            }
+            (Player::DnsCluster, None) => {
+                let call = format!("plain_dialling:dns_cluster({list:?})");
                 self.eval(&call).map(drop)
             }
             (_, Some(member)) => member.join(&list),

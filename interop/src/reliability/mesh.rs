@@ -279,6 +279,7 @@ impl Mesh {
     fn config(&self, n: u8) -> String {
         let (engine, more) = (&self.setup.engine, &self.setup.topology);
         let joins = match self.setup.player {
+            Player::Tested => "joins = \"tested\"",
             Player::Direct => "joins = \"direct\"",
             _ => "",
         };

@@ -86,8 +86,8 @@ impl Table {
     /// The players that it compares.
     pub const fn players(self) -> &'static [Player] {
         match self {
-            Self::ColdStarts => &Player::ALL,
-            _ => &[Player::Agents, Player::PlainDialling],
+            Self::ColdStarts => &[Player::Agents, Player::Direct, Player::DnsCluster],
+            _ => &[Player::Agents, Player::DnsCluster],
         }
     }
 

@@ -8,25 +8,42 @@ use crate::otp::Release;
 /// What connects the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Player {
-    /// An agent beside each node. A Rust member has a topology.
+    /// An agent beside each node, with the default `joins = "auto"`. A Rust member has a topology.
     Agents,
+    /// Agents with `joins = "tested"`.
+    Tested,
     /// Agents with `joins = "direct"`.
     Direct,
-    /// Each node dials each listed node every 5 s: `plain_dialling.erl`.
-    PlainDialling,
+    /// The model of libcluster in `plain_dialling.erl`: it dials one node after another, and disconnects unlisted nodes.
+    Libcluster,
+    /// The model of `dns_cluster` in `plain_dialling.erl`: it dials all nodes at once, and disconnects none.
+    DnsCluster,
 }
 
 impl Player {
     /// Every player.
-    pub const ALL: [Self; 3] = [Self::Agents, Self::Direct, Self::PlainDialling];
+    pub const ALL: [Self; 5] = [
+        Self::Agents,
+        Self::Tested,
+        Self::Direct,
+        Self::Libcluster,
+        Self::DnsCluster,
+    ];
 
-    /// Its name on the command line and in the names of trials.
+    /// Its name on the command line, in the names of trials and on the page.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Agents => "agents",
+            Self::Tested => "tested",
             Self::Direct => "direct",
-            Self::PlainDialling => "plain",
+            Self::Libcluster => "libcluster",
+            Self::DnsCluster => "dns_cluster",
         }
+    }
+
+    /// Whether it runs inside the node, without an agent.
+    pub const fn is_library(self) -> bool {
+        matches!(self, Self::Libcluster | Self::DnsCluster)
     }
 }
 
@@ -59,11 +76,4 @@ pub struct Setup {
     pub tls: bool,
     /// Another build of the agent, for the hosts with even numbers.
     pub other_agent: Option<PathBuf>,
-}
-
-impl Setup {
-    /// Whether plain dialling leaves a node connected that has left the list, as `dns_cluster` does.
-    pub(super) fn keeps_unlisted(&self) -> bool {
-        self.source == Source::Dns || self.engine.contains("on_removed = \"keep\"")
-    }
 }

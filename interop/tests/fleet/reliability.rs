@@ -249,7 +249,7 @@ fn host_that_is_cut_off_drops_none_of_its_links() {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
-    let [agents, plain] = [Player::Agents, Player::PlainDialling].map(|player| {
+    let [agents, plain] = [Player::Agents, Player::DnsCluster].map(|player| {
         let mut trial = trial("link-resets", Otp25);
         trial.setup.player = player;
         finish(&trial, |_| Ok(())).0
