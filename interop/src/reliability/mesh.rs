@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(180);
 const SETTLED: Duration = Duration::from_secs(5);
 
 /// Each agent has a port of its own above this one, because agents may share a host.
-const FIRST_ADMIN_PORT: u16 = 5000;
+pub(super) const FIRST_ADMIN_PORT: u16 = 5000;
 
 /// Hosts with a node each. Dropping it ends everything on them.
 #[derive(Debug)]

@@ -12,6 +12,7 @@ mod comparison;
 mod damage;
 mod faults;
 mod figures;
+mod inquiries;
 mod joins;
 mod lists;
 mod machine;

@@ -4,6 +4,8 @@
 
 mod alarms;
 mod api_troubles;
+mod broken_joins;
+mod dead_hosts;
 mod digitalocean_stand_in;
 mod droplet_names;
 mod events;
@@ -23,3 +25,4 @@ mod planned;
 mod reliability;
 mod replaced;
 mod short_list;
+mod trials;

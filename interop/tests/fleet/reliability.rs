@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::otp::Release::{self, Otp25, Otp29};
-use trunkline_interop::reliability::{
-    Event, Fault, Kind, Mesh, Outcome, Player, Source, Trial, Wait, fault, name,
-};
-use trunkline_interop::wait::{self, Took};
+use trunkline_interop::reliability::{Fault, Mesh, Outcome, Player, Source, Trial};
+
+use crate::trials::{finish, known, names_pair, saw_name_soon, status_until, trial};
 
 /// Enough for a broken path and others that reach both its ends.
 const NODES: u8 = 5;
@@ -22,9 +21,6 @@ const BOTH_NOTICE: usize = 2 * ONE_NOTICES;
 /// Polls and removals that fit into a test.
 const ENGINE: &str = "removal_grace = \"2s\"";
 const TOPOLOGY: &str = "polling_interval = \"500ms\"";
-
-/// Far more than a join takes on a busy machine, and far less than OTP takes to notice a dead host.
-const SOON: Duration = Duration::from_secs(20);
 
 /// The lists of the first three hosts lack the fourth.
 const DEPARTED: &[(u8, u8)] = &[(1, 4), (2, 4), (3, 4)];
@@ -45,23 +41,6 @@ fn arrival_without_agent_is_taken_in() {
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
     );
-}
-
-#[test]
-fn arrivals_join_the_largest_mesh_while_the_first_host_is_out() {
-    let trial = trial("first-host-out", Otp25);
-    let (outcome, status) = finish(&trial, |mesh| {
-        // The last restart is 6 s old, or less when a busy machine has let the timetable slip.
-        wait::within(SOON, || (mesh.apart() == 1).then_some(()));
-        status_until(mesh, 1, |it| names_pair(it, 1, 2))
-    });
-    assert_eq!(
-        (outcome.still_apart, outcome.wrongful),
-        (1, 0),
-        "{outcome:?}"
-    );
-    assert!(saw_name_soon(&outcome), "{outcome:?}");
-    assert!(names_pair(&status, 1, 2), "{status}");
 }
 
 #[test]
@@ -127,22 +106,11 @@ fn arrival_that_sets_its_cookie_at_run_time_joins() {
 
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn start_with_a_broken_path_keeps_one_node_out_and_costs_no_link() {
-    let outcome = join("start-with-broken-path", Otp25);
-    assert_eq!(
-        (outcome.still_apart, outcome.wrongful),
-        (1, 0),
-        "{outcome:?}"
-    );
-}
-
-#[test]
-#[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn cold_start_on_one_host_costs_no_link() {
-    for player in [Player::Agents, Player::Direct] {
+    for player in [Player::Agents, Player::Tested, Player::Direct] {
         let mut trial = trial("cold-start-64", Otp25);
-        // Other tests run beside it.
-        trial.setup.nodes = 16;
+        // The rule for a crowd needs 16 unread peers beside a read one. More nodes would starve the other tests.
+        trial.setup.nodes = 18;
         trial.setup.player = player;
         let outcome = trial.run().expect("a fleet that starts");
         assert!(
@@ -214,6 +182,14 @@ fn departed_node_that_answers_only_over_its_links_stays() {
 }
 
 #[test]
+fn host_that_is_cut_off_does_not_drop_a_node_that_drains() {
+    departure_costs_no_link(None, |mesh| {
+        mesh.blip(1)?;
+        mesh.omit(DEPARTED)
+    });
+}
+
+#[test]
 fn blip_of_a_runner_costs_no_link() {
     blip_costs_no_link("blip-of-runner");
 }
@@ -232,22 +208,6 @@ fn blip_of_a_member_that_dns_lacks_costs_no_link() {
 
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn host_that_is_cut_off_drops_none_of_its_links() {
-    let trial = trial("cut-off-and-unlisted", Otp25);
-    let (_, log) = finish(&trial, |mesh| Ok(mesh.log()));
-    let drops = Vec::from_iter(log.lines().filter(|it| it.contains(" disconnected ")));
-    // The others drop it, as libcluster would.
-    assert_eq!(drops.len(), 3, "{log}");
-    assert!(
-        drops
-            .iter()
-            .all(|it| it.contains("disconnected app@10.20.0.4")),
-        "{log}"
-    );
-}
-
-#[test]
-#[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
     let [agents, plain] = [Player::Agents, Player::DnsCluster].map(|player| {
         let mut trial = trial("link-resets", Otp25);
@@ -255,23 +215,6 @@ fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
         finish(&trial, |_| Ok(())).0
     });
     assert!(agents.apart <= plain.apart * 3 / 2, "{agents:?} {plain:?}");
-}
-
-#[test]
-fn dead_hosts_that_leave_the_list_are_dropped_before_the_tick() {
-    assert_eq!(links_ended_by_the_tick("dead-hosts"), 0);
-}
-
-#[test]
-#[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn dead_zone_with_the_agent_that_asks_is_dropped_before_the_tick() {
-    assert_eq!(links_ended_by_the_tick("dead-zone"), 0);
-}
-
-#[test]
-#[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn dead_host_that_is_listed_is_left_to_the_tick() {
-    assert_eq!(links_ended_by_the_tick("dead-and-listed-tick-10"), 3);
 }
 
 #[test]
@@ -386,36 +329,6 @@ fn departure_costs_no_link(rust_member: Option<u8>, begin: fn(&mut Mesh) -> Resu
     outcome
 }
 
-/// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep their own links.
-fn links_ended_by_the_tick(name: &str) -> usize {
-    let trial = trial(name, Otp25);
-    let (outcome, events) = finish(&trial, |mesh| {
-        mesh.until_whole(trial.patience);
-        Ok(mesh.events())
-    });
-    assert_eq!(outcome.wrongful, 0, "{outcome:?}");
-    let by_tick = |it: &&Event| matches!(&it.kind, Kind::Down(_, why) if why == "net_tick_timeout");
-    events.iter().filter(by_tick).count()
-}
-
-fn saw_name_soon(outcome: &Outcome) -> bool {
-    outcome.name.is_some_and(|wait| wait <= Wait::Seen(SOON))
-}
-
-/// The first `trunkline status` of this host that is `wanted`, or the last one after 10 s.
-fn status_until(mesh: &Mesh, host: u8, wanted: impl Fn(&str) -> bool) -> Result<String> {
-    let found = wait::within(Duration::from_secs(10), || {
-        mesh.status(host).ok().filter(|it| wanted(it))
-    });
-    found.map_or_else(|| mesh.status(host), Ok)
-}
-
-/// Whether one line names both nodes, and none says "being connected".
-fn names_pair(text: &str, one: u8, other: u8) -> bool {
-    let both = |line: &str| line.contains(&name(one)) && line.contains(&name(other));
-    text.lines().any(both) && !text.contains("being connected")
-}
-
 /// Runs a fault of the source. It costs no link.
 fn costs_nothing(name: &str) {
     let mut fault = known(name);
@@ -435,24 +348,4 @@ fn run(fault: Fault) -> Outcome {
         trial.setup.engine = format!("{ENGINE}\n{}", fault.engine);
     }
     finish(&trial, |_| Ok(())).0
-}
-
-fn trial(name: &str, release: Release) -> Trial {
-    let mut trial = Trial::new(&known(name));
-    trial.setup.release = release;
-    trial
-}
-
-/// Runs a trial, and calls `look` just before its fault ends. The fleet must be whole in the end.
-fn finish<T>(trial: &Trial, look: impl FnOnce(&Mesh) -> Result<T>) -> (Outcome, T) {
-    let _took = Took::new(trial.fault.name);
-    let (outcome, seen) = trial
-        .run_and_look(look)
-        .expect("a fleet that meets its fault");
-    assert!(outcome.whole.is_some(), "{outcome:?}");
-    (outcome, seen)
-}
-
-fn known(name: &str) -> Fault {
-    *fault(name).expect("a fault of the table")
 }

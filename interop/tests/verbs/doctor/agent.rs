@@ -11,10 +11,17 @@ use trunkline_interop::{wait, workspace};
 
 use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
 
+const TESTED: &str = "[engine]\njoins = 'tested'\n";
+
 /// An agent that finds its node in EPMD and its peers in a file.
 fn agent(host: &Host, listed: &str) -> Result<Process> {
+    agent_with(host, listed, "")
+}
+
+/// `more` ends its configuration.
+fn agent_with(host: &Host, listed: &str, more: &str) -> Result<Process> {
     let config = "[topologies.web]\nstrategy = 'file'\npath = 'nodes'\n[hooks]\non_change = 'cat >> events'\n";
-    fs::write(host.dir().join("trunkline.toml"), config)?;
+    fs::write(host.dir().join("trunkline.toml"), [config, more].concat())?;
     fs::write(host.dir().join("nodes"), listed)?;
     let mut run = host.command(workspace::trunkline());
     run.arg("run").env("RELEASE_COOKIE", COOKIE);
@@ -136,14 +143,14 @@ fn direct_joins_dial_a_peer_that_a_broken_path_holds_back() -> Result<()> {
     let ([host, second, third], _nodes) = two_and_one(&mut site)?;
     second.firewall(&["ip saddr 10.20.0.3 tcp dport 9100 reject with tcp reset"])?;
     third.firewall(&["ip saddr 10.20.0.2 tcp dport 9100 reject with tcp reset"])?;
-    let agent = agent(&host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n")?;
+    let agent = agent_with(&host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n", TESTED)?;
     let held = "held back (broken_path): app@10.20.0.2 and app@10.20.0.3 can't connect · open the";
     until_status(&host, &agent, held);
     let connected = "connected · app@10.20.0.3";
     assert!(!agent.output().contains(connected), "{}", agent.output());
 
     let file = host.dir().join("trunkline.toml");
-    let config = fs::read_to_string(&file)? + "[engine]\njoins = 'direct'\n";
+    let config = fs::read_to_string(&file)?.replace("'tested'", "'direct'");
     fs::write(&file, config)?;
     assert_eq!(say(&host, "reload")?.code, 0);
     until_logged(&agent, "other settings");
@@ -158,7 +165,7 @@ fn broken_path_to_a_visitor_is_reported_and_holds_no_join_back() -> Result<()> {
     let ([host, visitor, third], _nodes) = two_and_one(&mut site)?;
     visitor.firewall(&["ip saddr 10.20.0.3 tcp dport 9100 reject with tcp reset"])?;
     third.firewall(&["ip saddr 10.20.0.2 tcp dport 9100 reject with tcp reset"])?;
-    let agent = agent(&host, "10.20.0.1\n10.20.0.3\n")?;
+    let agent = agent_with(&host, "10.20.0.1\n10.20.0.3\n", TESTED)?;
     until_logged(&agent, "connected · app@10.20.0.3");
     let line = "can't connect to the visible node app@10.20.0.2, which no source lists";
     until_logged(&agent, line);

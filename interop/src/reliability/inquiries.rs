@@ -1,0 +1,26 @@
+//! What an operator or a load balancer learns from a host of a [`Mesh`].
+
+use anyhow::Result;
+
+use super::mesh::{FIRST_ADMIN_PORT, Mesh};
+
+impl Mesh {
+    /// What `trunkline doctor` prints on this host.
+    ///
+    /// # Errors
+    /// When the command can't be started.
+    pub fn doctor(&self, n: u8) -> Result<String> {
+        let said = self.machine(n).place().say(&["doctor", "--timeout=2s"])?;
+        Ok(said.out + &said.err)
+    }
+
+    /// The body of `/readyz` on this host.
+    ///
+    /// # Errors
+    /// When its agent does not answer.
+    pub fn readiness(&self, n: u8) -> Result<String> {
+        let port = FIRST_ADMIN_PORT + u16::from(n);
+        let url = format!("http://127.0.0.1:{port}/readyz");
+        self.machine(n).host.run("curl", &["-s", &url])
+    }
+}
