@@ -1,5 +1,6 @@
 //! Runs the faults of the reliability laboratory and writes what they cost into `docs/reliability.md`. `cargo xtask reliability` calls it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{self, PathBuf};
@@ -11,18 +12,18 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{
-    Comparison, Fault, Outcome, Player, Table, Trial, all_faults, fault, row, write_row,
+    Fault, Outcome, Player, Table, Trial, all_faults, cells, fault, refresh, row, write_row,
 };
 use trunkline_interop::workspace;
 
 const USAGE: &str = "\
 usage: cargo xtask reliability [jobs=N] [table=NAME] [--try [SETTING…]] [FAULT…]
-  Runs these faults, or all, with agents and with plain dialling. TRUNKLINE_BINARY names another agent.
-  jobs=…    how many trials run side by side, 8 without it; cold starts run last, one at a time
-  table=…   only the faults of this table: joins, outages, fleet, partial-mesh (connect_all false) or cold-starts
+  Runs these faults, or all, with agents and with the models of both libraries. TRUNKLINE_BINARY names another agent.
+  jobs=…    how many trials run side by side, 14 without it; cold starts run last, one at a time
+  table=…   only the faults of this table: days, joins, outages, fleet, tested, partial-mesh (connect_all false) or cold-starts
   --try     prints the figures and writes nothing. It allows these settings:
-  player=…  only agents, plain, or direct (agents with joins = direct)
-  runs=…    how many runs give the medians; without it 3 for joins and 1 for the others
+  player=…  only agents, tested or direct (agents with that value of joins), libcluster or dns_cluster
+  runs=…    how many runs give the medians; without it 3 for days and joins, and 1 for the others
   otp=…     25, 27 or 29; 25 without it
   nodes=…   how many hosts, for the faults of fleet, partial-mesh and cold-starts
   tick=…    their net_ticktime
@@ -30,7 +31,7 @@ usage: cargo xtask reliability [jobs=N] [table=NAME] [--try [SETTING…]] [FAULT
   other=…   the path of another agent, for the hosts with even numbers";
 
 /// Trials mostly wait, so two cores carry this many.
-const JOBS: usize = 8;
+const JOBS: usize = 14;
 
 fn main() -> ExitCode {
     let Some(wanted) = Wanted::parse(std::env::args().skip(1)) else {
@@ -71,15 +72,15 @@ struct Settings {
     other_agent: Option<PathBuf>,
 }
 
-/// One row of a table, and the outcomes that it has so far.
+/// One row of a table, and the runs of each player in it.
 struct Row {
     table: Table,
     fault: &'static Fault,
-    runs: usize,
-    agents: Vec<Outcome>,
-    direct: Vec<Outcome>,
-    plain: Vec<Outcome>,
+    trials: Vec<(Player, Vec<Trial>)>,
 }
+
+/// The outcomes so far, by the names of their trials. Rows of two tables may share a trial.
+type Outcomes = BTreeMap<String, Outcome>;
 
 impl Wanted {
     fn parse(args: impl Iterator<Item = String>) -> Option<Self> {
@@ -111,34 +112,36 @@ impl Wanted {
 
     /// A trial that fails doesn't stop the others. Each row is written when it is complete, so that an interrupted run keeps it.
     fn run(&self) -> Result<()> {
-        let mut rows = self.rows();
+        let rows = self.rows();
         ensure!(!rows.is_empty(), "this table has none of these faults");
-        let trials = self.trials(&rows).into_iter();
-        let (alone, together): (Vec<_>, Vec<_>) = trials.partition(|(_, it)| it.fault.cold_start);
+        // A page without its markers fails now, and not after the trials.
+        self.edit_page(refresh)?;
+        let trials = trials(&rows).into_iter();
+        let (alone, together): (Vec<_>, Vec<_>) = trials.partition(|trial| trial.fault.cold_start);
         if !self.settings.player.is_some_and(Player::is_library) {
             // Builds the command now: a build beside running trials would spoil their times.
             workspace::trunkline();
         }
-        let mut failed = Vec::new();
-        let jobs = self.jobs.map_or(JOBS, usize::from);
-        let mut done = |index: usize, trial: &Trial, outcome: Result<Outcome>| {
+        let (mut outcomes, mut failed) = (Outcomes::new(), Vec::new());
+        let mut done = |trial: &Trial, outcome: Result<Outcome>| {
             let done = outcome.and_then(|outcome| {
                 println!("{trial}: {outcome:?}");
-                self.add(&mut rows[index], trial.setup.player, outcome)
+                outcomes.insert(trial.to_string(), outcome);
+                self.write(&rows, &outcomes)
             });
             if let Err(error) = done {
                 eprintln!("{trial}: {error:#}");
                 failed.push(trial.to_string());
             }
         };
-        side_by_side(&together, jobs, &mut done);
+        side_by_side(&together, self.jobs.map_or(JOBS, usize::from), &mut done);
         side_by_side(&alone, 1, &mut done);
-        for comparison in rows.iter().filter_map(Row::comparison) {
-            println!("{}", row(&comparison));
+        for (complete, cells) in complete(&rows, &outcomes) {
+            print!("{}", row(complete.table, complete.fault, &cells));
         }
         ensure!(
             failed.is_empty(),
-            "these trials failed: {}",
+            "these trials failed, so their rows keep their old figures: {}",
             failed.join(" ")
         );
         Ok(())
@@ -146,105 +149,109 @@ impl Wanted {
 
     fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
-        for table in self
-            .table
-            .map_or_else(|| Table::ALL.to_vec(), |table| vec![table])
-        {
+        let tables = Table::ALL.into_iter();
+        for table in tables.filter(|table| self.table.is_none_or(|only| only == *table)) {
             let mut faults = table.faults();
             faults.retain(|fault| self.faults.is_empty() || self.faults.contains(&fault.name));
-            rows.extend(faults.into_iter().map(|fault| Row {
-                table,
-                fault,
-                runs: self.settings.runs.map_or_else(|| table.runs(), usize::from),
-                agents: Vec::new(),
-                direct: Vec::new(),
-                plain: Vec::new(),
-            }));
+            rows.extend(faults.into_iter().map(|fault| self.row(table, fault)));
         }
         rows
     }
 
-    /// The trials with the index of their rows. Those of one row are far apart, so that a burst of load spoils only one of them.
-    fn trials(&self, rows: &[Row]) -> Vec<(usize, Trial)> {
-        let mut trials = Vec::new();
-        for run in 1..=rows.iter().map(|row| row.runs).max().unwrap_or_default() {
-            for player in Player::ALL {
-                let plays = |row: &Row| match self.settings.player {
-                    Some(only) => only == player,
-                    None => row.table.players().contains(&player),
-                };
-                let due = rows
-                    .iter()
-                    .enumerate()
-                    .filter(|(_, row)| run <= row.runs && plays(row));
-                trials.extend(due.map(|(index, row)| (index, self.trial(row, player, run))));
-            }
+    fn row(&self, table: Table, fault: &'static Fault) -> Row {
+        let runs = self.settings.runs.map_or(fault.runs, usize::from);
+        let players = match &self.settings.player {
+            Some(only) => std::slice::from_ref(only),
+            None => table.players(),
+        };
+        let trials = players.iter().map(|player| {
+            let trials = (1..=runs).map(|run| self.trial(table, fault, *player, run));
+            (*player, trials.collect())
+        });
+        Row {
+            table,
+            fault,
+            trials: trials.collect(),
         }
-        trials
     }
 
-    fn trial(&self, row: &Row, player: Player, run: usize) -> Trial {
-        let mut trial = Trial::new(row.fault);
+    fn trial(&self, table: Table, fault: &Fault, player: Player, run: usize) -> Trial {
+        let mut trial = Trial::new(fault);
         trial.run = run;
         let setup = &mut trial.setup;
         setup.player = player;
-        setup.connect_all = row.table != Table::PartialMesh;
+        setup.connect_all = table != Table::PartialMesh;
         setup.release = self.settings.release.unwrap_or(setup.release);
         setup.tick = self.settings.tick.unwrap_or(setup.tick);
         setup.tls = self.settings.tls;
         setup.other_agent.clone_from(&self.settings.other_agent);
-        if !matches!(row.table, Table::Joins | Table::Outages) {
+        if matches!(table, Table::Fleet | Table::PartialMesh | Table::ColdStarts) {
             setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);
         }
         trial
     }
 
-    fn add(&self, row: &mut Row, player: Player, outcome: Outcome) -> Result<()> {
-        match player {
-            Player::Agents | Player::Tested => row.agents.push(outcome),
-            Player::Direct => row.direct.push(outcome),
-            Player::Libcluster | Player::DnsCluster => row.plain.push(outcome),
+    fn write(&self, rows: &[Row], outcomes: &Outcomes) -> Result<()> {
+        self.edit_page(|page| {
+            complete(rows, outcomes).try_fold(page.to_owned(), |page, (row, cells)| {
+                write_row(&page, row.table, row.fault, &cells)
+            })
+        })
+    }
+
+    fn edit_page(&self, edit: impl FnOnce(&str) -> Result<String>) -> Result<()> {
+        if self.only_print {
+            return Ok(());
         }
-        if let Some(comparison) = row.comparison().filter(|_| !self.only_print) {
-            let path = workspace::root().join("docs/reliability.md");
-            let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-            fs::write(&path, write_row(&page, row.table, &comparison)?)?;
-        }
-        Ok(())
+        let path = workspace::root().join("docs/reliability.md");
+        let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+        Ok(fs::write(&path, edit(&page)?)?)
     }
 }
 
-impl Row {
-    /// `None` until all players of its table have all their runs.
-    fn comparison(&self) -> Option<Comparison> {
-        let outcomes = self.agents.len() + self.direct.len() + self.plain.len();
-        let complete = outcomes == self.runs * self.table.players().len();
-        let comparison = Comparison::of(self.fault, &self.agents, &self.plain)?;
-        complete.then(|| comparison.with_direct(&self.direct))
-    }
+/// The rows in which all players have all their runs, with their cells.
+fn complete<'a>(
+    rows: &'a [Row],
+    outcomes: &Outcomes,
+) -> impl Iterator<Item = (&'a Row, Vec<String>)> {
+    rows.iter().filter_map(|row| {
+        let runs = row.trials.iter().map(|(player, trials)| {
+            let ended = trials
+                .iter()
+                .map(|trial| outcomes.get(&trial.to_string()).copied());
+            Some((*player, ended.collect::<Option<_>>()?))
+        });
+        Some((row, cells(row.fault, &runs.collect::<Option<Vec<_>>>()?)?))
+    })
+}
+
+/// Each trial of these rows once. The runs of a player are far apart, so that a burst of load spoils only one of them.
+fn trials(rows: &[Row]) -> Vec<&Trial> {
+    let players = rows.iter().flat_map(|row| &row.trials);
+    let mut trials = Vec::from_iter(players.flat_map(|(_, trials)| trials));
+    let mut names = BTreeSet::new();
+    trials.retain(|trial| names.insert(trial.to_string()));
+    trials.sort_by_key(|trial| (trial.run, trial.setup.player.name()));
+    trials
 }
 
 /// Runs at most `jobs` trials at once, and calls `done` on this thread for each one that has ended.
-fn side_by_side(
-    trials: &[(usize, Trial)],
-    jobs: usize,
-    mut done: impl FnMut(usize, &Trial, Result<Outcome>),
-) {
+fn side_by_side(trials: &[&Trial], jobs: usize, mut done: impl FnMut(&Trial, Result<Outcome>)) {
     let next = AtomicUsize::new(0);
     let (sender, ended) = mpsc::channel();
     thread::scope(|scope| {
         for sender in vec![sender; jobs] {
             let next = &next;
             scope.spawn(move || {
-                while let Some((index, trial)) = trials.get(next.fetch_add(1, Ordering::Relaxed)) {
+                while let Some(trial) = trials.get(next.fetch_add(1, Ordering::Relaxed)) {
                     sender
-                        .send((*index, trial, trial.run()))
+                        .send((*trial, trial.run()))
                         .expect("the receiver outlives the jobs");
                 }
             });
         }
-        for (index, trial, outcome) in ended {
-            done(index, trial, outcome);
+        for (trial, outcome) in ended {
+            done(trial, outcome);
         }
     });
 }

@@ -3,11 +3,14 @@
 use std::thread;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::machine::{COOKIE, Role, VISITOR, name};
 use super::mesh::Mesh;
 use super::record::Kind;
+
+/// How long the Hex package lets an application wait for the first round of connects by default.
+const PACKAGE_WAITS: &str = "5s";
 
 impl Mesh {
     /// Makes the host of a member that arrives later, so that its paths can be cut first.
@@ -25,6 +28,37 @@ impl Mesh {
     pub fn arrive(&mut self, n: u8) -> Result<()> {
         self.add(n, Role::Member)?;
         self.restart_node(n)
+    }
+
+    /// A new member starts, and is not listed: a pod that is not ready yet.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn start_unready(&mut self, n: u8) -> Result<()> {
+        self.prepare(n)?;
+        self.start_listed(&[n], false)
+    }
+
+    /// A new member starts, and this returns when its application would start. The trial reports that time like the wait for a name.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn boot(&mut self, n: u8) -> Result<()> {
+        self.prepare(n)?;
+        self.start_hosts(&[n])?;
+        self.note(n, Kind::Waits);
+        let machine = self.machine(n);
+        if self.setup.player.is_library() {
+            machine.eval("plain_dialling:await_init()")?;
+        } else {
+            let wait = ["wait", "--first-round", "--timeout", PACKAGE_WAITS];
+            let said = machine.place().say(&wait)?;
+            // At its limit the package starts the application anyway.
+            let ended = said.out.contains(&machine.name) || said.err.contains("gave up after");
+            ensure!(ended, "trunkline wait failed: {}", said.err);
+        }
+        self.note(n, Kind::Name);
+        Ok(())
     }
 
     /// As [`Mesh::arrive`], but the new node has no agent and dials no node.

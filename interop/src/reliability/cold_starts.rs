@@ -20,6 +20,7 @@ pub const COLD_STARTS: &[Fault] = &[
         what: "64 nodes start together.",
         nodes: 64,
         cold_start: true,
+        runs: 1,
         ..JOIN
     },
     Fault {
@@ -27,6 +28,7 @@ pub const COLD_STARTS: &[Fault] = &[
         what: "100 nodes start together.",
         nodes: 100,
         cold_start: true,
+        runs: 1,
         ..JOIN
     },
 ];

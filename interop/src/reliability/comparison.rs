@@ -1,4 +1,4 @@
-//! Compares the cost of a fault with agents to its cost with plain dialling.
+//! Compares the cost of a fault with agents to its cost with one of the libraries.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use super::figures::Wait;
 use super::lists::POLLING_INTERVAL;
 use super::trial::Outcome;
 
-/// How much slower than plain dialling the agents may be.
+/// How much slower than a library the agents may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Margin {
     /// 2 s for an arrival.
@@ -20,7 +20,7 @@ pub enum Margin {
     Tick,
 }
 
-/// How one figure of the agents compares with that of plain dialling.
+/// How one figure of the agents compares with that of a library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     /// As good or better.
@@ -38,10 +38,8 @@ pub struct Comparison {
     pub fault: &'static Fault,
     /// With agents.
     pub agents: Outcome,
-    /// With plain dialling.
+    /// With the library.
     pub plain: Outcome,
-    /// With `joins = "direct"`, where that was run.
-    pub direct: Option<Outcome>,
 }
 
 impl Comparison {
@@ -51,15 +49,20 @@ impl Comparison {
             fault,
             agents: medians(agents)?,
             plain: medians(plain)?,
-            direct: None,
         })
     }
 
-    /// Adds the medians of these runs with `joins = "direct"`.
-    #[must_use]
-    pub fn with_direct(self, runs: &[Outcome]) -> Self {
-        let direct = medians(runs);
-        Self { direct, ..self }
+    /// The worst verdict of all figures. A merge, a partition or a lasting split that only the agents have is beyond the margin.
+    pub fn worst(&self) -> Verdict {
+        let (agents, plain) = (&self.agents, &self.plain);
+        let split = agents.whole.is_none() && plain.whole.is_some();
+        if split || agents.merged > plain.merged || agents.partitioned > plain.partitioned {
+            Verdict::BeyondMargin
+        } else if self.fault.cold_start {
+            self.wrongful().max(self.whole())
+        } else {
+            self.wrongful().max(self.apart()).max(self.name())
+        }
     }
 
     /// Wrongful `nodedown`s have no margin.
@@ -87,7 +90,7 @@ impl Comparison {
         }
     }
 
-    /// The verdict on the time until a cold start is whole. It may take twice as long as with plain dialling.
+    /// The verdict on the time until a cold start is whole. It may take twice as long as with the library.
     pub fn whole(&self) -> Verdict {
         match (self.agents.whole, self.plain.whole) {
             (Some(agents), Some(plain)) => verdict(agents, plain, plain),
@@ -126,7 +129,7 @@ pub(super) const fn tenths(time: Duration) -> u128 {
     (time.as_millis() + 50) / 100
 }
 
-fn medians(runs: &[Outcome]) -> Option<Outcome> {
+pub(super) fn medians(runs: &[Outcome]) -> Option<Outcome> {
     Some(Outcome {
         wrongful: median(runs, |run| run.wrongful)?,
         apart: median(runs, |run| run.apart)?,

@@ -6,6 +6,7 @@ use anyhow::Result;
 
 use super::cold_starts::COLD_STARTS;
 use super::comparison::Margin;
+use super::days::DAYS;
 use super::joins::JOINS;
 use super::lists::Source;
 use super::mesh::Mesh;
@@ -33,8 +34,12 @@ pub struct Fault {
     pub omitted: &'static [(u8, u8)],
     /// Lines of `[engine]` that it needs.
     pub engine: &'static str,
-    /// How much slower than plain dialling the agents may be.
+    /// How much slower than a library the agents may be.
     pub margin: Margin,
+    /// What its nodes wait for, if any waits.
+    pub awaited: Awaited,
+    /// How many runs give the medians on the page.
+    pub runs: usize,
     /// The time from the return of `begin` until `end`.
     pub lasts: Duration,
     /// Applies it.
@@ -43,9 +48,22 @@ pub struct Fault {
     pub end: fn(&mut Mesh) -> Result<()>,
 }
 
+/// What [`Outcome::name`](super::Outcome::name) is the wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Awaited {
+    /// An arriving node sees a `global` name.
+    Name,
+    /// A member gets a `global` lock.
+    Lock,
+    /// The application of a booting node starts.
+    Application,
+}
+
 /// Every fault, in the order of the docs.
 pub fn all_faults() -> impl Iterator<Item = &'static Fault> {
-    [JOINS, OUTAGES, FAULTS, COLD_STARTS].into_iter().flatten()
+    [DAYS, JOINS, OUTAGES, FAULTS, COLD_STARTS]
+        .into_iter()
+        .flatten()
 }
 
 /// The fault with this name.
@@ -66,6 +84,8 @@ const NODES: Fault = Fault {
     engine: "",
     lasts: Duration::from_secs(25),
     margin: Margin::Path,
+    awaited: Awaited::Name,
+    runs: 1,
     begin: |_| Ok(()),
     end: Mesh::repair,
 };
@@ -83,7 +103,7 @@ const SOURCE: Fault = Fault {
 pub const FAULTS: &[Fault] = &[
     Fault {
         name: "broken-path",
-        what: "Hosts 2 and 3 don't reach each other. Everybody else reaches both.",
+        what: "Hosts 2 and 3 don't reach each other. The others reach both.",
         begin: |mesh| {
             mesh.cut(&[(2, 3)])?;
             mesh.notice(&[(2, 3)])
@@ -249,7 +269,7 @@ pub const FAULTS: &[Fault] = &[
     },
     Fault {
         name: "empty-answers",
-        what: "The API lists nobody for a minute.",
+        what: "The API lists no node for a minute.",
         begin: |mesh| mesh.trouble_api(Trouble::Empty),
         ..SOURCE
     },

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use super::comparison::Margin;
-use super::faults::Fault;
+use super::faults::{Awaited, Fault};
 use super::lists::Source;
 use super::mesh::Mesh;
 
@@ -21,6 +21,8 @@ pub(super) const JOIN: Fault = Fault {
     omitted: &[],
     engine: "",
     margin: Margin::Arrival,
+    awaited: Awaited::Name,
+    runs: 3,
     lasts: Duration::ZERO,
     begin: |_| Ok(()),
     end: |_| Ok(()),
@@ -29,7 +31,7 @@ pub(super) const JOIN: Fault = Fault {
 /// The time between two arrivals beside a host that is out. It is no multiple of the polling interval, so that they meet other phases.
 const BETWEEN_ARRIVALS: Duration = Duration::from_secs(6);
 
-/// How long a freed address stays unused. Both players have read the shorter list by then.
+/// How long a freed address stays unused. All players have read the shorter list by then.
 const ADDRESS_UNUSED: Duration = Duration::from_secs(8);
 
 /// The host of staging's other node.
@@ -140,6 +142,36 @@ pub const JOINS: &[Fault] = &[
         ..JOIN
     },
     Fault {
+        name: "member-without-new-connections",
+        what: "One of three members keeps its links, but makes and takes no new connection for a minute. Three nodes arrive.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(60),
+        begin: arrivals_beside_member_without_new_connections,
+        end: Mesh::repair,
+        ..JOIN
+    },
+    Fault {
+        name: "two-newcomers",
+        what: "Two nodes arrive that can't reach one of three members for 45 s.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(45),
+        begin: |mesh| two_arrive(mesh, &[(4, 2), (5, 2)]),
+        end: Mesh::repair,
+        ..JOIN
+    },
+    Fault {
+        name: "two-newcomers-with-mnesia",
+        what: "Mnesia runs on three members. Two nodes arrive that reach only one of them for 35 s.",
+        margin: Margin::Path,
+        lasts: Duration::from_secs(35),
+        begin: |mesh| {
+            mesh.start_mnesia(&[1, 2, 3])?;
+            two_arrive(mesh, &[(4, 1), (4, 2), (5, 1), (5, 2)])
+        },
+        end: Mesh::repair,
+        ..JOIN
+    },
+    Fault {
         name: "first-host-out",
         what: "Host 1 restarts and can't reach host 2 for 42 s. Two nodes arrive, and each restarts twice.",
         begin: arrivals_while_first_host_is_out,
@@ -229,7 +261,7 @@ pub const JOINS: &[Fault] = &[
     },
 ];
 
-/// The steps keep to a timetable, so that host 1 is out equally long for both players.
+/// The steps keep to a timetable, so that host 1 is out equally long for all players.
 fn arrivals_while_first_host_is_out(mesh: &mut Mesh) -> Result<()> {
     mesh.kill_node(1);
     mesh.cut(&[(1, 2)])?;
@@ -250,6 +282,23 @@ fn arrivals_while_first_host_is_out(mesh: &mut Mesh) -> Result<()> {
     }
     next_step();
     Ok(())
+}
+
+/// A full conntrack table does that to a host.
+fn arrivals_beside_member_without_new_connections(mesh: &mut Mesh) -> Result<()> {
+    (4..=6).try_for_each(|n| mesh.prepare(n))?;
+    for other in [1, 3, 4, 5, 6] {
+        mesh.refuse_dials(other, 2)?;
+        mesh.refuse_dials(2, other)?;
+    }
+    (4..=6).try_for_each(|n| mesh.arrive(n))
+}
+
+/// Hosts 4 and 5 arrive with these paths broken.
+fn two_arrive(mesh: &mut Mesh, broken: &[(u8, u8)]) -> Result<()> {
+    (4..=5).try_for_each(|n| mesh.prepare(n))?;
+    mesh.cut(broken)?;
+    (4..=5).try_for_each(|n| mesh.arrive(n))
 }
 
 fn halves_meet_beside_frozen_member(mesh: &mut Mesh) -> Result<()> {

@@ -1,4 +1,4 @@
-//! Which nodes are listed. Every change goes to the agents' source and to the file that plain dialling reads, in the same moment. Each
+//! Which nodes are listed. Every change goes to the agents' source and to the file that the libraries read, in the same moment. Each
 //! host has a file and a DNS name of its own, so that the lists can differ.
 
 use std::fs;
@@ -12,7 +12,7 @@ use super::record::Kind;
 use crate::digitalocean::{Droplet, Trouble};
 use crate::dns::Record;
 
-/// How often both players read the list: the default of libcluster, dns_cluster and Trunkline. `plain_dialling.erl` has the same.
+/// How often all players read the list: the default of libcluster, dns_cluster and Trunkline. `plain_dialling.erl` has the same.
 pub(super) const POLLING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The host of the name server.
@@ -27,7 +27,7 @@ const STAGING: &str = "staging";
 pub enum Source {
     /// A fixed list of hosts.
     Fixed,
-    /// The file that plain dialling reads.
+    /// The file that the libraries read.
     File,
     /// The stand-in for DigitalOcean's API.
     Api,
@@ -56,7 +56,7 @@ impl Mesh {
         self.publish()
     }
 
-    /// The API has this fault until [`Mesh::heal_api`]. Plain dialling gets an empty list or an error, as the agents
+    /// The API has this fault until [`Mesh::heal_api`]. The libraries get an empty list or an error, as the agents
     /// do.
     ///
     /// # Errors
@@ -86,6 +86,34 @@ impl Mesh {
         self.api.reachable(true)?;
         self.trouble = None;
         self.publish()
+    }
+
+    /// The name server answers SERVFAIL until [`Mesh::heal_dns`]. The libraries get an error too.
+    ///
+    /// # Errors
+    /// When the name server does not reload, or a list can't be removed.
+    pub fn fail_dns(&mut self) -> Result<()> {
+        self.dns_fails = true;
+        self.publish()
+    }
+
+    /// The name server answers again.
+    ///
+    /// # Errors
+    /// When it does not reload, or a list can't be written.
+    pub fn heal_dns(&mut self) -> Result<()> {
+        self.dns_fails = false;
+        self.publish()
+    }
+
+    /// Lists a new host that drops every packet, so that a dial to it lasts until OTP gives up.
+    ///
+    /// # Errors
+    /// When the host can't be made, or a list can't be written.
+    pub fn list_dead_host(&mut self, n: u8) -> Result<()> {
+        self.prepare(n)?;
+        self.blip(n)?;
+        self.set_listed(n, true)
     }
 
     /// Puts a host on the list of its cluster, or takes it off.
@@ -134,8 +162,10 @@ impl Mesh {
             listed.map(move |it| Record::address(name.clone(), it.host.private()))
         });
         let records = records.collect();
-        if let Some(server) = &mut self.name_server {
-            server.serve("internal", records)?;
+        match &mut self.name_server {
+            Some(server) if self.dns_fails => server.fail("internal")?,
+            Some(server) => server.serve("internal", records)?,
+            None => {}
         }
         let mut readers = self.machines.values();
         readers.try_for_each(|reader| self.write_list(reader))
@@ -144,10 +174,10 @@ impl Mesh {
     fn write_list(&self, reader: &Machine) -> Result<()> {
         let file = reader.list_file();
         let text = match self.trouble {
-            None => self.names(reader).join("\n"),
+            None if !self.dns_fails => self.names(reader).join("\n"),
             Some(Trouble::Empty) => String::new(),
-            Some(_) if file.exists() => return Ok(fs::remove_file(file)?),
-            Some(_) => return Ok(()),
+            _ if file.exists() => return Ok(fs::remove_file(file)?),
+            _ => return Ok(()),
         };
         // Readers must never see a partly written file.
         let new = file.with_extension("new");

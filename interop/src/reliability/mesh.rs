@@ -40,6 +40,7 @@ pub struct Mesh {
     pub(super) api: Api,
     pub(super) trouble: Option<Trouble>,
     pub(super) name_server: Option<NameServer>,
+    pub(super) dns_fails: bool,
     /// The hosts whose nodes run Mnesia.
     pub(super) mnesia: Vec<u8>,
     certificates: Option<Certificates>,
@@ -82,6 +83,7 @@ impl Mesh {
             api,
             trouble: None,
             name_server,
+            dns_fails: false,
             mnesia: Vec::new(),
             certificates: setup.tls.then(|| Certificates::new("fleet")).transpose()?,
             machines: BTreeMap::new(),
@@ -223,12 +225,17 @@ impl Mesh {
     /// Starts the nodes, lists them, and starts their players. A node is measured from the start of its player, so that
     /// no figure includes the boot time of a BEAM.
     pub(super) fn start_hosts(&mut self, hosts: &[u8]) -> Result<()> {
+        self.start_listed(hosts, true)
+    }
+
+    /// As [`Mesh::start_hosts`], which lists the nodes only with `listed`.
+    pub(super) fn start_listed(&mut self, hosts: &[u8], listed: bool) -> Result<()> {
         let (modules, setup) = (compiled_modules()?, self.setup.clone());
         // Whole fleets take turns with other trials. A node or two start in the middle of a fault, whose timetable can't wait.
         let at_once = hosts.len() <= 2;
         self.side_by_side(hosts, |it| it.start_node(&modules, &setup, at_once))?;
         for n in hosts {
-            self.mark_listed(*n, self.machine(*n).role != Role::Visitor);
+            self.mark_listed(*n, listed && self.machine(*n).role != Role::Visitor);
         }
         self.publish()?;
         for n in hosts {

@@ -1,15 +1,17 @@
-//! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and with plain dialling.
+//! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and with models of libcluster and `dns_cluster`.
 //!
-//! [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one [`Player`],
-//! applies one fault and gives an [`Outcome`]. A [`Comparison`] holds the outcomes of the players against each other.
-//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for each fault. A fault around a join goes
-//! to `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to `faults.rs`.
+//! [`DAYS`], [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one
+//! [`Player`], applies one fault and gives an [`Outcome`]. A [`Comparison`] holds the outcomes of the agents and a library against each other.
+//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for each fault. What happens to every cluster
+//! goes to `days.rs`, a fault around a join to `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to `faults.rs`.
 
 mod application;
 mod arrivals;
+mod cell;
 mod cold_starts;
 mod comparison;
 mod damage;
+mod days;
 mod faults;
 mod figures;
 mod inquiries;
@@ -22,18 +24,23 @@ mod page;
 mod record;
 mod rust_member;
 mod setup;
+mod summary;
+mod table;
 mod trial;
 
+pub use cell::cells;
 pub use cold_starts::COLD_STARTS;
 pub use comparison::{Comparison, Margin, Verdict};
-pub use faults::{FAULTS, Fault, all_faults, fault};
+pub use days::DAYS;
+pub use faults::{Awaited, FAULTS, Fault, all_faults, fault};
 pub use figures::Wait;
 pub use joins::JOINS;
 pub use lists::Source;
 pub use machine::name;
 pub use mesh::Mesh;
 pub use outages::OUTAGES;
-pub use page::{Table, row, write_row};
+pub use page::{refresh, row, write_row};
 pub use record::{Break, Event, Kind, whole_since, wrongful};
 pub use setup::{Player, Setup};
+pub use table::Table;
 pub use trial::{Outcome, Trial};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use super::comparison::Margin;
-use super::faults::Fault;
+use super::faults::{Awaited, Fault};
 use super::joins::{JOIN, stop_visitor};
 use super::lists::{POLLING_INTERVAL, Source};
 use super::machine::VISITOR;
@@ -15,6 +15,7 @@ use super::mesh::Mesh;
 const OUTAGE: Fault = Fault {
     nodes: 4,
     margin: Margin::Path,
+    runs: 1,
     end: Mesh::repair,
     ..JOIN
 };
@@ -28,6 +29,7 @@ const BLIP: Fault = Fault {
 /// Hosts die, and a survivor needs `global`'s lock.
 const DEAD: Fault = Fault {
     nodes: 5,
+    awaited: Awaited::Lock,
     end: |mesh| mesh.time_lock(3),
     ..OUTAGE
 };
@@ -40,7 +42,7 @@ const DEAD_AND_LISTED: Fault = Fault {
     ..DEAD
 };
 
-/// Both players have read a changed list after this time.
+/// All players have read a changed list after this time.
 const LIST_READ: Duration = Duration::from_secs(8);
 
 /// From the start of a fault until shortly before the next poll.
@@ -135,6 +137,19 @@ pub const OUTAGES: &[Fault] = &[
         ..OUTAGE
     },
     Fault {
+        name: "arrival-in-dns-outage",
+        what: "DNS fails, a node arrives at three others, and DNS returns 30 s later.",
+        nodes: 3,
+        source: Source::Dns,
+        lasts: Duration::from_secs(30),
+        begin: |mesh| {
+            mesh.fail_dns()?;
+            mesh.arrive(4)
+        },
+        end: Mesh::heal_dns,
+        ..OUTAGE
+    },
+    Fault {
         name: "dead-hosts",
         what: "Two of five hosts lose their power and leave the list.",
         begin: lose_first_two_hosts,
@@ -144,6 +159,13 @@ pub const OUTAGES: &[Fault] = &[
         name: "dead-zone",
         what: "The same under `digitalocean`. One of the two had the agent that asks the API for all.",
         source: Source::Api,
+        begin: lose_first_two_hosts,
+        ..DEAD
+    },
+    Fault {
+        name: "two-of-three-dead",
+        what: "Two of three hosts lose their power and leave the list.",
+        nodes: 3,
         begin: lose_first_two_hosts,
         ..DEAD
     },

@@ -22,9 +22,9 @@ pub enum Kind {
     Up(u8),
     /// `nodedown` of the node on this host, with OTP's reason.
     Down(u8, String),
-    /// Its node sees a `global` name for the first time, or gets a lock.
+    /// Its node sees a `global` name for the first time, gets a lock, or starts its application.
     Name,
-    /// Its node begins to wait for `global`: for a name after its arrival, or for a lock.
+    /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start of its application.
     Waits,
     /// Its node begins or ceases to live and respond.
     Responds(bool),

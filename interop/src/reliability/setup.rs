@@ -10,7 +10,7 @@ use crate::otp::Release;
 pub enum Player {
     /// An agent beside each node, with the default `joins = "auto"`. A Rust member has a topology.
     Agents,
-    /// Agents with `joins = "tested"`.
+    /// Agents with `joins = "tested"`. A Rust member keeps the default, as it does under [`Player::Direct`].
     Tested,
     /// Agents with `joins = "direct"`.
     Direct,

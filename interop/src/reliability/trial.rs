@@ -41,7 +41,7 @@ pub struct Outcome {
     pub apart: Duration,
     /// How many nodes were apart just before the fault ended.
     pub still_apart: usize,
-    /// The longest time until an arriving node saw a `global` name, or a member got a lock; `None` when no node waited.
+    /// The longest time that a node waited for [`Fault::awaited`]; `None` when no node waited.
     pub name: Option<Wait>,
     /// Whether the cluster merged with another one; `None` when there was no other.
     pub merged: Option<bool>,
@@ -165,7 +165,7 @@ impl fmt::Display for Trial {
     }
 }
 
-/// A fault begins halfway between two polls, so that the time that a fleet took to form favours neither player.
+/// A fault begins halfway between two polls, so that the time that a fleet took to form favours no player.
 fn sleep_until_between_polls(events: &[Event]) {
     let interval = POLLING_INTERVAL.as_millis() as u64;
     let phase = now().saturating_sub(last_return(events)) % interval;
