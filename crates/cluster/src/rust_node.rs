@@ -32,7 +32,7 @@ pub struct RustNode {
 }
 
 impl RustNode {
-    /// Takes a started node. `probing` sets how peers are probed, under the node's own name.
+    /// Takes a started node. `probing` sets how peers are probed. Joins are faster when its name isn't the node's own.
     ///
     /// A visible node then [serves calls](Node::serve_calls), because the agents of its peers ask
     /// it before they join its mesh.
@@ -115,7 +115,9 @@ impl RustNode {
         let Some(joining) = &self.joining else {
             return self.dial(target, None).await;
         };
-        let (seen, kept) = match Greeter::should_connect(&self.board, proof) {
+        // A connection under the node's own name would be in the way of its link.
+        let has_other_name = self.probing.me != *self.node.name();
+        let (seen, kept) = match has_other_name && Greeter::should_connect(&self.board, proof) {
             true => joining.greeter.connect(&self.probing, target).await,
             false => (Seen::of(&self.probing, target).await, None),
         };

@@ -204,6 +204,7 @@ impl Builder {
             Trouble::DeadHost => {
                 self.add(begins, Fault::PowerLoss(member));
                 self.newcomer(soon, ARRIVAL);
+                self.case.names_margin += self.further_misses();
             }
             Trouble::Frozen => {
                 self.add(begins, Fault::Freeze(member));
@@ -258,6 +259,7 @@ impl Builder {
                 self.add(begins, Fault::PowerLoss(member));
                 self.add(begins, Fault::PowerLoss(other));
                 self.newcomer(soon, ARRIVAL);
+                self.case.names_margin += self.further_misses();
             }
             Trouble::EmptyOwnList => {
                 let newcomer = self.newcomer(soon, ARRIVAL);
@@ -267,6 +269,14 @@ impl Builder {
                 );
             }
             Trouble::FrozenHalves => self.frozen_halves(begins, member),
+        }
+    }
+
+    /// Under DNS a departure takes three answers, so it comes this much later than for libcluster.
+    const fn further_misses(&self) -> Duration {
+        match self.case.source {
+            Source::Api => Duration::ZERO,
+            Source::Dns | Source::Samples => Duration::from_secs(10),
         }
     }
 
@@ -280,7 +290,7 @@ impl Builder {
         };
         self.add(begins, unlisted);
         self.case.faults.push(TimedFault {
-            begins: begins + self.random.seconds(20, 25),
+            begins: begins + self.further_misses() + self.random.seconds(20, 25),
             lasts: Duration::from_secs(6),
             fault: Fault::Partition(vec![node]),
         });

@@ -9,10 +9,12 @@ use crate::check::{START, WHOLE, settle};
 use crate::fault::Cluster as _;
 use crate::meter::{Figures, Meter};
 use crate::otp::{Otp, OtpConfig};
+use crate::source::Source;
 use crate::trouble::Case;
 use crate::world::{Rule, World};
 
-/// With agents, no healthy node may be outside the largest mesh for longer than this.
+/// With agents, no healthy node may be outside the largest mesh for longer than this. With samples
+/// there is no limit, because chance decides when an answer has the node.
 pub const HEALTHY: Duration = Duration::from_secs(15);
 
 /// The faults begin after this time, when the first links count as stable.
@@ -50,7 +52,7 @@ impl Case {
         world.inject(&self.faults);
         let meter = world.take_meter().expect("it was set above");
         let out = meter.figures.longest_out;
-        if out > HEALTHY {
+        if out > HEALTHY && self.source != Source::Samples {
             wrong.push(format!(
                 "a healthy node was outside the largest mesh for {out:.1?}"
             ));

@@ -22,6 +22,10 @@ use crate::own_name::probe;
 /// peers that wait, so that the probes of a cold start don't grow with the square of the fleet.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
+/// The connection of a greeting is closed after this time. It doesn't follow the peer's `net_ticktime`,
+/// and a peer logs an error when a connection misses its ticks. The probes also need its name.
+const KEPT_FOR: Duration = Duration::from_secs(3);
+
 /// A direct dial doesn't repeat a question that a look has asked this recently. An overloaded peer
 /// takes seconds to answer, and the queue would wait for each in turn.
 const ASKED_LATELY: Duration = Duration::from_secs(5);
@@ -95,11 +99,12 @@ impl Joining {
         };
         self.requests.send(Request::Join(greeted, answer)).ok();
         let gone = async {
-            loop {
-                sleep(PROBE_AGAIN).await;
-                // The probe needs the name that the connection has.
+            if kept.is_some() {
+                sleep(KEPT_FOR).await;
                 kept = None;
-                sleep(PROBE_AGAIN * (self.turns.load(Ordering::Relaxed) / 16)).await;
+            }
+            loop {
+                sleep(PROBE_AGAIN * (1 + self.turns.load(Ordering::Relaxed) / 16)).await;
                 probe(&probing, target).await.result?;
             }
         };

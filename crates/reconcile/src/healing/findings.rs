@@ -137,6 +137,11 @@ impl Findings {
         self.unsettled.extend(paths);
     }
 
+    /// Keeps the unsettled paths known until then.
+    pub(super) fn prolong(&mut self, until: Instant) {
+        self.unsettled.values_mut().for_each(|end| *end = until);
+    }
+
     /// Drops these unsettled paths without a report. `is_over` also gets the end of each one's time.
     pub(super) fn settle(&mut self, is_over: impl Fn(&Path, Instant) -> bool) {
         self.unsettled.retain(|path, until| {

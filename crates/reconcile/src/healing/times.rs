@@ -46,9 +46,9 @@ pub(super) const SETTLE: Duration = ms(10_000);
 pub(super) const REDIAL: Duration = ms(3000);
 /// A lost link, a failed dial or a visitor's broken path is forgotten when it isn't seen again for this time.
 pub(super) const REMEMBERED: Duration = ms(60_000);
-/// A broken path stays known for this time after our mesh has changed. `global` cuts links 7 s after
-/// a dial, and the rounds and other agents then need about as long to find the path again.
-pub(super) const UNSETTLED: Duration = ms(30_000);
+/// A broken path stays known for this time after our mesh has changed, because the rounds may not see it
+/// between several cuts. With the age of its [`EVIDENCE`] that is a minute after its last failure.
+pub(super) const UNSETTLED: Duration = ms(50_000);
 /// The time between the questions whether the ends of such a path are linked.
 pub(super) const SETTLING: Duration = ms(500);
 /// A cause other than a broken path is reported when a peer has waited this long.

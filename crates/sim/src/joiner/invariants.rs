@@ -95,9 +95,9 @@ impl JoinTask {
         }
         let peers = self.waits.greeted.iter();
         let out = peers.filter(|(peer, at)| self.joiner.withholds(peer) && left(**at).is_zero());
-        // A busy node reports no links.
-        let has_links =
-            shared.otp.responds(self.node) && shared.otp.links(self.node).next().is_some();
+        // A busy node reports no links, and one over a broken path doesn't count.
+        let (otp, node) = (&shared.otp, self.node);
+        let has_links = otp.responds(node) && otp.links(node).any(|it| otp.can_open(node, it));
         match out.count() {
             out @ 2.. if shared.rule == Rule::Auto && has_links => {
                 Err(format!("keeps {out} peers out"))

@@ -36,6 +36,12 @@ fn holds(scenario: &Scenario) {
 #[test]
 fn one_fault_costs_no_more_links_than_without_agents() {
     for scenario in (0..60).map(Scenario::simple).map(in_turn) {
+        // `"auto"` keeps at most one node out, so it dials across several broken paths.
+        let is_several = matches!(&scenario.faults[0].fault, Fault::Broken(it) if it.len() > 1);
+        if is_several && scenario.rule == Rule::Auto {
+            holds(&scenario);
+            continue;
+        }
         let outcome = check(&scenario);
         assert_eq!(outcome.wrong, [""; 0], "{scenario:#?}");
         assert!(outcome.is_free(), "{scenario:#?}");
@@ -66,7 +72,10 @@ fn found_seeds_cost_no_more_links_than_plain_dialling() {
 fn redialling_agents_tear_a_mesh_with_one_broken_pair_again_and_again() {
     let fault = Fault::Broken(vec![(1, 2)]);
     let mut scenario = Scenario::of(8, fault, secs(300), 1);
-    assert!(check(&scenario).is_free());
+    for rule in Rule::JOINS {
+        scenario.rule = rule;
+        assert!(check(&scenario).is_free(), "{rule:?}");
+    }
     scenario.rule = Rule::Redial;
     let outcome = check(&scenario);
     assert!(outcome.losses > 3 * outcome.losses_alone);

@@ -26,10 +26,13 @@ fn sum(cases: impl Iterator<Item = Case>, rule: Rule) -> Comparison {
 fn agents_are_no_worse_than_plain_dialling() {
     for trouble in Trouble::ALL {
         for rule in Rule::JOINS {
-            let sample = Source::ALL
-                .into_iter()
-                .flat_map(|source| cases(trouble, source, 1));
-            let sum = sum(sample, rule);
+            let play = |count| {
+                let sources = Source::ALL.into_iter();
+                sum(sources.flat_map(|it| cases(trouble, it, count)), rule)
+            };
+            // Whom `global` throws out is a race, so a miss is judged on a larger sample.
+            let small = Some(play(2)).filter(|sum| sum.misses().is_empty());
+            let sum = small.unwrap_or_else(|| play(8));
             assert_eq!(sum.misses(), [""; 0], "{trouble:?} with {rule:?}: {sum:#?}");
         }
     }

@@ -110,10 +110,15 @@ impl Joiner {
 
     /// Ends the wait of the peers that evidence keeps out past their deadline, if there are several.
     /// Both ends of one broken path are out after a cut, but by then the rounds have taken one back.
-    /// A node without links is itself the one that is out.
+    /// A node without links is itself the one that is out. A link over a broken path, which waits for
+    /// OTP's tick, doesn't count.
     fn keep_at_most_one_out(&mut self) {
         let healing = &self.healing;
-        if self.mode != Mode::Auto || healing.links.is_empty() {
+        let is_dead = |peer: &NodeName| {
+            let mut paths = healing.findings.known();
+            paths.any(|path| path.has(peer) && path.has(&healing.me))
+        };
+        if self.mode != Mode::Auto || healing.links.iter().all(is_dead) {
             return;
         }
         let is_held = |peer| {

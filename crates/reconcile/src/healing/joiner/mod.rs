@@ -250,7 +250,7 @@ impl Joiner {
 
     fn down(&mut self, peer: &NodeName) {
         if self.healing.links.contains(peer) {
-            self.unsettle();
+            self.note_cut();
             self.healing.link_down(self.healing.now, peer);
             self.dials.link_down(self.healing.now, peer);
             self.jobs.outdate_look(peer);

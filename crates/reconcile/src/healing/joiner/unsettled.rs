@@ -22,6 +22,16 @@ impl Joiner {
         }
     }
 
+    /// A link of our node ends. While several paths are broken that is a cut after a failed dial. It
+    /// counts as a failure of each, because the rounds test only the path to the best mesh.
+    pub(super) fn note_cut(&mut self) {
+        self.unsettle();
+        let findings = &mut self.healing.findings;
+        if findings.unsettled().count() > 1 {
+            findings.prolong(later(self.healing.now, UNSETTLED));
+        }
+    }
+
     /// A peer that doesn't answer is gone, unless our own path to it is broken. Only other agents
     /// can tell us that, and with two broken paths they see it only between their dials.
     pub(super) fn note_silence(&mut self, peer: &NodeName) {
