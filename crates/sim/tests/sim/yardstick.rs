@@ -32,7 +32,7 @@ fn agents_are_no_worse_than_plain_dialling() {
             };
             // Whom `global` throws out is a race, so a miss is judged on a larger sample.
             let small = Some(play(2)).filter(|sum| sum.misses().is_empty());
-            let sum = small.unwrap_or_else(|| play(8));
+            let sum = small.unwrap_or_else(|| play(20));
             assert_eq!(sum.misses(), [""; 0], "{trouble:?} with {rule:?}: {sum:#?}");
         }
     }
