@@ -67,14 +67,14 @@ pub(super) const LINES: &[Line] = &[
     Line {
         table: Table::Fleet,
         fault: "broken-path",
-        when: "Two of eight hosts can't reach each other for 25 s",
+        when: "Two of eight hosts can't reach each other for 25 s, at `net_ticktime` 8",
         figure: Figure::Wrongful,
     },
     Line {
         table: Table::Outages,
         fault: "cut-off-and-unlisted",
         when: "A host is cut off and unlisted for 15 s",
-        figure: Figure::Wrongful,
+        figure: Figure::Apart,
     },
     Line {
         table: Table::ColdStarts,

@@ -105,7 +105,8 @@ fn readme_of_discovery_names_exactly_the_built_in_strategies() {
 #[test]
 fn evidence_in_the_readme_is_on_the_reliability_page() {
     let readme = read(&root().join("README.md"));
-    let page = read(&root().join("docs/reliability.md")) + &read(&root().join("docs/complaints.md"));
+    let page =
+        read(&root().join("docs/reliability.md")) + &read(&root().join("docs/complaints.md"));
     let evidence = last_column(&readme, "| evidence |");
     assert!(evidence.len() >= 5, "{evidence:?}");
     for name in evidence {
