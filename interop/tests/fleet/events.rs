@@ -1,5 +1,6 @@
 //! `trunkline events` names the causes of real incidents, at OTP's default settings.
 
+use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -190,6 +191,58 @@ fn events_name_a_pause_of_a_whole_host_and_a_power_loss() -> Result<()> {
     let out = until_told(&here, &[outage]);
     assert!(seconds_after(outage, &out) + 1 >= off, "{off} s in {out}");
     assert!(!out.contains("broke") && !out.contains("crashed"), "{out}");
+    Ok(())
+}
+
+#[test]
+fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<()> {
+    let lab = Lab::new()?;
+    let path = lab.dir().join("nodes");
+    let list = |last: u8| {
+        let names = Vec::from_iter((1..=last).map(name));
+        fs::write(path.with_extension("new"), names.join("\n"))?;
+        fs::rename(path.with_extension("new"), &path)
+    };
+    let start = |n: u8| -> Result<Member> {
+        let place = Place::new(&lab.host(n)?, &name(n), COOKIE);
+        let config = format!(
+            "[topologies.web]\nstrategy = 'file'\npath = {path:?}\npolling_interval = 200\n"
+        );
+        fs::write(place.host.dir().join("trunkline.toml"), config)?;
+        let node = node(&place.host, Release::Otp25, &place.node)?;
+        let agent = place.run("agent.log")?;
+        until_logged(&agent, "attached");
+        Ok(Member { place, node, agent })
+    };
+    list(2)?;
+    let members = [start(1)?, start(2)?];
+    let here = &members[0].place;
+    let until_all_logged = |what: &str, times: usize| {
+        let has = |member: &Member| member.agent.count(what, &name(3)) >= times;
+        wait::until(what, PATIENCE, || members.iter().all(has).then_some(()));
+    };
+
+    // As a pod does, it connects before it is ready and listed.
+    let host = lab.host(3)?;
+    let pod = node(&host, Release::Otp25, &name(3))?;
+    wait::until("a mesh", PATIENCE, || is_whole(&members).then_some(()));
+    pod.eval("[net_kernel:connect_node(N) || N <- ['app@10.20.0.1', 'app@10.20.0.2']]")?;
+    until_told(here, &["app@10.20.0.3, which no source lists, connected"]);
+    list(3)?;
+    until_all_logged("connected", 1);
+    list(2)?;
+    until_all_logged("no longer: ", 1);
+    pod.signal(Signal::KILL);
+    until_told(here, &["app@10.20.0.3 left the list, and then closed"]);
+
+    let _again = node(&host, Release::Otp25, &name(3))?;
+    list(3)?;
+    until_all_logged("connected", 2);
+    host.pull_the_plug()?;
+    list(2)?;
+    let dropped = "app@10.20.0.3 left the list and didn't answer, so the agents ended its links";
+    let out = until_told(here, &[dropped, "not back"]);
+    assert!(!out.contains("disconnected from"), "{out}");
     Ok(())
 }
 

@@ -88,6 +88,9 @@ pub(super) struct Record {
     /// Whether a source lists the peer. Unknown until every source has answered.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) listed: Option<bool>,
+    /// Whether a source listed the peer during a lost link, although none does at its end.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) was_listed: bool,
     /// How long nothing had come over a lost link. The reading that says so may be a few seconds old.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) silent_ms: u64,
@@ -112,6 +115,11 @@ impl Record {
     /// About its bytes in memory. Its JSON is shorter.
     pub(super) fn size(&self) -> usize {
         160 + self.peer.len() + self.text.len() + self.code.len()
+    }
+
+    /// Whether a source lists the peer, or did so during this link.
+    pub(super) fn is_about_member(&self) -> bool {
+        self.listed == Some(true) || self.was_listed
     }
 
     const fn is_log(&self) -> bool {

@@ -99,7 +99,8 @@ struct Records {
     live: Arc<LiveEvents>,
     health: Arc<LiveHealth>,
     writer: Writer,
-    linked: BTreeSet<NodeName>,
+    /// The linked peers, and whether a source has listed each during its link.
+    linked: BTreeMap<NodeName, bool>,
     /// When the watcher last reported on each peer, for [`ECHO_MS`].
     watched: BTreeMap<NodeName, u64>,
     /// 0 while it is unknown.
@@ -122,7 +123,7 @@ impl Recorder {
             live,
             health,
             writer,
-            linked: BTreeSet::new(),
+            linked: BTreeMap::new(),
             watched: BTreeMap::new(),
             tick_ms: 0,
         };
@@ -271,10 +272,15 @@ impl Records {
     /// The engine also knows of links that are older than the attachment, hidden, or of a node without a watcher.
     fn unwatched_change(&mut self, event: ClusterEvent) -> Option<(NodeName, Kind, String)> {
         let change = match event {
-            ClusterEvent::Engine(Event::Connected { peer }) if !self.linked.contains(&peer) => {
+            ClusterEvent::Engine(Event::Connected { peer }) => {
+                // The engine reports a link that is older than its listing when the listing comes.
+                if let Some(was_listed) = self.linked.get_mut(&peer) {
+                    *was_listed = true;
+                    return None;
+                }
                 (peer, Kind::LinkFound, String::new())
             }
-            ClusterEvent::Engine(Event::Lost { peer, why }) if self.linked.contains(&peer) => {
+            ClusterEvent::Engine(Event::Lost { peer, why }) if self.linked.contains_key(&peer) => {
                 (peer, Kind::LinkDown, why)
             }
             ClusterEvent::Detached { .. } | ClusterEvent::CookieRefused { .. } => {
@@ -290,9 +296,12 @@ impl Records {
     fn link(&mut self, mut record: Record, peer: NodeName, why: &str) {
         record.peer = peer.as_str().into();
         if record.event != Kind::LinkDown {
-            self.linked.insert(peer);
+            // The engine finds only the links of listed peers.
+            *self.linked.entry(peer).or_default() |=
+                record.is_about_member() || record.event == Kind::LinkFound;
         } else {
-            self.linked.remove(&peer);
+            let was_listed = self.linked.remove(&peer) == Some(true);
+            record.was_listed = was_listed && record.listed == Some(false);
             if let Some(last) = self.health.last_of_link(peer.as_str()) {
                 let waited = now_ms().saturating_sub(record.at_ms);
                 record.silent_ms = last.silent_ms().saturating_sub(waited);

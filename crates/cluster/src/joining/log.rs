@@ -53,6 +53,7 @@ pub(super) fn visitor(node: &NodeName, visitor: &NodeName, me: &NodeName) -> Mem
     ))
 }
 
+/// `trunkline events` finds this line by its words up to "the list", also in the records of other agents.
 pub(super) fn dropped(node: &NodeName, me: &NodeName) -> MemberEvent {
     MemberEvent::Note(format!(
         "disconnected {node}: it has left the list, and neither it nor its host answers any member · {me}"

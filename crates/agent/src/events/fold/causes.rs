@@ -5,18 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use super::absence::{AFTERMATH, Absence, SAME_END};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, silence, stops, words};
 use crate::events::record::{CLOSED, DISCONNECT, Kind};
 
-/// An agent records the end of its node within this time of the peers' `nodedown`.
-const SAME_END: u64 = 5000;
 /// `global` gives up on a node after OTP's `net_setuptime` of 7 s for each of two steps.
 const GUEST: u64 = 15_000;
-/// What a return causes is recorded within this time.
-const RETURN: u64 = 10_000;
-/// A loss explains failed dials for at most this time.
-const AFTERMATH: u64 = 600_000;
 /// How long an incident waits for its links to come back, before it counts as settled.
 const PATIENCE: u64 = 6000;
 
@@ -37,16 +32,21 @@ pub(super) fn explain<'a>(mut losses: Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<
         && cause.at <= first.at() + SKEW
         && are_cuts(&Vec::from_iter(&losses))
     {
-        let cuts = draft("", consequence(&Vec::from_iter(&losses)), &losses, all);
-        cause.text += &cuts.text;
-        (cause.warning, cause.whole_at) = (true, cuts.whole_at);
-        cause.settled = cause.settled.max(cuts.settled);
-        cause.core.extend(cuts.core);
-        cause.explained.extend(cuts.explained);
+        add_cuts(cause, &losses, all);
     } else {
         drafts.push(broken(&losses, all));
     }
     drafts
+}
+
+/// Adds the links that fell because of `cause`. There is at least one.
+pub(super) fn add_cuts<'a>(cause: &mut Draft<'a>, cuts: &[Loss<'a>], all: All<'a>) {
+    let cuts = draft("", consequence(&Vec::from_iter(cuts)), cuts, all);
+    cause.text += &cuts.text;
+    (cause.warning, cause.whole_at) = (true, cuts.whole_at);
+    cause.settled = cause.settled.max(cuts.settled);
+    cause.core.extend(cuts.core);
+    cause.explained.extend(cuts.explained);
 }
 
 /// A warning about `losses`, which are not empty. Its text is `text` and how they ended.
@@ -208,17 +208,11 @@ fn seems_to_go<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<&'a str> {
 /// The incident of a node that ended or left. `losses` are its own.
 fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     let mut draft = bare_draft("", String::new(), losses, all);
-    let back = losses.iter().filter_map(Loss::back).min();
-    let until = back.unwrap_or(u64::MAX).min(draft.at + AFTERMATH);
-    let own = all.during(draft.at.saturating_sub(SAME_END)..=until + RETURN);
-    let own: Vec<_> = own.filter(|it| it.node == node).collect();
+    let absence = Absence::of(node, draft.at, losses, all);
     let ended = |end: &&Seen<'_>| losses.iter().any(|it| is_ended_by(**end, it, all));
-    let ends: Vec<_> = own.iter().filter(ended).collect();
-    let exits = stops::exits(node, &draft, until, all);
+    let ends: Vec<_> = absence.own.iter().filter(ended).collect();
+    let exits = stops::exits(node, &draft, absence.until, all);
     let crash = ends.iter().copied().find(|it| it.is(Kind::Crashed));
-    let is_restarted = own
-        .iter()
-        .any(|it| it.is(Kind::Restarted) && (draft.at..=until + SAME_END).contains(&it.at));
     let is_planned = ends.iter().any(|it| it.record.planned)
         || draft.core.iter().any(|it| leaver(*it) == Some(node));
     let listings = || draft.core.iter().filter_map(|it| it.record.listed);
@@ -232,8 +226,13 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         &draft.core,
     ) {
         told
-    } else if is_restarted || !ends.is_empty() {
+    } else if absence.is_restarted || !ends.is_empty() {
         ("ended", format!("{node} crashed or was stopped"))
+    } else if is_unlisted && losses.iter().any(Loss::is_of_member) {
+        let why = "it crashed, was stopped or left by itself";
+        let text =
+            format!("{node} left the list, and then closed its connections to {peers}: {why}");
+        ("closed", text)
     } else if is_unlisted {
         let text = format!("{node}, which no source lists, disconnected from {peers}");
         ("guest_left", text)
@@ -249,25 +248,8 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         ("closed", text)
     };
     draft.warning = !matches!(draft.cause, "planned" | "guest_left");
-    match back.map(|back| words::time(back.saturating_sub(draft.at))) {
-        Some(time) if is_restarted => draft.text += &format!("; restarted, and back after {time}"),
-        Some(time) => draft.text += &format!("; back after {time}"),
-        None if is_restarted => draft.text += "; restarted, and not back",
-        None if draft.warning => draft.text += "; not back",
-        None => {}
-    }
-    (draft.subject, draft.whole_at) = (Some(node), back);
     draft.explained.extend(exits);
-    draft
-        .explained
-        .extend(own.iter().filter(|it| match it.record.event {
-            Kind::Detached | Kind::Crashed | Kind::AgentStopped => it.at <= until,
-            // After a restart within `SKEW`, the node's own records of its links are not paired with the losses.
-            Kind::LinkUp => back.is_some_and(|back| (draft.at..=back + SKEW).contains(&it.at)),
-            Kind::Log => !it.record.warning && it.at > draft.at,
-            Kind::AgentStarted | Kind::Attached | Kind::Restarted => it.at > draft.at,
-            _ => false,
-        }));
+    absence.conclude(&mut draft);
     draft
 }
 
@@ -275,8 +257,7 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
 fn guest<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
     let at = losses.first()?.at();
     let near = || all.around(GUEST, at, CASCADE);
-    let is_listed =
-        |node: &str| near().any(|it| it.peer() == node && it.record.listed == Some(true));
+    let is_listed = |node: &str| near().any(|it| it.peer() == node && it.record.is_about_member());
     // `global` cuts the guest too. A new member that the sources don't list yet keeps its links.
     let is_cause = |came: &Seen<'a>| {
         came.at <= at + SKEW

@@ -24,11 +24,31 @@ pub(super) struct Loss<'a> {
     pub(super) second: Option<Seen<'a>>,
     /// The records of the link's return.
     pub(super) ups: Vec<Seen<'a>>,
+    /// What the node of `first` recorded of the link's start.
+    start: Start,
+}
+
+/// What one node recorded of a link that has not ended yet.
+#[derive(Clone, Copy, Default)]
+struct Start {
+    /// When it came up, or 0 if that is unknown.
+    at: u64,
+    is_member: bool,
 }
 
 impl<'a> Loss<'a> {
     pub(super) const fn at(&self) -> u64 {
         self.first.at
+    }
+
+    /// The link came up at this time or later.
+    pub(super) const fn since(&self) -> u64 {
+        self.start.at
+    }
+
+    /// Whether a source listed the peer during this link. Older agents don't record that at its end.
+    pub(super) fn is_of_member(&self) -> bool {
+        self.start.is_member || self.ends().any(|end| end.record.is_about_member())
     }
 
     pub(super) fn back(&self) -> Option<u64> {
@@ -84,12 +104,44 @@ impl<'a> Loss<'a> {
     }
 }
 
+impl Start {
+    /// A link that an agent finds may be the one that it had seen before its restart.
+    fn note(&mut self, up: Seen<'_>) {
+        if up.is(Kind::LinkUp) {
+            (self.at, self.is_member) = (up.at, false);
+        }
+        self.is_member |= up.record.is_about_member();
+    }
+}
+
+/// Takes out the cuts that `global` made because of `causes`.
+pub(super) fn take_cuts<'a>(losses: &mut Vec<Loss<'a>>, causes: &[Loss<'a>]) -> Vec<Loss<'a>> {
+    let follows = |cut: &mut Loss<'a>| {
+        let is_cause = |cause: &Loss<'_>| {
+            (cause.at().saturating_sub(SKEW)..=cause.at() + CASCADE).contains(&cut.at())
+                && cut.has(cause.first.node)
+        };
+        let is_planned = cut.ends().any(|end| end.record.planned);
+        cut.is_disconnect() && !is_planned && causes.iter().any(is_cause)
+    };
+    losses.extract_if(.., follows).collect()
+}
+
 /// All losses, oldest first.
 pub(super) fn losses<'a>(all: &[Seen<'a>]) -> Vec<Loss<'a>> {
     let mut losses: Vec<Loss<'a>> = Vec::new();
-    let mut latest = BTreeMap::new();
+    let (mut latest, mut starts) = (BTreeMap::new(), BTreeMap::<_, Start>::new());
     for &seen in all {
         let node = seen.node;
+        let start = match seen.record.event {
+            Kind::LinkDown => starts.remove(&(node, seen.peer())).unwrap_or_default(),
+            Kind::LinkUp | Kind::LinkFound => {
+                let start = starts.entry((node, seen.peer())).or_default();
+                start.note(seen);
+                *start
+            }
+            _ => continue,
+        };
         let pair = (node.min(seen.peer()), node.max(seen.peer()));
         let last = latest
             .get(&pair)
@@ -108,6 +160,7 @@ pub(super) fn losses<'a>(all: &[Seen<'a>]) -> Vec<Loss<'a>> {
                     first: seen,
                     second: None,
                     ups: Vec::new(),
+                    start,
                 });
             }
             // By a skewed clock, the start of a short link can seem to follow its end.

@@ -2,18 +2,22 @@
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `outages` | takes out the losses of a node that went silent and came back restarted |
+//! | `removals` | takes out the losses of a node whose links the agents ended, because it had left the list |
+//! | `outages` | the same for a node that went silent and came back restarted |
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
+//! | `absence` | whether and when a node came back |
 //! | `stops` | what is known of how a node stopped or exited |
 //! | `silence` | the same, where links timed out |
 //! | `rest` | pauses, joins, deploys and lines of the log |
 //! | `routine` | the joins and lines that a deploy explains |
 //! | `words` | lists, counts and times in sentences |
 
+mod absence;
 mod causes;
 mod losses;
 mod outages;
+mod removals;
 mod rest;
 mod routine;
 mod silence;
@@ -203,7 +207,8 @@ impl Draft<'_> {
 pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) -> Vec<Incident> {
     let all = All(seen);
     let mut losses = losses::losses(seen);
-    let mut drafts = outages::take(&mut losses, all);
+    let mut drafts = removals::take(&mut losses, all);
+    drafts.extend(outages::take(&mut losses, all));
     let bursts = losses::bursts(losses).into_iter();
     drafts.extend(bursts.flat_map(|it| causes::explain(it, all)));
     for rule in [rest::pauses, rest::joins, rest::lines] {

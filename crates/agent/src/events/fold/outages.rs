@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::causes::{bare_draft, consequence, leaver, outcome};
-use super::losses::{CASCADE, Loss};
+use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::Kind;
 
@@ -38,14 +38,7 @@ pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a
             continue;
         }
         let own = Vec::from_iter(losses.extract_if(.., |it| is_own(it)));
-        let follows = |cut: &mut Loss<'a>| {
-            let is_cause = |it: &Loss<'_>| {
-                (it.at().saturating_sub(SKEW)..=it.at() + CASCADE).contains(&cut.at())
-                    && cut.has(it.first.node)
-            };
-            cut.is_disconnect() && own.iter().any(is_cause)
-        };
-        let cuts = Vec::from_iter(losses.extract_if(.., follows));
+        let cuts = take_cuts(losses, &own);
         drafts.push(explain(&boot, own, cuts, all));
     }
     drafts
@@ -92,7 +85,10 @@ impl Boot<'_> {
         let (from, late) = self.before.map_or((0, SKEW), |it| (it.at, BOOT));
         let is_new_link = |it: Seen<'_>| {
             let is_up = it.is(Kind::LinkUp) || it.is(Kind::LinkFound);
-            is_up && it.node == end.node && it.peer() == node && it.index < end.index
+            let is_peers = it.node == end.node && it.peer() == node && it.index < end.index;
+            // The peer's record is older than an agent that starts after its node.
+            let is_own = it.node == node && it.peer() == end.node && it.at + SKEW < end.at;
+            is_up && (is_peers || is_own)
         };
         let is_seen_end = |it: Seen<'_>| {
             it.is(Kind::PeerExited) && it.peer() == node
@@ -120,14 +116,16 @@ fn was_silent(loss: &Loss<'_>, all: All<'_>) -> bool {
             .is_some_and(|it| it.is(Kind::Alarm))
 }
 
-/// The peer's alarms about the link, until `after` ms after its end.
+/// The peer's alarms about the link, until `after` ms after its end. Those about an earlier link are left out.
 fn alarms<'a>(loss: &Loss<'a>, after: u64, all: All<'a>) -> impl Iterator<Item = Seen<'a>> {
     let end = loss.first;
     let before = loss.tick().unwrap_or(BOOT).max(end.record.silent_ms);
-    let near = all.around(before, end.at, after);
-    near.filter(move |it| {
+    let from = end.at.saturating_sub(before).max(loss.since());
+    let near = all.during(from..=end.at + after).filter(move |it| {
         it.is_alarm("link_stalled") && it.node == end.node && it.peer() == end.peer()
-    })
+    });
+    // An alarm about the earlier link ends after this one has come up.
+    near.skip_while(move |it| it.is(Kind::AlarmOver) && it.at < end.at)
 }
 
 /// When the peer last heard from the node.
@@ -151,6 +149,8 @@ fn explain<'a>(
         let recorded = boot.before.map_or(0, |it| it.at);
         heard.max(recorded).min(noticed)
     });
+    // The node was alive when the newest of these links came up.
+    let at = losses.iter().map(Loss::since).fold(at, u64::max);
     let back = losses.iter().filter_map(Loss::back).min();
     let back = back.unwrap_or(boot.attached.at);
     let time = words::time(back.saturating_sub(at));

@@ -2,6 +2,7 @@
 
 mod deploys;
 mod outages;
+mod removals;
 mod stops;
 
 use super::*;
@@ -49,7 +50,8 @@ fn parse(text: &str) -> Vec<(&str, Record)> {
         }
         record.warning =
             matches!(record.event, Kind::Alarm | Kind::PeerExited) || text.starts_with("cannot");
-        record.listed = Some(!words.contains(&"unlisted"));
+        record.was_listed = words.contains(&"was_listed");
+        record.listed = Some(!words.contains(&"unlisted") && !record.was_listed);
         record.stalled = words.contains(&"stalled");
         let silent = words.iter().find_map(|it| it.strip_prefix("silent="));
         record.silent_ms = silent.map_or(0, |ms| ms.parse().unwrap());
@@ -257,6 +259,25 @@ fn recorded_guest_that_costs_no_other_link_is_no_warning() {
             "x, which no source lists, disconnected from a",
         ],
     );
+}
+
+#[test]
+fn node_that_was_listed_during_its_link_is_a_member() {
+    let last = |records: &str| texts(&parse(records)).pop().unwrap();
+    let member = "! c left the list, and then closed its connections to a: it crashed, was stopped or left by itself; not back";
+    assert_eq!(last("90000 a closed c was_listed"), member);
+    // An older agent records only the listing at each end of the link.
+    let end = "90000 a closed c unlisted";
+    for start in ["0 a link_up c", "0 a link_up c; 9 a link_found c unlisted"] {
+        assert_eq!(last(&format!("{start}; {end}")), member);
+    }
+    assert_eq!(
+        last(&format!(
+            "0 a link_up c; 9000 a closed c; 50000 a link_up c unlisted; {end}"
+        )),
+        "c, which no source lists, disconnected from a"
+    );
+    check("0 a closed c was_listed planned", &["c stopped in order"]);
 }
 
 #[test]

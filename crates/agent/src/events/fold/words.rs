@@ -40,6 +40,7 @@ pub(super) fn time(ms: u64) -> String {
 pub(super) fn of_record(record: &Record) -> String {
     let Record { peer, text, .. } = record;
     let unlisted = match record.listed {
+        Some(false) if record.was_listed => ", which is no longer listed",
         Some(false) => ", which no source lists",
         _ => "",
     };

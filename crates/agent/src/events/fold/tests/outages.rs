@@ -104,3 +104,36 @@ fn stop_or_exit_that_a_peer_saw_is_no_outage_although_the_disk_is_empty() {
         assert!(is_outage(&format!("{hung}; {other}")), "{other}");
     }
 }
+
+#[test]
+fn second_outage_begins_no_earlier_than_the_link_that_it_ends() {
+    let first = format!(
+        "{BEFORE}; {ALARMS}; 138681 a wait_pending b silent=38681; 138709 c wait_pending b silent=38709
+        {BOOT}; {RETURN}; {OVER}"
+    );
+    // The power is off from 153 s to 161 s.
+    let boot = "160000 b agent_started; 160500 b attached; 160700 b restarted
+        161001 a link_up b; 161001 b link_up a; 161001 c link_up b; 161001 b link_up c";
+    let with = |silent: &str| {
+        format!(
+            "{first}; {boot}; 161000 a wait_pending b {silent}; 161000 c wait_pending b {silent}"
+        )
+    };
+    let second = |time: &str| OUTAGE.replace("39 s", time);
+    check(&with("silent=8000"), &[OUTAGE, &second("8 s")]);
+    // A reading of the earlier link says nothing about this one.
+    check(&with("silent=61000"), &[OUTAGE, &second("22 s")]);
+    let unmeasured =
+        "! b went silent before this time, and came back restarted after more than 1 s";
+    check(&with(""), &[OUTAGE, unmeasured]);
+}
+
+#[test]
+fn second_outage_is_its_own_when_the_agent_starts_after_its_node() {
+    let records = "0 b node; 130000 a wait_pending b silent=30000; 130001 a link_up b
+        132000 b agent_started; 132500 b attached; 132600 b link_found a; 132700 b restarted
+        160000 a wait_pending b silent=8000; 160001 a link_up b
+        162000 b agent_started; 162500 b attached; 162700 b restarted";
+    let outages = ["30 s", "8 s"].map(|time| OUTAGE.replace("39 s", time));
+    check(records, &[&outages[0], &outages[1]]);
+}

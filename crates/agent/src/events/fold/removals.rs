@@ -1,0 +1,132 @@
+//! Finds the nodes whose links the agents ended, because they had left the list.
+//!
+//! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in the log names the cause.
+
+use super::absence::{AFTERMATH, Absence};
+use super::causes::{add_cuts, bare_draft, leaver};
+use super::losses::{Loss, take_cuts};
+use super::{All, Draft, SKEW, Seen, rest, words};
+use crate::events::record::Kind;
+
+/// The first link ends within this time after the line.
+const ACTS: u64 = 5000;
+/// Other agents see the list change later, and one that doesn't act waits for OTP's tick.
+const OTHERS: u64 = 120_000;
+/// The alarms about a silent link begin and end within this time of its loss.
+const ALARMS: u64 = 75_000;
+
+/// What an agent did to a node that had left the list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Act {
+    /// It disconnected a node that didn't answer.
+    Dropped,
+    /// It disconnected a living node, as `on_removed` says.
+    Disconnected,
+    /// It asked a node without an agent to leave.
+    Asked,
+}
+
+#[derive(Clone, Copy)]
+struct Removal<'a> {
+    line: Seen<'a>,
+    node: &'a str,
+    act: Act,
+}
+
+/// Takes the losses of each removed node out of `losses`, and returns its incident.
+pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
+    let removals = all.0.iter().copied().filter_map(Removal::of);
+    let taken = removals.filter_map(|removal| Some((removal, removal.take_own(losses, all)?)));
+    // The losses of one removed node must not become the cuts of another.
+    let taken = Vec::from_iter(taken);
+    let explain = |(removal, own): (Removal<'a>, Vec<_>)| {
+        let mut draft = removal.explain(&own, all);
+        let cuts = take_cuts(losses, &own);
+        if !cuts.is_empty() {
+            add_cuts(&mut draft, &cuts, all);
+        }
+        draft
+    };
+    taken.into_iter().map(explain).collect()
+}
+
+impl<'a> Removal<'a> {
+    /// The words are those of every released agent, so its records need no key for this.
+    fn of(line: Seen<'a>) -> Option<Self> {
+        let (what, place) = line.record.text.split_once(" · ")?;
+        let (act, node) = match (line.record.event, what) {
+            (Kind::Log, "unlisted, disconnected as configured (on_removed)") => {
+                (Act::Disconnected, place)
+            }
+            (Kind::Log, "unlisted and without an agent, asked to leave") => (Act::Asked, place),
+            (Kind::Note, _) => {
+                let rest = what.strip_prefix("disconnected ")?;
+                (Act::Dropped, rest.split_once(": it has left the list")?.0)
+            }
+            _ => return None,
+        };
+        Some(Self { line, node, act })
+    }
+
+    /// `None` if no link ended, or if the node had announced a stop. That says more than its silence afterwards.
+    fn take_own(self, losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<Vec<Loss<'a>>> {
+        let at = self.line.at;
+        let mut later = all.around(0, at, OTHERS);
+        let back = later.find(|seen| seen.is(Kind::LinkUp) && seen.peer() == self.node);
+        let last = back.map_or(at + OTHERS, |up| up.at);
+        let is_own = |loss: &Loss<'_>, last: u64| {
+            let times = at.saturating_sub(SKEW)..=last;
+            loss.ends()
+                .any(|end| end.peer() == self.node && times.contains(&end.at))
+        };
+        let own = || losses.iter().filter(|loss| is_own(loss, last));
+        let is_planned = own()
+            .flat_map(Loss::ends)
+            .any(|end| leaver(end) == Some(self.node));
+        if is_planned || !own().any(|loss| is_own(loss, at + ACTS)) {
+            return None;
+        }
+        Some(losses.extract_if(.., |loss| is_own(loss, last)).collect())
+    }
+
+    fn explain(self, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
+        let node = self.node;
+        let (cause, text) = match self.act {
+            Act::Dropped => (
+                "dropped",
+                " and didn't answer, so the agents ended its links",
+            ),
+            Act::Disconnected => ("removed", ", so the agents ended its links (on_removed)"),
+            Act::Asked => ("removed", ", so an agent asked it to leave"),
+        };
+        let mut draft = bare_draft(cause, format!("{node} left the list{text}"), losses, all);
+        draft.warning = self.act == Act::Dropped;
+        let absence = Absence::of(node, draft.at, losses, all);
+
+        let until = absence.until.min(self.line.at + OTHERS);
+        let lines = all.during(self.line.at..=until).filter_map(Self::of);
+        let lines = lines.filter(|other| other.node == node);
+        draft.explained.extend(lines.map(|other| other.line));
+        if self.act == Act::Dropped {
+            let alarms = all.around(ALARMS, draft.at, ALARMS);
+            let is_its = |seen: &Seen<'_>| seen.is_alarm("link_stalled") && seen.peer() == node;
+            draft.explained.extend(alarms.filter(is_its));
+            if let Some(pause) = self.suspension(all) {
+                let lasted = words::time(pause.record.ms);
+                draft.text += &format!("; it was suspended with its agent for {lasted}");
+                draft.explained.extend(rest::of_pause(pause, all));
+            }
+        }
+        absence.conclude(&mut draft);
+        draft
+    }
+
+    /// The record which shows that the node's agent did not run at the time of the line.
+    fn suspension(self, all: All<'a>) -> Option<Seen<'a>> {
+        let at = self.line.at;
+        all.around(0, at, AFTERMATH).find(|seen| {
+            let began = seen.at.saturating_sub(seen.record.ms);
+            seen.is(Kind::Suspended) && seen.node == self.node && began <= at
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! `c` leaves the list, and the agents end its links at 10 s.
+
+use trunkline_reconcile::Event;
+
+use super::{check, parse, texts};
+
+const CUTS: &str = "10004 a disconnect c was_listed; 10006 b disconnect c was_listed";
+const DROPPED: &str = "! c left the list and didn't answer, so the agents ended its links";
+
+/// The note of the agent of `by`. `interop/tests/fleet/events.rs` has that of a real agent.
+fn dropped(at: u64, by: &str, node: &str) -> String {
+    let text = format!(
+        "disconnected {node}: it has left the list, and neither it nor its host answers any member · {by}"
+    );
+    format!("{at} {by} note {}", text.replace(' ', "+"))
+}
+
+#[test]
+fn dropped_node_is_the_cause_whichever_agents_dropped_it() {
+    let [by_a, by_b] = [dropped(10_000, "a", "c"), dropped(10_010, "b", "c")];
+    for notes in [&by_a, &by_b, &format!("{by_a}; {by_b}")] {
+        check(
+            &format!("{notes}; {CUTS}; 9000 a alarm link_stalled c"),
+            &[&format!("{DROPPED}; not back")],
+        );
+    }
+    check(
+        &format!("{by_a}; {CUTS}; 55000 d timeout c"),
+        &[&format!("{DROPPED}; not back")],
+    );
+    check(
+        &format!("{by_a}; {CUTS}; 10007 a disconnect b; 10007 b closed a; 11000 a link_up b"),
+        &[&format!(
+            "{DROPPED}; not back; `global` then cut 1 more link; whole again after 1 s"
+        )],
+    );
+}
+
+#[test]
+fn return_of_a_dropped_node_is_part_of_its_incident() {
+    let lost = format!("{}; {CUTS}", dropped(10_000, "a", "c"));
+    let back = "100000 a link_up c; 100000 c link_up a; 100010 b link_up c";
+    check(
+        &format!("{lost}; 99000 c suspended 95000; 99001 c timeout a; 99001 c closed b; {back}"),
+        &[&format!(
+            "{DROPPED}; it was suspended with its agent for 95 s; back after 90 s"
+        )],
+    );
+    let boot = "98000 c agent_started; 99000 c attached; 99200 c restarted";
+    check(
+        &format!("{lost}; {boot}; {back}; 120000 a closed c; 120000 b closed c"),
+        &[
+            &format!("{DROPPED}; restarted, and back after 90 s"),
+            "! c closed its connections to a and b: it crashed, was stopped or disconnected; not back",
+        ],
+    );
+}
+
+#[test]
+fn nodes_that_are_dropped_together_have_a_line_each() {
+    let notes = [dropped(10_000, "a", "c"), dropped(10_001, "a", "d")].join(";");
+    let c = format!("{DROPPED}; not back");
+    check(
+        &format!("{notes}; {CUTS}; 10008 a disconnect d; 10009 b disconnect d"),
+        &[&c, &c.replace("! c", "! d")],
+    );
+}
+
+#[test]
+fn note_explains_no_other_loss_and_no_planned_stop() {
+    let is_dropped = |records: String| texts(&parse(&records)).concat().contains("the agents");
+    for (at, node) in [(10_000, "d"), (1000, "c"), (20_000, "c")] {
+        assert!(!is_dropped(format!("{}; {CUTS}", dropped(at, "a", node))));
+    }
+    check(
+        &format!(
+            "{}; 10004 a disconnect c planned",
+            dropped(10_000, "a", "c")
+        ),
+        &["c stopped in order"],
+    );
+}
+
+#[test]
+fn removal_of_a_living_node_is_no_warning() {
+    let peer = || "c@h".parse().unwrap();
+    for (event, reason, text) in [
+        (
+            Event::Disconnecting { peer: peer() },
+            "disconnect",
+            "c@h left the list, so the agents ended its links (on_removed)",
+        ),
+        (
+            Event::AskedToLeave { peer: peer() },
+            "closed",
+            "c@h left the list, so an agent asked it to leave",
+        ),
+    ] {
+        let line = event.to_string().replace(' ', "+");
+        let ends = format!("4 a {reason} c@h was_listed; 6 b {reason} c@h was_listed");
+        check(&format!("0 a log {line}; {ends}"), &[text]);
+    }
+}
