@@ -2,10 +2,13 @@
 
 use std::error::Error;
 use std::fmt;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use trunkline_reconcile::evidence::{Answer, Unknown};
 
+use crate::clip::clip;
+use crate::config::SecretText;
 use crate::dns::{Said, Verdict};
 use crate::port_mapper::MapperFailure;
 
@@ -100,6 +103,17 @@ pub enum DiscoverError {
         why: String,
         /// What to do about it.
         cure: String,
+    },
+    /// A configured program has failed.
+    #[error("{program}: it ended with {status}")]
+    #[non_exhaustive]
+    Program {
+        /// The program.
+        program: String,
+        /// How it ended.
+        status: ExitStatus,
+        /// The last line of its standard error, which may hold a token. Empty if there is none.
+        secret_line: SecretText,
     },
     /// A socket of this host can't be used, or gets no packets.
     #[error("{what}")]
@@ -209,6 +223,9 @@ impl DiscoverError {
                 .into(),
             Self::Timeout { .. } => "retrying; check that no firewall drops the packets".into(),
             Self::PortMapper { why, .. } => why.cure().into(),
+            Self::Program { .. } => {
+                "run it by hand as the user of this agent; trunkline discover shows its last error line".into()
+            }
             Self::Status { cure, .. }
             | Self::File { cure, .. }
             | Self::Socket { cure, .. }
@@ -220,6 +237,18 @@ impl DiscoverError {
             Self::OtherOrigin { .. } => {
                 "set api_url to the origin that the API itself uses in its links".into()
             }
+        }
+    }
+
+    /// The failure of a program that printed `errors`.
+    pub(crate) fn of_program(program: String, status: ExitStatus, errors: &[u8]) -> Self {
+        let errors = String::from_utf8_lossy(errors);
+        let mut lines = errors.split(['\n', '\r']).map(str::trim);
+        let last = lines.rfind(|line| !line.is_empty()).unwrap_or_default();
+        Self::Program {
+            program,
+            status,
+            secret_line: SecretText::new(clip(last)),
         }
     }
 

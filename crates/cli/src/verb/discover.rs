@@ -11,8 +11,8 @@ use tokio::time::timeout;
 use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::{Identity, build_cx};
 use trunkline_agent::look::{Look, LookedAt, look};
-use trunkline_discovery::Env;
 use trunkline_discovery::health::Verdict;
+use trunkline_discovery::{DiscoverError, Env};
 use trunkline_proto::NodeName;
 
 use crate::console::failure::Failure;
@@ -83,8 +83,20 @@ fn result_of(looks: &[Look]) -> Result<ExitCode, Failure> {
         0 => String::new(),
         n => format!(" (and {n} more)"),
     };
-    let what = format!("{error}{more}");
-    Err(Failure::operation(what, source.to_string(), error.cure()))
+    let (what, cure) = explained(error);
+    Err(Failure::operation(what + &more, source.to_string(), cure))
+}
+
+/// What failed, and what to do. Only this command shows a program's last error line, because it may hold a token.
+fn explained(error: &DiscoverError) -> (String, String) {
+    let DiscoverError::Program { secret_line, .. } = error else {
+        return (error.to_string(), error.cure());
+    };
+    let what = match secret_line.expose() {
+        "" => error.to_string(),
+        line => format!("{error}: {line}"),
+    };
+    (what, "run it by hand, as the agent's user".to_owned())
 }
 
 /// The output of `--json`.
@@ -181,7 +193,7 @@ fn joined_errors(look: &Look) -> Option<String> {
     let texts: Vec<_> = look
         .errors
         .iter()
-        .map(|(_, error)| error.to_string())
+        .map(|(_, error)| explained(error).0)
         .collect();
     (!texts.is_empty()).then(|| texts.join("; "))
 }
@@ -206,7 +218,8 @@ fn text(look: &Look, syntax: SyntaxFlag) -> String {
         lines.push(format!("  {node}{own}{}{health}", shown(&peer.labels)));
     }
     for (source, error) in &look.errors {
-        lines.push(format!("  error: {error} · {source} · {}", error.cure()));
+        let (what, cure) = explained(error);
+        lines.push(format!("  error: {what} · {source} · {cure}"));
     }
     lines.extend(look.notes.iter().map(|note| format!("  note: {note}")));
     output::escaped_lines(lines)

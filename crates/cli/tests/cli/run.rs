@@ -104,6 +104,47 @@ fn until_healthy(port: u16, headers: &str) {
 }
 
 #[test]
+fn only_discover_shows_the_error_line_of_a_failed_program() {
+    let (port, epmd_port) = (free_port(), free_port());
+    let home = home(&format!(
+        "[admin]\nlisten = '127.0.0.1:{port}'\n\
+         [topologies.own]\nstrategy = 'exec'\ncommand = ['sh', '-xc', 'seq 9999 >&2; false $ADMIN_TOKEN']"
+    ));
+    let log = File::create(home.path().join("log")).unwrap();
+    let mut command = run_in(&home, epmd_port);
+    command.env("STATE_DIRECTORY", home.path());
+    let _agent = Running(command.stderr(log).spawn().unwrap());
+    let failure = "sh: it ended with exit status: 1";
+    until_logged(&home, &[failure]);
+    let until_shown = |read: &dyn Fn() -> String| {
+        let begun = Instant::now();
+        loop {
+            let text = read();
+            if text.contains(failure) {
+                return text;
+            }
+            assert!(begun.elapsed() < Duration::from_secs(30), "{text}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    };
+    let file = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
+    for text in [
+        file("log"),
+        until_shown(&|| get(port, "/api/v1/status", "").unwrap_or_default()),
+        until_shown(&|| file(&format!("events-a@127.0.0.1+{epmd_port}.jsonl"))),
+    ] {
+        assert!(!text.contains(TOKEN), "{text}");
+    }
+    let mut discover = trunkline("discover");
+    discover.current_dir(home.path()).env("ADMIN_TOKEN", TOKEN);
+    let said = seen(discover.env("RELEASE_NODE", "a@127.0.0.1"));
+    assert!(
+        said.contains(&format!("{failure}: + false {TOKEN} · ")),
+        "{said}"
+    );
+}
+
+#[test]
 fn log_begins_with_the_names_of_both_sides() {
     let home = home("[admin]\nlisten = '127.0.0.1:0'");
     let log = File::create(home.path().join("log")).unwrap();

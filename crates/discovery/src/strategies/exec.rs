@@ -10,7 +10,6 @@ use trunkline_reconcile::evidence::Answer;
 
 use super::{Names, Place, Sources, Strategy};
 use crate::DiscoverError;
-use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Millis};
 use crate::kit::basename::Basenames;
 use crate::kit::entries::{self, MOST_BYTES};
@@ -35,7 +34,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
 const COMMAND: &str =
     r#"a list of strings, ["/usr/local/bin/list-nodes", "web"]; no shell reads them"#;
 
-/// Of the program's error messages, as much as an error shows.
+/// At least this many bytes are kept of the end of the program's error messages.
 const MOST_ERRORS: usize = 4 << 10;
 
 options! {
@@ -86,21 +85,16 @@ struct Program {
 impl Poll for Program {
     fn poll<'a>(&'a self, cx: &'a PollCx) -> BoxFuture<'a, Result<Answer, DiscoverError>> {
         Box::pin(async {
-            let wrong = |why| DiscoverError::File {
-                path: self.name.clone(),
-                why,
-                cure: "run it by hand, as the user of this agent".into(),
-            };
-            let printed = self.run().await.map_err(wrong)?;
-            let entries = entries::read(&printed).map_err(wrong)?;
+            let printed = self.run().await?;
+            let entries = entries::read(&printed).map_err(|why| self.unusable(why))?;
             entries::answer(&self.name, entries, &self.basenames, cx).await
         })
     }
 }
 
 impl Program {
-    /// What it prints. The error is one clause. Dropping the future kills the program.
-    async fn run(&self) -> Result<Vec<u8>, String> {
+    /// What it prints. Dropping the future kills the program.
+    async fn run(&self) -> Result<Vec<u8>, DiscoverError> {
         let mut child = Command::new(&self.name)
             .args(&self.arguments)
             .stdin(Stdio::null())
@@ -108,21 +102,41 @@ impl Program {
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .map_err(|why| format!("it can't be started: {why}"))?;
+            .map_err(|why| self.unusable(format!("it can't be started: {why}")))?;
         let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-        let (printed, errors) =
-            tokio::join!(first(stdout, MOST_BYTES + 1), first(stderr, MOST_ERRORS));
-        let status = child.wait().await.map_err(|why| why.to_string())?;
-        if status.success() {
-            return Ok(printed);
+        let (printed, errors) = tokio::join!(first(stdout, MOST_BYTES + 1), last(stderr));
+        let status = child.wait().await;
+        let status = status.map_err(|why| self.unusable(why.to_string()))?;
+        if !status.success() {
+            return Err(DiscoverError::of_program(
+                self.name.clone(),
+                status,
+                &errors,
+            ));
         }
-        let errors = String::from_utf8_lossy(&errors);
-        let last = errors
-            .split(['\n', '\r'])
-            .rfind(|line| !line.trim().is_empty());
-        let said = last.map_or(String::new(), |line| format!(": {}", clip(line.trim())));
-        Err(format!("it ended with {status}{said}"))
+        Ok(printed)
     }
+
+    fn unusable(&self, why: String) -> DiscoverError {
+        DiscoverError::File {
+            path: self.name.clone(),
+            why,
+            cure: "run it by hand, as the user of this agent".into(),
+        }
+    }
+}
+
+/// The last bytes of a pipe. A trace of `sh -x` can be long, and the cause is at its end.
+async fn last(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if let Some(mut pipe) = pipe {
+        while let Ok(1..) = pipe.read_buf(&mut bytes).await {
+            if bytes.len() > 2 * MOST_ERRORS {
+                bytes.drain(..bytes.len() - MOST_ERRORS);
+            }
+        }
+    }
+    bytes
 }
 
 /// The first bytes of a pipe. The rest is read and dropped, because the program would wait for that.

@@ -117,6 +117,14 @@ async fn token_comes_from_text_file_or_program() {
         said.contains("logout: No such file or directory (os error 2) install it"),
         "{said}"
     );
+    let traced = "exec: {apiVersion: v1, command: sh, args: [-xc, 'false hush']}";
+    write(&config, &cluster, traced);
+    let report = start(&options(&config), Some(ME)).next().await;
+    let said = format!("{} {report:?}", line(&report));
+    assert!(
+        said.starts_with("sh: it ended with exit status: 1 · ") && !said.contains("hush"),
+        "{said}"
+    );
 }
 
 #[tokio::test]

@@ -48,11 +48,12 @@ async fn a_file_is_read_again_when_it_changes() {
 }
 
 #[tokio::test]
-async fn a_failed_program_is_named_with_its_last_line() {
+async fn a_failed_program_is_named_without_its_error_output() {
     for (command, expected) in [
         (
             "['sh', '-c', 'echo first >&2; echo no access >&2; echo app@10.0.0.5; exit 3']",
-            "sh: it ended with exit status: 3: no access · run it by hand, as the user of this agent",
+            "sh: it ended with exit status: 3 · run it by hand as the user of this agent; \
+             trunkline discover shows its last error line",
         ),
         (
             "['/nonexistent/list']",

@@ -16,7 +16,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_proto::NodeName;
 
 use super::super::run::listen;
-use super::{PeerOut, ReasonOut, own_node, shown, word};
+use super::{PeerOut, ReasonOut, explained, own_node, shown, word};
 use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag, SyntaxFlag};
 
@@ -98,7 +98,8 @@ fn line(change: &Change, syntax: SyntaxFlag) -> String {
             }
         }
         Change::Failed { source, error } => {
-            format!("{source}: error: {error} · {}", error.cure())
+            let (what, cure) = explained(error);
+            format!("{source}: error: {what} · {cure}")
         }
         Change::Answers { source } => format!("{source}: answers again"),
         Change::Note { source, note } => format!("{source}: note: {note}"),
@@ -163,11 +164,14 @@ impl<'a> Out<'a> {
                 health: word(Some(verdict)),
                 reason: ReasonOut::new(Some(verdict)),
             },
-            Change::Failed { source, error } => Self::Error {
-                source: &source.0,
-                error: error.to_string(),
-                cure: error.cure(),
-            },
+            Change::Failed { source, error } => {
+                let (source, (error, cure)) = (&source.0, explained(error));
+                Self::Error {
+                    source,
+                    error,
+                    cure,
+                }
+            }
             Change::Answers { source } => Self::Answers { source: &source.0 },
             Change::Note { source, note } => Self::Note {
                 source: &source.0,

@@ -69,8 +69,7 @@ impl Access {
             Place::Pod { url, account } => self.pod(url, account),
             Place::Kubeconfig(files) => {
                 let chosen = files.read().map_err(unusable_config)?;
-                let opened = self.chosen(chosen).await;
-                opened.map_err(|why| unusable_config(files.unusable(why)))
+                self.chosen(chosen, files).await
             }
         }
     }
@@ -96,7 +95,8 @@ impl Access {
         })
     }
 
-    async fn chosen(&self, chosen: Chosen) -> Result<Server, String> {
+    async fn chosen(&self, chosen: Chosen, files: &Files) -> Result<Server, DiscoverError> {
+        let unusable = |why| unusable_config(files.unusable(why));
         let mut identity = None;
         let token = match chosen.user {
             Proof::Nothing => Token::Nothing,
@@ -107,7 +107,7 @@ impl Access {
                 Token::Nothing
             }
             Proof::Exec(exec) => {
-                let given = exec.run(self.settings.timeout).await?;
+                let given = exec.run(self.settings.timeout, unusable).await?;
                 identity = given.identity;
                 given.token.map_or(Token::Nothing, Token::Text)
             }
@@ -124,7 +124,7 @@ impl Access {
             ..self.options()
         };
         Ok(Server {
-            client: Client::routed(options, route).map_err(|error| error.to_string())?,
+            client: Client::routed(options, route).map_err(|error| unusable(error.to_string()))?,
             url: chosen.url,
             token,
             namespace: chosen.namespace,

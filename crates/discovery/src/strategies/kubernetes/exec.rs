@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::process::Command;
 
+use crate::DiscoverError;
 use crate::clip::clip;
 use crate::config::SecretText;
 use crate::http;
@@ -59,8 +60,12 @@ impl Exec {
         }
     }
 
-    /// Runs the program. An error is one clause without its output, which may hold a token.
-    pub(super) async fn run(&self, patience: Duration) -> Result<Given, String> {
+    /// Runs the program. `unusable` makes an error of a clause, which never has the program's output.
+    pub(super) async fn run(
+        &self,
+        patience: Duration,
+        unusable: impl Fn(String) -> DiscoverError,
+    ) -> Result<Given, DiscoverError> {
         let shown = self.command.display();
         let info = json!({
             "apiVersion": self.api_version,
@@ -76,18 +81,26 @@ impl Exec {
             .kill_on_drop(true)
             .output();
         let output = tokio::time::timeout(patience, output).await;
-        let output = output.map_err(|_| format!("{shown} gives no credentials in time"))?;
+        let output =
+            output.map_err(|_| unusable(format!("{shown} gives no credentials in time")))?;
         let output = output.map_err(|error| {
             let hint = self.install_hint.as_deref().map(clip).unwrap_or_default();
-            format!("{shown}: {error} {hint}").trim_end().to_owned()
+            unusable(format!("{shown}: {error} {hint}").trim_end().to_owned())
         })?;
         if !output.status.success() {
-            let said = String::from_utf8_lossy(&output.stderr);
-            return Err(format!("{shown} failed: {}", clip(said.trim())));
+            let program = shown.to_string();
+            return Err(DiscoverError::of_program(
+                program,
+                output.status,
+                &output.stderr,
+            ));
         }
         let credential: Credential = serde_json::from_slice(&output.stdout)
-            .map_err(|_| format!("{shown} printed no ExecCredential"))?;
-        credential.status.given(&shown.to_string())
+            .map_err(|_| unusable(format!("{shown} printed no ExecCredential")))?;
+        credential
+            .status
+            .given(&shown.to_string())
+            .map_err(unusable)
     }
 }
 
