@@ -27,7 +27,7 @@ use crate::identity::rotation::NodeCookie;
 pub use crate::local_agent::{Claim, ClaimError, LocalAgent, LocalError, all_use_defaults, served};
 pub use crate::os::Folders;
 use crate::release::RemoteFlags;
-use crate::tls::TlsFiles;
+use crate::tls::{KNOWS_BOTH, TlsFiles};
 use crate::view::View;
 
 /// Answers on the socket until `stop`. `orders` are routes that change something. At most 32 connections
@@ -67,7 +67,10 @@ pub(crate) async fn serve_with(
 ) -> std::io::Result<()> {
     let Secrets { cookie, tls_files } = secrets;
     let cookie = get(async move || cookie().expose().to_vec());
-    let tls = get(async move || Json(tls_files));
+    let tls = get(async move |uri: axum::http::Uri| match uri.query() {
+        Some(KNOWS_BOTH) => Json(tls_files),
+        _ => Json(tls_files.map(TlsFiles::file_alone)),
+    });
     let router: Router = routes(view)
         .route("/api/v1/cookie", cookie)
         .route("/api/v1/tls", tls)

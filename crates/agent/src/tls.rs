@@ -18,7 +18,20 @@ pub(crate) enum TlsFiles {
     Named(TlsOptions),
     /// The words of `-ssl_dist_opt`.
     Words(Vec<String>),
+    /// An option file, and the words beside it.
+    Both {
+        optfile: PathBuf,
+        words: Vec<String>,
+        /// Whether the node is known to run OTP 25 or older, which combines them in another way.
+        is_before_26: bool,
+    },
 }
+
+/// The version of ERTS in OTP 26.
+const ERTS_OF_26: u32 = 14;
+
+/// The query with which a command says that it knows [`TlsFiles::Both`].
+pub(crate) const KNOWS_BOTH: &str = "both";
 
 impl TlsFiles {
     /// The files and the place that names them: `[node.tls]`, else the node's flags. `None`: plain TCP.
@@ -30,14 +43,11 @@ impl TlsFiles {
         if !protocol.is_some_and(|flag| matches!(flag.value, "inet_tls" | "inet6_tls")) {
             return None;
         }
-        // OTP prefers the file, too.
         let file = flags.find("-ssl_dist_optfile");
         let flag = file.or_else(|| flags.find("-ssl_dist_opt"))?;
-        let words = match file {
-            Some(file) => vec![file.value],
-            None => flags.all("-ssl_dist_opt"),
-        };
-        if let Some(unclear) = words.iter().find(|word| is_unclear(word)) {
+        let words = flags.all("-ssl_dist_opt");
+        let needed = file.map_or_else(|| words.clone(), |file| vec![file.value]);
+        if let Some(unclear) = needed.iter().find(|word| is_unclear(word)) {
             tracing::warn!(
                 "the node uses TLS, but its files can't be determined from {unclear} · {} · write full paths there, or \
                  name the files in [node.tls]",
@@ -45,9 +55,15 @@ impl TlsFiles {
             );
             return None;
         }
-        let files = match file {
-            Some(file) => Self::Named(TlsOptions::Optfile(file.value.into())),
-            None => Self::Words(words.into_iter().map(str::to_owned).collect()),
+        let words = Vec::from_iter(words.into_iter().map(str::to_owned));
+        let files = match file.map(|file| PathBuf::from(file.value)) {
+            None => Self::Words(words),
+            Some(optfile) if words.is_empty() => Self::Named(TlsOptions::Optfile(optfile)),
+            Some(optfile) => Self::Both {
+                optfile,
+                words,
+                is_before_26: flags.erts().is_some_and(|erts| erts < ERTS_OF_26),
+            },
         };
         Some((files, flag.place))
     }
@@ -59,12 +75,33 @@ impl TlsFiles {
                 let words: Vec<_> = words.iter().map(String::as_str).collect();
                 Tls::from_dist_opt(&words, "-ssl_dist_opt")
             }
+            Self::Both {
+                optfile,
+                words,
+                is_before_26,
+            } => {
+                let words: Vec<_> = words.iter().map(String::as_str).collect();
+                Tls::from_both(optfile, &words, *is_before_26)
+            }
+        }
+    }
+
+    /// Without the words beside an option file.
+    pub(crate) fn file_alone(self) -> Self {
+        match self {
+            Self::Both { optfile, .. } => Self::Named(TlsOptions::Optfile(optfile)),
+            other => other,
         }
     }
 
     /// With absolute paths, for commands in another working directory.
     fn with_whole_paths(self) -> Self {
         let whole = |path: PathBuf| std::path::absolute(&path).unwrap_or(path);
+        let whole_word = |word: String| match Path::new(&word).exists() {
+            true => whole(word.into()).display().to_string(),
+            false => word,
+        };
+        let whole_words = |words: Vec<String>| words.into_iter().map(whole_word).collect();
         match self {
             Self::Named(TlsOptions::Optfile(file)) => Self::Named(TlsOptions::Optfile(whole(file))),
             Self::Named(TlsOptions::Files {
@@ -76,21 +113,22 @@ impl TlsFiles {
                 certfile: certfile.map(whole),
                 keyfile: keyfile.map(whole),
             }),
-            Self::Words(words) => {
-                let words = words
-                    .into_iter()
-                    .map(|word| match Path::new(&word).exists() {
-                        true => whole(word.into()).display().to_string(),
-                        false => word,
-                    });
-                Self::Words(words.collect())
-            }
+            Self::Words(words) => Self::Words(whole_words(words)),
+            Self::Both {
+                optfile,
+                words,
+                is_before_26,
+            } => Self::Both {
+                optfile: whole(optfile),
+                words: whole_words(words),
+                is_before_26,
+            },
         }
     }
 }
 
 /// TLS for connections to the node, from `[node.tls]`, else from the flags in the environment and the release's `vm.args`:
-/// `-proto_dist inet_tls` with `-ssl_dist_optfile FILE` or `-ssl_dist_opt OPTIONS`. `None`: plain TCP.
+/// `-proto_dist inet_tls` with `-ssl_dist_optfile FILE`, `-ssl_dist_opt OPTIONS` or both. `None`: plain TCP.
 ///
 /// # Errors
 /// When the files cannot be used.
@@ -110,7 +148,19 @@ pub(crate) fn of_node(
     let Some((files, place)) = TlsFiles::find(node, flags) else {
         return Ok(None);
     };
-    let tls = files.build().map_err(|error| unusable(&error, place))?;
+    let (tls, files) = match files.build() {
+        Ok(tls) => (tls, files),
+        // The node's release of OTP may be unknown, and an old one ignores the words.
+        Err(error) if matches!(files, TlsFiles::Both { .. }) => {
+            let file = files.file_alone();
+            let tls = file.build().map_err(|_| unusable(&error, place))?;
+            tracing::warn!(
+                "ignoring -ssl_dist_opt: {error} · {place} · correct or remove that flag, or name the files in [node.tls]"
+            );
+            (tls, file)
+        }
+        Err(error) => return Err(unusable(&error, place)),
+    };
     if node.tls.is_none() {
         tracing::info!("distribution over TLS, as the node's flags say · {place}");
     }
@@ -122,7 +172,8 @@ pub(crate) fn of_node(
 /// # Errors
 /// When this user can't use the agent's files.
 pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
-    let files: Option<TlsFiles> = match agent.request("/api/v1/tls").await {
+    let path = format!("/api/v1/tls?{KNOWS_BOTH}");
+    let files: Option<TlsFiles> = match agent.request(&path).await {
         Ok((200, body)) => serde_json::from_slice(&body).unwrap_or_default(),
         _ => None,
     };
@@ -197,6 +248,35 @@ mod tests {
         ] {
             assert_eq!(place_of_mistake(&[("ERL_FLAGS", plain)]), None);
         }
+    }
+
+    #[test]
+    fn options_beside_a_file_are_used_as_by_the_otp_of_the_release() {
+        let root = tempfile::tempdir().unwrap();
+        let (file, releases) = (root.path().join("tls.conf"), root.path().join("releases"));
+        std::fs::create_dir(&releases).unwrap();
+        let found = |erts: &str, options: &str, words: &str| {
+            std::fs::write(&file, format!("[{{client, [{options}]}}].")).unwrap();
+            std::fs::write(releases.join("start_erl.data"), format!("{erts} 0.1.0")).unwrap();
+            let file = file.display();
+            let flags =
+                format!("-proto_dist inet_tls -ssl_dist_optfile {file} -ssl_dist_opt {words}");
+            let root = root.path().to_str().unwrap();
+            let env = Env::from_iter([("ERL_FLAGS", flags.as_str()), ("RELEASE_ROOT", root)]);
+            let found = of_node(&NodeOptions::default(), &ErlFlags::of(&env));
+            found.ok().flatten().map(|(_, files)| files)
+        };
+        // A client without a CA is usable only with this option.
+        let needed = "client_verify verify_none";
+        for (erts, is_used) in [("13.2.2", false), ("14.0", true), ("", true)] {
+            assert_eq!(found(erts, "", needed).is_some(), is_used, "{erts}");
+        }
+        let older = "client_verify verify_none -bindir /otp/erts-13.1.5/bin";
+        assert_eq!(found("", "", older), None);
+        assert_eq!(
+            found("", "{verify, verify_none}", "client_certfile $CERT"),
+            Some(TlsFiles::Named(TlsOptions::Optfile(file.clone())))
+        );
     }
 
     #[test]

@@ -26,7 +26,7 @@ use thiserror::Error;
 pub use self::fault::{Side, explain};
 pub use self::handshake::{called, calling, may_call};
 pub use self::names::Names;
-use self::options::{HostCheck, Role, Roles};
+use self::options::{Beside, HostCheck, Role, Roles};
 use self::reload::Reloaded;
 
 /// The certificates that a node shows and the authorities that it trusts, for both directions.
@@ -169,6 +169,23 @@ impl Tls {
         let roles = options::of_words(words);
         let roles = roles.map_err(|what| TlsError::new(Path::new(origin), what))?;
         Self::of_roles(origin.to_owned(), roles)
+    }
+
+    /// The options of a node that has both flags. `is_before_26` is about its release of OTP.
+    ///
+    /// # Errors
+    /// As [`Tls::from_optfile`].
+    #[doc(hidden)]
+    pub fn from_both(optfile: &Path, words: &[&str], is_before_26: bool) -> Result<Self, TlsError> {
+        let beside = if is_before_26 {
+            Beside::MissingSections
+        } else {
+            Beside::MissingOptions
+        };
+        let origin = format!("{} with -ssl_dist_opt", optfile.display());
+        let roles = options::of_both(&options::text_of(optfile)?, words, beside);
+        let roles = roles.map_err(|what| TlsError::new(Path::new(&origin), what))?;
+        Self::of_roles(origin, roles)
     }
 
     fn of_roles(origin: String, roles: Roles) -> Result<Self, TlsError> {

@@ -57,23 +57,85 @@ pub(crate) struct Roles {
 /// A wrong path (`/dev/zero`) must not fill memory.
 const MAX_FILE: u64 = 1 << 20;
 
+/// How OTP uses `-ssl_dist_opt` beside an option file: `get_ssl_options` in `inet_tls_dist`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Beside {
+    /// Up to OTP 25 the words are used only for a role that has no section in the file.
+    MissingSections,
+    /// Since OTP 26 the words come before the options of the file, so the file takes precedence.
+    MissingOptions,
+}
+
+/// The options of the server and of the client, as they are written.
+#[derive(Default)]
+struct Sections {
+    server: Option<Vec<Term>>,
+    client: Option<Vec<Term>>,
+}
+
 /// Reads an option file.
 pub(crate) fn read(path: &Path) -> Result<Roles, TlsError> {
+    parse(&text_of(path)?).map_err(|what| TlsError::new(path, what))
+}
+
+pub(crate) fn text_of(path: &Path) -> Result<String, TlsError> {
     let bytes = crate::files::read(path, MAX_FILE)?;
     // OTP reads a file without a coding comment as Latin-1 up to 25 and as UTF-8 later.
-    let text = match std::str::from_utf8(&bytes) {
+    Ok(match std::str::from_utf8(&bytes) {
         Ok(text) => text.to_owned(),
         Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
-    };
-    parse(&text).map_err(|what| TlsError::new(path, what))
+    })
 }
 
 fn parse(text: &str) -> Result<Roles, String> {
+    sections_of_file(text)?.roles()
+}
+
+/// The options behind `-ssl_dist_opt`: pairs of `server_NAME` or `client_NAME` and a value.
+pub(crate) fn of_words(words: &[&str]) -> Result<Roles, String> {
+    let mut sections = sections_of_words(words)?;
+    sections.client.get_or_insert_default();
+    sections.roles()
+}
+
+/// The options of a file with this text, and those behind `-ssl_dist_opt`.
+pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Roles, String> {
+    let (file, words) = (sections_of_file(text)?, sections_of_words(words)?);
+    let combine = |words: Option<Vec<Term>>, file: Option<Vec<Term>>| match (words, file) {
+        (Some(words), Some(file)) if beside == Beside::MissingOptions => {
+            Some([words, file].concat())
+        }
+        (words, file) => file.or(words),
+    };
+    let sections = Sections {
+        server: combine(words.server, file.server),
+        client: combine(words.client, file.client),
+    };
+    sections.roles()
+}
+
+impl Sections {
+    fn roles(self) -> Result<Roles, String> {
+        let mut unused = Vec::new();
+        let mut read = |section, options: Option<Vec<Term>>| {
+            let role = options.map(|options| role(section, &options, &mut unused));
+            role.transpose()
+        };
+        let (server, client) = (read("server", self.server)?, read("client", self.client)?);
+        Ok(Roles {
+            client,
+            server,
+            unused,
+        })
+    }
+}
+
+fn sections_of_file(text: &str) -> Result<Sections, String> {
     let mut terms = Consult::new(text);
     let sections = terms.next().transpose().map_err(|why| why.to_string())?;
     let shape = || "is not a list of {server, […]} and {client, […]}".to_owned();
     let sections = sections.filter(|_| terms.next().is_none());
-    let mut roles = Roles::default();
+    let mut found = Sections::default();
     for section in sections
         .as_ref()
         .and_then(Term::as_list)
@@ -82,32 +144,29 @@ fn parse(text: &str) -> Result<Roles, String> {
         let (name, options) = pair(section).ok_or_else(shape)?;
         let options = options.as_list().ok_or_else(shape)?;
         let slot = match name {
-            "server" => &mut roles.server,
-            "client" => &mut roles.client,
+            "server" => &mut found.server,
+            "client" => &mut found.client,
             _ => {
                 return Err(format!(
                     "has a section {name}, which is neither server nor client"
                 ));
             }
         };
-        // As in OTP, the first one counts.
-        if slot.is_none() {
-            *slot = Some(role(name, options, &mut roles.unused)?);
-        }
+        // OTP puts the sections into a table, where the last one stays.
+        *slot = Some(options.to_vec());
     }
-    Ok(roles)
+    Ok(found)
 }
 
-/// The options behind `-ssl_dist_opt`: pairs of `server_NAME` or `client_NAME` and a value.
-pub(crate) fn of_words(words: &[&str]) -> Result<Roles, String> {
-    let (mut server, mut client) = (Vec::new(), Vec::new());
+fn sections_of_words(words: &[&str]) -> Result<Sections, String> {
+    let mut found = Sections::default();
     for pair in words.chunks(2) {
         let [name, value] = pair else {
             return Err(format!("{} has no value", pair.concat()));
         };
         let (options, option) = match name.split_once('_') {
-            Some(("server", option)) => (&mut server, option),
-            Some(("client", option)) => (&mut client, option),
+            Some(("server", option)) => (&mut found.server, option),
+            Some(("client", option)) => (&mut found.client, option),
             _ => return Err(format!("{name} begins with neither server_ nor client_")),
         };
         let failed = |why: &dyn std::fmt::Display| format!("{name}: {why}");
@@ -120,26 +179,17 @@ pub(crate) fn of_words(words: &[&str]) -> Result<Roles, String> {
             "depth" | "hibernate_after" | "verify_fun" | "crl_cache" => {
                 value.parse().map_err(|why| failed(&why))?
             }
+            "versions" => Term::list([Term::from(atom(value)?)]),
             _ => atom(value)?.into(),
         };
-        options.push(Term::tuple([atom(option)?.into(), value]));
+        let option = Term::tuple([atom(option)?.into(), value]);
+        options.get_or_insert_default().push(option);
     }
-    let mut unused = Vec::new();
-    let client = Some(role("client", &client, &mut unused)?);
-    let server = match server.as_slice() {
-        [] => None,
-        options => Some(role("server", options, &mut unused)?),
-    };
-    Ok(Roles {
-        client,
-        server,
-        unused,
-    })
+    Ok(found)
 }
 
 fn role(section: &str, options: &[Term], unused: &mut Vec<String>) -> Result<Role, String> {
-    let mut role = Role::default();
-    let mut seen: Vec<&str> = Vec::new();
+    let mut named = Vec::new();
     for option in options {
         // `inet6` alone is `{inet6, true}`.
         let (name, value) = match (option.as_atom(), pair(option)) {
@@ -148,10 +198,12 @@ fn role(section: &str, options: &[Term], unused: &mut Vec<String>) -> Result<Rol
             // Not repeated in the error: it may be a password.
             _ => return Err(format!("{section}: an option is neither a name nor a pair")),
         };
-        if seen.contains(&name) {
-            continue;
-        }
-        seen.push(name);
+        // `ssl` uses the last of an option.
+        named.retain(|(earlier, _)| *earlier != name);
+        named.push((name, value));
+    }
+    let mut role = Role::default();
+    for (name, value) in named {
         set(&mut role, name, &value).map_err(|why| format!("{section} option {name}: {why}"))?;
         if UNUSED.contains(&name) {
             unused.push(format!("{section} option {name}"));
@@ -300,8 +352,31 @@ mod tests {
     }
 
     #[test]
-    fn the_first_of_an_option_counts() {
-        let file = "[{client, [{verify, verify_peer}, {verify, verify_none}, inet6]}].";
-        assert_eq!(parse(file).unwrap().client.unwrap().verify, Some(true));
+    fn last_of_an_option_or_section_is_used() {
+        for file in [
+            "[{client, [{verify, verify_none}, {verify, verify_peer}, inet6]}].",
+            "[{client, [{verify, verify_none}]}, {client, [{verify, verify_peer}]}].",
+        ] {
+            assert_eq!(parse(file).unwrap().client.unwrap().verify, Some(true));
+        }
+    }
+
+    #[test]
+    fn words_beside_a_file_fill_in_sections_and_since_otp_26_options() {
+        let words =
+            "server_depth 1 server_verify verify_peer server_versions tlsv1.3 client_depth 3";
+        let words = Vec::from_iter(words.split(' '));
+        let both = |beside| of_both("[{server, [{depth, 2}]}].", &words, beside).unwrap();
+        let with = |more: &str| {
+            parse(&format!(
+                "[{{server, [{{depth, 2}}{more}]}}, {{client, [{{depth, 3}}]}}]."
+            ))
+            .unwrap()
+        };
+        assert_eq!(both(Beside::MissingSections), with(""));
+        assert_eq!(
+            both(Beside::MissingOptions),
+            with(", {verify, verify_peer}, {versions, ['tlsv1.3']}")
+        );
     }
 }

@@ -84,10 +84,18 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
         format!("-ssl_dist_opt {role}_certfile {cert} {role}_keyfile {key} {role}_cacertfile {ca}")
     });
     let words = format!("-proto_dist inet_tls {}", words.join(" "));
+    // The flags add `verify`, and the certificate of the file takes precedence.
+    let shown = ca.shown("3");
+    let file = format!("[{{server, [{shown}]}}, {{client, [{shown}]}}].");
+    let both = format!(
+        "{} -ssl_dist_opt server_verify verify_peer server_certfile {}",
+        arguments("inet_tls", &ca.options("both.conf", &file)?).join(" "),
+        ca.path("9.pem").display()
+    );
     let nodes = [
         start(&hosts[0], Release::Otp25, &optfile("1")?)?,
         start(&hosts[1], Release::Otp27, &words)?,
-        start(&hosts[2], Release::Otp29, &optfile("3")?)?,
+        start(&hosts[2], Release::Otp29, &both)?,
     ];
     // The peers dial, and their links are older than the agent.
     for node in &nodes[1..] {

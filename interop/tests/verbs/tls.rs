@@ -307,3 +307,46 @@ fn verbs_find_the_tls_options() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    issue(dir.path())?;
+    let here = dir.path().display();
+    let ca = format!("{{cacertfile, \"{here}/ca.pem\"}}");
+    let server = format!(
+        "{{server, [{ca}, {{certfile, \"{here}/cert.pem\"}}, {{keyfile, \"{here}/key.pem\"}}, \
+         {{verify, verify_peer}}, {{fail_if_no_peer_cert, true}}]}}"
+    );
+    for (release, sections, authority) in [
+        (Release::Otp25, server.clone(), "ca.pem"),
+        (
+            Release::Otp27,
+            format!("{server}, {{client, [{ca}]}}"),
+            "overridden.pem",
+        ),
+    ] {
+        std::fs::write(dir.path().join("part.conf"), format!("[{sections}]."))?;
+        let flags = format!(
+            "-proto_dist inet_tls -ssl_dist_optfile {here}/part.conf -ssl_dist_opt client_verify verify_peer \
+             client_certfile {here}/cert.pem client_keyfile {here}/key.pem client_cacertfile {here}/{authority}"
+        );
+        let (epmd, arguments) = (Epmd::start()?, Vec::from_iter(flags.split(' ')));
+        let node = |name: &str| Otp::of_release(release, &epmd, name, COOKIE, &arguments);
+        let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
+        let desk = Desk::new(&epmd, COOKIE)?;
+        let config = "[node]\nname = 'one@127.0.0.1'\n[admin]\nlisten = '127.0.0.1:0'\n\
+                      [topologies.pair]\nstrategy = 'epmd'\nhosts = ['one@127.0.0.1', 'two@127.0.0.1']\n";
+        std::fs::write(desk.dir().join("trunkline.toml"), config)?;
+        let mut run = desk.command(&["run"]);
+        run.env("ERL_FLAGS", &flags);
+        let _agent = Process::start(run, &desk.dir().join("agent.log"))?;
+        wait::until("the agent connects the two", SOON, || {
+            (two.eval("nodes()").ok()? == "['one@127.0.0.1']").then_some(())
+        });
+        // A shell without the flags gets both from the agent.
+        let said = desk.say(&["ping", one.name(), "--timeout=120s"])?;
+        ensure!(said.out.starts_with("pong ("), "{said:?}");
+    }
+    Ok(())
+}

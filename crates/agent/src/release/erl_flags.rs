@@ -20,7 +20,11 @@ pub const VARIABLES: [&str; 4] = [
 
 /// All flags in the order in which `erl` reads them. When a parameter of an application is there twice, `erl` uses the first.
 #[derive(Clone, Default)]
-pub struct ErlFlags(Vec<Place>);
+pub struct ErlFlags {
+    places: Vec<Place>,
+    /// The major version of ERTS in the release that they are for.
+    erts: Option<u32>,
+}
 
 /// The words in one place. They may hold a cookie.
 #[derive(Clone)]
@@ -43,7 +47,21 @@ impl ErlFlags {
     /// The flags in the environment, and in the `vm.args` of the release that the environment names.
     pub fn of(env: &Env) -> Self {
         let file = vm_args_path(env).map(|path| (path.display().to_string(), vm_args(&path)));
-        Self::of_command(|name| variable(env, name), file)
+        Self::of_command(|name| variable(env, name), file).for_release(env.path("RELEASE_ROOT"))
+    }
+
+    /// Notes the version of ERTS that the release in `root` was made with.
+    pub(super) fn for_release(mut self, root: Option<&Path>) -> Self {
+        let data =
+            root.and_then(|root| fs::read_to_string(root.join("releases/start_erl.data")).ok());
+        self.erts = data.as_deref().and_then(major);
+        self
+    }
+
+    /// The major version of the ERTS that gets these flags, if a running BEAM or a release shows it.
+    pub(crate) fn erts(&self) -> Option<u32> {
+        let running = || major(self.find("-bindir")?.value.rsplit_once("erts-")?.1);
+        running().or(self.erts)
     }
 
     /// The flags in each variable and in a command, as pairs of place and text.
@@ -63,13 +81,13 @@ impl ErlFlags {
     /// Appends the words of a place.
     pub(super) fn with(mut self, name: String, words: impl Iterator<Item: Into<String>>) -> Self {
         let secret_words = words.map(Into::into).collect();
-        self.0.push(Place { name, secret_words });
+        self.places.push(Place { name, secret_words });
         self
     }
 
     /// The first occurrence of `flag`, or of a parameter after `-kernel`.
     pub fn find(&self, flag: &str) -> Option<Flag<'_>> {
-        self.0.iter().find_map(|place| {
+        self.places.iter().find_map(|place| {
             let mut words = place.secret_words.iter();
             words.find(|word| *word == flag)?;
             let value = words.next().map_or("", String::as_str);
@@ -87,7 +105,7 @@ impl ErlFlags {
     /// Each occurrence of one of `flags`: the flag, its values and its place.
     pub(crate) fn each(&self, flags: &[&str]) -> Vec<(&str, Vec<&str>, &str)> {
         let mut found = Vec::new();
-        for place in &self.0 {
+        for place in &self.places {
             let mut words = place.secret_words.iter().map(String::as_str);
             while let Some(flag) = words.find(|word| flags.contains(word)) {
                 let values = words.clone().take_while(|it| !it.starts_with(['-', '+']));
@@ -106,6 +124,10 @@ impl ErlFlags {
     }
 }
 
+fn major(version: &str) -> Option<u32> {
+    version.split_once('.')?.0.parse().ok()
+}
+
 /// The place and the flags of a variable.
 pub(super) fn variable(env: &Env, name: &str) -> Option<(String, String)> {
     Some((name.to_owned(), env.get(name)?.to_string_lossy().into()))
@@ -118,7 +140,7 @@ const NODE_PORT: [&str; 2] = ["-erl_epmd_port", "erl_epmd_node_listen_port"];
 impl fmt::Debug for ErlFlags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set()
-            .entries(self.0.iter().map(|place| &place.name))
+            .entries(self.places.iter().map(|place| &place.name))
             .finish()
     }
 }

@@ -227,6 +227,7 @@ impl Launch<'_> {
             |name| assigned(name).or_else(|| variable(env, name)),
             command,
         )
+        .for_release(self.release.map(|release| release.root.as_path()))
     }
 
     /// The flags that no shell decides: the arguments, then the variables, then `vm.args`.

@@ -44,9 +44,8 @@ impl RemoteFlags {
 }
 
 fn tls(flags: &ErlFlags) -> Option<String> {
-    if let Some(file) = flags.find("-ssl_dist_optfile") {
-        return Some(format!("-ssl_dist_optfile {}", whole_path(file.value)));
-    }
+    let file = flags.find("-ssl_dist_optfile");
+    let file = file.map(|file| format!("-ssl_dist_optfile {}", whole_path(file.value)));
     let words = flags.all("-ssl_dist_opt");
     let pairs = words.chunks(2).filter_map(|pair| match pair {
         [key, _] if key.ends_with("password") => None,
@@ -54,7 +53,10 @@ fn tls(flags: &ErlFlags) -> Option<String> {
         _ => Some(pair.join(" ")),
     });
     let pairs = Vec::from_iter(pairs);
-    (!pairs.is_empty()).then(|| format!("-ssl_dist_opt {}", pairs.join(" ")))
+    let words = (!pairs.is_empty()).then(|| format!("-ssl_dist_opt {}", pairs.join(" ")));
+    // The command runs the node's own OTP, which combines them in the same way.
+    let both = Vec::from_iter(file.into_iter().chain(words));
+    (!both.is_empty()).then(|| both.join(" "))
 }
 
 /// The command may have another working directory.
@@ -94,6 +96,11 @@ mod tests {
             "-proto_dist inet_tls"
         );
         assert_eq!(missing(node, node), "");
+        let words = "-ssl_dist_opt client_depth 2";
+        assert_eq!(
+            missing(&format!("{node} {words}"), "-proto_dist inet_tls"),
+            format!("{file} {words}")
+        );
         assert_eq!(missing("-kernel inet_dist_listen_min 9100", ""), "");
     }
 

@@ -1,14 +1,18 @@
 %% The certificates that this node's TLS options name, as [{IsOwn, File, Der}], or `unknown`. No key leaves the node, not
 %% even in an exception. Of the authorities only those are sent that may be in a chain.
 try
+    Words = case init:get_argument(ssl_dist_opt) of {ok, Lists} -> lists:append(Lists); _ -> [] end,
+    IsNew = list_to_integer(erlang:system_info(otp_release)) >= 26,
+    %% Before OTP 26 a section of the file replaces the flags. Since then it follows them. The last of an option is used.
     Options = fun(Role, Prefix) ->
-        case ets:whereis(ssl_dist_opts) =/= undefined andalso ets:lookup(ssl_dist_opts, Role) of
+        Flags = [{Key, Value} || Key <- [certfile, cacertfile],
+                                 {Word, Value} <- lists:zip([[] | Words], Words ++ [[]]), Word =:= Prefix ++ atom_to_list(Key)],
+        Given = case ets:whereis(ssl_dist_opts) =/= undefined andalso ets:lookup(ssl_dist_opts, Role) of
+            [{_, List}] when IsNew -> Flags ++ List;
             [{_, List}] -> List;
-            _ ->
-                Words = case init:get_argument(ssl_dist_opt) of {ok, Lists} -> lists:append(Lists); _ -> [] end,
-                [{Key, Value} || Key <- [certfile, cacertfile],
-                                 {Word, Value} <- lists:zip([[] | Words], Words ++ [[]]), Word =:= Prefix ++ atom_to_list(Key)]
-        end
+            _ -> Flags
+        end,
+        lists:ukeysort(1, lists:reverse([Option || {_, _} = Option <- Given]))
     end,
     Both = Options(server, "server_") ++ Options(client, "client_"),
     All = Both ++ [Option || {certs_keys, Maps} <- Both, Map <- Maps, Option <- maps:to_list(Map)],
