@@ -130,7 +130,7 @@ fn only_discover_shows_the_error_line_of_a_failed_program() {
     let file = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
     for text in [
         file("log"),
-        until_shown(&|| get(port, "/api/v1/status", "").unwrap_or_default()),
+        until_shown(&|| get(port, "/api/v1/status", "Host: localhost\r\n").unwrap_or_default()),
         until_shown(&|| file(&format!("events-a@127.0.0.1+{epmd_port}.jsonl"))),
     ] {
         assert!(!text.contains(TOKEN), "{text}");

@@ -111,9 +111,12 @@ fn was_silent(loss: &Loss<'_>, all: All<'_>) -> bool {
     loss.tick().is_some()
         || *loss.first.record.text == *REPLACED
         || loss.first.record.stalled
-        || alarms(loss, 0, all)
-            .last()
-            .is_some_and(|it| it.is(Kind::Alarm))
+        || open_alarm(loss, all).is_some()
+}
+
+/// The alarm that the link still had when it ended.
+fn open_alarm<'a>(loss: &Loss<'a>, all: All<'a>) -> Option<Seen<'a>> {
+    alarms(loss, 0, all).last().filter(|it| it.is(Kind::Alarm))
 }
 
 /// The peer's alarms about the link, until `after` ms after its end. Those about an earlier link are left out.
@@ -121,11 +124,9 @@ fn alarms<'a>(loss: &Loss<'a>, after: u64, all: All<'a>) -> impl Iterator<Item =
     let end = loss.first;
     let before = loss.tick().unwrap_or(BOOT).max(end.record.silent_ms);
     let from = end.at.saturating_sub(before).max(loss.since());
-    let near = all.during(from..=end.at + after).filter(move |it| {
+    all.during(from..=end.at + after).filter(move |it| {
         it.is_alarm("link_stalled") && it.node == end.node && it.peer() == end.peer()
-    });
-    // An alarm about the earlier link ends after this one has come up.
-    near.skip_while(move |it| it.is(Kind::AlarmOver) && it.at < end.at)
+    })
 }
 
 /// When the peer last heard from the node.
@@ -142,7 +143,7 @@ fn explain<'a>(
 ) -> Draft<'a> {
     let node = boot.started.node;
     let alarms = Vec::from_iter(losses.iter().flat_map(|it| alarms(it, ALARM_OVER, all)));
-    let noticed = alarms.iter().map(|it| it.at);
+    let noticed = losses.iter().filter_map(|it| Some(open_alarm(it, all)?.at));
     let noticed = noticed.fold(losses[0].at().min(boot.started.at), u64::min);
     let heard = losses.iter().filter_map(last_heard).max();
     let at = heard.map_or(noticed, |heard| {

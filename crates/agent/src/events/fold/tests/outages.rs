@@ -19,6 +19,8 @@ fn recorded_boot_within_the_tick_time_is_one_incident() {
     let rest = format!("{BEFORE}; {ALARMS}; {BOOT}; {RETURN}; {OVER}");
     let losses = "138681 a wait_pending b silent=38681; 138709 c wait_pending b silent=45000";
     check(&format!("{losses}; {rest}"), &[OUTAGE]);
+    let healed = "80000 a alarm link_stalled b; 90000 a alarm_over link_stalled b";
+    check(&format!("{healed}; {losses}; {rest}"), &[OUTAGE]);
     // Older agents don't record the length of the silence.
     check(
         &format!("138681 a wait_pending b; 138709 c wait_pending b; {rest}"),
