@@ -227,7 +227,11 @@ fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<(
     let pod = node(&host, Release::Otp25, &name(3))?;
     wait::until("a mesh", PATIENCE, || is_whole(&members).then_some(()));
     pod.eval("[net_kernel:connect_node(N) || N <- ['app@10.20.0.1', 'app@10.20.0.2']]")?;
-    until_told(here, &["app@10.20.0.3, which no source lists, connected"]);
+    wait::until("the records of both links", PATIENCE, || {
+        let raw = here.say(&["events", "--raw"]).ok()?.out;
+        let unlisted = raw.matches("nodeup app@10.20.0.3, which no source lists");
+        (unlisted.count() >= 2).then_some(())
+    });
     list(3)?;
     until_all_logged("connected", 1);
     list(2)?;
@@ -237,6 +241,7 @@ fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<(
 
     let _again = node(&host, Release::Otp25, &name(3))?;
     list(3)?;
+    until_all_logged("3 nodes listed", 2);
     until_all_logged("connected", 2);
     host.pull_the_plug()?;
     list(2)?;
