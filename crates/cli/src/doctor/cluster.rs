@@ -98,6 +98,11 @@ impl Cluster {
         self.draining.contains(node.as_str())
     }
 
+    /// What `node` has said about itself, if it is a BEAM node and has answered.
+    pub(super) fn facts(&self, node: &NodeName) -> Option<&Facts> {
+        self.members.get(node)?.facts.as_ref().ok()
+    }
+
     /// The members that have answered.
     pub(super) fn answers(&self) -> impl Iterator<Item = (&NodeName, &Facts)> {
         let members = self.members.iter();

@@ -52,17 +52,16 @@ pub(crate) struct Request<'a> {
 pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Report, Failure> {
     let agents = LocalAgent::all(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await;
     let mut targets = Targets::find(request, &agents, cx).await?;
-    let first = targets.nodes.first();
-    let mut sources = sources::check(&agents, first, request.connection.timeout, cx).await;
-    let is_list_complete = sources.is_complete();
-
     let mut routes = Routes::default();
     let peers = targets.peers(request, &agents, cx).await?;
     routes.check(peers, None).await;
-    let targeted = routes.sessions.len();
     let draining = agents.iter().flat_map(|agent| agent.health().draining);
     let mut cluster = Cluster::new(draining.collect());
     cluster.extend(&routes.sessions).await;
+    let asked = wanted::ask_all(&cluster, &routes.sessions).await;
+    let (first, limit) = (targets.nodes.first(), request.connection.timeout);
+    let mut sources = sources::check(&agents, first, &wanted::libraries(&asked), limit, cx).await;
+    let is_list_complete = sources.is_complete();
     if request.nodes.is_empty() {
         let absent = targets.add_absent(sources.listed, &cluster, request, cx);
         routes.check(absent.await?, Some(&mut sources.apart)).await;
@@ -70,18 +69,22 @@ pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Repor
     }
     cluster.confirm(&routes.sessions).await;
     let mut survey = Survey::take(&cluster, request.senders).await;
-    let targeted = routes.sessions.get(..targeted).unwrap_or_default();
     let explain =
         |node: &_, fault: &mut _| checks::silent_host::explain_one(node, fault, &agents, &survey);
     let (duplicates, peers, processes, mnesia, certificates) = tokio::join!(
         checks::name::duplicates(&cluster, &routes.sessions),
-        checks::peers::check(&cluster, targeted, &routes.fingerprints, explain),
+        checks::peers::check(
+            &cluster,
+            &routes.sessions,
+            asked,
+            &routes.fingerprints,
+            explain
+        ),
         Processes::describe(&cluster, &survey),
         checks::mnesia::check(&cluster, &routes.sessions),
         checks::certificates::check(&cluster, &routes.sessions),
     );
     if request.large {
-        let limit = request.connection.timeout;
         survey.send_large(&cluster, limit).await;
     }
 

@@ -4,7 +4,6 @@ use trunkline::own_name::probe;
 use trunkline_node::Node;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{Reason, Step};
-use trunkline_reconcile::other_image;
 
 use super::checks::cookie::{self, Fingerprints};
 use super::checks::{epmd, family, handshake, name, port, resolver, tls};
@@ -42,8 +41,8 @@ async fn take_steps(
         return Ok(None);
     }
     match (&opened.result, opened.steps.last()) {
-        (Err(why), _) if other_image::involves_runner(why) => return Err(why.clone()),
-        (Err(why), _) if other_image::find(&peer.node, why).is_some() => return Err(why.clone()),
+        // The callers read from this reason what runs there instead.
+        (Err(why @ Reason::NotRegistered { .. }), _) => return Err(why.clone()),
         (Err(why), Some(last)) if last.step == Step::Epmd => {
             findings.push(epmd::EPMD.fail_for(why));
             return Ok(None);

@@ -140,6 +140,108 @@ fn peers_are_looked_up_with_the_nodes_name_server() -> Result<()> {
 }
 
 #[test]
+fn no_source_is_guessed_beside_a_library() -> Result<()> {
+    let mut site = Site::new()?;
+    site.desk = site.server.clone();
+    let (second, booting) = (site.lab.host(2)?, site.lab.host(3)?);
+    let mut dns = NameServer::start(&site.lab.host(53)?, 0)?;
+    let records = [1, 2, 3].map(|n| Record::address("app.internal", [10, 20, 0, n]));
+    dns.serve("internal", records.into())?;
+    site.server
+        .resolve_with(&[dns.host().private().into()], &[])?;
+    let node = site.node("app", "")?;
+    let peer = node_on(&second, Release::Otp25, "app", "")?;
+    connect(&node, &peer);
+    node.eval("global:sync()")?;
+    let query = ("DNS_CLUSTER_QUERY", "app.internal".to_owned());
+    site.env = vec![query.clone()];
+    site.fails(&[], &["epmd/epmd_unreachable"])?;
+
+    load_supervisor(&node)?;
+    let poll = r#"{query, <<"app.internal">>}, {node_basename, <<"app">>}"#;
+    libcluster(&node, "DNSPoll", poll)?;
+    let file = site.desk.dir().join("trunkline.toml");
+    std::fs::write(&file, "[engine]\n")?;
+    site.finds(&[], &[], &["peers/epmd_unreachable"])?
+        .says("source", "none is guessed beside libcluster");
+    std::fs::write(
+        &file,
+        "[topologies.web]\nstrategy = 'dns'\nquery = 'typo.internal'",
+    )?;
+    // A and AAAA are a source each.
+    site.fails(&[], &["source/source_failed"; 2])?;
+    std::fs::remove_file(file)?;
+
+    let _worker = node_on(&booting, Release::Otp25, "worker", "")?;
+    let pod = ("KUBERNETES_SERVICE_HOST", second.private().to_string());
+    let fly = ("FLY_APP_NAME", "app".to_owned());
+    for (variable, args) in [(query, &[][..]), (fly, &[]), (pod, &[node.name()])] {
+        site.env = vec![variable];
+        site.finds(args, &[], &["peers/not_registered"])?
+            .says("peers", "that host runs worker, and no app")
+            .says("source", "none is guessed beside libcluster");
+    }
+    Ok(())
+}
+
+#[test]
+fn lone_node_is_told_what_its_topology_lacks() -> Result<()> {
+    let site = Site::new()?;
+    let node = site.node("app", "")?;
+    let app = [node.name()];
+    node.eval("application:set_env(libcluster, topologies, [{web, []}])")?;
+    site.finds(&app, &[], &["peers/alone"])?
+        .says("peers", "no Cluster.Supervisor was found");
+
+    load_supervisor(&node)?;
+    let api = r#"{kubernetes_node_basename, <<"app">>}, {kubernetes_selector, <<"app=app">>}"#;
+    let pods = format!("{api}, {{kubernetes_ip_lookup_mode, pods}}");
+    let unset = r#"{query, nil}, {node_basename, <<"app">>}"#;
+    let atom = r#"{query, <<"app.internal">>}, {node_basename, app}"#;
+    let broken = &["peers/bad_configuration"][..];
+    for (strategy, config, failures, text) in [
+        ("Kubernetes", api, &[][..], "a Role that may list endpoints"),
+        ("Kubernetes", &pods, &[], "a Role that may list pods"),
+        ("DNSPoll", unset, &[], "option query is nil"),
+        (
+            "DNSPoll",
+            atom,
+            broken,
+            "option node_basename is not a string",
+        ),
+        (
+            "Kubernetes.DNS",
+            "{application_name, app}",
+            &[],
+            "option service is nil",
+        ),
+        ("ErlangHosts", "", broken, "finds no .hosts.erlang"),
+    ] {
+        libcluster(&node, strategy, config)?;
+        let found = site.fails(&app, failures)?;
+        assert!(
+            !found
+                .says("peers", text)
+                .lines_of("peers")
+                .contains("Cluster.Supervisor")
+        );
+    }
+
+    let file = site.server.dir().join(".hosts.erlang");
+    std::fs::write(&file, "10.20.0.2")?;
+    site.fails(&app, broken)?
+        .says("peers", "can read no host from .hosts.erlang");
+    std::fs::write(&file, "'10.20.0.1'.\n'10.20.0.2'.\n")?;
+    let second = site.lab.host(2)?;
+    let _peer = node_on(&second, Release::Otp25, "app", "")?;
+    second.firewall(&["tcp dport 4369 drop"])?;
+    site.fails(&app, &["peers/epmd_unreachable"])?
+        .says("peers", "finds no node on 10.20.0.2")
+        .says("peers", "open TCP port 4369");
+    Ok(())
+}
+
+#[test]
 fn setcookie_of_the_local_beam_is_the_last_source() -> Result<()> {
     let mut site = Site::new()?;
     let node = site.node("app", &format!("-setcookie {COOKIE}"))?;

@@ -122,7 +122,7 @@ impl Checks<'_> {
         self
     }
 
-    fn lines_of(&self, check: &str) -> String {
+    pub(crate) fn lines_of(&self, check: &str) -> String {
         let lines = self.lines.iter().filter(|line| line["check"] == check);
         lines.map(Value::to_string).collect()
     }

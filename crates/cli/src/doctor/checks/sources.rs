@@ -55,10 +55,12 @@ fn of_planned_stop(node: &str) -> Finding {
     SOURCE.warn("stopped", text, "wait for the deploy, or start the node")
 }
 
-/// Some strategies name their peers after the node `me`.
+/// Some strategies name their peers after the node `me`. Nodes that find their peers with `libraries` don't use the source that the
+/// environment suggests, so only a configured one is asked then.
 pub(crate) async fn check(
     agents: &[LocalAgent],
     me: Option<&NodeName>,
+    libraries: &BTreeSet<&str>,
     limit: Duration,
     cx: &Context,
 ) -> Sources {
@@ -71,7 +73,13 @@ pub(crate) async fn check(
     }
     let has_file = !matches!(cx.config_file(), Ok(None));
     let choice = default_strategy(&cx.env).choice;
-    if !has_file && choice == StrategyChoice::LocalEpmd {
+    if !libraries.is_empty() && !may_have_topology(cx) {
+        let text = format!(
+            "none is configured here, and none is guessed beside {}",
+            list(libraries)
+        );
+        sources.findings.push(SOURCE.ok(text));
+    } else if !has_file && choice == StrategyChoice::LocalEpmd {
         sources.findings.push(SOURCE.ok("none is configured here"));
     } else if let Err(why) = sources.ask_all(me, limit, cx).await {
         let cure = "trunkline config check lists all mistakes";
@@ -91,6 +99,16 @@ pub(crate) async fn check(
     }
     sources.all.extend(sources.listed.keys().cloned());
     sources
+}
+
+/// Whether the configuration file has a topology, or a mistake that may hide one.
+fn may_have_topology(cx: &Context) -> bool {
+    match cx.config_file() {
+        Ok(None) => false,
+        Ok(Some(file)) => AgentConfig::load_for_name(file, &cx.env)
+            .map_or(true, |config| config.has_written_topology()),
+        Err(_) => true,
+    }
 }
 
 impl Sources {

@@ -9,30 +9,61 @@
     Entries = fun({ok, Hostent}) -> element(6, Hostent); (_) -> [] end,
     Search = fun(Query, Type) -> Entries(inet_res:getbyname(Text(Query), Type)) end,
     Registered = fun(Host, {ok, Names}) -> [Name(Base, Host) || {Base, _} <- Names]; (_, _) -> [] end,
-    %% A list is `{Kind, Query, Fun}`, or `unknown` when the options don't tell the peers.
+    {Answers, Configured} = apply(erl_eval, expr, Reader),
+    Until = erlang:monotonic_time(millisecond) + Limit,
+    Spawn = fun(Work) -> spawn_monitor(fun() -> exit(try {done, Work()} catch _:_ -> normal end) end) end,
+    Await = fun({Pid, Monitor}) ->
+        receive
+            {'DOWN', Monitor, _, _, {done, Value}} -> Value;
+            {'DOWN', Monitor, _, _, _} -> unknown
+        after max(0, Until - erlang:monotonic_time(millisecond)) -> exit(Pid, kill), silent
+        end
+    end,
+    %% The options with which a strategy starts, and then lists no node.
+    Mistakes = fun(Module, Config) ->
+        Unset = fun(Keys, Empty) -> [{unset, Key} || Key <- Keys, lists:member(Get(Key, Config, nil), Empty)] end,
+        case Module of
+            "Elixir.Cluster.Strategy.DNSPoll" ->
+                Keys = [query, node_basename],
+                Unset(Keys, [nil, <<>>]) ++ [{no_string, Key} || Key <- Keys, Value <- [Get(Key, Config, nil)], Value =/= nil, not is_binary(Value)];
+            "Elixir.Cluster.Strategy.Kubernetes" -> Unset([kubernetes_node_basename, kubernetes_selector], [nil]);
+            "Elixir.Cluster.Strategy.Kubernetes.DNS" -> Unset([service, application_name], [nil, <<>>]);
+            "Elixir.Cluster.Strategy.Kubernetes.DNSSRV" -> Unset([service, application_name, namespace], [nil, <<>>]);
+            _ -> []
+        end
+    end,
+    %% Each host has a list of its own, so that a silent one doesn't hide the others.
+    Hosts = fun(Kind) ->
+        case Await(Spawn(fun() -> {net_adm:host_file(), file:get_cwd()} end)) of
+            {[_ | _] = Listed, _} -> [{{Kind, Name(Alive, Host)}, [], fun() -> Registered(Host, net_adm:names(Host)) end} || Host <- Listed];
+            {{error, enoent}, {ok, Folder}} -> [{no_hosts_file, Folder}];
+            {_, {ok, Folder}} -> [{bad_hosts_file, Folder}];
+            _ -> [silent]
+        end
+    end,
+    %% A list is `{Kind, Query, Fun}`. Any other term says why the options don't tell the peers.
     Strategy = fun(Module, Config) ->
         Kind = case Get(timeout, Config, infinity) of infinity -> once; _ -> polls end,
         Service = Get(service, Config, nil),
         App = Get(application_name, Config, nil),
         case {Module, Get(resolver, Config, nil)} of
-            {"Elixir.Cluster.Strategy.Epmd", _} -> {Kind, [], fun() -> lists:map(Text, Get(hosts, Config, [])) end};
-            {"Elixir.Cluster.Strategy.LocalEpmd", _} -> {local, [], fun() -> Registered(OwnHost, erl_epmd:names()) end};
-            {"Elixir.Cluster.Strategy.ErlangHosts", _} ->
-                {Kind, [], fun() -> [Node || Hosts <- [net_adm:host_file()], is_list(Hosts), Host <- Hosts,
-                                             Node <- Registered(Host, net_adm:names(Host))] end};
+            {"Elixir.Cluster.Strategy.Epmd", _} -> [{Kind, [], fun() -> lists:map(Text, Get(hosts, Config, [])) end}];
+            {"Elixir.Cluster.Strategy.LocalEpmd", _} -> [{local, [], fun() -> Registered(OwnHost, erl_epmd:names()) end}];
+            {"Elixir.Cluster.Strategy.ErlangHosts", _} -> Hosts(Kind);
             {"Elixir.Cluster.Strategy.DNSPoll", nil} ->
-                case {Get(node_basename, Config, nil), Get(query, Config, nil)} of
-                    {Base, Query} when is_binary(Base), is_binary(Query) ->
-                        {polls, Query, fun() -> [Name(Base, Ip) || Type <- [a, aaaa], Ip <- inet_res:lookup(Text(Query), in, Type)] end};
-                    _ -> unknown
-                end;
-            _ when Service =:= nil; App =:= nil -> unknown;
-            {"Elixir.Cluster.Strategy.Kubernetes.DNS", nil} -> {polls, Text(Service), fun() -> [Name(App, Ip) || Ip <- Search(Service, a)] end};
+                {Base, Query} = {Get(node_basename, Config, nil), Get(query, Config, nil)},
+                [{polls, Query, fun() -> [Name(Base, Ip) || Type <- [a, aaaa], Ip <- inet_res:lookup(Text(Query), in, Type)] end}];
+            {"Elixir.Cluster.Strategy.Kubernetes", _} -> [{kubernetes, Text(Get(kubernetes_ip_lookup_mode, Config, endpoints))}];
+            {"Elixir.Cluster.Strategy.Kubernetes.DNS", nil} -> [{polls, Text(Service), fun() -> [Name(App, Ip) || Ip <- Search(Service, a)] end}];
             {"Elixir.Cluster.Strategy.Kubernetes.DNSSRV", nil} ->
                 Path = Text(Service) ++ "." ++ Text(Get(namespace, Config, nil)) ++ ".svc." ++ os:getenv("CLUSTER_DOMAIN", "cluster.local."),
-                {polls, Path, fun() -> [Name(App, Target) || {_, _, _, Target} <- Search(Path, srv)] end};
-            _ -> unknown
+                [{polls, Path, fun() -> [Name(App, Target) || {_, _, _, Target} <- Search(Path, srv)] end}];
+            _ -> [unknown]
         end
+    end,
+    OfTopology = fun(State) ->
+        {Module, Config} = {Text(Get(strategy, State, nil)), Get(config, State, [])},
+        case Mistakes(Module, Config) of [] -> Strategy(Module, Config); Wrong -> Wrong end
     end,
     Addresses = fun
         (Query, srv) -> [Ip || {_, _, _, Target} <- Search(Query, srv), Ip <- Entries(inet:gethostbyname(Target))];
@@ -41,7 +72,9 @@
     DnsCluster = fun(Options) ->
         Types = Get(resource_types, Options, [a, aaaa]),
         Queries = [case Each of {_, _} -> Each; _ -> {Alive, Each} end || Each <- lists:flatten([Get(query, Options, [])])],
+        IsUnset = lists:member(Get(query, Options, unknown), [nil, [], <<>>, [<<>>]]),
         case Get(resolver, Options, 'Elixir.DNSCluster.Resolver') of
+            _ when IsUnset -> [{unset, query}];
             'Elixir.DNSCluster.Resolver' ->
                 [{polls, Query, fun() -> [Name(Base, Ip) || Type <- Types, Ip <- Addresses(Query, Type)] end} || {Base, Query} <- Queries];
             _ -> [unknown]
@@ -52,29 +85,29 @@
         ({dns_cluster, Options}) -> [{"dns_cluster", List} || List <- DnsCluster(Options)];
         %% With another `connect`, as for Partisan, nodes() proves nothing.
         ({libcluster, Topologies}) ->
-            [{"libcluster's topology " ++ Text(Topology), Strategy(Text(Get(strategy, State, nil)), Get(config, State, []))}
-             || {Topology, State} <- Topologies, {net_kernel, _, _} <- [Get(connect, State, nil)]]
+            [{"libcluster's topology " ++ Text(Topology), List} || {Topology, State} <- Topologies, {net_kernel, _, _} <- [Get(connect, State, nil)], List <- OfTopology(State)]
     end,
-    {Answers, _} = apply(erl_eval, expr, Reader),
     All = lists:flatmap(fun(Answer) -> try Lists(Answer) catch _:_ -> [{Text(element(1, Answer)), unknown}] end end, Answers),
-    Start = fun
-        ({Kind, Query, Find}) -> {Kind, Query, spawn_monitor(fun() -> exit(try {names, Find()} catch _:_ -> normal end) end)};
-        (Other) -> Other
-    end,
-    Until = erlang:monotonic_time(millisecond) + Limit,
+    Start = fun({Kind, Query, Find}) -> {Kind, Query, Spawn(Find)}; (Other) -> Other end,
     Collect = fun
-        ({Kind, Query, {Pid, Monitor}}) ->
-            receive
-                {'DOWN', Monitor, _, _, {names, Names}} -> {Kind, Query, Names};
-                {'DOWN', Monitor, _, _, _} -> unknown
-            after max(0, Until - erlang:monotonic_time(millisecond)) -> exit(Pid, kill), {Kind, Query, silent}
+        ({Kind, Query, Worker}) ->
+            case {Kind, Await(Worker)} of
+                {_, unknown} -> unknown;
+                {{OfHost, _}, [_ | _] = Names} -> {OfHost, Query, Names};
+                {{_, Guess}, _} -> {empty_host, Query, [Guess]};
+                {_, Names} -> {Kind, Query, Names}
             end;
         (Other) -> Other
     end,
-    Running = [{Origin, Start(List)} || {Origin, List} <- All],
-    Found = [{Origin, Collect(List)} || {Origin, List} <- Running],
+    Running = [{From, Start(List)} || {From, List} <- All],
+    Found = [{From, Collect(List)} || {From, List} <- Running],
+    %% An agent has taken over from libcluster, and the old key does no harm.
+    HasAgent = lists:any(fun(Node) -> lists:member(Text(Node), [Prefix ++ Text(node()) || Prefix <- ["rem-trunkline-", "trunkline-"]]) end, nodes(hidden)),
+    Idle = try [Text(Topology) || not HasAgent, not lists:keymember(libcluster, 1, Answers), {Topology, _} <- Configured] catch _:_ -> [] end,
     #{
+        libraries => lists:usort([Library || {Library, _} <- Answers] ++ [libcluster || Idle =/= []]),
         lists => Found,
+        idle => Idle,
         connected => nodes(connected),
         known => lists:sublist(nodes(known) -- [nonode@nohost, node() | nodes(connected)], 100),
         is_long => init:get_argument(name) =/= error,

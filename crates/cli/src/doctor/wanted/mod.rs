@@ -1,24 +1,51 @@
 //! The peers that a running node tries to reach with libcluster or dns_cluster: the value of `lists.erl`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use futures_util::future::join_all;
 use trunkline::eval::{Program, member_names, millis, node_names};
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 use trunkline_proto::{NameForm, NodeName};
 use trunkline_reconcile::is_helper;
 
+use super::cluster::Cluster;
 use super::facts::MAX_SCANNED;
 use super::way::Session;
 use crate::import::TOPOLOGIES;
 
 static LISTS: Program = Program::new(include_str!("lists.erl"));
 
+/// The answer of each node that was asked.
+pub(super) type Asked = BTreeMap<NodeName, Result<Wanted, RpcError>>;
+
+/// Asks the BEAM nodes of `sessions` that have told their facts.
+pub(super) async fn ask_all(cluster: &Cluster, sessions: &[Session]) -> Asked {
+    let asks = sessions
+        .iter()
+        .filter(|session| cluster.facts(&session.peer.node).is_some())
+        .map(async |session| (session.peer.node.clone(), Wanted::ask(session).await));
+    Asked::from_iter(join_all(asks).await)
+}
+
+/// The libraries with which these nodes find their peers.
+pub(super) fn libraries(asked: &Asked) -> BTreeSet<&str> {
+    let all = asked
+        .values()
+        .flatten()
+        .flat_map(|wanted| &wanted.libraries);
+    all.map(String::as_str).collect()
+}
+
 pub(super) struct Wanted {
     pub(super) node: NodeName,
     pub(super) form: NameForm,
+    /// `libcluster` and `dns_cluster`, as far as it uses them. A library may have no list.
+    libraries: Vec<String>,
     pub(super) lists: Vec<List>,
+    /// The topologies in `config :libcluster`, if no `Cluster.Supervisor` was found.
+    pub(super) idle: Vec<String>,
     /// Its visible and hidden connections.
     pub(super) connected: BTreeSet<NodeName>,
     /// The other nodes that it knows of. Those whose dial has failed are among them.
@@ -27,7 +54,7 @@ pub(super) struct Wanted {
     addresses: BTreeSet<IpAddr>,
 }
 
-/// One topology of libcluster, or one query of dns_cluster.
+/// One topology of libcluster, one host of its `.hosts.erlang`, or one query of dns_cluster.
 pub(super) struct List {
     /// For people: `dns_cluster`, `libcluster's topology web`.
     pub(super) origin: String,
@@ -38,7 +65,7 @@ pub(super) struct List {
     pub(super) nodes: Option<BTreeSet<NodeName>>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// The node dials the list again and again.
     Polls,
@@ -46,15 +73,33 @@ pub(super) enum Kind {
     Once,
     /// All nodes in the local EPMD, also those of other applications.
     Local,
-    /// The peers come from an API, from packets, or from a function of the application.
+    /// A host of `.hosts.erlang` whose EPMD has told the node no name. The list has the node's own name at that host.
+    EmptyHost,
+    /// The peers come from this resource of Kubernetes' API: `endpoints` or `pods`.
+    Kubernetes(String),
+    /// The library runs, but can list no node.
+    Broken(Mistake),
+    /// The peers come from another API, from packets, or from a function of the application.
     Unknown,
     /// The library's process did not answer.
     Silent,
 }
 
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Mistake {
+    /// This option is missing, `nil` or empty.
+    Unset(String),
+    /// This option has another type than a string.
+    NoString(String),
+    /// No `.hosts.erlang` was found. This is the node's working directory.
+    NoHostsFile(String),
+    /// `.hosts.erlang` is empty or can't be read. This is the node's working directory.
+    BadHostsFile(String),
+}
+
 impl Wanted {
     /// Asks the node of `session`.
-    pub(super) async fn ask(session: &Session) -> Result<Self, RpcError> {
+    async fn ask(session: &Session) -> Result<Self, RpcError> {
         let way = session.way();
         // The processes get this time, and then the lookups.
         let limit = millis(way.limit / 3 * 2);
@@ -85,12 +130,16 @@ impl Wanted {
         let map = answer.as_map()?;
         let get = |key| map.get_atom(key);
         let addresses = get("addresses")?.as_list()?.iter();
+        let texts =
+            |key| -> Option<Vec<_>> { get(key)?.as_list()?.iter().map(Term::to_text).collect() };
         Some(Self {
             node: node.clone(),
             form: match get("is_long")?.as_bool()? {
                 true => NameForm::Long,
                 false => node.form(),
             },
+            libraries: texts("libraries")?,
+            idle: texts("idle")?,
             lists: get("lists")?.as_list()?.iter().filter_map(list).collect(),
             connected: node_names(get("connected")?),
             known: member_names(get("known")?),
@@ -111,17 +160,36 @@ fn list(term: &Term) -> Option<List> {
         let nodes = names.iter().filter_map(parsed);
         nodes.filter(|node| !is_helper(node)).collect()
     };
+    let kind = kind_of(kind)?;
     Some(List {
         origin: origin.to_text()?,
-        kind: match kind.to_text()?.as_str() {
-            "polls" => Kind::Polls,
-            "once" => Kind::Once,
-            "local" => Kind::Local,
-            "silent" => Kind::Silent,
-            _ => Kind::Unknown,
-        },
         query: query.filter(|query| !query.is_empty()),
-        nodes: names.map(nodes),
+        nodes: match kind {
+            Kind::Broken(_) => Some(BTreeSet::new()),
+            _ => names.map(nodes),
+        },
+        kind,
+    })
+}
+
+/// Reads `Kind` or `{Kind, Detail}`.
+fn kind_of(term: &Term) -> Option<Kind> {
+    let (kind, detail) = match term.as_tuple() {
+        Some([kind, detail]) => (kind, detail.to_text()?),
+        _ => (term, String::new()),
+    };
+    Some(match kind.to_text()?.as_str() {
+        "polls" => Kind::Polls,
+        "once" => Kind::Once,
+        "local" => Kind::Local,
+        "empty_host" => Kind::EmptyHost,
+        "kubernetes" => Kind::Kubernetes(detail),
+        "unset" => Kind::Broken(Mistake::Unset(detail)),
+        "no_string" => Kind::Broken(Mistake::NoString(detail)),
+        "no_hosts_file" => Kind::Broken(Mistake::NoHostsFile(detail)),
+        "bad_hosts_file" => Kind::Broken(Mistake::BadHostsFile(detail)),
+        "silent" => Kind::Silent,
+        _ => Kind::Unknown,
     })
 }
 

@@ -1,5 +1,8 @@
 //! Whether a node is connected to the peers that its libcluster or dns_cluster lists, and if not, why.
 
+mod lists;
+mod missing;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -8,7 +11,7 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use trunkline_discovery::platform::is_own_address;
 use trunkline_proto::{NameForm, NodeName, Reason};
-use trunkline_reconcile::{bridge, is_helper, other_image};
+use trunkline_reconcile::{is_helper, other_image};
 
 use super::cookie::Fingerprints;
 use crate::console::output::{counted, list};
@@ -17,7 +20,7 @@ use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding, Status};
 use crate::doctor::route;
 use crate::doctor::targets::MAX_ABSENT;
-use crate::doctor::wanted::{Kind, List, Wanted};
+use crate::doctor::wanted::{Asked, Kind, List, Wanted};
 use crate::doctor::way::Session;
 use crate::reach::peer::Peer;
 
@@ -43,24 +46,20 @@ struct Lister<'a> {
     is_out: bool,
 }
 
-/// Asks the nodes of `sessions`. A node without such a library gets no finding. `explain` adds what else is known to the fault of a peer.
+/// Judges the nodes that were `asked`. A node without such a library gets no finding. `explain` adds what else is known to the fault of a peer.
 pub(in crate::doctor) async fn check(
     cluster: &Cluster,
     sessions: &[Session],
+    mut asked: Asked,
     fingerprints: &Fingerprints,
     explain: impl Fn(&NodeName, &mut Finding),
 ) -> Vec<Finding> {
-    let asks = sessions.iter().filter_map(|session| {
-        let facts = cluster
-            .members
-            .get(&session.peer.node)?
-            .facts
-            .as_ref()
-            .ok()?;
-        Some(async move { (session, facts, Wanted::ask(session).await) })
+    let answers = sessions.iter().filter_map(|session| {
+        let node = &session.peer.node;
+        Some((session, cluster.facts(node)?, asked.remove(node)?))
     });
     let (mut findings, mut listers) = (Vec::new(), Vec::new());
-    for (session, facts, wanted) in join_all(asks).await {
+    for (session, facts, wanted) in answers {
         match wanted {
             Ok(wanted) => listers.push((session, Lister::new(wanted, facts))),
             Err(_) => {
@@ -193,6 +192,11 @@ impl<'a> Lister<'a> {
         self.wanted.connected.iter().all(is_helper)
     }
 
+    fn has_peer_on(&self, host: &str) -> bool {
+        let mut peers = self.wanted.connected.iter();
+        peers.any(|peer| peer.host() == host && !is_helper(peer))
+    }
+
     fn is_other_family(&self, peer: &NodeName) -> bool {
         peer.ip().is_some_and(|ip| match self.proto_dist {
             "inet_tcp" | "inet_tls" => ip.is_ipv6(),
@@ -244,11 +248,20 @@ impl<'a> Lister<'a> {
             }
             _ => connected.contains(peer),
         };
-        let count = self.listed().keys().filter(|it| is_connected(it)).count();
+        let listed = self.listed();
+        // Only the host of such a peer is known, so any node there will do.
+        let is_connected = |peer: &NodeName| match listed.get(peer) {
+            Some(from) if from.kind == Kind::EmptyHost => {
+                is_connected(peer) || self.has_peer_on(peer.host())
+            }
+            _ => is_connected(peer),
+        };
+        let count = listed.keys().filter(|peer| is_connected(peer)).count();
         let may_have_peers = count > 0 || (self.unread().is_some() && !self.is_alone());
         let is_tolerable = may_have_peers || self.is_out;
 
         let mut findings = self.of_lists(is_tolerable);
+        findings.extend(self.of_lone_node(seen));
         let mut unchecked = Vec::new();
         for (peer, from) in self.missing() {
             match seen.get(peer) {
@@ -258,7 +271,7 @@ impl<'a> Lister<'a> {
                     if other_image::is_placeholder(peer, why, |it| connected.contains(it)) => {}
                 Some(seen) => {
                     let is_hint = from.nodes.is_none() || from.kind == Kind::Local;
-                    let finding = of_missing(node, peer, from, seen);
+                    let finding = self.of_missing(peer, from, seen);
                     findings.push(finding.warning_if(is_tolerable || is_hint || is_draining(peer)));
                 }
                 None => unchecked.push(peer),
@@ -279,86 +292,6 @@ impl<'a> Lister<'a> {
         }
         findings
     }
-
-    /// The lists that are empty or were not read in time.
-    fn of_lists(&self, is_tolerable: bool) -> Vec<Finding> {
-        let Wanted { node, lists, .. } = &self.wanted;
-        let is_empty = |it: &List| it.nodes.as_ref().is_some_and(|nodes| nodes.is_empty());
-        let is_tolerable = is_tolerable || !self.is_alone() || !lists.iter().all(is_empty);
-        let of_list = |it: &List| {
-            let origin = &it.origin;
-            match (&it.query, &it.nodes) {
-                (Some(query), Some(_)) if is_empty(it) => {
-                    let text =
-                        format!("{node} finds no record for {query}, which {origin} looks up");
-                    let cure = "correct the query, or the name servers of the node's host";
-                    Some(
-                        PEERS
-                            .fail("no_results", text, cure)
-                            .warning_if(is_tolerable),
-                    )
-                }
-                (Some(query), None) => {
-                    let text = format!(
-                        "{node} got no DNS answer in time for {query}, which {origin} looks up"
-                    );
-                    let cure =
-                        "check the name servers of the node's host, or give a longer --timeout";
-                    Some(PEERS.warn("not_checked", text, cure))
-                }
-                (None, None) if it.kind != Kind::Unknown => {
-                    let text = format!("{origin} on {node} did not tell its peers in time");
-                    Some(PEERS.warn("not_checked", text, LONGER))
-                }
-                _ => None,
-            }
-        };
-        lists.iter().filter_map(of_list).collect()
-    }
-}
-
-fn of_missing(node: &NodeName, peer: &NodeName, from: &List, seen: &Seen) -> Finding {
-    let which = match from.nodes {
-        Some(_) => format!("which {} lists", from.origin),
-        None => "which it has dialled or heard of".to_owned(),
-    };
-    let text = format!("{node} is not connected to {peer}, {which}");
-    let there = format!("run trunkline doctor {peer} on the host of {node}");
-    match seen {
-        Seen::Fault(fault, why) => {
-            let cure = match why {
-                Some(Reason::NameMismatch { actual }) if !bridge::is_published(peer, actual) => {
-                    LONG_NAMES
-                }
-                _ => fault.cure.as_deref().unwrap_or_default(),
-            };
-            let code = fault.code.unwrap_or("not_connected");
-            let is_other_image = why
-                .as_ref()
-                .is_some_and(|why| other_image::find(peer, why).is_some());
-            PEERS
-                .fail(code, format!("{text}: {}", fault.text), cure)
-                .warning_if(is_other_image)
-        }
-        Seen::Reachable if from.kind == Kind::Once => {
-            let text = format!(
-                "{text}: the peer accepts this command, but this topology dials only at its start"
-            );
-            let cure = format!(
-                "set timeout in its config, so that it dials again; if that doesn't help, {there}"
-            );
-            PEERS.fail("not_connected", text, cure)
-        }
-        Seen::Reachable => {
-            let text = format!("{text}: the peer accepts this command");
-            PEERS.fail(
-                "not_connected",
-                text,
-                format!("read the logs of both nodes, and {there}"),
-            )
-        }
-        Seen::Itself | Seen::BehindTunnel => PEERS.fail("not_connected", text, there),
-    }
 }
 
 const LONGER: &str = "give a longer --timeout";
@@ -366,118 +299,4 @@ const LONGER: &str = "give a longer --timeout";
 const LONG_NAMES: &str = "give each node the name under which it is listed (in a mix release: RELEASE_DISTRIBUTION=name and RELEASE_NODE)";
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The status and the code of each finding for `app@10.0.0.1`, whose missing peers accept this command.
-    fn judged(lists: &str, connected: &str) -> String {
-        judged_as("app@10.0.0.1", lists, connected)
-    }
-
-    fn judged_as(node: &str, lists: &str, connected: &str) -> String {
-        judged_with(node, lists, connected, None)
-    }
-
-    /// The dial of each missing peer fails for `why`, if that is given.
-    fn judged_with(node: &str, lists: &str, connected: &str, why: Option<&Reason>) -> String {
-        let answer = format!(
-            r#"#{{lists => [{lists}], connected => [{connected}], known => ['old@10.0.0.7', 'rem-1@10.0.0.9'],
-                  is_long => false, addresses => ["10.0.0.1", "fd00::1"]}}"#
-        );
-        let lister = Lister {
-            wanted: Wanted::read(&node.parse().unwrap(), &answer.parse().unwrap()).unwrap(),
-            proto_dist: "inet_tcp",
-            is_out: false,
-        };
-        let seen = lister.missing().into_keys().take(MAX_ABSENT).map(|peer| {
-            let fault = why.map(|why| PEERS.fail_for(why));
-            let fault = fault.or_else(|| lister.cannot_dial(peer));
-            (
-                peer.clone(),
-                fault.map_or(Seen::Reachable, |it| Seen::Fault(it, why.cloned())),
-            )
-        });
-        let findings = lister.judge(&seen.collect(), |_| false);
-        let each = findings
-            .iter()
-            .map(|it| format!("{:?} {}", it.status, it.code.unwrap_or("-")));
-        Vec::from_iter(each).join(", ")
-    }
-
-    fn dns(hosts: &[&str]) -> String {
-        let names = Vec::from_iter(hosts.iter().map(|host| format!("app@{host}")));
-        format!(r#"{{"dns_cluster", {{polls, "app.test", {names:?}}}}}"#)
-    }
-
-    const SECOND: &str = "'app@10.0.0.2'";
-
-    #[test]
-    fn missing_peer_fails_only_without_any_listed_peer() {
-        let three = dns(&["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
-        let both = "Failed not_connected, Failed not_connected";
-        assert_eq!(judged(&three, ""), both);
-        assert_eq!(judged(&three, "'unlisted@10.0.0.8'"), both);
-        assert_eq!(judged(&three, SECOND), "Warning not_connected");
-    }
-
-    #[test]
-    fn own_addresses_and_second_addresses_of_peers_are_no_fault() {
-        assert_eq!(judged("", ""), "");
-        assert_eq!(judged(&dns(&["10.0.0.1", "fd00::1"]), ""), "Ok -");
-        assert_eq!(judged_as("app@pod", &dns(&["10.0.0.1"]), ""), "Ok -");
-        assert_eq!(judged(&dns(&["10.0.0.2", "fd00::2"]), SECOND), "Ok -");
-        let down = judged(&dns(&["10.0.0.2", "fd00::2"]), "");
-        assert_eq!(down, "Failed not_connected");
-    }
-
-    #[test]
-    fn machine_of_a_flame_runner_is_no_missing_peer() {
-        let judged = |registered: &str| {
-            let why = Reason::NotRegistered {
-                alive: "app".into(),
-                registered: registered.into(),
-            };
-            judged_with("app@10.0.0.1", &dns(&["10.0.0.2"]), "", Some(&why))
-        };
-        assert_eq!(judged("app-flame-0123456789abcdef0123"), "Ok -");
-        assert_eq!(judged("other"), "Failed not_registered");
-    }
-
-    #[test]
-    fn flags_that_rule_out_a_dial_are_the_cause() {
-        assert_eq!(judged(&dns(&["fd00::2"]), ""), "Failed family_mismatch");
-        let own_too = judged(&dns(&["10.0.0.1", "fd00::2"]), "");
-        assert_eq!(own_too, "Failed family_mismatch");
-        let short = judged_as("app@pod", &dns(&["10.0.0.2"]), "");
-        assert_eq!(short, "Failed name_form");
-    }
-
-    #[test]
-    fn empty_dns_answer_fails_only_when_nothing_else_is_listed() {
-        assert_eq!(judged(&dns(&[]), ""), "Failed no_results");
-        assert_eq!(judged(&dns(&[]), SECOND), "Warning no_results");
-        let two = format!("{}, {}", dns(&[]), dns(&["10.0.0.1"]));
-        assert_eq!(judged(&two, ""), "Warning no_results");
-    }
-
-    #[test]
-    fn known_nodes_and_the_local_epmd_give_only_warnings() {
-        let gossip = r#"{"gossip", unknown}"#;
-        assert_eq!(judged(gossip, "'rem-1@10.0.0.9'"), "Warning not_connected");
-        assert_eq!(judged(gossip, SECOND), "");
-        let local = r#"{"local", {local, [], ["rabbit@10.0.0.1", "rem-1@10.0.0.1"]}}"#;
-        assert_eq!(judged(local, ""), "Warning not_connected");
-        assert_eq!(
-            judged(r#"{"libcluster", silent}"#, SECOND),
-            "Warning not_checked"
-        );
-    }
-
-    #[test]
-    fn peers_beyond_ten_share_one_line() {
-        let hosts = Vec::from_iter((10..40).map(|n| format!("10.0.0.{n}")));
-        let hosts = Vec::from_iter(hosts.iter().map(String::as_str));
-        let expected = "Failed not_connected, ".repeat(10) + "Warning not_checked";
-        assert_eq!(judged(&dns(&hosts), ""), expected);
-    }
-}
+mod tests;
