@@ -87,7 +87,7 @@ fn result_of(looks: &[Look]) -> Result<ExitCode, Failure> {
     Err(Failure::operation(what + &more, source.to_string(), cure))
 }
 
-/// What failed, and what to do. Only this command shows a program's last error line, because it may hold a token.
+/// What failed, and what to do. A program's last error line may hold a token, so only this command's text has it, and no JSON.
 fn explained(error: &DiscoverError) -> (String, String) {
     let DiscoverError::Program { secret_line, .. } = error else {
         return (error.to_string(), error.cure());
@@ -193,7 +193,7 @@ fn joined_errors(look: &Look) -> Option<String> {
     let texts: Vec<_> = look
         .errors
         .iter()
-        .map(|(_, error)| explained(error).0)
+        .map(|(_, error)| error.to_string())
         .collect();
     (!texts.is_empty()).then(|| texts.join("; "))
 }

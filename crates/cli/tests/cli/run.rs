@@ -142,6 +142,9 @@ fn only_discover_shows_the_error_line_of_a_failed_program() {
         said.contains(&format!("{failure}: + false {TOKEN} · ")),
         "{said}"
     );
+    let json = discover.arg("--json").output().unwrap().stdout;
+    let json = String::from_utf8(json).unwrap();
+    assert!(json.contains(failure) && !json.contains(TOKEN), "{json}");
 }
 
 #[test]

@@ -164,14 +164,11 @@ impl<'a> Out<'a> {
                 health: word(Some(verdict)),
                 reason: ReasonOut::new(Some(verdict)),
             },
-            Change::Failed { source, error } => {
-                let (source, (error, cure)) = (&source.0, explained(error));
-                Self::Error {
-                    source,
-                    error,
-                    cure,
-                }
-            }
+            Change::Failed { source, error } => Self::Error {
+                source: &source.0,
+                error: error.to_string(),
+                cure: error.cure(),
+            },
             Change::Answers { source } => Self::Answers { source: &source.0 },
             Change::Note { source, note } => Self::Note {
                 source: &source.0,
