@@ -155,6 +155,16 @@ impl Systemd {
         Ok(())
     }
 
+    /// Gives the system an address, on its loopback interface.
+    ///
+    /// # Errors
+    /// When `ip` refuses it.
+    pub fn add_address(&self, address: &str) -> Result<()> {
+        let mut command = Command::new("nsenter");
+        command.args(["--target", &self.first, "--net"]);
+        run(command.args(["ip", "address", "add", address, "dev", "lo"])).map(drop)
+    }
+
     /// A property of a unit.
     pub fn property(&self, unit: &str, name: &str) -> Option<String> {
         let said = self.sh(&format!("systemctl show --value --property={name} {unit}"));

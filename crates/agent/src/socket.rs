@@ -3,9 +3,12 @@
 //! It is `<node>.sock`, mode 0600, in the first of these folders that the agent can write. It speaks HTTP
 //! with the routes of [`crate::admin`]:
 //! - `$XDG_RUNTIME_DIR/trunkline`
-//! - `/run/trunkline` (systemd: `RuntimeDirectory=trunkline`)
+//! - `$RUNTIME_DIRECTORY/trunkline-<uid>`, mode 0700, for a systemd unit with a `RuntimeDirectory=` of its own
+//! - `/run/trunkline`
 //! - `/tmp/trunkline-<uid>`, mode 0700
-//! - `$RELEASE_TMP/trunkline-<uid>`, mode 0700. Other commands find this one in `/proc/net/unix`
+//! - `$RELEASE_TMP/trunkline-<uid>`, mode 0700
+//!
+//! Other commands find the second and the last in `/proc/net/unix`.
 //!
 //! Further routes are `GET /api/v1/records` for `events`, `GET /api/v1/flags` for `env`,
 //! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`, `GET /api/v1/cookies` and

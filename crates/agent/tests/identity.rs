@@ -206,6 +206,9 @@ async fn each_verb_takes_cookies_in_its_order() {
         ),
         ("ping", relx, "file agent config vm_args variable user"),
         ("ping", mix, "file agent config variable release user"),
+        ("ping PEER", relx, "file config vm_args variable agent user"),
+        ("ping PEER", mix, "file config variable release agent user"),
+        ("check", mix, "file config variable release agent user"),
         ("ping NODE", relx, "file config vm_args variable user agent"),
         ("ping NODE", mix, "file config variable release user agent"),
     ] {
@@ -235,6 +238,8 @@ async fn each_verb_takes_cookies_in_its_order() {
                     ("exec", _) => cookie::Asker::Exec(launch),
                     ("env", _) => cookie::Asker::Env(agent),
                     ("ping", Some(agent)) => cookie::Asker::Served(agent),
+                    ("ping PEER", Some(agent)) => cookie::Asker::Member(agent),
+                    ("check", _) => cookie::Asker::Check(agent),
                     _ => cookie::Asker::Named(agent),
                 };
                 cookie::find(asker, &host.env, file.as_deref(), config.as_ref()).await

@@ -4,7 +4,7 @@ use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
 
 use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::reach::node_arg;
+use crate::reach::{agents, node_arg};
 
 // The argument of these verbs.
 #[derive(clap::Args)]
@@ -15,12 +15,12 @@ pub(crate) struct AgentArgs {
 }
 
 impl AgentArgs {
-    /// The agent of the named node, else the only one.
+    /// The agent of the named node, else that of this program's release, else the only one.
     pub(crate) async fn find(&self, cx: &Context) -> Result<LocalAgent, Failure> {
         let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
         let found = match &self.node {
             Some(text) => LocalAgent::of(&node_arg::resolve(text, None, cx).await?, &folders).await,
-            None => LocalAgent::only(&folders).await,
+            None => agents::own(cx).await,
         };
         found.map_err(|error| failure(&error))
     }

@@ -303,6 +303,9 @@ fn verbs_find_the_tls_options() -> Result<()> {
         std::fs::remove_file(&config)?;
         let said = desk.say(&["ping", two.name()])?;
         ensure!(said.out.starts_with("pong ("), "{said:?}");
+        let said = desk.say(&["tls", "check", "--strict"])?;
+        ensure!(said.code == 0 && said.out.contains("127.0.0.1"), "{said:?}");
+        agents_cookie_comes_before_a_stray_file(&desk, one.name(), two.name())?;
         drop(agent);
     }
     Ok(())
@@ -348,5 +351,30 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
         let said = desk.say(&["ping", one.name(), "--timeout=120s"])?;
         ensure!(said.out.starts_with("pong ("), "{said:?}");
     }
+    Ok(())
+}
+
+/// The shell has no cookie but that which `erl -sname` has left. The agent serves `own`, which is connected to `peer`.
+fn agents_cookie_comes_before_a_stray_file(desk: &Desk, own: &str, peer: &str) -> Result<()> {
+    std::fs::write(desk.dir().join(".erlang.cookie"), "STRAYCOOKIEOFANERLSHELL")?;
+    let say = |args: &[&str]| Said::of(desk.command(args).env_remove("RELEASE_COOKIE"));
+    wait::until("the agent knows the link", SOON, || {
+        let (_, status) = desk.json(&["status", "--json"]).ok()?;
+        (status["links"][0] == peer).then_some(())
+    });
+    for (args, expected) in [
+        (&["ping", own][..], "pong ("),
+        (&["ping", peer], "pong ("),
+        (&["rpc", peer, "node()"], peer),
+        (&["doctor", peer], "it accepts the one in RELEASE_COOKIE"),
+        (&["tls", "check", peer], "connected to"),
+        (&["cookie", "check"], "as the agent of"),
+    ] {
+        let said = say(args)?;
+        ensure!(said.out.contains(expected), "{args:?}: {said:?}");
+    }
+    let mut ping = desk.command(&["ping", own]);
+    let said = Said::of(ping.env("RELEASE_COOKIE", "another"))?;
+    ensure!(said.out.contains("cookie_mismatch"), "{said:?}");
     Ok(())
 }

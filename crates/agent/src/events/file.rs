@@ -35,13 +35,17 @@ const LOCK_PAUSE: Duration = Duration::from_millis(100);
 /// How long the agent's stop waits for the disk.
 const FINISH_LIMIT: Duration = Duration::from_millis(300);
 
-/// Trunkline's folder in the XDG folder for state. There is none without a home.
+/// Trunkline's folder in the XDG folder for state. There is none without a home that exists: root could create `/nonexistent`.
 pub fn xdg_state_folder(env: &Env) -> Option<PathBuf> {
-    let state = match env.path("XDG_STATE_HOME") {
-        Some(state) if state.is_absolute() => state.to_owned(),
-        _ => env.path("HOME")?.join(".local/state"),
-    };
-    Some(state.join("trunkline"))
+    named_xdg_folder(env).or_else(|| {
+        let home = env.path("HOME").filter(|home| home.is_dir())?;
+        Some(home.join(".local/state/trunkline"))
+    })
+}
+
+fn named_xdg_folder(env: &Env) -> Option<PathBuf> {
+    let state = env.path("XDG_STATE_HOME")?;
+    state.is_absolute().then(|| state.join("trunkline"))
 }
 
 /// Whether a folder of `STATE_DIRECTORY` is that of `StateDirectory=trunkline`, or of the unit `trunkline@.service`.
@@ -66,6 +70,11 @@ pub fn without_our_state_folder(env: &Env) -> Env {
 
 /// The folder in which an agent with this environment keeps its file.
 pub(super) fn folder(env: &Env) -> Option<PathBuf> {
+    named_folder(env).or_else(|| xdg_state_folder(env))
+}
+
+/// The folder that the user has chosen.
+fn named_folder(env: &Env) -> Option<PathBuf> {
     let given = env.get("STATE_DIRECTORY").unwrap_or_default();
     let mut given: Vec<_> = std::env::split_paths(given).collect();
     given.retain(|folder| folder.is_absolute());
@@ -73,11 +82,11 @@ pub(super) fn folder(env: &Env) -> Option<PathBuf> {
         .iter()
         .find(|it| is_ours(it))
         .or_else(|| given.first());
-    folder.cloned().or_else(|| xdg_state_folder(env))
+    folder.cloned().or_else(|| named_xdg_folder(env))
 }
 
 /// The file for this node. Nodes of different port mappers can have the same name.
-pub(super) fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
+fn path(env: &Env, node: &str, epmd_port: u16) -> Option<PathBuf> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-".contains(c);
     let name = node.chars().map(|c| if is_plain(c) { c } else { '_' });
     let name: String = name.take(220).collect();
@@ -94,16 +103,28 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn start(path: Option<PathBuf>, store: watch::Sender<Store>) -> Self {
+    pub(super) fn start(
+        env: &Env,
+        node: &str,
+        epmd_port: u16,
+        store: watch::Sender<Store>,
+    ) -> Self {
+        let (env, node) = (env.clone(), node.to_owned());
         let (wake, woken) = sync_channel(1);
         let (running, ended) = oneshot::channel();
         let thread = std::thread::Builder::new().name("events".to_owned());
         let spawned = thread.spawn(move || {
-            keep(path.as_deref(), &store, &woken);
+            let path = path(&env, &node, epmd_port);
+            keep(
+                path.as_deref(),
+                named_folder(&env).is_some(),
+                &store,
+                &woken,
+            );
             drop(running);
         });
         if let Err(error) = spawned {
-            note(&error, None);
+            tracing::info!("events are kept in memory only: cannot start a thread: {error}");
         }
         Self { wake, ended }
     }
@@ -125,9 +146,9 @@ impl Writer {
     }
 }
 
-fn keep(path: Option<&Path>, store: &watch::Sender<Store>, woken: &Receiver<()>) {
-    let no_folder = || io::Error::other("STATE_DIRECTORY, XDG_STATE_HOME and HOME are not set");
-    let file = path.ok_or_else(no_folder);
+/// `is_named`: the user has chosen the folder.
+fn keep(path: Option<&Path>, is_named: bool, store: &watch::Sender<Store>, woken: &Receiver<()>) {
+    let file = path.ok_or_else(|| io::ErrorKind::NotFound.into());
     let mut file = file.and_then(|path| EventFile::open(path, store));
     let mut is_noted = false;
     for () in woken {
@@ -138,18 +159,22 @@ fn keep(path: Option<&Path>, store: &watch::Sender<Store>, woken: &Receiver<()>)
         };
         // An agent that never reaches its node has nothing to lose.
         if let Some(error) = error.filter(|_| !is_noted && store.borrow().was_attached) {
-            note(error, path);
+            tracing::info!("{}", note(error, path, is_named));
             is_noted = true;
         }
     }
 }
 
-fn note(error: &io::Error, path: Option<&Path>) {
-    let place = path.map_or_else(|| "this agent".to_owned(), |it| it.display().to_string());
-    tracing::info!(
-        "events are kept in memory only: {error} · {place} · to keep them across restarts, set STATE_DIRECTORY \
-         to a folder that this user can write (systemd: StateDirectory=trunkline)"
-    );
+/// The log line for a file that can't be written. A user without a home is usual in a container, so that is no error.
+fn note(error: &io::Error, path: Option<&Path>, is_named: bool) -> String {
+    let why = match path.filter(|path| is_named || path.parent().is_some_and(Path::is_dir)) {
+        Some(path) => format!(": {error} · {}", path.display()),
+        None => ", because this user has no home to write in".to_owned(),
+    };
+    format!(
+        "events are kept in memory only{why} · to keep them across restarts, set STATE_DIRECTORY to a folder that \
+         this user can write (systemd: StateDirectory=trunkline@my_app)"
+    )
 }
 
 struct EventFile {
@@ -203,16 +228,25 @@ impl EventFile {
     fn rewrite(&mut self, store: &watch::Sender<Store>) -> io::Result<()> {
         let (lines, next) = lines(&store.borrow(), 0);
         let new = self.path.with_extension("new");
-        let mut file = open_locked(&new)?;
-        let mut replace = || {
+        let fill = |mut file: &File| {
             file.set_len(0)?;
             file.write_all(HEADER.as_bytes())?;
             file.write_all(&lines)?;
-            file.sync_data()?;
-            fs::rename(&new, &self.path)
+            file.sync_data()
         };
-        replace().inspect_err(|_| drop(fs::remove_file(&new)))?;
-        (self.file, self.is_headless, self.next) = (file, false, next);
+        match open_locked(&new) {
+            Ok(file) => {
+                let replaced = fill(&file).and_then(|()| fs::rename(&new, &self.path));
+                replaced.inspect_err(|_| drop(fs::remove_file(&new)))?;
+                self.file = file;
+            }
+            // systemd gives a folder that two units name to the user of the one that started last. The open file stays writable.
+            Err(_) => {
+                self.is_headless = true;
+                fill(&self.file)?;
+            }
+        }
+        (self.is_headless, self.next) = (false, next);
         Ok(())
     }
 }

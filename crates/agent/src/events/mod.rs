@@ -73,8 +73,7 @@ pub(crate) fn start(
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
-    let path = file::path(env, &live.node, epmd_port);
-    let writer = file::Writer::start(path, live.store.clone());
+    let writer = file::Writer::start(env, &live.node, epmd_port, live.store.clone());
     let recorder = recorder::Recorder::new(Arc::clone(live), health, node.sampler(), writer);
     tasks.spawn(recorder.run(stop.clone()));
     exchange::serve(live, node, tasks, stop)

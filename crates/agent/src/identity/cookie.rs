@@ -12,7 +12,6 @@ use trunkline_proto::Cookie;
 
 use crate::configuration::ConfigError;
 use crate::local_agent::LocalAgent;
-use crate::os::Folders;
 use crate::release::erl_flags::ErlFlags;
 use crate::release::gleam::Shipment;
 use crate::release::{self, Launch};
@@ -28,10 +27,12 @@ pub enum Asker<'a> {
     Env(Option<&'a LocalAgent>),
     /// A verb that connects to the node of this agent, or on behalf of that node.
     Served(&'a LocalAgent),
-    /// A verb that connects to a NODE that the user named, with an agent that may be in the same cluster.
+    /// A verb that connects to a NODE that the user named, which is this agent's node or connected to it.
+    Member(&'a LocalAgent),
+    /// A verb that connects to another NODE that the user named, with an agent that may be in the same cluster.
     Named(Option<&'a LocalAgent>),
-    /// `cookie check`.
-    Check,
+    /// `cookie check`, with the agent of this host.
+    Check(Option<&'a LocalAgent>),
 }
 
 #[derive(Clone, Copy)]
@@ -54,15 +55,15 @@ enum Source<'a> {
     User,
     /// This agent (ADR 5).
     Agent(Option<&'a LocalAgent>),
-    /// The agent on this host, if there is only one.
-    OnlyAgent,
+    /// This agent, if `.erlang.cookie` lacks its cookie. Any `erl -sname` leaves such a file with a random one.
+    AgentOverUser(Option<&'a LocalAgent>),
 }
 
 /// The first source that has a cookie wins. A source that exists but can't be used is an error, because the next one may
 /// belong to another cluster.
 #[rustfmt::skip]
 fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
-    use Source::{Agent, Command, Config, EnvSh, File, Flags, OnlyAgent, Release, User, Variable};
+    use Source::{Agent, AgentOverUser, Command, Config, EnvSh, File, Flags, Release, User, Variable};
     let has_variable = env.get("RELEASE_COOKIE").is_some();
     let ignores_variable = |cmd: Launch<'_>| cmd.typed_name().is_some() || Shipment::of(cmd).is_some();
     match asker {
@@ -72,8 +73,9 @@ fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
         Asker::Env(_) if has_variable => order(Asker::Run, env),
         Asker::Env(agent) => vec![File, Agent(agent), Config, Flags, Release, User],
         Asker::Served(agent) => vec![File, Agent(Some(agent)), Config, Flags, Variable, Release, User],
+        Asker::Member(agent) => order(Asker::Check(Some(agent)), env),
         Asker::Named(agent) => vec![File, Config, Flags, Variable, Release, User, Agent(agent)],
-        Asker::Check => vec![File, Config, Flags, Variable, Release, User, OnlyAgent],
+        Asker::Check(agent) => vec![File, Config, Flags, Variable, Release, AgentOverUser(agent), User],
     }
 }
 
@@ -106,13 +108,13 @@ pub async fn find(
             }
             Source::User => user_file(env).map_err(unusable)?,
             Source::Agent(Some(agent)) => ask(agent, "").await,
-            Source::OnlyAgent => {
-                match LocalAgent::only(&Folders::new(env.path("XDG_RUNTIME_DIR"))).await {
-                    Ok(it) => ask(&it, &format!(", as the agent of {} read it", it.node)).await,
-                    Err(_) => None,
-                }
+            Source::AgentOverUser(Some(agent)) => {
+                let found = ask(agent, &format!(", as the agent of {} read it", agent.node)).await;
+                // Only the file has a mode to check.
+                let in_file = of_user(env).map(|file| file.secret_cookie);
+                found.filter(|found| Some(&found.secret_cookie) != in_file.as_ref())
             }
-            Source::File | Source::Agent(None) => None,
+            Source::File | Source::Agent(None) | Source::AgentOverUser(None) => None,
         };
         if found.is_some() {
             return Ok(found);

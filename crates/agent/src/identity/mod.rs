@@ -75,7 +75,7 @@ impl Identity {
     /// # Errors
     /// A malformed name, a platform that doesn't answer, or several registered nodes.
     pub async fn find(config: &AgentConfig, env: &Env) -> Result<Option<Self>, ConfigError> {
-        use PlatformError::{Kubernetes, NoBasename, NoPlatform};
+        use PlatformError::{Kubernetes, NoBasename};
         let asker = match config.node.mode {
             Mode::Attach => Asker::Attach(config),
             Mode::Member => Asker::Member,
@@ -87,7 +87,8 @@ impl Identity {
                 "mode = \"member\"",
                 "name the member: [node] name, or RELEASE_NODE",
             )),
-            (Err(Unnamed::Platform(NoPlatform | Kubernetes | NoBasename { .. })), _) => Ok(None),
+            (Err(Unnamed::Platform(why)), _) if why.is_without_platform() => Ok(None),
+            (Err(Unnamed::Platform(Kubernetes | NoBasename { .. })), _) => Ok(None),
             (Err(why), _) => Err(why.into()),
         }
     }

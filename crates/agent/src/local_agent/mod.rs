@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
 use crate::os::{Folders, is_foreign, path_in};
-use crate::release::RemoteFlags;
+use crate::release::{RemoteFlags, name_at};
 use crate::status::health::Health;
 use crate::status::{AgentStatus, FullStatus};
 
@@ -73,6 +73,13 @@ pub enum LocalError {
         /// The nodes that they serve.
         nodes: Vec<String>,
     },
+    /// The command is part of a release, and only agents of other releases answer.
+    OtherReleases {
+        /// The folder of the command's release.
+        release: PathBuf,
+        /// The nodes that they serve.
+        nodes: Vec<String>,
+    },
 }
 
 impl LocalError {
@@ -103,6 +110,10 @@ impl LocalError {
                 "no agent on this host serves {node}, only {}",
                 nodes.join(", ")
             ),
+            Self::OtherReleases { nodes, .. } => format!(
+                "only agents of other releases answer on this host: {}",
+                nodes.join(", ")
+            ),
         }
     }
 
@@ -114,6 +125,7 @@ impl LocalError {
             }
             Self::Silent { socket, .. } => socket.display().to_string(),
             Self::Several { .. } | Self::Others { .. } => "NODE".to_owned(),
+            Self::OtherReleases { release, .. } => release.display().to_string(),
         }
     }
 
@@ -122,6 +134,7 @@ impl LocalError {
         match self {
             Self::None { .. } => "name the node, or start it with trunkline exec or run",
             Self::Several { .. } | Self::Others { .. } => "name one of them",
+            Self::OtherReleases { .. } => "start this release, or name the node",
             Self::Silent { .. } => {
                 "check whether its process is stopped or short of CPU, restart it, or name the node"
             }
@@ -138,7 +151,30 @@ impl LocalAgent {
     /// # Errors
     /// When there is none, or more than one, or it doesn't answer.
     pub async fn only(folders: &Folders) -> Result<Self, LocalError> {
-        let (mut all, silent) = Self::look(folders).await;
+        Self::own(None, folders).await
+    }
+
+    /// The agent for a command that is part of the release in the folder `release`: that release's, else the only one that isn't known
+    /// to serve another. No part of the promise of compatibility.
+    ///
+    /// # Errors
+    /// When there is none, or more than one, or it doesn't answer.
+    #[doc(hidden)]
+    pub async fn own(release: Option<&Path>, folders: &Folders) -> Result<Self, LocalError> {
+        let (mut all, mut silent) = Self::look(folders).await;
+        if let Some(release) = release {
+            let nodes = names(&all, &silent);
+            if all.iter().any(|agent| agent.serves_release(release)) {
+                all.retain(|agent| agent.serves_release(release));
+                silent.clear();
+            } else {
+                all.retain(|agent| !agent.serves_other_application(release));
+            }
+            if all.is_empty() && silent.is_empty() && !nodes.is_empty() {
+                let release = release.to_owned();
+                return Err(LocalError::OtherReleases { release, nodes });
+            }
+        }
         if all.len() + silent.len() > 1 {
             let nodes = names(&all, &silent);
             return Err(LocalError::Several { nodes });
@@ -214,6 +250,26 @@ impl LocalAgent {
             json,
             socket,
         })
+    }
+
+    /// Whether its node runs from the folder `root`, which has no symbolic link.
+    #[doc(hidden)]
+    pub fn serves_release(&self, root: &Path) -> bool {
+        let own = self.status.node.release.as_deref().map(Path::new);
+        own.is_some_and(|own| own.canonicalize().is_ok_and(|own| own == root))
+    }
+
+    /// Whether its release has another name than that in `root`. The folders don't tell: a deploy may unpack each version in a new one.
+    fn serves_other_application(&self, root: &Path) -> bool {
+        let own = self.status.node.release.as_deref().map(Path::new);
+        let both = own.and_then(name_at).zip(name_at(root));
+        both.is_some_and(|(own, wanted)| own != wanted)
+    }
+
+    /// Whether its node is connected to `peer`.
+    #[doc(hidden)]
+    pub fn has_link_to(&self, peer: &NodeName) -> bool {
+        self.status.links.iter().any(|link| link == peer.as_str())
     }
 
     /// The same agent with its present status.

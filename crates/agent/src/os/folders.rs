@@ -34,16 +34,23 @@ impl Folders {
         Self { own, uid }
     }
 
-    /// The folders in which an agent may open its socket. The last is in the release's temporary folder, which may be the only
-    /// writable one. Other commands need not know it: [`sockets`](Self::sockets) asks the kernel.
+    /// The folders in which an agent may open its socket. One in its unit's own folder comes before the shared one, which systemd
+    /// gives away or deletes when another unit that names it starts or stops. The last is in the release's temporary folder, which
+    /// may be the only writable one. Other commands need not know these two: [`sockets`](Self::sockets) asks the kernel.
     pub(crate) fn of_agent(env: &Env) -> Self {
         let mut folders = Self::new(env.path("XDG_RUNTIME_DIR"));
+        let private = format!("{PRIVATE}{}", folders.uid);
+        if let Some(unit) = of_unit(env) {
+            let shared = folders.own.iter().position(|dir| dir == Path::new(SHARED));
+            folders.own.insert(shared.unwrap_or(0), unit.join(&private));
+        }
         let default = || Some(env.path("RELEASE_ROOT")?.join("tmp"));
         let tmp = env.path("RELEASE_TMP").map(Path::to_owned).or_else(default);
         if let Some(tmp) = tmp.and_then(|it| std::path::absolute(it).ok()) {
-            folders
-                .own
-                .push(tmp.join(format!("{PRIVATE}{}", folders.uid)));
+            let last = tmp.join(private);
+            if !folders.own.contains(&last) {
+                folders.own.push(last);
+            }
         }
         folders
     }
@@ -106,6 +113,12 @@ impl Folders {
         found.sort();
         found
     }
+}
+
+/// The first folder of systemd's `RuntimeDirectory=` that isn't the shared one.
+fn of_unit(env: &Env) -> Option<PathBuf> {
+    let mut folders = std::env::split_paths(env.get("RUNTIME_DIRECTORY")?);
+    folders.find(|dir| dir.is_absolute() && dir != Path::new(SHARED))
 }
 
 /// `<dir>/<node>.<extension>`, or a hash in place of a name that is too long for a socket address.
@@ -212,6 +225,21 @@ mod tests {
         assert_eq!(last(&[]), Path::new("/tmp"));
         assert_eq!(last(&[root]), Path::new("/app/tmp"));
         assert_eq!(last(&[root, ("RELEASE_TMP", "/data")]), Path::new("/data"));
+    }
+
+    #[test]
+    fn own_folder_of_the_unit_comes_before_the_shared_one() {
+        let names = |given| {
+            let env = [("RUNTIME_DIRECTORY", given), ("RELEASE_TMP", "/run/shop")];
+            let folders = Folders::of_agent(&Env::from_iter(env));
+            let private = format!("{PRIVATE}{}", folders.uid);
+            folders.names().join(" ").replace(&private, "UID")
+        };
+        let own_first = "/run/shop/UID /run/trunkline /tmp/UID";
+        assert_eq!(names("/run/shop"), own_first);
+        assert_eq!(names("/run/trunkline:/run/shop"), own_first);
+        let shared_first = "/run/trunkline /tmp/UID /run/shop/UID";
+        assert_eq!(names("/run/trunkline"), shared_first);
     }
 
     #[test]

@@ -136,6 +136,11 @@ impl Release {
     }
 }
 
+/// The name of the release in `root`, if that folder has only one.
+pub(crate) fn name_at(root: &Path) -> Option<OsString> {
+    Release::at(root, &Env::from_iter([("", "")]))?.name(root)
+}
+
 /// The cookie in the file of the release in `root`.
 pub fn cookie(root: &Path) -> Result<Option<FoundCookie>, CookieFileError> {
     platform::file_cookie(&root.join(COOKIE), CookieSource::Release(root.join(COOKIE)))

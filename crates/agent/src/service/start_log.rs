@@ -65,7 +65,7 @@ fn warn_of_unknown_name(names: &[Names], identity: &Identity) {
 pub(crate) fn warn_of_missing_socket(error: &io::Error, folders: &Folders) {
     tracing::warn!(
         "status, nodes and ping on this host will not find this agent, it has no unix socket: {error} · {} · \
-         make one of them writable for this user (systemd: RuntimeDirectory=trunkline), or set \
+         make one of them writable for this user (systemd: give the unit its own RuntimeDirectory=), or set \
          XDG_RUNTIME_DIR",
         folders.names().join(", ")
     );

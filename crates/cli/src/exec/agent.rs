@@ -155,7 +155,7 @@ fn write_exports(node: &NodeName, env: &Env, exports: &Exports) {
     if let Err(error) = file.write(node, exports) {
         tracing::warn!(
             "the exports are not written: {error} · {path} · set RELEASE_TMP to a folder of this user \
-             (systemd: RuntimeDirectory=trunkline)"
+             (systemd: that of the unit's RuntimeDirectory=)"
         );
     } else if let Some(other) = &file.other {
         tracing::warn!(

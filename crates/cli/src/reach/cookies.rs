@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use trunkline_agent::identity::COOKIE_PLACES;
 use trunkline_agent::identity::cookie::{self, Asker};
-use trunkline_agent::socket::{Folders, LocalAgent};
+use trunkline_agent::socket::LocalAgent;
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
 use super::cookie_pair::CookiePair;
@@ -15,7 +15,7 @@ use crate::context::Context;
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct CookieFiles {
     /// File that holds the cookie [default: the configuration, RELEASE_COOKIE, the release's
-    /// COOKIE file, ~/.erlang.cookie, or the agent on this host]
+    /// COOKIE file, the agent on this host, or ~/.erlang.cookie]
     #[arg(long, value_name = "FILE")]
     pub(crate) cookie_file: Option<PathBuf>,
     /// File that holds the old cookie, while a deploy changes it [default: without --cookie-file,
@@ -65,12 +65,10 @@ pub(crate) async fn find_pair(
         return Ok(Some(CookiePair::new(found, old)));
     }
     let of_agent = match asker {
-        Asker::Served(agent) | Asker::Named(Some(agent)) => of_agent(agent).await,
-        Asker::Check => match LocalAgent::only(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await
-        {
-            Ok(agent) => of_agent(&agent).await,
-            Err(_) => None,
-        },
+        Asker::Served(agent)
+        | Asker::Member(agent)
+        | Asker::Named(Some(agent))
+        | Asker::Check(Some(agent)) => of_agent(agent).await,
         _ => None,
     };
     Ok(Some(match of_agent {

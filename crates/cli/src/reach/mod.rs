@@ -2,6 +2,7 @@
 //!
 //! A verb connects to its node with `Peer::connect`, and to each further node with `CookiePair::dial`, which tries both cookies.
 
+pub(crate) mod agents;
 pub(crate) mod cookie_pair;
 pub(crate) mod cookies;
 mod failed_dials;

@@ -10,7 +10,7 @@ use trunkline_agent::config::NodeOptions;
 use trunkline_agent::hosts::HostResolver;
 use trunkline_agent::identity;
 use trunkline_agent::identity::cookie::Asker;
-use trunkline_agent::socket::{self, Folders, LocalAgent};
+use trunkline_agent::socket::{self, LocalAgent};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
 use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::bridge;
@@ -18,8 +18,8 @@ use trunkline_reconcile::bridge;
 use super::cookie_pair::CookiePair;
 use super::cookies::{self, CookieFiles};
 use super::failed_dials::FailedDials;
-use super::node_arg;
 use super::via::Via;
+use super::{agents, node_arg};
 use crate::console::failure::Failure;
 use crate::context::Context;
 use crate::flags::duration;
@@ -66,7 +66,7 @@ pub(crate) struct Peer {
     pub(crate) resolver: Arc<dyn Resolve>,
     /// From the configuration, the flags in the environment, or the agent.
     pub(crate) tls: Option<Tls>,
-    /// The agent of this node, else the only agent on this host, which may be in the same cluster.
+    /// The agent of this node, else another one on this host, which may be in the same cluster.
     pub(crate) agent: Option<LocalAgent>,
     /// The other members that this command could not dial.
     pub(crate) failed_dials: FailedDials,
@@ -81,21 +81,21 @@ pub(crate) struct Caller {
 impl Peer {
     /// The node that the flags name, else the one that the agent on this host serves.
     pub(crate) async fn find(args: &PeerArgs, cx: &Context) -> Result<Self, Failure> {
-        let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
         let (node, agent) = match &args.node {
             Some(text) => {
                 let node = node_arg::resolve(text, Some(&args.connection), cx).await?;
-                let agent = agent_that_knows(&node, &folders).await;
+                let agent = agents::that_knows(&node, cx).await;
                 (node, agent)
             }
             None => {
-                let agent = LocalAgent::only(&folders).await.map_err(local_error)?;
+                let agent = agents::own(cx).await.map_err(local_error)?;
                 (agent.node.clone(), Some(agent))
             }
         };
         let options = cx.node_options()?;
         let asker = match &agent {
             Some(agent) if args.node.is_none() => Asker::Served(agent),
+            Some(agent) if has_cookie_of(agent, &node) => Asker::Member(agent),
             agent => Asker::Named(agent.as_ref()),
         };
         let cookies = cookies::find_pair(asker, &args.connection.cookies, cx).await?;
@@ -285,14 +285,11 @@ impl Peer {
 /// How many names to try. Commands of all users of tunnels have the same host in their names.
 const NAME_TRIES: u32 = 20;
 
-/// The agent that serves `node`, else the only agent on this host.
-async fn agent_that_knows(node: &NodeName, folders: &Folders) -> Option<LocalAgent> {
-    let mut all = LocalAgent::all(folders).await;
-    match all.iter().position(|agent| agent.node == *node) {
-        Some(at) => Some(all.swap_remove(at)),
-        None if all.len() == 1 => all.pop(),
-        None => None,
-    }
+/// Whether `node` is the agent's own or a connected peer, and the agent's cookie isn't known to be wrong.
+fn has_cookie_of(agent: &LocalAgent, node: &NodeName) -> bool {
+    let reason = agent.status.node.reason.as_ref();
+    let is_refused = reason.is_some_and(|reason| reason.code == Reason::CookieMismatch.code());
+    !is_refused && (agent.node == *node || agent.has_link_to(node))
 }
 
 /// The port of EPMD: `ERL_EPMD_PORT`, else the one that the agent uses. Other shells don't know the flag

@@ -28,7 +28,7 @@ pub(crate) fn name(
     let (wish, own) = without_trunkline(release, cx)?;
     let node = &own.node;
     let error = no_name.cause.as_ref();
-    match (wish, error.filter(|it| **it != PlatformError::NoPlatform)) {
+    match (wish, error.filter(|error| !error.is_without_platform())) {
         (Wish::Cluster { .. }, _) | (Wish::Guessed, None) => return None,
         // The platform's topology may form a cluster, and a wrong name would outlast an outage.
         (Wish::Guessed, Some(error)) if !is_lasting(error, &cx.env) => return None,

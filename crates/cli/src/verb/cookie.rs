@@ -11,8 +11,8 @@ use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::fingerprint::fingerprint;
-use crate::reach::cookies;
-use crate::reach::cookies::CookieFiles;
+use crate::reach::agents;
+use crate::reach::cookies::{self, CookieFiles};
 use crate::runtime;
 
 #[derive(clap::Args)]
@@ -67,7 +67,10 @@ struct Fault {
 
 /// The exit code is 1 when there is any weakness. Those of an old cookie don't count: it is being replaced.
 fn check(args: &CheckArgs, cx: &Context) -> Result<ExitCode, Failure> {
-    let found = cookies::find_pair(Asker::Check, &args.files, cx);
+    let found = async {
+        let agent = agents::own(cx).await.ok();
+        cookies::find_pair(Asker::Check(agent.as_ref()), &args.files, cx).await
+    };
     let found = runtime::block_on(found)?.ok_or_else(cookies::none)?;
     let report = Report {
         old: found.old.as_ref().map(|old| Box::new(Report::new(old))),

@@ -1,6 +1,6 @@
 //! `trunkline env`: prints the variables that a release needs.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use trunkline_agent::erl_flags::ErlFlags;
@@ -212,16 +212,8 @@ async fn agent_of_release(env: &Env) -> Option<LocalAgent> {
     env.text("RELEASE_COMMAND")
         .filter(|command| attaches(command, env))?;
     let root = env.path("RELEASE_ROOT")?.canonicalize().ok()?;
-    let is_its = |agent: &LocalAgent| {
-        let release = agent.status.node.release.as_ref();
-        release.is_some_and(|path| {
-            Path::new(path)
-                .canonicalize()
-                .is_ok_and(|path| path == root)
-        })
-    };
     let mut agents = LocalAgent::all(&Folders::new(env.path("XDG_RUNTIME_DIR"))).await;
-    agents.retain(is_its);
+    agents.retain(|agent| agent.serves_release(&root));
     // With several nodes of one release the user has to name one.
     agents.pop().filter(|_| agents.is_empty())
 }

@@ -18,7 +18,8 @@ pub(crate) struct Args {
     /// The firewall to write rules for
     #[arg(value_enum)]
     backend: Backend,
-    /// Change the firewall [default: a dry run, which prints the rules]
+    /// Change the firewall. For nftables and ufw this replaces the rules of the last run, so one run must cover
+    /// all releases on this host: add the others with --port and --allow [default: a dry run, which prints the rules]
     #[arg(long)]
     apply: bool,
     /// An additional distribution port, or a range: 9100, 9100-9110

@@ -13,8 +13,8 @@ use trunkline_proto::NodeName;
 use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
-use crate::reach::node_arg;
 use crate::reach::peer::{Peer, PeerArgs};
+use crate::reach::{agents, node_arg};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -66,7 +66,6 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 /// Waits for the agent, the node and its peers, and keeps in `obstacle` what is missing. Fails when
 /// waiting can't help.
 async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, Failure> {
-    let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
     let mut node = None;
     while let (Some(text), None) = (&args.peer.node, &node) {
         match node_arg::resolve(text, Some(&args.peer.connection), cx).await {
@@ -78,7 +77,7 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
             Err(why) => return Err(why.into()),
         }
     }
-    while let Some(missing) = agent_obstacle(node.as_ref(), args, &folders).await? {
+    while let Some(missing) = agent_obstacle(node.as_ref(), args, cx).await? {
         *obstacle = missing;
         sleep(POLL_INTERVAL).await;
     }
@@ -104,11 +103,12 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
 async fn agent_obstacle(
     node: Option<&NodeName>,
     args: &Args,
-    folders: &Folders,
+    cx: &Context,
 ) -> Result<Option<Failure>, Failure> {
+    let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
     let found = match node {
-        None => LocalAgent::only(folders).await,
-        Some(node) if args.first_round => LocalAgent::of(node, folders).await,
+        None => agents::own(cx).await,
+        Some(node) if args.first_round => LocalAgent::of(node, &folders).await,
         Some(_) => return Ok(None),
     };
     let agent = match found {

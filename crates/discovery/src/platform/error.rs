@@ -95,9 +95,21 @@ pub enum PlatformError {
     /// Droplets have no private IPv6 addresses.
     #[error("a Droplet has no private IPv6 address")]
     PrivateIpv6,
+    /// There is no platform, and every node that the topologies list is on another host.
+    #[error("cannot name this node: no listed address is this host's")]
+    NotListed,
+    /// There is no platform, and this host has no address from which it reaches another.
+    #[error("cannot name this node: this host has no route to other hosts")]
+    NoRoute,
 }
 
 impl PlatformError {
+    /// Whether it is the error of a host of no known platform. For Trunkline's own crates.
+    #[doc(hidden)]
+    pub const fn is_without_platform(&self) -> bool {
+        matches!(self, Self::NoPlatform | Self::NotListed | Self::NoRoute)
+    }
+
     /// Whether the command line or the environment is the cause, so that a retry is useless.
     pub const fn is_usage(&self) -> bool {
         matches!(self, Self::BadMetadataUrl { .. } | Self::PrivateIpv6)
@@ -117,6 +129,7 @@ impl PlatformError {
                 "metadata service".to_owned()
             }
             Self::PrivateIpv6 => "--ipv6".to_owned(),
+            Self::NotListed | Self::NoRoute => "network".to_owned(),
         }
     }
 
@@ -151,6 +164,10 @@ impl PlatformError {
             } => "put the Droplet into a VPC, or use --network public",
             Self::NoAddress { .. } => "enable that address for the Droplet, or choose the other",
             Self::PrivateIpv6 => "add --network public, or leave --ipv6 out",
+            Self::NotListed => {
+                "start it when the host has its address, add that to the topology, or set RELEASE_NODE=name@host"
+            }
+            Self::NoRoute => "start it when the network is up, or set RELEASE_NODE=name@host",
         }
     }
 }

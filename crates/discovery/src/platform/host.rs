@@ -62,16 +62,29 @@ fn is_name_of(host: &str, name: &str) -> bool {
         .any(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// The listed node that is on this host. If there are several, the one with the release's name.
-pub(super) async fn listed_here(listed: &[NodeName], release: Option<&str>) -> Option<NodeName> {
+/// What a list of nodes says about this host.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Listed {
+    /// This is its node.
+    Here(NodeName),
+    /// Its nodes are all on other hosts.
+    Elsewhere,
+    /// It names no host, or several nodes of this one.
+    Unclear,
+}
+
+/// Looks for the listed node that is on this host. If there are several, for the one with the release's name.
+pub(super) async fn look_in(listed: &[NodeName], release: Option<&str>) -> Listed {
+    // Every host has these addresses.
+    let is_loopback = |node: &NodeName| {
+        node.host() == "localhost" || node.ip().is_some_and(|ip| ip.is_loopback())
+    };
+    let listed = Vec::from_iter(listed.iter().filter(|node| !is_loopback(node)));
     let look = async {
         let mut here = Vec::new();
-        for node in listed {
+        for &node in &listed {
             let is_here = match node.ip() {
-                // Every host has this address.
-                Some(ip) if ip.is_loopback() => false,
                 Some(ip) => is_own_address(ip),
-                None if node.host() == "localhost" => false,
                 None if is_own_name(node.host()) => true,
                 None => addresses(node.host()).await.into_iter().any(is_own_address),
             };
@@ -83,12 +96,11 @@ pub(super) async fn listed_here(listed: &[NodeName], release: Option<&str>) -> O
     };
     let here = timeout(PATIENCE, look).await.unwrap_or_default();
     match here[..] {
-        [only] => Some(only.clone()),
+        [] if !listed.is_empty() => Listed::Elsewhere,
+        [only] => Listed::Here(only.clone()),
         _ => {
-            let mut same = here
-                .into_iter()
-                .filter(|node| Some(node.alive()) == release);
-            same.next().cloned()
+            let same = here.iter().find(|node| Some(node.alive()) == release);
+            same.map_or(Listed::Unclear, |&node| Listed::Here(node.clone()))
         }
     }
 }
@@ -265,13 +277,16 @@ mod tests {
         let uname = rustix::system::uname();
         let own = uname.nodename().to_string_lossy();
         let list = names(&["app@192.0.2.7", &format!("app@{own}"), "app@127.0.0.1"]);
-        assert_eq!(listed_here(&list, None).await, Some(list[1].clone()));
+        assert_eq!(look_in(&list, None).await, Listed::Here(list[1].clone()));
         let list = names(&["app@192.0.2.7", "app@127.0.0.1", "app@localhost"]);
-        assert_eq!(listed_here(&list, None).await, None);
+        assert_eq!(look_in(&list, None).await, Listed::Elsewhere);
         // Two nodes on one host: the release's name decides.
         let list = names(&[&format!("app@{own}"), &format!("api@{own}")]);
-        assert_eq!(listed_here(&list, None).await, None);
-        assert_eq!(listed_here(&list, Some("api")).await, Some(list[1].clone()));
+        assert_eq!(look_in(&list, None).await, Listed::Unclear);
+        assert_eq!(
+            look_in(&list, Some("api")).await,
+            Listed::Here(list[1].clone())
+        );
     }
 
     #[test]

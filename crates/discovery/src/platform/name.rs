@@ -5,6 +5,7 @@ use std::fmt;
 use trunkline_proto::{Basename, NodeName};
 
 use super::droplet::Metadata;
+use super::host::Listed;
 use super::kubernetes::{self, PodHost};
 use super::{
     CloudHost, Env, Network, OwnAddress, Platform, PlatformError, clouds, detect, fly, guess, host,
@@ -129,11 +130,15 @@ impl fmt::Display for NameSource {
 /// A Droplet that only the host shows is a guess. An address of this host that a topology lists
 /// replaces one that neither the host nor the list has.
 pub async fn name(env: &Env, options: &NameOptions) -> Result<Named, PlatformError> {
-    name_preferring(env, options, Family::V4).await
+    match name_preferring(env, options, Family::V4).await {
+        // Programs match on this variant to name the node themselves.
+        Err(error) if error.is_without_platform() => Err(PlatformError::NoPlatform),
+        named => named,
+    }
 }
 
-/// As [`name`], with an address of the `preferred` family where a topology lists both. For
-/// Trunkline's own crates.
+/// As [`name`], with an address of the `preferred` family where a topology lists both, and with the
+/// reason why a host of no platform has no name. For Trunkline's own crates.
 #[doc(hidden)]
 pub async fn name_preferring(
     env: &Env,
@@ -144,11 +149,16 @@ pub async fn name_preferring(
         return Ok(named);
     }
     let named = |node, source| Ok(Named { node, source });
-    if options.platform.is_none()
-        && let Some(node) = host::listed_here(&options.listed, env.text("RELEASE_NAME")).await
-    {
-        return named(node, NameSource::Listed);
-    }
+    let listed = match options.platform {
+        None => host::look_in(&options.listed, env.text("RELEASE_NAME")).await,
+        Some(_) => Listed::Unclear,
+    };
+    let unnamed = match listed {
+        Listed::Here(node) => return named(node, NameSource::Listed),
+        Listed::Elsewhere => PlatformError::NotListed,
+        Listed::Unclear if options.host_basename.is_some() => PlatformError::NoRoute,
+        Listed::Unclear => PlatformError::NoPlatform,
+    };
     if options.platform.is_none()
         && let Some(basename) = &options.host_basename
         && let Some(ip) = host::known_address(&options.own_addresses).await
@@ -156,7 +166,7 @@ pub async fn name_preferring(
         return named(NodeName::from_ip(basename, ip), NameSource::Host);
     }
     let Some(platform) = options.platform_here(env) else {
-        return on_other_host(options, preferred).await;
+        return on_other_host(options, preferred).await.ok_or(unnamed);
     };
     let found = on_platform(platform, env, options).await;
     if guess::is_guess(platform, options) {
@@ -166,7 +176,7 @@ pub async fn name_preferring(
             Err(PlatformError::Metadata { .. })
                 if detect(env).is_some_and(|detected| detected.is_guess()) =>
             {
-                return on_other_host(options, preferred).await;
+                return on_other_host(options, preferred).await.ok_or(unnamed);
             }
             Err(_) => guess::from_list(options, preferred).await,
         };
@@ -192,13 +202,12 @@ async fn on_platform(
     }
 }
 
-async fn on_other_host(options: &NameOptions, preferred: Family) -> Result<Named, PlatformError> {
-    let basename = options.host_basename.as_ref();
-    let basename = basename.ok_or(PlatformError::NoPlatform)?;
+async fn on_other_host(options: &NameOptions, preferred: Family) -> Option<Named> {
+    let basename = options.host_basename.as_ref()?;
     let (hosts, listed) = (&options.hosts, &options.listed);
-    let ip = host::own_address(&options.own_addresses, hosts, listed, preferred).await;
-    Ok(Named {
-        node: NodeName::from_ip(basename, ip.ok_or(PlatformError::NoPlatform)?),
+    let ip = host::own_address(&options.own_addresses, hosts, listed, preferred).await?;
+    Some(Named {
+        node: NodeName::from_ip(basename, ip),
         source: NameSource::Host,
     })
 }
@@ -297,6 +306,26 @@ mod tests {
                 ..
             })
         ));
+    }
+
+    #[tokio::test]
+    async fn list_is_blamed_only_when_all_its_nodes_are_on_other_hosts() {
+        let uname = rustix::system::uname();
+        let own = |alive| format!("{alive}@{}", uname.nodename().to_string_lossy());
+        for (listed, expected) in [
+            (["a@203.0.113.5", "b@127.0.0.1"], PlatformError::NotListed),
+            (["a@localhost", "b@127.0.0.1"], PlatformError::NoPlatform),
+            ([&own("a"), &own("b")], PlatformError::NoPlatform),
+        ] {
+            let options = NameOptions {
+                listed: listed.map(|node| node.parse().unwrap()).into(),
+                ..NameOptions::default()
+            };
+            let detailed = name_preferring(&env(&[]), &options, Family::V4).await;
+            assert_eq!(detailed, Err(expected), "{listed:?}");
+            let public = name(&env(&[]), &options).await;
+            assert_eq!(public, Err(PlatformError::NoPlatform));
+        }
     }
 
     #[tokio::test]

@@ -34,15 +34,54 @@ fn refusal(path: &Path) -> String {
 fn folder_is_that_of_systemd_else_that_of_xdg() {
     let of = |vars: &[(&str, &str)]| path(&Env::from_iter(vars.iter().copied()), "a@h", 4369);
     let folder = |vars: &[(&str, &str)]| of(vars).unwrap().parent().unwrap().to_owned();
-    let (home, xdg) = (("HOME", "/home/a"), ("XDG_STATE_HOME", "/x"));
+    let (home, xdg) = (("HOME", "/"), ("XDG_STATE_HOME", "/x"));
     let systemd = |folders| folder(&[("STATE_DIRECTORY", folders), xdg, home]);
     assert_eq!(systemd("/v/app:/v/trunkline"), Path::new("/v/trunkline"));
     assert_eq!(systemd("/v/app:/v/data"), Path::new("/v/app"));
     let unit = systemd("/v/trunkline-shop:/v/trunkline@shop");
     assert_eq!(unit, Path::new("/v/trunkline@shop"));
     assert_eq!(systemd(""), Path::new("/x/trunkline"));
-    assert_eq!(folder(&[home]), Path::new("/home/a/.local/state/trunkline"));
+    assert_eq!(folder(&[home]), Path::new("/.local/state/trunkline"));
     assert_eq!(of(&[]), None);
+}
+
+#[test]
+fn home_that_does_not_exist_is_not_used() {
+    let folder = tempdir().unwrap();
+    let home = folder.path().join("nonexistent");
+    let env = Env::from_iter([("HOME", home.to_str().unwrap())]);
+    assert_eq!(path(&env, "a@h", 4369), None);
+    assert_eq!(xdg_state_folder(&env), None);
+}
+
+#[test]
+fn log_has_an_error_only_for_a_folder_that_is_named_or_exists() {
+    let folder = tempdir().unwrap();
+    let (there, missing) = (in_folder(&folder, "a@h"), folder.path().join("no/file"));
+    let error = io::Error::other("denied");
+    for (path, is_named, has_error) in [
+        (None, false, false),
+        (Some(&*missing), false, false),
+        (Some(&*missing), true, true),
+        (Some(&*there), false, true),
+    ] {
+        let line = note(&error, path, is_named);
+        assert_eq!(line.contains("denied"), has_error, "{line}");
+        assert_eq!(line.contains("no home"), !has_error, "{line}");
+    }
+}
+
+#[test]
+fn open_file_is_rewritten_when_its_folder_takes_no_new_one() {
+    let folder = tempdir().unwrap();
+    let path = in_folder(&folder, "a@h");
+    // No mode locks root out.
+    fs::create_dir(path.with_extension("new")).unwrap();
+    run(&path, 0..40_000);
+    assert!(fs::metadata(&path).unwrap().len() <= MAX_BYTES);
+    assert!(fs::read_to_string(&path).unwrap().starts_with(HEADER));
+    let kept = run(&path, []);
+    assert_eq!(kept, Vec::from_iter(kept[0]..40_000));
 }
 
 #[test]

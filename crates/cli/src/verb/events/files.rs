@@ -1,25 +1,28 @@
 //! Reads the files on this host when their agent doesn't answer.
 
 use trunkline_agent::events::{Merged, Stored};
-use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
+use trunkline_agent::socket::LocalError;
 
 use crate::console::failure::Failure;
 use crate::context::Context;
+use crate::reach::agents;
 use crate::reach::peer::PeerArgs;
 
-/// The files for a command that has found no node to ask: those that NODE names, or all if no agent runs on this host.
+/// The files for a command that has found no node to ask: those that NODE names. Without NODE, and while its own
+/// agent is down, those of all nodes that no agent answers for.
 pub(super) async fn without_peer(args: &PeerArgs, cx: &Context) -> Vec<Stored> {
     let mut files = Stored::all(&cx.env);
     match &args.node {
         // The node behind a tunnel is on another host.
         _ if args.connection.via.is_some() => files.clear(),
         Some(name) => files.retain(|it| it.node.as_str() == name || it.node.alive() == name),
-        None => {
-            let agent = LocalAgent::only(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await;
-            if !matches!(agent, Err(LocalError::None { .. })) {
-                files.clear();
+        None => match agents::own(cx).await {
+            Err(LocalError::None { .. }) => {}
+            Err(LocalError::OtherReleases { nodes, .. }) => {
+                files.retain(|file| !nodes.contains(&file.node.to_string()));
             }
-        }
+            _ => files.clear(),
+        },
     }
     files
 }
