@@ -240,6 +240,8 @@ impl EventFile {
                 replaced.inspect_err(|_| drop(fs::remove_file(&new)))?;
                 self.file = file;
             }
+            // On a full disk the old records would be lost, and the new ones not written.
+            Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(error),
             // systemd gives a folder that two units name to the user of the one that started last. The open file stays writable.
             Err(_) => {
                 self.is_headless = true;

@@ -17,9 +17,8 @@ use crate::console::failure::Failure;
 use crate::console::output::list;
 use crate::context::Context;
 use crate::reach::cookie_pair::CookiePair;
-use crate::reach::cookies;
-use crate::reach::node_arg;
 use crate::reach::peer::{Peer, PeerArgs};
+use crate::reach::{agents, cookies, node_arg};
 
 /// At most this many absent peers are dialled. More of them usually have the same cause.
 pub(super) const MAX_ABSENT: usize = 10;
@@ -83,7 +82,8 @@ impl Targets {
         cx: &Context,
     ) -> Result<Vec<Peer>, Failure> {
         // Without a name, the agent's cookie takes precedence over that of this shell.
-        let is_served = request.nodes.is_empty() && agents.len() == 1;
+        let is_served =
+            request.nodes.is_empty() && agents.len() == 1 && agents::own(cx).await.is_ok();
         let mut peers = Vec::new();
         for node in &self.nodes {
             peers.push(self.peer((!is_served).then_some(node), request, cx).await?);

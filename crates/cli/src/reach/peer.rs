@@ -93,9 +93,11 @@ impl Peer {
             }
         };
         let options = cx.node_options()?;
+        // A tunnel may lead to another node of the same name.
+        let is_direct = args.connection.via.is_none();
         let asker = match &agent {
             Some(agent) if args.node.is_none() => Asker::Served(agent),
-            Some(agent) if has_cookie_of(agent, &node) => Asker::Member(agent),
+            Some(agent) if is_direct && has_cookie_of(agent, &node) => Asker::Member(agent),
             agent => Asker::Named(agent.as_ref()),
         };
         let cookies = cookies::find_pair(asker, &args.connection.cookies, cx).await?;
