@@ -102,6 +102,15 @@ impl Place {
         Ok(fs::write(self.host.dir().join("trunkline.toml"), text)?)
     }
 
+    /// Adds [`SHORT_WAITS`] to `trunkline.toml`.
+    ///
+    /// # Errors
+    /// When it cannot be read or written.
+    pub fn shorten_waits(&self) -> Result<()> {
+        let file = self.host.dir().join("trunkline.toml");
+        Ok(fs::write(&file, fs::read_to_string(&file)? + SHORT_WAITS)?)
+    }
+
     /// Starts `trunkline run`, its output in `log` of the host's folder.
     ///
     /// # Errors
@@ -183,6 +192,9 @@ impl Agent {
         self.process.signal(Signal::KILL);
     }
 }
+
+/// With these settings a peer that may be starting is reported after 4 s, and an own node that was never listed after 12 s.
+pub const SHORT_WAITS: &str = "\n[engine]\nbackoff_min = '500ms'\nbackoff_max = '500ms'\n";
 
 const PAUSE: &str = "INFO the node did not answer for ";
 

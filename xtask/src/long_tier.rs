@@ -21,6 +21,7 @@ const STEPS: &[Step] = &[
     ("topics", &[], "xtask test"),
     ("repeats", &[], "xtask test fleet --run-ignored only"),
     ("repeats", &[], "xtask test verbs --run-ignored only"),
+    ("repeats", &[], "xtask test strategies --run-ignored only"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),
     ("platforms", &[], "xtask platforms"),

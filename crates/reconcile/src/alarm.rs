@@ -7,6 +7,7 @@ use trunkline_proto::NodeName;
 
 use crate::evidence::{OWN_ENTRY_UNSEEN, TopologyId};
 use crate::peer::Peer;
+use crate::timer::Timer;
 use crate::topology::Topology;
 use crate::{Alarm, Engine, Event};
 
@@ -47,7 +48,7 @@ impl Engine {
         topologies.iter().for_each(|id| self.judge_answers(id));
     }
 
-    fn judge_answers(&mut self, id: &TopologyId) {
+    pub(crate) fn judge_answers(&mut self, id: &TopologyId) {
         let Some(topology) = self.topologies.get(id).filter(|t| t.has_all_results()) else {
             return;
         };
@@ -74,7 +75,7 @@ impl Engine {
                     home = Some(other);
                     few
                 }
-                // A reported alarm stands until it is known to be over.
+                // An alarm stands until it is known to be over.
                 MissingSelf::Unknown => topology.alarm.filter(|a| *a == Alarm::WithoutSelf).or(few),
             }
         } else {
@@ -145,11 +146,21 @@ impl Engine {
         }
     }
 
+    /// Sets the alarm of the status, and reports it when it is due.
     fn say_alarm(&mut self, id: &TopologyId, alarm: Option<Alarm>) {
+        let raised = self.topologies.get(id).zip(alarm);
+        let due = raised.and_then(|(topology, alarm)| self.alarm_due(topology, alarm));
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
-        let before = core::mem::replace(&mut topology.alarm, alarm);
+        topology.alarm = alarm;
+        let timer = Timer::Alarm(id.clone());
+        if let Some(at) = due.filter(|at| *at > self.now) {
+            self.timers.set(timer, at);
+            return;
+        }
+        self.timers.cancel(&timer);
+        let before = core::mem::replace(&mut topology.said_alarm, alarm);
         let shrunk = |alarm| matches!(alarm, Some(Alarm::Shrunk { .. }));
         // The number of missing nodes may change with each answer.
         if before == alarm || shrunk(before) && shrunk(alarm) {

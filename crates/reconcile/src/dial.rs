@@ -1,7 +1,6 @@
 //! Decides which peers are dialled, when they are retried, and when a full handshake is allowed.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use trunkline_proto::{Creation, Instant, NodeName, Reason, Step};
 
@@ -11,7 +10,7 @@ use crate::incarnation::Check;
 use crate::peer::Peer;
 use crate::timer::Timer;
 use crate::topology::Liveness;
-use crate::{Action, Attempt, Dial, Engine, Event, Membership, Proof};
+use crate::{Action, Attempt, Dial, Engine, Membership, Proof};
 
 /// A place in the queue for a slot. Peers with fewer failures in a row come first, so that dead
 /// peers don't delay live ones. Among equals a pseudo-random number decides, so that new live peers
@@ -77,38 +76,6 @@ impl Engine {
         } else if misnamed {
             self.forget_real_name(name);
         }
-    }
-
-    /// Reports why a peer can't be connected. A deployment that replaces nodes causes no report:
-    /// the old node stops before it is unlisted, and the new one is listed before it has started.
-    fn say_failure(&mut self, name: &NodeName, reason: Reason) {
-        let unlisted = self.is_unlisted(name);
-        let (named, reason) = self
-            .published(name)
-            .unwrap_or_else(|| (name.clone(), reason));
-        let is_replaced = |peer: &Peer| peer.ever || peer.late;
-        let replaced = self.peers.get(name).is_some_and(is_replaced);
-        let passes = !reason.is_lasting() && reason != Reason::Left;
-        let early = replaced && passes && self.deployment_has_time(name);
-        let Some(peer) = self.peers.get_mut(name) else {
-            return;
-        };
-        if early || unlisted || peer.said == Some(reason.code()) {
-            return;
-        }
-        peer.said = Some(reason.code());
-        let peer = named;
-        self.say(Event::CannotConnect { peer, reason });
-    }
-
-    /// Whether it is too early to report a failure that a deployment can cause. The time begins at
-    /// the first call.
-    pub(crate) fn deployment_has_time(&mut self, name: &NodeName) -> bool {
-        // A configuration with short waits gets its report sooner.
-        let eight_waits = self.config.backoff_max.saturating_mul(8);
-        let report_at = self.after(REPORTED_AFTER.min(eight_waits));
-        let peer = self.peers.get_mut(name);
-        peer.is_some_and(|peer| self.now < *peer.report_at.get_or_insert(report_at))
     }
 
     /// Queues a peer if it is wanted and no attempt runs or is planned. Takes it out of the queue
@@ -339,9 +306,6 @@ impl Engine {
         }
     }
 }
-
-/// The time that a deployment has to unlist a stopped node, or to start a listed one.
-const REPORTED_AFTER: Duration = Duration::from_secs(40);
 
 /// A pseudo-random number that depends only on the seed and the name (FNV-1a).
 fn shuffle_key(seed: u64, name: &NodeName) -> u32 {

@@ -1,6 +1,7 @@
 //! The engine's state and clock, and the queues that the driver polls.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
 use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
@@ -37,6 +38,8 @@ pub struct Engine {
     /// See [`Engine::allow_unlisted`].
     pub(crate) unlisted_allowed: bool,
     pub(crate) membership: Membership,
+    /// A machine had [another image](crate::other_image), so a deploy may be restarting any of them.
+    pub(crate) has_met_other_image: bool,
     pub(crate) topologies: BTreeMap<TopologyId, Topology>,
     pub(crate) sources: BTreeMap<SourceId, TopologyId>,
     /// By the name that each peer gives itself.
@@ -61,6 +64,8 @@ pub struct Engine {
     pub(crate) given_up: BTreeSet<NodeName>,
     /// Removed from every topology; the newest last.
     pub(crate) gone: VecDeque<(NodeName, Unlisted)>,
+    /// The notes that wait for a [`Timer::Note`]. Their peers may be forgotten by then.
+    pub(crate) waiting_notes: BTreeMap<NodeName, (SourceId, String)>,
     /// Set while a list of links is on its way.
     pub(crate) auditing: Option<Audit>,
     pub(crate) timers: Timers,
@@ -89,6 +94,7 @@ impl Engine {
             guest_allowed: false,
             unlisted_allowed: false,
             membership: Membership::Joined,
+            has_met_other_image: false,
             topologies: BTreeMap::new(),
             sources: BTreeMap::new(),
             peers: BTreeMap::new(),
@@ -102,6 +108,7 @@ impl Engine {
             busy: BTreeSet::new(),
             given_up: BTreeSet::new(),
             gone: VecDeque::new(),
+            waiting_notes: BTreeMap::new(),
             auditing: None,
             timers: Timers::default(),
             actions: VecDeque::new(),
@@ -172,6 +179,8 @@ impl Engine {
                 Timer::Check(topology, listed) => self.check(&topology, &listed),
                 Timer::Removal(topology) => self.judge(&topology),
                 Timer::Unlisted(peer) => self.unlisted_timeout(&peer),
+                Timer::Alarm(topology) => self.judge_answers(&topology),
+                Timer::Note(peer) => self.say_waiting_note(&peer),
             }
         }
     }

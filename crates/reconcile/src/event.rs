@@ -13,7 +13,7 @@ use crate::{Membership, bridge};
 /// A change. Without changes there are no events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
-    /// A source failed. Its last good answer stands.
+    /// A source failed. Its last good answer stands. If there is none, `why` says so.
     SourceFailed {
         /// The source.
         source: SourceId,
@@ -41,12 +41,12 @@ pub enum Event {
         /// Were `absent`, and are listed now.
         again: Vec<NodeName>,
         /// No longer listed. A node of a sampling source must be missing `removal_misses` times in
-        /// a row. These nodes are kept for the grace.
+        /// a row, and have no link. These nodes are kept for the grace.
         absent: Vec<NodeName>,
         /// How many are listed, self included.
         total: usize,
     },
-    /// Good answers that can't be right.
+    /// Good answers that can't be right. If a deploy can explain them, the status shows them earlier.
     Alarm {
         /// The topology.
         topology: TopologyId,
@@ -231,7 +231,12 @@ impl fmt::Display for Event {
         match self {
             Self::SourceFailed { source, why } => {
                 let Unknown { what, cure } = why;
-                write!(f, "{what}; the last good answer stands · {source} · {cure}")
+                let stands = if what.ends_with(NO_ANSWER_YET) {
+                    ""
+                } else {
+                    "; the last good answer stands"
+                };
+                write!(f, "{what}{stands} · {source} · {cure}")
             }
             Self::SourceRecovered { source } => write!(f, "answers again · {source}"),
             Self::Note { source, note } => write!(f, "{note} · {source}"),
@@ -348,6 +353,9 @@ impl fmt::Display for Event {
         }
     }
 }
+
+/// Ends the failure of a source that has never answered. The released event has no field for that.
+pub(crate) const NO_ANSWER_YET: &str = "; there is no good answer yet";
 
 /// At most this many names of a list are shown. The status has all of them.
 const SHOWN: usize = 8;

@@ -9,7 +9,7 @@ use alloc::format;
 use trunkline_proto::{Creation, NodeName, Reason};
 
 use crate::timer::Timer;
-use crate::{Action, Engine, Event, OnRemoved};
+use crate::{Action, Engine, OnRemoved};
 
 /// Which incarnation of a peer may be dialled while no source lists it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -38,6 +38,7 @@ pub(crate) enum Check {
 impl Engine {
     /// An answer lists this peer, and so the incarnation that greeted us before the answer came.
     pub(crate) fn confirm_incarnation(&mut self, name: &NodeName) {
+        self.cancel_note(name);
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
@@ -149,6 +150,6 @@ impl Engine {
             "{name} is no longer listed and {why}, so it may belong to another cluster; it is not \
              dialled until it is listed again"
         );
-        self.say(Event::Note { source, note });
+        self.note_later(name, source, note);
     }
 }

@@ -81,7 +81,8 @@ impl Engine {
 
     fn has_left(&mut self, id: &TopologyId, disconnects: bool) {
         if let Some(topology) = self.topologies.get_mut(id) {
-            (topology.left, topology.stays, topology.alarm) = (true, None, None);
+            (topology.left, topology.stays) = (true, None);
+            (topology.alarm, topology.said_alarm) = (None, None);
         }
         self.settle_members(id);
         let topology = id.clone();

@@ -16,6 +16,7 @@
 //! | `departure` | which linked nodes libcluster would disconnect |
 //! | `leaving` | our own node or a living peer is no longer listed |
 //! | `dial` | concurrent connects, backoff by reason, limited full handshakes |
+//! | `deploy` | what a healthy deploy can cause is reported only when it lasts |
 //! | `incarnation` | an unlisted name is dialled only in the incarnation that was listed |
 //! | `flapping` | links that end early get a backoff |
 //! | `naming` | a peer is known under the name that it gives itself |
@@ -69,6 +70,7 @@ pub mod backoff;
 pub mod bridge;
 mod config;
 mod departure;
+mod deploy;
 mod dial;
 mod doubt;
 mod engine;

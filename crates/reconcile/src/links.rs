@@ -149,6 +149,7 @@ impl Engine {
         }
         self.unready(name);
         self.expire_check(name);
+        self.cancel_note(name);
         self.parting.remove(name);
         self.adopt_spelling(name);
         self.links.insert(name.clone(), self.now);

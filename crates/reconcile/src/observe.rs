@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use trunkline_proto::{Instant, NodeName};
 
+use crate::event::NO_ANSWER_YET;
 use crate::evidence::{self, Answer, Kind, OWN_ENTRY_UNSEEN, SourceId, TopologyId, Unknown};
 use crate::names::{is_helper, same_node};
 use crate::topology::{Member, Presence};
@@ -46,13 +47,16 @@ impl Engine {
         self.judge_all_answers();
     }
 
-    fn failed_source(&mut self, topology: &TopologyId, source: &SourceId, why: Unknown) {
+    fn failed_source(&mut self, topology: &TopologyId, source: &SourceId, mut why: Unknown) {
         let known = self.topologies.get_mut(topology);
         let Some(state) = known.and_then(|t| t.sources.get_mut(source)) else {
             return;
         };
         if state.error.as_ref() != Some(&why) {
             state.error = Some(why.clone());
+            if state.answered.is_none() {
+                why.what.push_str(NO_ANSWER_YET);
+            }
             let source = source.clone();
             self.say(Event::SourceFailed { source, why });
         }
@@ -123,7 +127,8 @@ impl Engine {
             member.inform(peer);
             member.presence.listed(source, kind);
             (member.liveness, member.is_inherited) = Default::default();
-            if core::mem::take(&mut member.absent) {
+            member.absent = false;
+            if core::mem::take(&mut member.said_absent) {
                 again.push(name);
             }
         }
@@ -180,18 +185,30 @@ impl Engine {
                 self.settle(&name);
             }
         }
-        self.say_listed(id, added, again, absent);
+        self.say_listed(id, added, again);
     }
 
-    fn say_listed(
+    /// Reports these changes, and the absent members that were not reported yet.
+    pub(crate) fn say_listed(
         &mut self,
         id: &TopologyId,
         added: Vec<NodeName>,
         again: Vec<NodeName>,
-        absent: Vec<NodeName>,
     ) {
+        let Some(topology) = self.topologies.get_mut(id) else {
+            return;
+        };
+        let mut absent = Vec::new();
+        for (name, member) in topology.members.iter_mut().filter(|(_, it)| it.absent) {
+            // Samples lack other nodes each time, so that is no news about a linked one.
+            let is_news =
+                member.presence.any(Kind::Authoritative) || !self.links.contains_key(member.name());
+            if is_news && !core::mem::replace(&mut member.said_absent, true) {
+                absent.push(name.clone());
+            }
+        }
         if [&added, &again, &absent].iter().any(|it| !it.is_empty()) {
-            let total = self.topologies.get(id).map_or(0, |t| t.listed());
+            let total = topology.listed();
             let topology = id.clone();
             self.say(Event::Listed {
                 topology,
@@ -204,7 +221,9 @@ impl Engine {
     }
 
     fn count_answers_without_self(&mut self, id: &TopologyId) {
+        let ready_at = self.ready_at();
         if let Some(topology) = self.topologies.get_mut(id) {
+            topology.own_due.get_or_insert(ready_at);
             topology.without_self = if topology.own.is_listed() {
                 0
             } else {

@@ -74,6 +74,7 @@ impl Engine {
         self.topologies.remove(id);
         self.sources.retain(|_, of| of != id);
         self.timers.cancel(&Timer::Removal(id.clone()));
+        self.timers.cancel(&Timer::Alarm(id.clone()));
         self.judge_all_answers();
     }
 
@@ -147,7 +148,7 @@ impl Topology {
         self.sources = kinds.iter().map(new).collect();
         // Our node must not leave because the operator changed the query.
         self.own = Presence::default();
-        self.without_self = 0;
+        (self.without_self, self.own_due) = (0, None);
         self.foreign = false;
         for member in self.members.values_mut() {
             member.liveness = Liveness::Unknown;

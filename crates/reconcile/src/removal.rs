@@ -46,6 +46,10 @@ impl Engine {
                 ask.push(member.name().clone());
             }
         }
+        if !ask.is_empty() {
+            // The link may have ended since the last answer.
+            self.say_listed(id, Vec::new(), Vec::new());
+        }
         for name in ask {
             let target = self.dial(&name);
             self.actions.push_back(Action::Look { target });

@@ -24,6 +24,10 @@ pub(crate) enum Timer {
     Removal(TopologyId),
     /// This unlisted living peer had its time to leave by itself.
     Unlisted(NodeName),
+    /// The alarm of this topology has outlasted a deploy.
+    Alarm(TopologyId),
+    /// This restarted node had its time to be listed again.
+    Note(NodeName),
 }
 
 /// At most one deadline per timer.

@@ -30,8 +30,12 @@ pub(crate) struct Topology {
     /// The answers suddenly list far fewer nodes, and no node leaves because of it.
     pub(crate) doubted: bool,
     pub(crate) alarm: Option<Alarm>,
+    /// The alarm that was reported last. It lags while a deploy can explain `alarm`.
+    pub(crate) said_alarm: Option<Alarm>,
     /// Good answers in a row after which no source listed our own node.
     pub(crate) without_self: u32,
+    /// When the sources should list our own node for the first time. Set by the first good answer.
+    pub(crate) own_due: Option<Instant>,
     /// It was reported that our own node belongs to another topology.
     pub(crate) foreign: bool,
     pub(crate) step: Step,
@@ -69,8 +73,10 @@ pub(crate) struct Source {
 pub(crate) struct Member {
     pub(crate) info: evidence::Peer,
     pub(crate) presence: Presence,
-    /// It was reported as no longer listed.
+    /// A complete list lacks it, or several samples in a row.
     pub(crate) absent: bool,
+    /// It was reported as no longer listed.
+    pub(crate) said_absent: bool,
     /// Only the sources from before a reload have listed it.
     pub(crate) is_inherited: bool,
     /// The name that the node gives itself, if it is another one.
@@ -217,6 +223,7 @@ impl Member {
             info,
             presence: Presence::default(),
             absent: false,
+            said_absent: false,
             is_inherited: false,
             actual: None,
             said: None,
@@ -309,6 +316,7 @@ impl Topology {
             member.presence.rebase(origin);
         }
         self.own.rebase(origin);
+        self.own_due = self.own_due.map(|at| rebased(at, origin));
         if let Some(stays) = &mut self.stays {
             stays.ask_at = rebased(stays.ask_at, origin);
         }

@@ -35,6 +35,7 @@ fn bridge_address_is_named_and_dead_peers_are_counted() -> Result<()> {
     list.extend(dead.iter().map(String::as_str));
     let place = Place::new(&here, own.name(), COOKIE);
     place.list(&list)?;
+    place.shorten_waits()?;
     let agent = place.run("agent.log")?;
 
     until(&agent, || agent.count(CAUSE, FIX) == 1);

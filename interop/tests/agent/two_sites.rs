@@ -130,16 +130,14 @@ fn listed_by_both(sites: &mut Sites) {
     assert_eq!(forgotten, [0; 4]);
 
     sites.list(&[1, 2]);
-    for n in others {
-        sites.no_longer(n, BOTH, "app", 1);
-    }
     sites.says(BOTH, &format!("WARN {NOT_OURS} · app"), 1);
+    // A linked node that a sample lacks gets no line.
+    for n in others {
+        sites.no_longer(n, BOTH, "app", 0);
+    }
     sites.torn_and_joined(&[1, 4]);
     sites.list(&APP);
     sites.says(BOTH, "the answers look right again · app", 1);
-    for n in others {
-        sites.says(n, &format!("again: {} · app", name(BOTH)), 1);
-    }
 
     sites.api.destroy(sites.droplet(BOTH).id);
     for n in others {

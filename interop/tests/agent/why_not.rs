@@ -232,13 +232,15 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
     host(6).firewall(&["tcp dport 9100 reject with tcp reset"])?;
     let strangers = strangers(host(7))?;
 
-    let mut cases = vec![
-        Case::new(at("cookie", 2), "cookie_mismatch", "cookies differ"),
+    let starting = [
         Case::new(at("nobody", 2), "not_registered", "knows no node nobody"),
         Case::new(at("app", 3), "epmd_unreachable", "refuses"),
+        Case::new(at("app", 6), "port_unreachable", "refuses"),
+    ];
+    let mut cases = vec![
+        Case::new(at("cookie", 2), "cookie_mismatch", "cookies differ"),
         Case::new(at("app", 4), "epmd_unreachable", "does not answer"),
         Case::new(at("app", 5), "port_unreachable", "does not answer"),
-        Case::new(at("app", 6), "port_unreachable", "refuses"),
         Case::new(at("brief", 8), "name_form", "short").said_of("brief@host-8"),
         // `ping` takes the form and the family of the node that it asks; the attached node has its own.
         Case::only_attached("short@host-8", "name_form", "this node has a long name"),
@@ -318,6 +320,15 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
         (1..=2 + begun.elapsed().as_secs() / 3).contains(&dials),
         "{dials}"
     );
+
+    // The log gives these peers time to start.
+    drop(agent);
+    place.list(&starting.each_ref().map(|case| case.listed.as_str()))?;
+    place.shorten_waits()?;
+    let mut wrong = ping_all(&place, &starting);
+    let agent = place.run("starting.log")?;
+    wrong.extend(agent_says(&agent, &starting));
+    assert!(wrong.is_empty(), "{}\n{}", wrong.join("\n"), agent.output());
     Ok(())
 }
 

@@ -93,12 +93,13 @@ fn beside(settings: Settings) {
         .into_iter()
         .filter(|it| !matches!(it.data, Data::Aaaa(ip) if gone.contains(&ip)));
     fly.server.serve(ORIGIN, kept.collect()).unwrap();
-    for n in [1, 3, 5] {
-        fly.says(n, &format!("no longer: {}", fly.member(2).node));
-    }
     fly.says(2, "lists other nodes, but not our own node");
     fly.says(THEIRS, "lists no nodes");
     calm(&fly, "two are not listed", WHILE);
+    let unlisted = format!("no longer: {}", fly.member(2).node);
+    for n in [1, 3, 5] {
+        assert_eq!(fly.times(n, &unlisted), 0, "{}", fly.report());
+    }
     fly.publish().unwrap();
     for n in [2, THEIRS] {
         fly.says(n, "the answers look right again");

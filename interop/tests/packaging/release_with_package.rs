@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rustix::process::Signal;
+use trunkline_interop::agent::SHORT_WAITS;
 use trunkline_interop::certificates::{self, Certificates};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::{Process, run};
@@ -35,13 +36,6 @@ fn application_starts_when_the_running_peers_are_connected() -> Result<()> {
         let node = app.start(&[NO_LIMIT])?;
         let seen = format!("init: peers {peers}, singleton on app@10.20.0.1");
         assert_eq!(line(&node, "init: "), seen, "{}", node.output());
-        if running.is_empty() {
-            // A new agent holds this back for a moment, and drops it if the peer connects meanwhile.
-            line(
-                &node,
-                "[warning] trunkline: cannot connect (epmd_unreachable)",
-            );
-        }
         running.push(node);
     }
     let said = c.trunkline(&["wait", "--first-round"])?;
@@ -112,7 +106,7 @@ fn source_that_hangs_costs_the_limit_and_wait_outlasts_it() -> Result<()> {
     fs::set_permissions(&source, fs::Permissions::from_mode(0o755))?;
     let _peer = lab.host(2)?;
     app.configure(&format!(
-        "[topologies.slow]\nstrategy = 'exec'\ncommand = [{source:?}]\ntimeout = '5m'\n"
+        "[topologies.slow]\nstrategy = 'exec'\ncommand = [{source:?}]\ntimeout = '5m'\n{SHORT_WAITS}"
     ))?;
     let node = app.start(&[("AWAIT", "200")])?;
     line(&node, "init: peers []");
@@ -131,6 +125,10 @@ fn source_that_hangs_costs_the_limit_and_wait_outlasts_it() -> Result<()> {
     line(
         &node,
         "event: trunkline.peer.failed app@10.20.0.2 epmd_unreachable",
+    );
+    line(
+        &node,
+        "[warning] trunkline: cannot connect (epmd_unreachable)",
     );
     Ok(())
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod blue_and_green;
+mod deploys;
 mod dns_lab;
 mod dns_real;
 mod docker_engine;

@@ -3,6 +3,7 @@
 
 mod bridge;
 mod departure;
+mod deploys;
 mod dialling;
 mod doubt;
 mod flapping;

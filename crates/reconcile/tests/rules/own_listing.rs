@@ -47,6 +47,17 @@ fn random_few_of_many_records_raise_no_alarm() {
 }
 
 #[test]
+fn eight_random_records_of_twelve_linked_nodes_cause_no_event() {
+    for ttl in [5, 60] {
+        let mut world = dns(12);
+        rotate(&mut world, 1..=12, 8, ttl, 20);
+        world.clear_events();
+        rotate(&mut world, 1..=12, 8, ttl, 3600 / ttl);
+        assert_eq!((world.links.len(), world.said), (11, vec![]), "{ttl} s");
+    }
+}
+
+#[test]
 fn few_of_many_records_raise_the_alarm_when_ours_never_comes() {
     let mut world = dns(20);
     rotate(&mut world, 1..=20, 8, POLL.as_secs(), 20);
@@ -78,7 +89,7 @@ fn whole_list_that_loses_our_record_raises_the_alarm_after_the_misses() {
         world.list("a", (1..last).chain([last + 1]));
         world.run(20);
         world.list("a", (2..last).chain([last + 1]));
-        world.run(20);
+        world.run(25);
         assert_eq!(alarms(&world), 1, "{last} nodes");
     }
 }

@@ -270,7 +270,34 @@ fn sample_that_sometimes_lacks_a_peer_causes_no_event() {
     assert_eq!(world.count(absences), 0);
     world.list("a", 1..=2);
     world.run(60);
+    assert_eq!(world.count(absences), 0, "it is still linked");
+    world.kill(3);
+    world.run(60);
     assert_eq!(world.count(absences), 1);
+}
+
+#[test]
+fn sampled_peer_is_reported_as_unlisted_before_it_is_forgotten() {
+    let mut world = World::new();
+    world.source("fly", "a", Kind::Sampling);
+    world.list("a", 1..=2);
+    world.set(2, Behaviour::Lives);
+    world.run(21);
+    world.list("a", [1]);
+    world.run(20);
+    world.answers.clear();
+    world.clear_events();
+    world.kill(2);
+    world.run(60);
+    let said = Vec::from_iter(world.said.iter().map(|(_, event)| event.to_string()));
+    assert_eq!(
+        said,
+        [
+            "connection lost: connection_closed · app@10.0.0.2",
+            "1 node listed · no longer: app@10.0.0.2 · fly",
+            "not connected and no longer listed, forgotten · app@10.0.0.2",
+        ]
+    );
 }
 
 #[test]

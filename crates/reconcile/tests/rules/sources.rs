@@ -28,6 +28,21 @@ fn source_error_changes_nothing_and_is_reported_once() {
 }
 
 #[test]
+fn source_that_never_answered_claims_no_last_good_answer() {
+    let mut world = World::fleet(3);
+    world.fail("api", "401 Unauthorized");
+    world.run(600);
+    let said = Vec::from_iter(world.said.iter().map(|(_, event)| event.to_string()));
+    assert_eq!(
+        said,
+        ["401 Unauthorized; there is no good answer yet · api · mend it"]
+    );
+    let status = world.engine.status(world.at());
+    let error = status.topologies[0].sources[0].error.as_ref();
+    assert_eq!(error.unwrap().what, "401 Unauthorized");
+}
+
+#[test]
 fn peers_of_the_last_good_answer_are_still_dialled_while_the_source_fails() {
     let mut world = World::fleet(3);
     world.run(20);
@@ -67,7 +82,7 @@ fn empty_answer_raises_an_alarm_and_removes_no_node() {
 }
 
 #[test]
-fn answer_without_our_node_raises_an_alarm_at_once() {
+fn answer_without_our_node_raises_an_alarm() {
     let mut world = World::fleet(3);
     world.list("api", 2..=3);
     world.run(120);

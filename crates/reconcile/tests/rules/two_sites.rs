@@ -124,7 +124,7 @@ fn our_node_leaves_the_topology_that_unlists_it_and_keeps_the_other() {
     world.list("api", [1, 7, 8]);
     world.run(60);
     world.list("api", 7..=8);
-    world.run(6);
+    world.run(26);
     assert_eq!(alarms(&world), [without_self("far")]);
     world.run(60);
     assert!(world.is_left("far") && !world.is_left("app"));
@@ -153,7 +153,7 @@ fn empty_second_site_raises_an_alarm_and_ends_no_link() {
 #[test]
 fn removing_our_own_topology_raises_an_alarm_for_the_other() {
     let mut world = two_sites();
-    world.run(60);
+    world.run(120);
     let at = world.at();
     world.engine.remove_topology(at, &TopologyId("app".into()));
     world.run(1);
@@ -181,7 +181,7 @@ fn replacing_the_source_of_our_own_topology_raises_no_alarm() {
 fn alarm_stands_while_the_source_of_the_other_topology_is_replaced() {
     let mut world = two_sites();
     world.list("dns", 2..=3);
-    world.run(60);
+    world.run(120);
     assert_eq!(alarms(&world).len(), 2);
     world.clear_events();
     let at = world.at();

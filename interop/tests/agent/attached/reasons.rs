@@ -85,7 +85,14 @@ async fn second_agent_is_refused_and_the_first_stays_attached() -> Result<()> {
 async fn node_is_never_asked_to_dial_a_dead_peer() -> Result<()> {
     let epmd = Epmd::start()?;
     let a = start(&epmd, 1, NO_MESH)?;
-    let agent = Agent::start(&epmd, 1, Config::default()).await?;
+    // A peer that may be starting is reported after eight of these waits.
+    let backoff = Duration::from_millis(250);
+    let config = Config {
+        backoff_min: backoff,
+        backoff_max: backoff,
+        ..Config::default()
+    };
+    let agent = Agent::start(&epmd, 1, config).await?;
     agent.list([1, 9]);
     agent.until_said("cannot connect (not_registered)").await;
     assert_eq!(reason(&agent, 9), Some("not_registered"));

@@ -1,6 +1,7 @@
 //! `kubernetes` with a real API server and real nodes: a rolling update of all pods, in the middle of which the server restarts and the
 //! token is renewed.
 
+mod deploy;
 mod firewall;
 mod pod;
 mod server;

@@ -79,6 +79,20 @@ impl Cluster {
         self.host.dir().join("account")
     }
 
+    /// Puts the service account where a pod has it. Returns the variables that name the API server.
+    pub(crate) fn mount_account(&self, pod: &Host) -> Result<Vec<(&'static str, String)>> {
+        let folder = pod.dir().join("run/secrets/kubernetes.io/serviceaccount");
+        fs::create_dir_all(&folder)?;
+        for file in ["token", "ca.crt"] {
+            fs::copy(self.account().join(file), folder.join(file))?;
+        }
+        fs::write(folder.join("namespace"), "shop")?;
+        Ok(vec![
+            ("KUBERNETES_SERVICE_HOST", self.host.private().to_string()),
+            ("KUBERNETES_SERVICE_PORT", "6443".to_owned()),
+        ])
+    }
+
     /// The configuration of an agent in a pod.
     pub(crate) fn options(&self) -> String {
         format!(
@@ -132,11 +146,22 @@ impl Cluster {
 
     /// A running pod with `app=web`.
     pub(crate) fn run_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
+        self.create_pod(name)?;
+        self.report_pod(name, ip)
+    }
+
+    /// A pod with `app=web` that has no address yet.
+    pub(crate) fn create_pod(&self, name: &str) -> Result<()> {
         let pod = json!({
             "metadata": {"name": name, "labels": {"app": "web"}},
             "spec": {"nodeName": "worker", "containers": [{"name": "web", "image": "web"}]},
         });
         self.ask("POST", PODS, Some(&pod))?;
+        Ok(())
+    }
+
+    /// Reports, as the kubelet does, that the pod runs and is ready.
+    pub(crate) fn report_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
         let status = json!({"status": {
             "phase": "Running", "podIP": ip, "podIPs": [{"ip": ip}],
             "conditions": [{"type": "Ready", "status": "True"}],

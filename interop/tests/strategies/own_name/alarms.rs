@@ -19,8 +19,8 @@ fn name_with_a_domain_raises_the_alarm_only_when_its_record_is_gone() {
     let mut site = Site::new("internal", [hosts, listed].concat());
     let (host, other) = (site.host(1), site.host(2));
     let _peer = Otp::on(&other, Release::Otp25, "app@web-2.internal", COOKIE, &[]).unwrap();
-    let config =
-        "[topologies.web]\nstrategy = 'dns'\nquery = 'web.internal'\npolling_interval = '200ms'";
+    let config = "[topologies.web]\nstrategy = 'dns'\nquery = 'web.internal'\npolling_interval = '200ms'\n\
+                  [engine]\nremoval_grace = '3s'";
     configure(&host, config);
     let name = "app@web-1.internal";
     let agent = start(&host, &["run"], &[("RELEASE_NODE", name)]);
@@ -33,6 +33,7 @@ fn name_with_a_domain_raises_the_alarm_only_when_its_record_is_gone() {
     wait::until("ten polls", PATIENCE, || {
         (topology()["sources"][0]["requests"].as_u64() > Some(10)).then_some(())
     });
+    assert_eq!(topology()["alarm"], Value::Null);
     let _node = Otp::on(&host, Release::Otp25, name, COOKIE, &[]).unwrap();
     until_said(&agent, "connected · app@web-2.internal");
     wait::until("our node is recognised", PATIENCE, || {

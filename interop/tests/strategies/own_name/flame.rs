@@ -1,6 +1,7 @@
 //! Runners of FLAME: nodes that connect to their parent by themselves.
 
 use serde_json::Value;
+use trunkline_interop::agent::SHORT_WAITS;
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::netns::Host;
@@ -73,6 +74,7 @@ fn runner_and_its_parent_give_no_warning_and_are_not_kept_apart() {
         }
     }
     // Any other node that its source lacks is a fault.
+    configure(&hosts[1], &format!("{dns}{SHORT_WAITS}"));
     let agent = start(&hosts[1], &["run"], &[("RELEASE_NODE", nodes[1].name())]);
     until_said(&agent, ALARM);
 }

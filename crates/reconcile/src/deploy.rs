@@ -1,0 +1,144 @@
+//! Reports what a healthy deploy can cause only when it lasts. The status shows it at once.
+//!
+//! An old node stops before it is unlisted, or after. A new one is listed before it has started, or
+//! only when it is ready. A configuration with short waits gets its reports sooner.
+
+use alloc::string::String;
+use core::time::Duration;
+
+use trunkline_proto::{Instant, NodeName, Reason};
+
+use crate::evidence::SourceId;
+use crate::timer::Timer;
+use crate::topology::{Member, Presence, Topology};
+use crate::{Alarm, Engine, Event, other_image};
+
+/// The time that a deploy has to unlist a stopped node, to start a listed one, or to list a
+/// restarted one.
+const TO_REPLACE: Duration = Duration::from_secs(40);
+
+/// A new node has this many times as long to become ready, and so listed: two minutes.
+const TO_BE_READY: u32 = 3;
+
+/// The time that an unlisted node has to begin its stop. It covers the usual `preStop` of a pod.
+const TO_STOP: Duration = Duration::from_secs(20);
+
+impl Engine {
+    /// Reports why a peer can't be connected, once for each reason.
+    pub(crate) fn say_failure(&mut self, name: &NodeName, reason: Reason) {
+        let unlisted = self.is_unlisted(name);
+        let (named, reason) = self
+            .published(name)
+            .unwrap_or_else(|| (name.clone(), reason));
+        let runs_other_node =
+            other_image::find(name, &reason).is_some() || other_image::involves_runner(&reason);
+        self.has_met_other_image |= runs_other_node;
+        let early = !runs_other_node
+            && self.deploy_explains(name, &reason)
+            && self.deployment_has_time(name);
+        let Some(peer) = self.peers.get_mut(name) else {
+            return;
+        };
+        let code = if runs_other_node {
+            // The machine is healthy, so its time begins when it restarts.
+            peer.report_at = None;
+            other_image::CODE
+        } else {
+            reason.code()
+        };
+        if early || unlisted || peer.said == Some(code) {
+            return;
+        }
+        peer.said = Some(code);
+        let peer = named;
+        self.say(Event::CannotConnect { peer, reason });
+    }
+
+    /// Any peer may be starting. Other temporary failures need a sign that nodes are replaced,
+    /// because silence at the first start is usually a firewall.
+    fn deploy_explains(&self, name: &NodeName, reason: &Reason) -> bool {
+        let is_starting = matches!(
+            reason,
+            Reason::NotRegistered { .. }
+                | Reason::EpmdUnreachable { refused: true, .. }
+                | Reason::PortUnreachable { refused: true, .. }
+        );
+        let peer = self.peers.get(name);
+        let is_replaced = self.has_met_other_image || peer.is_some_and(|it| it.ever || it.late);
+        is_starting || is_replaced && !reason.is_lasting() && *reason != Reason::Left
+    }
+
+    /// Whether it is too early to report a failure that a deploy can cause. The time begins at the
+    /// first call.
+    pub(crate) fn deployment_has_time(&mut self, name: &NodeName) -> bool {
+        let report_at = self.after(self.time_to_replace());
+        let peer = self.peers.get_mut(name);
+        peer.is_some_and(|peer| self.now < *peer.report_at.get_or_insert(report_at))
+    }
+
+    fn time_to_replace(&self) -> Duration {
+        TO_REPLACE.min(self.config.backoff_max.saturating_mul(8))
+    }
+
+    /// When a source should list our own node, which is new.
+    pub(crate) fn ready_at(&self) -> Instant {
+        self.after(self.time_to_replace().saturating_mul(TO_BE_READY))
+    }
+
+    /// When this alarm is reported. `None` means at once.
+    pub(crate) fn alarm_due(&self, topology: &Topology, alarm: Alarm) -> Option<Instant> {
+        match alarm {
+            Alarm::WithoutSelf if self.reaches_no_member(topology) => None,
+            Alarm::WithoutSelf if topology.ever_held_self() => self.stop_due(&topology.own),
+            Alarm::WithoutSelf => topology.own_due,
+            Alarm::Shrunk { .. } => {
+                let members = topology.members.values();
+                let living = members.filter(|member| self.links.contains_key(member.name()));
+                let presences = living.map(|member| &member.presence).chain([&topology.own]);
+                presences.filter_map(|it| self.stop_due(it)).min()
+            }
+            Alarm::Empty | Alarm::TooFew { .. } => None,
+        }
+    }
+
+    /// When a node that is no longer listed should have begun to stop. That is before its grace
+    /// ends, so the alarm precedes its leave.
+    fn stop_due(&self, presence: &Presence) -> Option<Instant> {
+        let grace = self.config.removal_grace;
+        let end = presence.grace_end().filter(|_| presence.is_missing())?;
+        let before_end = grace.saturating_sub(TO_STOP).max(grace.checked_div(3)?);
+        Some(Instant::at(end.since_start().saturating_sub(before_end)))
+    }
+
+    /// Whether a failure of each listed peer was reported.
+    fn reaches_no_member(&self, topology: &Topology) -> bool {
+        let has_failed = |member: &Member| {
+            let said = self.peers.get(member.name()).and_then(|peer| peer.said);
+            said.is_some_and(|code| code != other_image::CODE)
+        };
+        let members = topology.members.values();
+        members.filter(|it| it.presence.is_listed()).all(has_failed)
+    }
+
+    /// Reports this note on a node that has restarted, unless it is listed or linked in time.
+    pub(crate) fn note_later(&mut self, name: &NodeName, source: SourceId, note: String) {
+        let at = self.after(self.time_to_replace());
+        self.timers.set(Timer::Note(name.clone()), at);
+        self.waiting_notes.insert(name.clone(), (source, note));
+    }
+
+    pub(crate) fn cancel_note(&mut self, name: &NodeName) {
+        if self.waiting_notes.remove(name).is_some() {
+            self.timers.cancel(&Timer::Note(name.clone()));
+        }
+    }
+
+    pub(crate) fn say_waiting_note(&mut self, name: &NodeName) {
+        // A reload may have removed the source.
+        if let Some((source, note)) = self.waiting_notes.remove(name)
+            && self.sources.contains_key(&source)
+        {
+            self.say(Event::Note { source, note });
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! What a healthy deploy can cause is in the status at once, and is reported only when it lasts.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_reconcile::evidence::{Kind, Peer};
+use trunkline_reconcile::{Alarm, Config, Event, other_image};
+
+use crate::world::{Behaviour, World, node, refused};
+
+const KINDS: [Kind; 2] = [Kind::Authoritative, Kind::Sampling];
+const SILENT: Reason = Reason::Timeout { step: Step::Epmd };
+
+/// The seconds at which warnings came. The driver makes a note of another image.
+fn warnings(world: &World) -> Vec<u64> {
+    let is_warning = |event: &Event| match event {
+        Event::CannotConnect { peer, reason } => {
+            other_image::find(peer, reason).is_none() && !other_image::involves_runner(reason)
+        }
+        _ => event.is_warning(),
+    };
+    let said = world.said.iter().filter(|(_, event)| is_warning(event));
+    said.map(|(second, _)| *second).collect()
+}
+
+/// Asserts one warning, at the first dial that fails 40 s or more after `first_failure`.
+fn assert_warns_after_40_s(world: &World, first_failure: u64) {
+    let due = first_failure + 40..=first_failure + 50;
+    let is_due = matches!(warnings(world)[..], [second] if due.contains(&second));
+    assert!(is_due, "{due:?}: {:#?}", world.said);
+}
+
+fn alarm(world: &World) -> Option<Alarm> {
+    world.engine.status(world.at()).topologies[0].alarm
+}
+
+fn not_registered(alive: &str, registered: &str) -> Reason {
+    Reason::NotRegistered {
+        alive: alive.into(),
+        registered: registered.into(),
+    }
+}
+
+/// The nodes 2 to 4 live.
+fn service(kind: Kind, config: Config, listed: &[u8]) -> World {
+    let mut world = World::with(config);
+    world.source("web", "list", kind);
+    world.list("list", listed.iter().copied());
+    (2..=4).for_each(|i| world.set(i, Behaviour::Lives));
+    world
+}
+
+#[test]
+fn peer_that_starts_together_with_our_node_has_40_s() {
+    let closed_port = Reason::PortUnreachable {
+        addr: SocketAddr::from(([10, 0, 0, 2], 9100)),
+        refused: true,
+    };
+    for reason in [not_registered("app", ""), refused(2), closed_port] {
+        for starts in [true, false] {
+            let mut world = World::fleet(3);
+            world.set(2, Behaviour::Fails(reason.clone()));
+            world.run(0);
+            let shown = world.engine.status(world.at()).peers.remove(0).reason;
+            assert_eq!(shown.as_ref(), Some(&reason));
+            world.run(39);
+            if starts {
+                world.set(2, Behaviour::Lives);
+            }
+            world.run(600);
+            match starts {
+                true => assert_eq!(warnings(&world), [0; 0], "{reason}"),
+                false => assert_warns_after_40_s(&world, 0),
+            }
+        }
+    }
+}
+
+#[test]
+fn silence_and_lasting_faults_at_the_first_start_are_reported_at_once() {
+    for reason in [SILENT, Reason::TlsRequired] {
+        let mut world = World::fleet(3);
+        world.set(2, Behaviour::Fails(reason));
+        world.run(600);
+        assert_eq!(warnings(&world), [0]);
+    }
+}
+
+fn machine(i: u8) -> NodeName {
+    format!("hello-new@fdaa::{i}").parse().unwrap()
+}
+
+fn list_machines(world: &mut World, machines: &[u8]) {
+    let peers = machines.iter().map(|i| Peer::named(machine(*i)));
+    world.list_peers("dns", peers.chain([Peer::named(node(1))]));
+}
+
+/// Our machine has the new image. For 100 s machine 2 has run the node `other`.
+fn fly(other: &str) -> World {
+    let mut world = World::new();
+    world.source("fly", "dns", Kind::Sampling);
+    list_machines(&mut world, &[2]);
+    let runs_other = Behaviour::Fails(not_registered("hello-new", other));
+    world.peers.insert(machine(2), runs_other);
+    world.run(100);
+    world
+}
+
+#[test]
+fn machine_with_another_image_has_40_s_to_restart() {
+    for other in ["hello-old", "hello-flame-0123456789abcdef0123"] {
+        for reason in [SILENT, refused(2), not_registered("hello-new", "")] {
+            for returns in [true, false] {
+                let mut world = fly(other);
+                let restarts = Behaviour::Fails(reason.clone());
+                world.peers.insert(machine(2), restarts);
+                world.run(39);
+                if returns {
+                    world.peers.insert(machine(2), Behaviour::Lives);
+                }
+                world.run(600);
+                match returns {
+                    true => assert_eq!(warnings(&world), [0; 0], "{reason}"),
+                    false => assert_warns_after_40_s(&world, 100),
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn machine_that_restarts_before_its_image_was_seen_has_40_s_too() {
+    let mut world = World::new();
+    world.source("fly", "dns", Kind::Sampling);
+    list_machines(&mut world, &[2, 3]);
+    let old = Behaviour::Fails(not_registered("hello-new", "hello-old"));
+    world.peers.insert(machine(2), old);
+    world.peers.insert(machine(3), Behaviour::Hangs);
+    world.run(5);
+    world.peers.insert(machine(3), Behaviour::Fails(SILENT));
+    let failed = Err(SILENT).into();
+    world.engine.connect_result(world.at(), &machine(3), failed);
+    world.run(600);
+    assert_warns_after_40_s(&world, 5);
+}
+
+#[test]
+fn machine_that_answers_before_it_is_listed_again_has_40_s() {
+    // After a long restart the machine is forgotten within those 40 s.
+    for away in [10, 25] {
+        for is_listed_again in [true, false] {
+            let mut world = fly("hello-old");
+            world.peers.insert(machine(2), Behaviour::Fails(SILENT));
+            list_machines(&mut world, &[]);
+            world.run(away);
+            world.peers.insert(machine(2), Behaviour::Lives);
+            world.run(30);
+            if is_listed_again {
+                list_machines(&mut world, &[2]);
+            }
+            world.run(600);
+            assert_eq!(world.links.len(), usize::from(is_listed_again));
+            if is_listed_again {
+                assert_eq!(warnings(&world), [0; 0], "{:#?}", world.said);
+            } else {
+                assert_warns_after_40_s(&world, 100 + away);
+                let is_note = |event: &Event| event.to_string().contains("another cluster");
+                assert_eq!(world.count(is_note), 1);
+            }
+        }
+    }
+}
+
+#[test]
+fn new_node_has_two_minutes_to_be_listed() {
+    for kind in KINDS {
+        for (ready_after, expected) in [(110, &[][..]), (600, &[120])] {
+            let mut world = service(kind, Config::default(), &[2, 3]);
+            world.run(ready_after);
+            assert_eq!(alarm(&world), Some(Alarm::WithoutSelf));
+            world.list("list", 1..=3);
+            world.run(600);
+            assert_eq!(warnings(&world), expected, "{kind:?}");
+            let ends = world.count(|event| matches!(event, Event::AlarmOver { .. }));
+            assert_eq!((ends, alarm(&world)), (expected.len(), None));
+        }
+    }
+}
+
+#[test]
+fn alarm_comes_in_time_although_the_source_does_not_answer_again() {
+    let mut world = service(Kind::Authoritative, Config::default(), &[2, 3]);
+    world.run(0);
+    assert_eq!(alarm(&world), Some(Alarm::WithoutSelf));
+    world.answers.clear();
+    world.run(600);
+    assert_eq!(warnings(&world), [120]);
+}
+
+#[test]
+fn unlisted_node_that_reaches_no_peer_is_reported_without_the_wait() {
+    for (failing, expected) in [(2..=2, 120), (2..=3, 5)] {
+        let mut world = service(Kind::Authoritative, Config::default(), &[2, 3]);
+        failing.for_each(|i| world.set(i, Behaviour::Fails(Reason::TlsRequired)));
+        world.run(600);
+        let mut said = world.said.iter();
+        let raised = said.find(|(_, event)| matches!(event, Event::Alarm { .. }));
+        assert_eq!(raised.map(|(second, _)| *second), Some(expected));
+    }
+}
+
+#[test]
+fn unlisted_node_has_20_s_to_begin_its_stop() {
+    for kind in KINDS {
+        let mut world = service(kind, Config::default(), &[1, 2, 3, 4]);
+        world.run(199);
+        world.list("list", 2..=4);
+        world.run(20);
+        assert_eq!(alarm(&world), Some(Alarm::WithoutSelf), "{kind:?}");
+        assert_eq!(warnings(&world), [0; 0], "{kind:?}");
+        world.run(5);
+        assert_eq!(warnings(&world), [220], "{kind:?}");
+        assert!(!world.is_left("web"));
+    }
+}
+
+#[test]
+fn alarm_precedes_the_leave_however_short_the_grace_is() {
+    for seconds in [0, 3, 15, 30, 300] {
+        let config = Config {
+            removal_grace: Duration::from_secs(seconds),
+            ..Config::default()
+        };
+        let mut world = service(Kind::Authoritative, config, &[1, 2, 3, 4]);
+        world.run(199);
+        world.list("list", 2..=4);
+        world.run(600);
+        let said = world.said.iter().filter(|(_, event)| event.is_warning());
+        let is_in_order = matches!(
+            Vec::from_iter(said)[..],
+            [(..=220, Event::Alarm { .. }), (_, Event::Left { .. }), ..]
+        );
+        assert!(is_in_order, "{seconds} s: {:#?}", world.said);
+    }
+}
+
+#[test]
+fn nodes_that_are_unlisted_together_have_20_s_to_stop() {
+    for stops in [true, false] {
+        let mut world = service(Kind::Authoritative, Config::default(), &[1, 2, 3, 4]);
+        world.run(199);
+        world.list("list", 1..=2);
+        world.run(15);
+        assert!(matches!(alarm(&world), Some(Alarm::Shrunk { .. })));
+        if stops {
+            (3..=4).for_each(|i| world.kill(i));
+        }
+        world.run(10);
+        let said = world.said.iter();
+        let raised = said.filter(|(_, event)| matches!(event, Event::Alarm { .. }));
+        let raised = Vec::from_iter(raised.map(|(second, _)| *second));
+        assert_eq!(raised, if stops { vec![] } else { vec![220] });
+    }
+}

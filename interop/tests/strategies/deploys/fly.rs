@@ -1,0 +1,127 @@
+//! `fly deploy` restarts three machines in turn, with a new image.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Result;
+use trunkline_interop::dns::{NameServer, Record};
+use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::turn::Turn;
+
+use super::{Replica, Reports, built, start_epmd};
+
+const OLD: &str = "01H3N1Z2K0";
+const NEW: &str = "01J7Q5W8XC";
+
+#[test]
+fn new_image_raises_nothing() -> Result<()> {
+    deploy().map(drop)
+}
+
+#[test]
+#[ignore = "waits for minutes: cargo xtask test --all repeats"]
+fn machine_that_does_not_come_back_is_reported() -> Result<()> {
+    let mut app = deploy()?;
+    app.reports.stay_quiet_afterwards();
+    // The next deploy begins, and the second machine's release hangs in its boot.
+    let _first = app.restart(0, "01K0000000")?;
+    app.machines.remove(0).stop()?;
+    app.hosts[1].open_firewall()?;
+    start_epmd(&app.hosts[1])?;
+    let name = format!("hello-01K0000000@{}", app.hosts[1].fly6());
+    app.reports
+        .until_said(&format!("· {name} · start the node"));
+    Ok(())
+}
+
+fn deploy() -> Result<App> {
+    let mut app = App::new()?;
+    let turn = Turn::of(3)?;
+    app.list(&[0, 1, 2])?;
+    for n in 0..3 {
+        let machine = app.start(n, OLD)?;
+        app.machines.push(machine);
+    }
+    app.reports.until_whole(&app.machines);
+    drop(turn);
+
+    let first = app.restart(0, NEW)?;
+
+    // The DNS follows this restart late, and a machine with the new image sees that.
+    let turn = Turn::of(1)?;
+    app.machines.remove(0).stop()?;
+    app.reports.until_shown(&first, "epmd_unreachable");
+    app.list(&[0, 2])?;
+    let second = app.start(1, NEW)?;
+    app.reports.until_whole([&first, &second]);
+    drop(turn);
+    app.list(&[0, 1, 2])?;
+
+    let third = app.restart(2, NEW)?;
+    app.machines = vec![first, second, third];
+    app.reports.until_whole(&app.machines);
+    app.reports.stay_quiet(Duration::ZERO);
+    Ok(app)
+}
+
+struct App {
+    /// The machines that the deploy has not reached yet.
+    machines: Vec<Replica>,
+    reports: Reports,
+    hosts: Vec<Host>,
+    built: PathBuf,
+    server: NameServer,
+    _lab: Lab,
+}
+
+impl App {
+    fn new() -> Result<Self> {
+        let lab = Lab::new()?;
+        let server = NameServer::start(&lab.host(53)?, 5)?;
+        let hosts = (1..=3).map(|n| lab.host(n)).collect::<Result<Vec<_>>>()?;
+        for host in &hosts {
+            host.resolve_with(&[server.host().fly6().into()], &[])?;
+        }
+        Ok(Self {
+            machines: Vec::new(),
+            reports: Reports::default(),
+            hosts,
+            built: built()?,
+            server,
+            _lab: lab,
+        })
+    }
+
+    fn list(&mut self, machines: &[usize]) -> Result<()> {
+        let record = |n: &usize| Record::address("hello.internal", self.hosts[*n].fly6());
+        let records = machines.iter().map(record).collect();
+        self.server.serve("internal", records)
+    }
+
+    fn start(&mut self, n: usize, image: &str) -> Result<Replica> {
+        let host = &self.hosts[n];
+        host.open_firewall()?;
+        let image = format!("registry.fly.io/hello:deployment-{image}");
+        let variables = [
+            ("FLY_APP_NAME", "hello".to_owned()),
+            ("FLY_IMAGE_REF", image),
+            ("FLY_PRIVATE_IP", host.fly6().to_string()),
+        ];
+        Replica::start(host, &self.built, &variables, &mut self.reports)
+    }
+
+    /// Restarts the next machine, which is on host `n`, faster than the DNS notices.
+    fn restart(&mut self, n: usize, image: &str) -> Result<Replica> {
+        let _turn = Turn::of(1)?;
+        self.machines.remove(0).stop()?;
+        let machine = self.start(n, image)?;
+        let has_old_peers = !self.machines.is_empty();
+        let shown = if has_old_peers {
+            "kept apart"
+        } else {
+            "2 of 2 peers"
+        };
+        self.reports.until_shown(&machine, shown);
+        Ok(machine)
+    }
+}
