@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::fault::{Cluster, Fault, TimedFault};
 use crate::otp::{Loss, Otp};
 use crate::scenario::Scenario;
-use crate::source::{Answers, Source};
+use crate::source::Answers;
 use crate::world::{Rule, World};
 
 /// The result of a scenario.
@@ -131,9 +131,7 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
     world.take_said();
     if whole_after.is_some() {
         world.run(world.now() + IDLE);
-        // Each sample is another list.
-        let is_steady = scenario.source != Source::Samples;
-        if let Some(said) = world.take_said().first().filter(|_| is_steady) {
+        if let Some(said) = world.take_said().first() {
             wrong.push(format!(
                 "a log line although nothing happens: {}",
                 said.line

@@ -87,8 +87,10 @@ fn departs_at_once(input: Input) -> Input {
 
 #[test]
 fn drop_with_on_removed_keep_is_a_breach() {
-    let mut config = Config::default();
-    config.on_removed = OnRemoved::KeepAll;
+    let config = Config {
+        on_removed: OnRemoved::KeepAll,
+        ..Config::default()
+    };
     let world = six(60, config, Rule::Auto, Source::Api);
     fires(
         &world,
