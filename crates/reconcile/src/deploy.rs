@@ -52,6 +52,10 @@ impl Engine {
         peer.said = Some(code);
         let peer = named;
         self.say(Event::CannotConnect { peer, reason });
+        // An alarm that waits may be due now, and a source that only reports changes gives no further answer.
+        if self.topologies.values().any(|it| it.alarm != it.said_alarm) {
+            self.judge_all_answers();
+        }
     }
 
     /// Any peer may be starting. Other temporary failures need a sign that nodes are replaced,
