@@ -145,9 +145,18 @@ pub(crate) async fn connect_as_probe(
     probing: &ProbeConfig,
     target: &Target,
 ) -> Result<Option<(Node, Connected)>, Reason> {
+    connect_with(probing, target, |caller| caller).await
+}
+
+/// The same with further settings for that node.
+pub(crate) async fn connect_with(
+    probing: &ProbeConfig,
+    target: &Target,
+    configure: fn(NodeBuilder<Cookie>) -> NodeBuilder<Cookie>,
+) -> Result<Option<(Node, Connected)>, Reason> {
     let mut name = OwnName::towards(&probing.me, &target.name, probing.epmd_port);
     loop {
-        let Some(caller) = start_caller(name.get().clone(), probing).await else {
+        let Some(caller) = start_caller(name.get().clone(), probing, configure).await else {
             return Ok(None);
         };
         let connected = caller.connect(target).await;
@@ -158,8 +167,12 @@ pub(crate) async fn connect_as_probe(
     }
 }
 
-async fn start_caller(me: NodeName, probing: &ProbeConfig) -> Option<Node> {
-    let mut caller = caller(me, probing.cookie.clone()?, probing);
+async fn start_caller(
+    me: NodeName,
+    probing: &ProbeConfig,
+    configure: fn(NodeBuilder<Cookie>) -> NodeBuilder<Cookie>,
+) -> Option<Node> {
+    let mut caller = configure(caller(me, probing.cookie.clone()?, probing));
     if let Some(family) = probing.family {
         caller = caller.family(family);
     }

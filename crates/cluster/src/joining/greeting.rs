@@ -6,12 +6,12 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
-use trunkline_node::{Node, Target};
+use trunkline_node::{Node, NodeBuilder, Target};
 use trunkline_proto::{Creation, Flags, NodeName, Reason, Step};
 use trunkline_reconcile::Proof;
 
 use super::{Board, Joins};
-use crate::attached::membership::{check_connected, connect_as_probe};
+use crate::attached::membership::{check_connected, connect_with};
 use crate::own_name::probe;
 
 /// At most this many connections are made or kept at once. In a large fleet `global` makes most
@@ -71,7 +71,9 @@ impl Greeter {
             }
             return (probed.into(), None);
         };
-        let kept = match Box::pin(connect_as_probe(probing, target)).await {
+        // As a probe does, it leaves a connection of the same name alone.
+        let connecting = connect_with(probing, target, NodeBuilder::respect_existing);
+        let kept = match Box::pin(connecting).await {
             Ok(Some((caller, peer))) => {
                 let seen = Seen::greeted(peer.creation, peer.peer_flags);
                 let kept = Kept::Connection {
