@@ -42,16 +42,28 @@ fn spin(operation: &str, shape: &str, times: usize) -> Result<()> {
     let mut buffer = Vec::with_capacity(1 << 20);
     for _ in 0..times {
         match operation {
-            "check" => drop(black_box(black_box(&raw).walk(&limits)?)),
-            "visit" => drop(black_box(visit(black_box(&raw), &limits))),
-            "walk" => drop(black_box(walk(black_box(checked)))),
-            "decode" => drop(black_box(Term::decode(black_box(&bytes), &limits)?)),
+            "check" => {
+                black_box(black_box(&raw).walk(&limits)?);
+            }
+            "visit" => {
+                black_box(visit(black_box(&raw), &limits));
+            }
+            "walk" => {
+                black_box(walk(black_box(checked)));
+            }
+            "decode" => {
+                black_box(Term::decode(black_box(&bytes), &limits)?);
+            }
             "encode" => {
                 buffer.clear();
                 black_box(&term).encode(black_box(&mut buffer));
             }
-            "vec" => drop(black_box(black_box(&term).to_vec())),
-            "eetf-decode" => drop(black_box(eetf::Term::decode(black_box(&*bytes))?)),
+            "vec" => {
+                black_box(black_box(&term).to_vec());
+            }
+            "eetf-decode" => {
+                black_box(eetf::Term::decode(black_box(&*bytes))?);
+            }
             "eetf-encode" => {
                 buffer.clear();
                 black_box(&theirs).encode(black_box(&mut buffer))?;

@@ -32,7 +32,9 @@ fn oid(der: &[u8]) -> Option<(String, &[u8])> {
     };
     let (bytes, rest) = rest.split_at_checked(usize::from(*length))?;
     let mut arcs = bytes.split_inclusive(|byte| *byte < 0x80).map(|digits| {
-        (digits.iter()).fold(0, |arc: u64, digit| arc << 7 | u64::from(digit & 0x7f))
+        digits
+            .iter()
+            .fold(0, |arc: u64, digit| arc << 7 | u64::from(digit & 0x7f))
     });
     let both = arcs.next()?;
     let first = (both / 40).min(2);

@@ -52,11 +52,15 @@ impl Engine {
         let Some(topology) = self.topologies.get(id).filter(|t| t.has_all_results()) else {
             return;
         };
-        if (topology.sources.values()).any(|s| s.notes.contains(OWN_ENTRY_UNSEEN)) {
+        if topology
+            .sources
+            .values()
+            .any(|s| s.notes.contains(OWN_ENTRY_UNSEEN))
+        {
             return;
         }
         let (expected, misses) = (self.config.expected_size, self.config.removal_misses);
-        let known = (topology.sources.values()).any(|s| s.answered.is_some());
+        let known = topology.sources.values().any(|s| s.answered.is_some());
         let few = (topology.listed() < expected).then_some(Alarm::TooFew { expected });
         let mut home = None;
         let alarm = if !known || topology.left {

@@ -5,10 +5,10 @@
 
 use trunkline_proto::{Instant, NodeName};
 
-use crate::dial::answers;
 use crate::evidence::Kind;
 use crate::incarnation::Check;
 use crate::peer::Peer;
+use crate::retries::answers;
 use crate::topology::{Member, Topology};
 use crate::{Alarm, Engine, Fraction, OnRemoved};
 
@@ -43,7 +43,7 @@ impl Engine {
 
     /// Whether all topologies that hold the peer miss it in a complete list.
     pub(crate) fn is_unlisted(&self, name: &NodeName) -> bool {
-        let listings = (self.peers.get(name)).into_iter().flat_map(|p| &p.listings);
+        let listings = self.peers.get(name).into_iter().flat_map(|p| &p.listings);
         let mut members =
             listings.filter_map(|(id, listed)| self.topologies.get(id)?.members.get(listed));
         members.all(|m| m.presence.is_missing() && m.presence.any(Kind::Authoritative))

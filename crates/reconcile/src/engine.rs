@@ -7,10 +7,10 @@ use core::time::Duration;
 use trunkline_proto::{Instant, NodeName};
 
 use crate::backoff::Jitter;
-use crate::dial::Place;
 use crate::evidence::{Kind, SourceId, TopologyId};
 use crate::links::Audit;
 use crate::peer::{Peer, Unlisted};
+use crate::retries::Place;
 use crate::timer::{Timer, Timers, rebased};
 use crate::topology::{Source, Topology};
 use crate::{Action, Config, Event, Membership, TopologyRules};

@@ -187,7 +187,10 @@ impl Engine {
 
     /// An unlisted peer had time to leave and is still connected. Looks for its agent.
     pub(crate) fn unlisted_timeout(&mut self, name: &NodeName) {
-        let sources = (self.topologies.values()).flat_map(|topology| topology.sources.values());
+        let sources = self
+            .topologies
+            .values()
+            .flat_map(|topology| topology.sources.values());
         if sources.into_iter().any(|source| source.old) {
             // The process was suspended, and a source that may list the peer by now has not
             // answered since.

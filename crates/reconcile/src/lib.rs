@@ -15,7 +15,7 @@
 //! | `removal` | when unlisted nodes are removed: misses, grace, guard |
 //! | `departure` | which linked nodes libcluster would disconnect |
 //! | `leaving` | our own node or a living peer is no longer listed |
-//! | `dial` | concurrent connects, backoff by reason, limited full handshakes |
+//! | `retries` | concurrent connects, backoff by reason, limited full handshakes |
 //! | `deploy` | what a healthy deploy can cause is reported only when it lasts |
 //! | `incarnation` | an unlisted name is dialled only in the incarnation that was listed |
 //! | `flapping` | links that end early get a backoff |
@@ -71,7 +71,6 @@ pub mod bridge;
 mod config;
 mod departure;
 mod deploy;
-mod dial;
 mod doubt;
 mod engine;
 mod event;
@@ -93,6 +92,7 @@ pub mod other_image;
 mod peer;
 mod reload;
 mod removal;
+mod retries;
 mod sample;
 pub mod sharing;
 mod status;

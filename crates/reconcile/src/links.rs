@@ -209,7 +209,7 @@ impl Engine {
             return;
         }
         self.odd_links.insert(canonical.clone(), name.clone());
-        let listings = (self.peers.get(&canonical)).map(|peer| peer.listings.clone());
+        let listings = self.peers.get(&canonical).map(|peer| peer.listings.clone());
         for (id, listed) in listings.into_iter().flatten() {
             self.rename(&id, &listed, name);
         }

@@ -120,10 +120,13 @@ impl Engine {
         for peer in others.into_iter().filter(|p| !is_helper(&p.node)) {
             let name = peer.node.clone();
             named.insert(name.clone());
-            let member = (topology.members.entry(name.clone())).or_insert_with_key(|_| {
-                added.push(name.clone());
-                Member::new(peer.clone())
-            });
+            let member = topology
+                .members
+                .entry(name.clone())
+                .or_insert_with_key(|_| {
+                    added.push(name.clone());
+                    Member::new(peer.clone())
+                });
             member.inform(peer);
             member.presence.listed(source, kind);
             (member.liveness, member.is_inherited) = Default::default();

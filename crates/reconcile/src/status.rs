@@ -163,7 +163,9 @@ impl Status {
     /// Peers that are listed and connected.
     pub fn connected(&self) -> usize {
         let peers = self.peers.iter();
-        (peers.filter(|peer| peer.state == PeerState::Connected)).count()
+        peers
+            .filter(|peer| peer.state == PeerState::Connected)
+            .count()
     }
 }
 

@@ -74,7 +74,9 @@ impl Timers {
         for at in self.by_timer.values_mut() {
             *at = rebased(*at, origin);
         }
-        self.by_time = (self.by_timer.iter())
+        self.by_time = self
+            .by_timer
+            .iter()
             .map(|(timer, at)| (*at, timer.clone()))
             .collect();
     }

@@ -279,7 +279,7 @@ impl Topology {
     /// Whether good answers lack our own node. One complete answer is enough. A sample may lack it
     /// now and then.
     pub(crate) fn lacks_self(&self, misses: u32) -> bool {
-        let complete = (self.sources.values()).any(|s| s.kind == Kind::Authoritative);
+        let complete = self.sources.values().any(|s| s.kind == Kind::Authoritative);
         self.without_self > if complete { 0 } else { misses }
     }
 
@@ -290,7 +290,9 @@ impl Topology {
 
     /// Whether every source has answered or failed.
     pub(crate) fn has_all_results(&self) -> bool {
-        (self.sources.values()).all(|source| source.answered.is_some() || source.error.is_some())
+        self.sources
+            .values()
+            .all(|source| source.answered.is_some() || source.error.is_some())
     }
 
     /// The process was suspended. Counts absence from now on, and forgets which nodes were found

@@ -13,7 +13,7 @@ use trunkline_reconcile::healing::joiner::{CLOSED, Input};
 use trunkline_reconcile::{Action, Config, Engine, Event};
 
 use crate::departures::Departures;
-use crate::joiner::{Done, JoinTask};
+use crate::modelled_io::{Done, JoinTask};
 use crate::otp::What;
 use crate::shared::Shared;
 use crate::world::Line;

@@ -128,7 +128,9 @@ pub trait Cluster {
     fn inject(&mut self, faults: &[TimedFault]) {
         let start = self.now();
         let begins = faults.iter().map(|timed| (timed.begins, true, timed));
-        let ends = (faults.iter()).map(|timed| (timed.begins + timed.lasts, false, timed));
+        let ends = faults
+            .iter()
+            .map(|timed| (timed.begins + timed.lasts, false, timed));
         let mut changes: Vec<_> = begins.chain(ends).collect();
         changes.sort_by_key(|(at, ..)| *at);
         for (at, begins, timed) in changes {

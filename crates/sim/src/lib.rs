@@ -9,8 +9,8 @@
 //! | `yardstick`, `meter` | plays it with agents and with plain dialling, and compares the figures |
 //! | `fault`, `source` | the faults, as values, and the kinds of source |
 //! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
-//! | `agent`, `joiner` | one agent: the real engine and the real `Joiner`, with modelled I/O |
-//! | `joiner/invariants`, `departures`, `truth` | check invariants A and B against what really happened |
+//! | `agent`, `modelled_io` | one agent: the real engine and the real `Joiner`, with modelled I/O |
+//! | `modelled_io/invariants`, `departures`, `truth` | check invariants A and B against what really happened |
 //! | `plain` | plain dialling: what libcluster or dns_cluster does in place of an agent |
 //! | `otp`, `network` | the model of OTP nodes and of the paths between them |
 //! | `schedule`, `chance`, `names` | events by time, randomness from a seed, node names by number |
@@ -20,8 +20,8 @@ mod chance;
 mod check;
 mod departures;
 mod fault;
-mod joiner;
 mod meter;
+mod modelled_io;
 mod names;
 mod network;
 pub mod otp;

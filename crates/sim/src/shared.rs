@@ -10,7 +10,7 @@ use trunkline_reconcile::healing::{Path, Refusal};
 
 use crate::agent::{ANY, Wake};
 use crate::chance::Chance;
-use crate::joiner::Claim;
+use crate::modelled_io::Claim;
 use crate::names::Names;
 use crate::otp::Otp;
 use crate::schedule::Schedule;

@@ -345,7 +345,9 @@ impl Cluster for World {
         self.report_to_agents();
         match *fault {
             Fault::Source(_) => self.shared.answers = Answers::default(),
-            Fault::OwnList(node, _) => drop(self.shared.own_lists.remove(&node)),
+            Fault::OwnList(node, _) => {
+                self.shared.own_lists.remove(&node);
+            }
             Fault::Overload(ref nodes) => self.set_load(nodes, Duration::ZERO),
             Fault::Restart(node) if self.shared.rule == Rule::Plain => self.start_player(node),
             Fault::AgentRestart(node) => self.start_player(node),

@@ -117,7 +117,11 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
     let texts = texts.each_ref().map(String::as_str);
     let desk = place(&hosts[4]);
     let lines = doctor(&desk, "tls")?;
-    let is_warned = |text| (lines.iter()).any(|line| line.starts_with('!') && line.contains(text));
+    let is_warned = |text| {
+        lines
+            .iter()
+            .any(|line| line.starts_with('!') && line.contains(text))
+    };
     // Without options, a client of OTP 27 verifies and a server doesn't.
     let lax = format!("a caller needs no valid certificate at {} ·", name(2));
     assert!(lines.len() == 5 && texts.into_iter().all(is_warned) && is_warned(&lax));

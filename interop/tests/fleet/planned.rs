@@ -215,7 +215,9 @@ fn until_whole(agents: &[&Agent]) {
     for agent in agents {
         agent.until("all are connected", || {
             let links = agent.status()["links"].to_string();
-            (agents.iter()).all(|peer| peer.node == agent.node || links.contains(peer.node))
+            agents
+                .iter()
+                .all(|peer| peer.node == agent.node || links.contains(peer.node))
         });
     }
 }

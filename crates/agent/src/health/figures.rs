@@ -7,12 +7,16 @@ use crate::status::duration;
 /// One phrase for each figure. Those that are unknown, or say nothing about a good link, are left out.
 pub fn phrases(link: &LinkHealth) -> Vec<String> {
     let if_bad = |figure: Option<u64>| figure.filter(|n| *n > 0 && link.state.is_bad());
-    let limit = (link.queue_limit_bytes).map(|n| format!(" (limit {})", bytes(n)));
+    let limit = link
+        .queue_limit_bytes
+        .map(|n| format!(" (limit {})", bytes(n)));
     let queued = link.queued_bytes.filter(|n| *n > 0);
     let phrases = [
-        (link.rtt_us).map(|us| format!("round trip {}", round_trip(us))),
+        link.rtt_us
+            .map(|us| format!("round trip {}", round_trip(us))),
         link.sent_bytes_per_s.map(|n| format!("{}/s out", bytes(n))),
-        (link.received_bytes_per_s).map(|n| format!("{}/s in", bytes(n))),
+        link.received_bytes_per_s
+            .map(|n| format!("{}/s in", bytes(n))),
         queued.map(|n| format!("{} queued{}", bytes(n), limit.unwrap_or_default())),
         if_bad(link.unsent_bytes).map(|n| format!("{} in the socket", bytes(n))),
         if_bad(link.retransmissions).map(|n| format!("retransmissions {n}")),

@@ -142,7 +142,8 @@ async fn read(health: &LiveHealth, sampler: &Sampler) {
             }
         };
         bad.observe(&links, |peer| {
-            (peer.parse()).is_ok_and(|peer| health.cluster.is_planned(&peer))
+            peer.parse()
+                .is_ok_and(|peer| health.cluster.is_planned(&peer))
         });
         for (code, causes) in bad.alarms() {
             health.alarms.set(code, causes);

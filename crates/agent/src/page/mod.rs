@@ -87,7 +87,7 @@ impl Feed {
 
     async fn read_mesh(&self, reader: &mut mesh::Mesh, sampler: &Sampler) {
         while !self.mesh.is_closed() {
-            let is_silent = (self.view.health()).is_some_and(|it| it.silent_ms.is_some());
+            let is_silent = self.view.health().is_some_and(|it| it.silent_ms.is_some());
             let mesh = reader
                 .read(sampler, &self.view.status.node, is_silent)
                 .await;

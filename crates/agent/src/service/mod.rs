@@ -364,7 +364,9 @@ async fn serve(
         tokio::select! {
             () = stop.cancelled() => break,
             // The agent has logged a mistake, and goes on with the old configuration.
-            () = reload.notified() => drop(systemd.reloading(agent.reload()).await),
+            () = reload.notified() => {
+                systemd.reloading(agent.reload()).await.ok();
+            }
         }
     }
     systemd.tell("STOPPING=1");

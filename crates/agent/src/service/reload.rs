@@ -183,7 +183,9 @@ impl Reloader {
         self.status
             .set_readiness(new.admin.min_nodes, new.unready_when_silent);
         reloaded.settings |= new.peer_metrics != old.peer_metrics;
-        (self.status.peer_metrics).store(new.peer_metrics, Ordering::Relaxed);
+        self.status
+            .peer_metrics
+            .store(new.peer_metrics, Ordering::Relaxed);
         if new.joins != old.joins {
             self.cluster.set_joins(new.joins);
         }

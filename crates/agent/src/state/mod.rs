@@ -173,7 +173,9 @@ impl LiveStatus {
             node: NodeStatus {
                 name: self.node.clone(),
                 attached: engine.up,
-                reason: (status.detached.as_ref())
+                reason: status
+                    .detached
+                    .as_ref()
                     .map(|why| ReasonStatus::of_own_node(why, &self.cookie_source)),
                 cookie_source: self.cookie_source.clone(),
                 epmd_port: Some(self.epmd_port),

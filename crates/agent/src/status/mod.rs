@@ -242,8 +242,10 @@ impl ReasonStatus {
 
     fn of_peer(peer: &engine::PeerStatus, reason: &Reason) -> Self {
         if let Reason::NameMismatch { actual } = reason
-            && let Some(listed) =
-                (peer.listed_as.iter()).find(|it| bridge::may_be_published(it, actual))
+            && let Some(listed) = peer
+                .listed_as
+                .iter()
+                .find(|it| bridge::may_be_published(it, actual))
         {
             return Self {
                 text: bridge::text(listed, actual),
@@ -278,7 +280,10 @@ impl PeerStatus {
             state: peer.state.as_str().to_owned(),
             missing: peer.missing,
             health: peer.health.as_str().to_owned(),
-            reason: (peer.reason.as_ref()).map(|why| ReasonStatus::of_peer(peer, why)),
+            reason: peer
+                .reason
+                .as_ref()
+                .map(|why| ReasonStatus::of_peer(peer, why)),
             failures: peer.failures,
             next_attempt_ms: peer.retry_in.map(millis),
             connected_ms: peer.connected_for.map(millis),
@@ -340,7 +345,10 @@ impl TopologyStatus {
             strategy: strategy.to_owned(),
             state: state.to_owned(),
             off: None,
-            alarm: (topology.stays.clone()).or_else(|| Some(topology.alarm?.to_string())),
+            alarm: topology
+                .stays
+                .clone()
+                .or_else(|| Some(topology.alarm?.to_string())),
             cure: cure.map(str::to_owned),
             stays: topology.stays.is_some(),
             listed: topology.listed,

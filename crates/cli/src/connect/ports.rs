@@ -124,7 +124,9 @@ async fn accept(listener: TcpListener, way: Way, tracker: TaskTracker) {
         tokio::select! {
             Some(_) = connections.join_next() => {}
             accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => match accepted {
-                Ok((stream, _)) => drop(connections.spawn(tracker.track_future(serve(stream, way.clone())))),
+                Ok((stream, _)) => {
+                    connections.spawn(tracker.track_future(serve(stream, way.clone())));
+                }
                 // Out of files, for example.
                 Err(_) => sleep(Duration::from_millis(100)).await,
             },

@@ -220,7 +220,9 @@ async fn listen(
     let mut lines = BufReader::new(stdout).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         match serde_json::from_str(&line) {
-            Ok(report) => drop(said.send((index, pid, Some(report)))),
+            Ok(report) => {
+                said.send((index, pid, Some(report))).ok();
+            }
             Err(why) => {
                 tracing::warn!("a node of the demo printed no report: {why} · demo · report this")
             }

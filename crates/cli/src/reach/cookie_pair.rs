@@ -33,7 +33,9 @@ impl CookiePair {
     pub(crate) fn uses_old(&self, node: &NodeName) -> bool {
         let memory = memory();
         let known = memory.offered.get(node).or(memory.accepted.as_ref());
-        (self.old.as_ref()).is_some_and(|old| Some(&old.secret_cookie) == known)
+        self.old
+            .as_ref()
+            .is_some_and(|old| Some(&old.secret_cookie) == known)
     }
 
     /// The cookies in the order in which to offer them. The node logs each refusal, so the first is the one that it had last

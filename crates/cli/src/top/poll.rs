@@ -121,7 +121,9 @@ impl<'a> Poller<'a> {
         let (mut has_links, mut disconnected) = (BTreeSet::new(), BTreeSet::new());
         loop {
             let routes = self.cluster.borrow().routes();
-            (self.peer.failed_dials).retain(|node| routes.contains_key(node));
+            self.peer
+                .failed_dials
+                .retain(|node| routes.contains_key(node));
             disconnected.retain(|node| routes.contains_key(node));
             for (node, route) in &routes {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {

@@ -109,7 +109,9 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                         None => break,
                     },
                     // The agent has logged a mistake, and goes on with the old configuration.
-                    _ = hangup.recv() => drop(agent.reload().await),
+                    _ = hangup.recv() => {
+                        agent.reload().await.ok();
+                    }
                 }
             }
         }

@@ -107,8 +107,7 @@ impl CookiesOut {
             (Err(Reason::CookieMismatch), old) => Self {
                 cookie: None,
                 cookie_fingerprint: fingerprint(&cookies.new.secret_cookie),
-                old_cookie_fingerprint: (old.as_ref())
-                    .and_then(|it| fingerprint(&it.secret_cookie)),
+                old_cookie_fingerprint: old.as_ref().and_then(|it| fingerprint(&it.secret_cookie)),
             },
             _ => Self::default(),
         }

@@ -58,7 +58,9 @@ impl Random {
                 bytes[at..at + 2].copy_from_slice(&number.to_be_bytes());
             }
             4 => bytes.truncate(at),
-            5 if at < end => drop(bytes.drain(at..end)),
+            5 if at < end => {
+                bytes.drain(at..end);
+            }
             6 if at < end => {
                 let again = bytes[at..end].repeat(1 + self.below(3));
                 bytes.splice(at..at, again);

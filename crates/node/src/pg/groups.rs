@@ -63,7 +63,9 @@ impl Groups {
         for pid in pids {
             match members.get_mut(pid) {
                 None => continue,
-                Some(1) => drop(members.remove(pid)),
+                Some(1) => {
+                    members.remove(pid);
+                }
                 Some(count) => *count -= 1,
             }
             removed.push(pid.clone());

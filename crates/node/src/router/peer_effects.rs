@@ -93,7 +93,9 @@ impl Router {
                 }
             }
             Step::Stop { connection, why } => connection.stop(why),
-            Step::Answer(waiting, result) => drop(waiting.send(result)),
+            Step::Answer(waiting, result) => {
+                waiting.send(result).ok();
+            }
             Step::Dial {
                 number,
                 target,

@@ -147,7 +147,9 @@ impl<E: Effects> Signals<E> {
         let process = number.and_then(|number| self.processes.get_mut(&number));
         let watcher = Watcher { pid, named };
         match process.filter(|process| process.is_alive()) {
-            Some(process) => drop(process.watchers.insert(reference, watcher)),
+            Some(process) => {
+                process.watchers.insert(reference, watcher);
+            }
             None if number.is_some_and(|it| it < FIRST_PROCESS) => {}
             None => self.tell_down(watcher, reference, atom!("noproc").into(), fx),
         }

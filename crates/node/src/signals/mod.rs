@@ -151,7 +151,11 @@ impl<E: Effects> Signals<E> {
     // ---- how processes end ----
 
     fn end_if_abandoned(&mut self, number: u64, fx: &mut E) {
-        if (self.processes.get(&number)).is_some_and(Process::is_abandoned) {
+        if self
+            .processes
+            .get(&number)
+            .is_some_and(Process::is_abandoned)
+        {
             self.doom(number, atom!("normal").into(), fx);
         }
     }

@@ -86,7 +86,9 @@ impl Call {
             return Err(SHUTDOWN);
         }
         let size = call.args.iter().map(Term::encoded_len).sum();
-        let queue = (function.as_ref()).and_then(|it| it.queues.get(&call.args.len()));
+        let queue = function
+            .as_ref()
+            .and_then(|it| it.queues.get(&call.args.len()));
         let admitted = router.exports.permit(is_of_program).and_then(|permit| {
             let Some(queue) = queue else {
                 return Some((permit, Place::Runs(None)));

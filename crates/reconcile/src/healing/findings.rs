@@ -72,7 +72,9 @@ impl Findings {
         let sides: Vec<_> = others.iter().chain([mine]).collect();
         let is_inside = |path: &Path| {
             let (one, other) = path.ends();
-            (sides.iter()).any(|side| side.nodes.contains(one) && side.nodes.contains(other))
+            sides
+                .iter()
+                .any(|side| side.nodes.contains(one) && side.nodes.contains(other))
         };
         let is_read = |node| sides.iter().any(|side| side.nodes.contains(node));
         let tested = views.values().flat_map(|view| &view.mesh.broken);
@@ -249,7 +251,8 @@ impl Findings {
     }
 
     pub(super) fn expire(&mut self, now: Instant) {
-        (self.failed).retain(|_, failed| now.saturating_since(failed.due) < REMEMBERED);
+        self.failed
+            .retain(|_, failed| now.saturating_since(failed.due) < REMEMBERED);
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {

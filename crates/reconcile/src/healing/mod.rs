@@ -10,9 +10,10 @@
 //! | `round` | reads our own mesh and those of the waiting peers; silent members and visitors have no say |
 //! | `choice` | picks the largest mesh that ours can join, if it is our agent's turn |
 //! | `trial` | tests every member of one mesh against every member of the other |
-//! | `join` | claims both meshes against concurrent joins, and has every pair dialled |
+//! | `claim_and_dial` | claims both meshes against concurrent joins, and has every pair dialled |
 //! | `findings` | keeps the paths that are broken and the dials that failed, and reports them |
 //! | `phase`, `times` | which step follows, and when |
+//! | `steering` | what the joiner may change |
 //! | `joiner` | drives the rounds for our own agents, dials at the deadline, and drops departed nodes |
 //!
 //! The machine does no I/O, and time is an argument. [`Healing::poll_ask`] says what to find out or
@@ -21,13 +22,14 @@
 // Each rule has a test in `crates/reconcile/tests/rules/healing.rs` and a fault in `crates/sim`.
 
 mod choice;
+mod claim_and_dial;
 mod findings;
 mod hold;
-mod join;
 #[doc(hidden)]
 pub mod joiner;
 mod phase;
 mod round;
+mod steering;
 mod times;
 mod trial;
 mod types;
@@ -124,7 +126,8 @@ impl Healing {
             return;
         }
         let (since, held_until) = (now, Instant::ZERO);
-        (self.waiting).insert(peer.clone(), Waiting { since, held_until });
+        self.waiting
+            .insert(peer.clone(), Waiting { since, held_until });
         // A running round goes on, unless it only repeats tests.
         let is_retest = matches!(&self.phase, Phase::Testing(trial) if trial.sides.is_none());
         if is_retest || matches!(self.phase, Phase::Idle(_)) {
@@ -282,7 +285,8 @@ impl Healing {
                 if hold.is_evidence() {
                     waiting.held_until = until;
                 }
-                (self.findings).held(hold, self.now.saturating_since(waiting.since));
+                self.findings
+                    .held(hold, self.now.saturating_since(waiting.since));
                 self.holds.insert(node.clone(), hold.clone());
             }
         }

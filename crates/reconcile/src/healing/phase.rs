@@ -7,7 +7,7 @@ use core::time::Duration;
 use trunkline_proto::{Instant, NodeName};
 
 use super::Healing;
-use super::join::Join;
+use super::claim_and_dial::Join;
 use super::times::{CHECK, TURN, later};
 use super::trial::Trial;
 
@@ -72,7 +72,9 @@ impl Healing {
         let wait = match self.everyones_turn() {
             Some(at) if at > self.now => wait.min(at.saturating_since(self.now)),
             Some(_) => self.jitter.spread(wait.min(TURN)),
-            None => (self.jitter).spread(wait.max(took.unwrap_or_default().min(CHECK))),
+            None => self
+                .jitter
+                .spread(wait.max(took.unwrap_or_default().min(CHECK))),
         };
         Phase::Idle(Some(later(self.now, wait)))
     }

@@ -139,8 +139,12 @@ impl Healing {
         let is_silent = |peer| matches!(self.holds.get(peer), Some(Hold::Silent(it)) if it == node);
         let is_late = view.is_some() && self.waiting.keys().any(is_silent);
         match view {
-            Some(view) => drop(self.views.insert(node.clone(), view)),
-            None => drop(self.stop_waiting(node)),
+            Some(view) => {
+                self.views.insert(node.clone(), view);
+            }
+            None => {
+                self.stop_waiting(node);
+            }
         }
         match &mut self.phase {
             Phase::Looking(open, _) => {

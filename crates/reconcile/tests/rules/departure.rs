@@ -83,7 +83,9 @@ fn reload_is_no_departure() {
     let mut world = fleet(Kind::Authoritative, Config::default());
     let (now, web) = (world.at(), TopologyId("web".into()));
     let sources = [(SourceId("api".into()), Kind::Authoritative)];
-    (world.engine).set_topology(now, &web, TopologyRules::default(), &sources);
+    world
+        .engine
+        .set_topology(now, &web, TopologyRules::default(), &sources);
     assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
     assert_eq!(after(&mut world, &[1, 2, 3]), [4]);
     world.engine.remove_topology(world.at(), &web);

@@ -84,12 +84,16 @@ impl Fleet {
 
     pub(crate) fn is_whole(&self) -> bool {
         let others = self.nodes.len() - 1;
-        (self.nodes.iter()).all(|(_, world)| world.links.len() == others)
+        self.nodes
+            .iter()
+            .all(|(_, world)| world.links.len() == others)
     }
 
     /// Gives every link its other end.
     fn join(&mut self) {
-        let links: Vec<_> = (self.nodes.iter())
+        let links: Vec<_> = self
+            .nodes
+            .iter()
             .flat_map(|(i, world)| world.links.iter().map(|peer| (*i, peer.clone())))
             .collect();
         for (from, to) in links {

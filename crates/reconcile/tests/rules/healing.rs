@@ -99,7 +99,8 @@ impl Cluster {
                 self.asks.push(ask.clone());
                 self.answer(ask);
             }
-            (self.events).extend(std::iter::from_fn(|| self.healing.poll_event()));
+            self.events
+                .extend(std::iter::from_fn(|| self.healing.poll_event()));
         }
     }
 

@@ -57,7 +57,9 @@ impl Agent {
     }
 
     fn greet(&mut self, peers: &[u8]) {
-        (peers.iter()).for_each(|peer| self.tell(Input::Greeted(node(*peer))));
+        peers
+            .iter()
+            .for_each(|peer| self.tell(Input::Greeted(node(*peer))));
     }
 
     fn tell(&mut self, input: Input) {

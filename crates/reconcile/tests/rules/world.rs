@@ -299,7 +299,10 @@ impl World {
 
     pub(crate) fn is_left(&self, topology: &str) -> bool {
         let status = self.engine.status(self.at());
-        (status.topologies.iter()).any(|t| t.topology.0 == topology && t.left)
+        status
+            .topologies
+            .iter()
+            .any(|t| t.topology.0 == topology && t.left)
     }
 
     /// How many events match.

@@ -16,7 +16,10 @@ const C: &str = "app@10.20.0.3";
 fn mesh(site: &Site) -> Result<([Host; 3], Vec<Otp>)> {
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
     let mut nodes = Vec::new();
-    for (host, release) in (hosts.iter()).zip([Release::Otp27, Release::Otp25, Release::Otp29]) {
+    for (host, release) in hosts
+        .iter()
+        .zip([Release::Otp27, Release::Otp25, Release::Otp29])
+    {
         let flags = "-kernel inet_dist_listen_min 9100";
         nodes.push(node_on(host, release, "app", flags)?);
     }

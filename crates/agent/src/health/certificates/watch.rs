@@ -97,7 +97,9 @@ impl Known {
             });
             // A new link may lead to a new run of the node, with other files.
             let was_gone = entry.gone.take().is_some();
-            (entry.asked).take_if(|(asked, _)| age.map_or(was_gone, |age| age < asked.elapsed()));
+            entry
+                .asked
+                .take_if(|(asked, _)| age.map_or(was_gone, |age| age < asked.elapsed()));
         }
     }
 
@@ -159,7 +161,9 @@ impl Known {
         let own = self.own_end().map(|end| (&self.own, end));
         let found = expiring(own.into_iter().chain(self.peer_ends()), now);
         let alarms = found.into_iter().map(|one| ActiveAlarm {
-            peer: (one.nodes.first())
+            peer: one
+                .nodes
+                .first()
                 .filter(|first| ***first != self.own)
                 .map(ToString::to_string),
             text: one.text,

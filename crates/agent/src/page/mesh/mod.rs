@@ -143,7 +143,7 @@ impl Round<'_> {
 
     /// Returns whether the member answered.
     async fn read_row(&self, hops: &[NodeName], node: &NodeName) -> bool {
-        let reading = (self.sampler).with_route(hops, CALL_LIMIT, async |route| {
+        let reading = self.sampler.with_route(hops, CALL_LIMIT, async |route| {
             Reading::read(route).await.ok()
         });
         let Some(reading) = reading.await.flatten() else {
@@ -165,11 +165,20 @@ impl Round<'_> {
     }
 
     async fn scan(&self, hops: &[NodeName], node: &NodeName, processes: u64) {
-        if (self.state().known(node).scans).is_due(processes, Instant::now()) {
-            let scan = (self.sampler)
+        if self
+            .state()
+            .known(node)
+            .scans
+            .is_due(processes, Instant::now())
+        {
+            let scan = self
+                .sampler
                 .with_route(hops, CALL_LIMIT, async |route| Mailbox::scan(route).await);
             let found = scan.await.flatten();
-            (self.state().known(node).scans).record(found, processes, Instant::now());
+            self.state()
+                .known(node)
+                .scans
+                .record(found, processes, Instant::now());
         }
     }
 }
@@ -276,7 +285,10 @@ impl State {
             from_first: *relay == self.nodes[0],
             lacks_eval,
             states: [state(relay, peer), state(peer, relay)],
-            missed: (self.known.get(peer)).is_some_and(|it| !it.misses.allows(relay, now)),
+            missed: self
+                .known
+                .get(peer)
+                .is_some_and(|it| !it.misses.allows(relay, now)),
         }
     }
 

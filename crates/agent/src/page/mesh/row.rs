@@ -115,7 +115,9 @@ pub(super) fn postpone<'a>(
     for (member, row) in rows {
         match left.checked_sub(row.states.len()) {
             Some(rest) => left = rest,
-            None => drop(postponed.insert(member.clone())),
+            None => {
+                postponed.insert(member.clone());
+            }
         }
     }
     (postponed, left + reserved)

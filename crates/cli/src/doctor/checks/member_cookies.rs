@@ -139,7 +139,9 @@ pub(crate) fn change(
         group.insert(node.to_string());
     }
     let members = BTreeSet::from_iter(cluster.members.keys().map(NodeName::canonical));
-    let away = (expected.iter()).filter(|node| !members.contains(&node.canonical()));
+    let away = expected
+        .iter()
+        .filter(|node| !members.contains(&node.canonical()));
     change.unknown.extend(away.map(ToString::to_string));
     change.old_can_go = is_complete && change.all_have_new();
     Some(change)

@@ -28,7 +28,8 @@ pub(crate) fn check(node: &NodeName) -> Finding {
 /// The members that were started with `-name` and a host without a dot. Nodes with `-sname` can still dial them.
 pub(super) fn without_dot(answers: &Answers<'_>) -> Vec<Finding> {
     let why = Reason::LONG_NAME_WITHOUT_DOT;
-    let misnamed = (answers.iter())
+    let misnamed = answers
+        .iter()
         .filter(|(node, facts)| facts.uses_long_names && node.form() == NameForm::Short);
     let findings = misnamed.map(|(node, facts)| {
         let text = format!(

@@ -85,7 +85,10 @@ impl Evidence {
 
 /// What our messages over the members' links to `node` have shown.
 fn of_survey(node: &NodeName, survey: &Survey) -> Option<Evidence> {
-    let mut faults = (survey.faults.iter()).filter(|it| it.from == *node || it.to == *node);
+    let mut faults = survey
+        .faults
+        .iter()
+        .filter(|it| it.from == *node || it.to == *node);
     let is_stalled = match survey.silences.get(node)? {
         Silence::Gone => true,
         Silence::BadLinks => faults.all(|it| it.kind == Kind::Stalled),

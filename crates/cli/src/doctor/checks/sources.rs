@@ -209,8 +209,10 @@ impl Sources {
             .topologies
             .iter()
             .for_each(|topology| self.read_topology(topology));
-        let (apart, absent): (Vec<_>, Vec<_>) =
-            (status.absent().into_iter()).partition(|peer| peer.runs_other_image());
+        let (apart, absent): (Vec<_>, Vec<_>) = status
+            .absent()
+            .into_iter()
+            .partition(|peer| peer.runs_other_image());
         self.apart
             .extend(apart.into_iter().map(|peer| peer.node.clone()));
         let mut misnamed = BTreeMap::new();

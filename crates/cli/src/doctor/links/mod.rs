@@ -92,7 +92,9 @@ impl Survey {
         for ([from, to], end) in ends.iter().filter(|(_, end)| !end.is_closed) {
             if end.traffic.is_none() {
                 survey.unmeasured.insert(from.clone());
-            } else if (survey.silences.get(to))
+            } else if survey
+                .silences
+                .get(to)
                 .is_none_or(|it| matches!(it, Silence::OwnPath | Silence::Overloaded))
                 && !survey.faults.iter().any(|it| it.joins(from, to))
             {
@@ -125,7 +127,9 @@ impl Survey {
             let mut still = Vec::new();
             for [from, to] in pairs(&waiting) {
                 let was_taken = sent.get(&[from.clone(), to.clone()]);
-                let traffic = (after.get(&from).zip(before.get(&from)))
+                let traffic = after
+                    .get(&from)
+                    .zip(before.get(&from))
                     .and_then(|(after, before)| after.traffic(before, &to))
                     .filter(|_| was_taken.is_some_and(|(taken, _)| *taken > 0));
                 match traffic {
@@ -146,8 +150,12 @@ impl Survey {
 /// Probes all links briefly, and those that look bad until the verdict is clear.
 async fn measure(cluster: &Cluster) -> Ends {
     // A hidden node is a member only if it was named or listed.
-    let is_beam =
-        |node: &&NodeName| (cluster.members.get(*node)).is_some_and(|it| it.rust.is_none());
+    let is_beam = |node: &&NodeName| {
+        cluster
+            .members
+            .get(*node)
+            .is_some_and(|it| it.rust.is_none())
+    };
     let all = cluster.answers().flat_map(|(node, facts)| {
         let hidden = facts.hidden_nodes.iter().filter(is_beam);
         let peers = facts.nodes.iter().chain(hidden);

@@ -23,8 +23,12 @@ impl<'a> Lexer<'a> {
     pub(super) fn next_start(&mut self) -> Option<(usize, usize)> {
         loop {
             match self.peek()? {
-                '#' => drop(self.take_while(|c| c != '\n')),
-                c if is_space(c) => drop(self.next()),
+                '#' => {
+                    self.take_while(|c| c != '\n');
+                }
+                c if is_space(c) => {
+                    self.next();
+                }
                 _ => return Some((self.at, self.line)),
             }
         }

@@ -140,7 +140,9 @@ impl<'a> Source<'a> {
             match self.kind(at) {
                 Some(Kind::Name(word)) if BLOCKS.contains(word) => {
                     let is_closed = self.kind(at + 1) == Some(&Kind::Open("("))
-                        && (self.outer(&self.inside(at + 1)).take(LONGEST))
+                        && self
+                            .outer(&self.inside(at + 1))
+                            .take(LONGEST)
                             .any(|inner| self.is_key(inner, "do"));
                     waiting += usize::from(!is_closed);
                 }
@@ -195,7 +197,9 @@ impl<'a> Source<'a> {
     pub(super) fn written(&self, span: &Span) -> String {
         let tokens = self.tokens.get(span.clone()).unwrap_or_default().iter();
         let tokens = tokens.take(LONGEST);
-        (tokens.filter_map(|token| self.text.get(token.span.clone()))).collect()
+        tokens
+            .filter_map(|token| self.text.get(token.span.clone()))
+            .collect()
     }
 
     /// The code for people. All that is quoted is left out, because it may be a secret.

@@ -86,7 +86,9 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
         }
         match kind {
             Kind::Open(open) => blocks.push(matches!(open, "do" | "fn")),
-            Kind::Close => drop(blocks.pop()),
+            Kind::Close => {
+                blocks.pop();
+            }
             _ => {}
         }
         let last = tokens.last().map(|token| &token.kind);

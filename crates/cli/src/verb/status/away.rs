@@ -28,7 +28,10 @@ pub(super) fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
         "port_unreachable",
         "name_mismatch",
     ];
-    let is_cause = (peer.reason.as_ref()).is_none_or(|why| of_service.contains(&why.code.as_str()));
+    let is_cause = peer
+        .reason
+        .as_ref()
+        .is_none_or(|why| of_service.contains(&why.code.as_str()));
     if let Some(service) = label("not_headless").filter(|_| peer.state != "missing" && is_cause) {
         return format!("the Service {service} is not headless · use one with clusterIP: None");
     }

@@ -58,8 +58,10 @@ pub(super) fn text(
         format!("{} - {} · {fix}", syntax.node(one), syntax.node(other))
     });
     section(&mut out, "can't connect to each other", paths.collect());
-    let (leaving, unlisted): (Vec<_>, Vec<_>) =
-        (status.unlisted.iter()).partition(|peer| is_draining(peer, health));
+    let (leaving, unlisted): (Vec<_>, Vec<_>) = status
+        .unlisted
+        .iter()
+        .partition(|peer| is_draining(peer, health));
     draining.extend(leaving);
     let unlisted = unlisted.iter().map(|peer| {
         let says = "stop it, or list it again";
@@ -167,7 +169,10 @@ fn on_its_way(peer: &PeerStatus, health: &Health) -> String {
     if is_connected(peer) || peer.state == "unlisted_but_connected" {
         return format!("connected {}", link::text(peer, health));
     }
-    let why = (peer.reason.as_ref()).map(|why| format!("{}: {}", why.code, why.text));
+    let why = peer
+        .reason
+        .as_ref()
+        .map(|why| format!("{}: {}", why.code, why.text));
     join(&["not connected, as planned", &why.unwrap_or_default()])
 }
 

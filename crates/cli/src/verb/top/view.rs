@@ -109,7 +109,9 @@ impl View {
         let names: Vec<_> = members.map(|(name, _)| name.clone()).collect();
         let selected = self.members.item(&names);
         match (&self.mode, code) {
-            (Mode::Filter, KeyCode::Backspace) => drop(self.selection.filter.pop()),
+            (Mode::Filter, KeyCode::Backspace) => {
+                self.selection.filter.pop();
+            }
             (Mode::Filter, KeyCode::Enter) => self.mode = Mode::Members,
             (_, KeyCode::Esc) => {
                 self.selection.filter.clear();

@@ -164,7 +164,9 @@ impl World {
                 signals.unlink(me, &linked.unwrap_or(to), fx);
             }
             6..=8 => signals.monitor(me, &reference, &to.node.clone(), to.into(), fx),
-            9 => drop(signals.exit2(me, to, atom!("kill").into(), fx)),
+            9 => {
+                signals.exit2(me, to, atom!("kill").into(), fx);
+            }
             10 => signals.end(me, atom!("done").into(), fx),
             _ => {
                 let monitors = signals.processes.get(&me).map(|it| &it.monitors);
@@ -208,7 +210,9 @@ fn both_ends_agree_on_links_and_monitors() {
         for _ in 0..200 {
             match world.random(10) {
                 0..=3 => world.act(),
-                4..=7 => drop(world.deliver()),
+                4..=7 => {
+                    world.deliver();
+                }
                 8 => world.connect(0, 1 + world.random(2)),
                 _ => {
                     let one = world.random(3);

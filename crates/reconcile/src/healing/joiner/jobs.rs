@@ -37,7 +37,7 @@ impl Jobs {
         if !(is_shared && self.all.values().any(serves)) {
             self.number = self.number.wrapping_add(1);
             let runs = false;
-            (self.all).insert(
+            self.all.insert(
                 self.number,
                 Entry {
                     job,
@@ -81,7 +81,9 @@ impl Joiner {
         });
         while let Some(ask) = healing.poll_ask() {
             match &ask {
-                Ask::Look { node } if *node != healing.me => drop(self.called.insert(node.clone())),
+                Ask::Look { node } if *node != healing.me => {
+                    self.called.insert(node.clone());
+                }
                 Ask::Release { .. } => {
                     let is_claim = |it: &&mut Entry| matches!(it.job, Job::Ask(Ask::Claim { .. }));
                     let claims = jobs.all.values_mut().filter(is_claim);
@@ -91,7 +93,7 @@ impl Joiner {
             }
             jobs.add(Job::Ask(ask));
         }
-        for (from, to) in core::mem::take(&mut healing.visitors) {
+        for (from, to) in healing.take_visitors() {
             if !to.is_empty() {
                 let (via, to) = (from.clone(), to.into_iter().collect());
                 jobs.insert(Job::Ask(Ask::Test { via, from, to }), true);
@@ -105,7 +107,8 @@ impl Joiner {
                 _ => true,
             };
             if has_room && !core::mem::replace(&mut entry.runs, true) {
-                (self.outputs).push_back(Output::Start(*number, entry.job.clone()));
+                self.outputs
+                    .push_back(Output::Start(*number, entry.job.clone()));
             }
         }
     }
@@ -123,7 +126,7 @@ impl Joiner {
         }
         match (job, outcome) {
             (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
-            (Job::Links(node), Outcome::Reached(Some(links))) => self.links_read(&node, &links),
+            (Job::Links(node), Outcome::Reached(Some(links))) => healing.links_read(&node, &links),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
                 self.visitors_tested(&from, &to, &reached);
             }

@@ -5,12 +5,12 @@
 //!
 //! | file | rule |
 //! |---|---|
-//! | `dials` | A: a dial is withheld only on evidence, which by default keeps at most one node out |
+//! | `dial_queue` | A: a dial is withheld only on evidence, which by default keeps at most one node out |
 //! | `knocks` | B: only a node that libcluster would disconnect is dropped |
 //! | `jobs` | the order and number of the requests to nodes |
 //! | `unsettled` | a broken path is reported without gaps |
 
-mod dials;
+mod dial_queue;
 mod jobs;
 mod knocks;
 mod unsettled;
@@ -22,7 +22,7 @@ use trunkline_proto::{Instant, NodeName, Reason, Step};
 
 use super::times::{REMEMBERED, later};
 use super::{Ask, Claims, Healing, HealingEvent, Listing, Path, View};
-use dials::Dials;
+use dial_queue::Dials;
 use jobs::Jobs;
 use knocks::Knocks;
 
@@ -152,10 +152,8 @@ pub const CLOSED: Reason = Reason::Closed {
 impl Joiner {
     /// A joiner for the agent of `me`.
     pub fn new(me: NodeName, seed: u64) -> Self {
-        let mut healing = Healing::new(me, seed);
-        (healing.claims, healing.has_queue) = (Some(BTreeMap::new()), true);
         Self {
-            healing,
+            healing: Healing::with_queue(me, seed),
             mode: Mode::default(),
             dials: Dials::default(),
             knocks: Knocks::default(),
@@ -169,12 +167,12 @@ impl Joiner {
 
     /// Takes an input. Call [`Joiner::poll_output`] afterwards, until it gives `None`.
     pub fn handle(&mut self, now: Instant, input: Input) {
-        self.healing.now = now;
+        self.healing.set_time(now);
         match input {
             Input::Greeted(peer) => self.greeted(peer),
             Input::GiveUp(peer) => {
                 self.answer(&peer, Err(CLOSED));
-                self.healing.findings.settle(|path, _| path.has(&peer));
+                self.healing.settle_paths_of(&peer);
             }
             Input::Ended(peer) => self.ended(&peer),
             Input::Unanswered(_) if self.mode == Mode::Direct => {}
@@ -243,7 +241,8 @@ impl Joiner {
         if !self.healing.links.contains(peer) {
             self.unsettle();
             self.healing.link_up(self.healing.now, peer);
-            (self.visitors).remove(&Path::new(self.healing.me.clone(), peer.clone()));
+            self.visitors
+                .remove(&Path::new(self.healing.me.clone(), peer.clone()));
             self.answer(peer, Ok(()));
         }
     }
@@ -254,9 +253,7 @@ impl Joiner {
             self.healing.link_down(self.healing.now, peer);
             self.dials.link_down(self.healing.now, peer);
             self.jobs.outdate_look(peer);
-            self.healing.reading.remove(peer);
-            // A knock that is under way says nothing about the next link.
-            self.healing.listing.departed.remove(peer);
+            self.healing.outdate(peer);
         }
     }
 
@@ -269,7 +266,8 @@ impl Joiner {
             if reached.contains(visitor) || is_linked {
                 self.visitors.remove(&path);
             } else if self.visitors.insert(path, until).is_none() {
-                (self.outputs).push_back(Output::Visitor(from.clone(), visitor.clone()));
+                self.outputs
+                    .push_back(Output::Visitor(from.clone(), visitor.clone()));
             }
         }
     }

@@ -3,7 +3,7 @@
 //! A round knows only the paths between the meshes that it has read. After an untested dial our node
 //! is linked to both ends of a broken path, until `global` cuts links some seconds later. So a path
 //! that was broken before such a change stays known until its ends are linked, its test passes or
-//! one end is gone, and for [`UNSETTLED`] at most.
+//! one end is gone, and for a minute at most after the last failure.
 
 use alloc::collections::BTreeSet;
 
@@ -11,14 +11,13 @@ use trunkline_proto::{Instant, NodeName};
 
 use super::{Job, Joiner, Mode};
 use crate::healing::Path;
-use crate::healing::times::{SETTLING, UNSETTLED, later};
+use crate::healing::times::{SETTLING, later};
 
 impl Joiner {
     /// Our mesh is about to change, so the next rounds may not see the paths that are broken now.
     pub(super) fn unsettle(&mut self) {
         if self.mode == Mode::Auto {
-            let until = later(self.healing.now, UNSETTLED);
-            self.healing.findings.unsettle(until);
+            self.healing.unsettle();
         }
     }
 
@@ -26,9 +25,8 @@ impl Joiner {
     /// counts as a failure of each, because the rounds test only the path to the best mesh.
     pub(super) fn note_cut(&mut self) {
         self.unsettle();
-        let findings = &mut self.healing.findings;
-        if findings.unsettled().count() > 1 {
-            findings.prolong(later(self.healing.now, UNSETTLED));
+        if self.healing.findings.unsettled().count() > 1 {
+            self.healing.prolong_unsettled();
         }
     }
 
@@ -38,7 +36,7 @@ impl Joiner {
         let own = Path::new(self.healing.me.clone(), peer.clone());
         let known = BTreeSet::from_iter(self.healing.findings.known());
         if !known.contains(&own) {
-            self.healing.findings.settle(|path, _| path.has(peer));
+            self.healing.settle_paths_of(peer);
         } else if known.len() > 1 {
             self.unsettle();
         }
@@ -46,8 +44,8 @@ impl Joiner {
 
     /// Forgets the old paths, and asks whether the ends of the others are linked.
     pub(super) fn check_unsettled(&mut self) {
-        let (now, healing) = (self.healing.now, &mut self.healing);
-        healing.findings.settle(|_, until| until <= now);
+        self.healing.settle_old_paths();
+        let (now, healing) = (self.healing.now, &self.healing);
         if self.next_settling > now {
             return;
         }
@@ -57,12 +55,6 @@ impl Joiner {
             self.jobs.add(Job::Links(end.clone()));
             self.next_settling = later(now, SETTLING);
         }
-    }
-
-    /// The result of a [`Job::Links`].
-    pub(super) fn links_read(&mut self, node: &NodeName, links: &BTreeSet<NodeName>) {
-        let paths = links.iter().map(|to| Path::new(node.clone(), to.clone()));
-        self.healing.findings.repaired(paths);
     }
 
     pub(super) fn next_unsettled(&self) -> Option<Instant> {

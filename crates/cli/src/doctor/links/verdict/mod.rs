@@ -114,7 +114,8 @@ impl End {
     }
 
     fn is_lossy(&self) -> bool {
-        (self.traffic).is_some_and(|it| it.lost_segments >= MANY.max(it.segments.div_ceil(ONE_IN)))
+        self.traffic
+            .is_some_and(|it| it.lost_segments >= MANY.max(it.segments.div_ceil(ONE_IN)))
     }
 
     /// A full link gets all bursts. If it has room during one of them, it has only carried a transfer of the application.
@@ -207,7 +208,10 @@ fn blocked(sender: End, receiver: End) -> Option<Kind> {
     }
     // After a long outage the kernels wait so long that no packet is sent between our readings.
     let has_ever_lost = |from: Traffic, to: Traffic| {
-        let lost = (from.packets_ever.sent).wrapping_sub(to.packets_ever.received);
+        let lost = from
+            .packets_ever
+            .sent
+            .wrapping_sub(to.packets_ever.received);
         lost.cast_signed() >= MANY.cast_signed()
     };
     let is_one_way = (here.packets.received > 0 && here.packets.sent > 0)

@@ -50,7 +50,9 @@ impl Joiner {
     pub(super) fn greeted(&mut self, peer: NodeName) {
         let now = self.healing.now;
         if self.healing.links.contains(&peer) {
-            return (self.outputs).push_back(Output::Answer(peer, Answer::Over(Ok(()))));
+            return self
+                .outputs
+                .push_back(Output::Answer(peer, Answer::Over(Ok(()))));
         }
         let is_tested = match self.mode {
             Mode::Auto => self.has_failed(&peer),
@@ -61,7 +63,9 @@ impl Joiner {
         if is_tested && self.dials.queued.len() < CROWD {
             self.healing.wanted(now, &peer);
         }
-        (self.dials.withheld).insert(peer, (now, later(now, DEADLINE)));
+        self.dials
+            .withheld
+            .insert(peer, (now, later(now, DEADLINE)));
     }
 
     /// Whether a link or a dial to this peer has failed, or a broken path ends at it or at our node.
@@ -95,7 +99,8 @@ impl Joiner {
             self.outputs
                 .extend(self.called.take(peer).map(Output::HangUp));
         }
-        (self.outputs).push_back(Output::Answer(peer.clone(), Answer::Over(result)));
+        self.outputs
+            .push_back(Output::Answer(peer.clone(), Answer::Over(result)));
     }
 
     pub(super) fn ended(&mut self, peer: &NodeName) {
@@ -163,7 +168,8 @@ impl Joiner {
         if dials.dialling.is_none()
             && let Some(next) = dials.queued.iter().min_by_key(|it| dials.failed.get(*it))
         {
-            (self.outputs).push_back(Output::Answer(next.clone(), Answer::Dial));
+            self.outputs
+                .push_back(Output::Answer(next.clone(), Answer::Dial));
             dials.dialling = dials.queued.take(&next.clone());
         }
     }

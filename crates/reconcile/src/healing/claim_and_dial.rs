@@ -98,7 +98,9 @@ impl Healing {
         let [mine, other] = &join.sides;
         for (side, rest) in [(mine, other), (other, mine)] {
             let (via, at, nodes) = (side.via.clone(), side.leader().clone(), rest.nodes.clone());
-            (self.claims.get_or_insert_default()).insert(at.clone(), via.clone());
+            self.claims
+                .get_or_insert_default()
+                .insert(at.clone(), via.clone());
             self.asks.push_back(Ask::Claim { via, at, nodes });
         }
         Step::Claiming(BTreeMap::new())
@@ -157,7 +159,12 @@ impl Healing {
         }
         let is_foreign = |node: &&NodeName| !join.trial.has(node);
         let at_theirs = theirs.earlier.iter().flatten().filter(|it| !is_reached(it));
-        let conflict = (ours.earlier.iter().flatten().chain(at_theirs)).find(is_foreign);
+        let conflict = ours
+            .earlier
+            .iter()
+            .flatten()
+            .chain(at_theirs)
+            .find(is_foreign);
         let limit = SIDE_BY_SIDE.max(other.nodes.len().wrapping_div(4));
         let batches = theirs.earlier.len().checked_div(limit).unwrap_or(0);
         if conflict.is_none() && batches == 0 {

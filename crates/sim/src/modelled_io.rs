@@ -100,7 +100,9 @@ impl JoinTask {
         if healing.is_testing() || healing.is_joining() {
             self.waits.tested = shared.now;
         }
-        (shared.published).insert(self.node, (healing.found().clone(), healing.refused()));
+        shared
+            .published
+            .insert(self.node, (healing.found().clone(), healing.refused()));
         let due = self.joiner.poll_timeout().map(|due| due.max(shared.now));
         if let Some(due) = due.filter(|due| self.timer.is_none_or(|timer| *due < timer)) {
             self.timer = Some(due);
@@ -151,7 +153,7 @@ impl JoinTask {
         let limit = source.err().unwrap_or(DIAL_LIMIT);
         self.wake(limit, Done::Dialled(number), shared);
         let (open, linked) = (to.len(), BTreeSet::new());
-        (self.dials).insert(
+        self.dials.insert(
             number,
             Dials {
                 job,

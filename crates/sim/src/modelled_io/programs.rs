@@ -166,7 +166,9 @@ fn test(
         for name in some {
             let to = shared.number_of(name);
             match probe(from, to, name, shared) {
-                Seen::Greets(_) => drop(reached.insert(name.clone())),
+                Seen::Greets(_) => {
+                    reached.insert(name.clone());
+                }
                 seen => {
                     is_silent |= matches!(seen, Seen::Nothing);
                     shared.fails(from, to.unwrap_or(from));

@@ -211,7 +211,7 @@ impl Engine {
 
     pub(crate) fn dial(&self, name: &NodeName) -> Dial {
         let listings = self.peers.get(name).map(|peer| &peer.listings);
-        let infos = (listings.into_iter().flatten()).filter_map(|(id, listed)| {
+        let infos = listings.into_iter().flatten().filter_map(|(id, listed)| {
             let member = self.topologies.get(id)?.members.get(listed)?;
             Some(&member.info)
         });

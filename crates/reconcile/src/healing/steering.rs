@@ -1,0 +1,62 @@
+//! What a [`Joiner`](super::joiner::Joiner) changes in a [`Healing`], beside the public inputs.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use trunkline_proto::{Instant, NodeName};
+
+use super::times::{UNSETTLED, later};
+use super::{Healing, Path};
+
+impl Healing {
+    /// A machine whose driver carries out claims, and dials a peer when no round waits for it.
+    pub(super) fn with_queue(me: NodeName, seed: u64) -> Self {
+        Self {
+            claims: Some(BTreeMap::new()),
+            has_queue: true,
+            ..Self::new(me, seed)
+        }
+    }
+
+    /// Moves the clock, and does nothing that is due.
+    pub(super) const fn set_time(&mut self, now: Instant) {
+        self.now = now;
+    }
+
+    /// Forgets the look and the knock that are under way, which say nothing about this peer's next link.
+    pub(super) fn outdate(&mut self, peer: &NodeName) {
+        self.reading.remove(peer);
+        self.listing.departed.remove(peer);
+    }
+
+    /// Returns the visitors of the last join once, by the node that should test them.
+    pub(super) fn take_visitors(&mut self) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
+        core::mem::take(&mut self.visitors)
+    }
+
+    /// Keeps the broken paths known while the meshes change.
+    pub(super) fn unsettle(&mut self) {
+        self.findings.unsettle(later(self.now, UNSETTLED));
+    }
+
+    /// Begins the time of each unsettled path again.
+    pub(super) fn prolong_unsettled(&mut self) {
+        self.findings.prolong(later(self.now, UNSETTLED));
+    }
+
+    /// Forgets the unsettled paths that end at this peer.
+    pub(super) fn settle_paths_of(&mut self, peer: &NodeName) {
+        self.findings.settle(|path, _| path.has(peer));
+    }
+
+    /// Forgets the unsettled paths whose time is over.
+    pub(super) fn settle_old_paths(&mut self) {
+        let now = self.now;
+        self.findings.settle(|_, until| until <= now);
+    }
+
+    /// `node` has these links, so their paths work.
+    pub(super) fn links_read(&mut self, node: &NodeName, links: &BTreeSet<NodeName>) {
+        let paths = links.iter().map(|to| Path::new(node.clone(), to.clone()));
+        self.findings.repaired(paths);
+    }
+}
