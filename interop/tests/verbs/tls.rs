@@ -343,7 +343,7 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
         std::fs::write(desk.dir().join("trunkline.toml"), config)?;
         let mut run = desk.command(&["run"]);
         run.env("ERL_FLAGS", &flags);
-        let _agent = Process::start(run, &desk.dir().join("agent.log"))?;
+        let _agent = Process::start(run, desk.dir().join("agent.log"))?;
         wait::until("the agent connects the two", SOON, || {
             (two.eval("nodes()").ok()? == "['one@127.0.0.1']").then_some(())
         });

@@ -165,7 +165,7 @@ impl World {
             }
             6..=8 => signals.monitor(me, &reference, &to.node.clone(), to.into(), fx),
             9 => {
-                signals.exit2(me, to, atom!("kill").into(), fx);
+                signals.exit2(me, to, atom!("kill").into(), fx).ok();
             }
             10 => signals.end(me, atom!("done").into(), fx),
             _ => {
