@@ -8,7 +8,43 @@ use anyhow::{Result, bail};
 
 use crate::run::root;
 
-const CRATES: &[Layers] = &[NODE, AGENT, CLI];
+const CRATES: &[Layers] = &[DISCOVERY, NODE, AGENT, CLI];
+
+const DISCOVERY: Layers = Layers {
+    root: "crates/discovery/src/lib.rs",
+    modules: &[
+        // Plain types and tools.
+        "clip",
+        "short_file",
+        "yaml",
+        "env",
+        "usage",
+        // What a strategy is built with.
+        "dns",
+        "mapper",
+        "config",
+        "features",
+        "naming",
+        "health",
+        // A source, and how it is polled.
+        "error",
+        "sharing",
+        "source",
+        "polling",
+        // Asking APIs, port mappers and the host.
+        "http",
+        "port_mapper",
+        "platform",
+        // The strategies, above what they share.
+        "kit",
+        "strategies",
+    ],
+    exceptions: &[
+        // `config::references` re-exports `topology` and `with_sources` for other crates.
+        ("config", "strategies"),
+    ],
+    machines: &[],
+};
 
 const NODE: Layers = Layers {
     root: "crates/node/src/lib.rs",

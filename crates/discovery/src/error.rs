@@ -1,7 +1,5 @@
 //! The errors of sources.
 
-use std::error::Error;
-use std::fmt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -9,8 +7,9 @@ use trunkline_reconcile::evidence::{Answer, Unknown};
 
 use crate::clip::clip;
 use crate::config::SecretText;
-use crate::dns::{Said, Verdict};
-use crate::port_mapper::MapperFailure;
+use crate::mapper::MapperFailure;
+
+pub use crate::dns::failure::DnsFailure;
 
 /// Why a source could not answer. `Display` is one clause that says what failed and where.
 /// [`cure`](Self::cure) says what to do. Neither contains a secret. The source's last good answer
@@ -29,15 +28,15 @@ pub enum DiscoverError {
     /// No connection could be made, because of the network.
     #[error("cannot connect to {to}: {why}")]
     Connect {
-        /// Host and port.
+        /// The host and the port of the peer.
         to: String,
-        /// Refused, unreachable, …
+        /// The reason, such as a refused connection or an unreachable host.
         why: String,
     },
     /// The TLS handshake failed, because of the peer or our trust in it.
     #[error("TLS with {to} failed: {why}")]
     Tls {
-        /// Host and port.
+        /// The host and the port of the peer.
         to: String,
         /// The error of rustls.
         why: String,
@@ -45,7 +44,7 @@ pub enum DiscoverError {
     /// No answer came in time, because of the network or the peer.
     #[error("no answer from {from} in time")]
     Timeout {
-        /// The peer.
+        /// The peer that was asked.
         from: String,
         /// The time limit.
         after: Duration,
@@ -57,7 +56,7 @@ pub enum DiscoverError {
         status: u16,
         /// The peer and its message, as one clause.
         what: String,
-        /// What to do about it.
+        /// What to do about the error.
         cure: String,
         /// The time until it allows the next request.
         retry_after: Option<Duration>,
@@ -65,7 +64,7 @@ pub enum DiscoverError {
     /// The peer sent more bytes than a valid answer has.
     #[error("the answer of {from} is larger than {limit} bytes")]
     BodyTooLarge {
-        /// The peer.
+        /// The peer that was asked.
         from: String,
         /// The limit in bytes.
         limit: usize,
@@ -73,7 +72,7 @@ pub enum DiscoverError {
     /// The peer's answer does not match its documentation.
     #[error("the answer of {from} cannot be read: {why}")]
     BadBody {
-        /// The peer.
+        /// The peer that was asked.
         from: String,
         /// The position in the answer, and what is wrong.
         why: String,
@@ -81,7 +80,7 @@ pub enum DiscoverError {
     /// The peer refers to another origin, which must not get our token.
     #[error("{from} names {next} as its next page, which is another origin")]
     OtherOrigin {
-        /// The peer.
+        /// The peer that was asked.
         from: String,
         /// The origin of the next page.
         next: String,
@@ -89,28 +88,28 @@ pub enum DiscoverError {
     /// The port mapper of a host gave no list, because of the network or the host.
     #[error("{host}: {why}")]
     PortMapper {
-        /// The host.
+        /// The host whose port mapper was asked.
         host: String,
-        /// The cause.
+        /// Why the port mapper gave no list.
         why: MapperFailure,
     },
     /// A configured file on this host can't be used.
     #[error("{path}: {why}")]
     File {
-        /// The file.
+        /// The path of the file.
         path: String,
         /// What is wrong and where in it, as one clause.
         why: String,
-        /// What to do about it.
+        /// What to do about the error.
         cure: String,
     },
     /// A configured program has failed.
     #[error("{program}: it ended with {status}")]
     #[non_exhaustive]
     Program {
-        /// The program.
+        /// The program, as the configuration names it.
         program: String,
-        /// How it ended.
+        /// The exit status of the program.
         status: ExitStatus,
         /// The last line of its standard error, which may hold a token. Empty if there is none.
         secret_line: SecretText,
@@ -120,7 +119,7 @@ pub enum DiscoverError {
     Socket {
         /// What is wrong, as one clause.
         what: String,
-        /// What to do about it.
+        /// What to do about the error.
         cure: String,
     },
     /// A registry accepts our own entry and doesn't show it, because of a permission or a pooler.
@@ -129,7 +128,7 @@ pub enum DiscoverError {
     OwnEntryHidden {
         /// The registry and the entry, as one clause.
         what: String,
-        /// What to do about it.
+        /// What to do about the error.
         cure: String,
         /// The entries that it does show. Their nodes are still dialled.
         shown: Box<Answer>,
@@ -139,18 +138,18 @@ pub enum DiscoverError {
     NotReady {
         /// What is missing, as one clause.
         what: String,
-        /// What to do about it.
+        /// What to do about the error.
         cure: String,
     },
 }
 
-/// Is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the server.
+/// This phrase is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the server.
 pub(crate) const CLIENT_CERTIFICATE: &str = "client certificate";
 
-/// Is in the text of a TLS error that names an algorithm which we lack.
+/// This phrase is in the text of a TLS error that names an algorithm which we lack.
 pub(crate) const SIGNED_WITH: &str = "its certificate is signed with";
 
-/// Is in the text of a TLS error when the server accepts nothing of what we offer.
+/// This phrase is in the text of a TLS error when the server accepts nothing of what we offer.
 pub(crate) const NO_HANDSHAKE: &str = "it refuses the handshake (HandshakeFailure)";
 
 /// The fix for a TLS error with this text, if algorithms are or may be its cause.
@@ -164,47 +163,6 @@ pub(crate) fn algorithm_cure(text: &str) -> Option<&'static str> {
         "sign it with SHA-256 or SHA-384, by a CA whose key is RSA, P-256, P-384 or Ed25519",
     )
 }
-
-/// Why a DNS query failed. A name without records of the requested type is not a failure.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum DnsFailure {
-    /// No server gave an answer.
-    Servers {
-        /// The servers that were asked for the most relevant name in `tried`, in the order of the
-        /// configuration. That is the name as written, if it was tried first.
-        verdicts: Vec<Verdict>,
-        /// The name and its completions from the search list, in the order in which they were
-        /// tried.
-        tried: Vec<String>,
-    },
-    /// The text is not a domain name.
-    BadName,
-    /// The name exists and has neither A nor AAAA records.
-    NoAddress,
-    /// Another cause: the system's configuration can't be read.
-    Other(String),
-}
-
-impl fmt::Display for DnsFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Servers { verdicts, tried } => {
-                let said: Vec<_> = verdicts.iter().map(ToString::to_string).collect();
-                f.write_str(&said.join(", "))?;
-                if tried.len() > 1 {
-                    write!(f, " (tried {})", tried.join(", "))?;
-                }
-                Ok(())
-            }
-            Self::BadName => f.write_str("not a domain name"),
-            Self::NoAddress => f.write_str("the name has no address"),
-            Self::Other(what) => f.write_str(what),
-        }
-    }
-}
-
-impl Error for DnsFailure {}
 
 impl DiscoverError {
     /// What to do about it, as one clause.
@@ -288,42 +246,6 @@ impl DiscoverError {
             }
             Self::OtherOrigin { .. } => true,
             _ => false,
-        }
-    }
-}
-
-impl DnsFailure {
-    /// The answers of the servers that were asked.
-    pub fn said(&self) -> impl Iterator<Item = &Said> {
-        let verdicts = match self {
-            Self::Servers { verdicts, .. } => verdicts.as_slice(),
-            _ => &[],
-        };
-        verdicts.iter().map(|verdict| &verdict.said)
-    }
-
-    fn cure(&self) -> &'static str {
-        let limit = self.said().find_map(|said| match said {
-            Said::FileLimit(limit) => Some(limit),
-            _ => None,
-        });
-        if let Some(limit) = limit {
-            return limit.cure();
-        }
-        let any = |wanted: fn(&Said) -> bool| self.said().any(wanted);
-        match self {
-            Self::BadName => "check the spelling of the name",
-            Self::NoAddress => "give the name an A or AAAA record, or correct it",
-            _ if any(|said| *said == Said::NoSuchName) => {
-                "check the spelling of the name, and that it has records"
-            }
-            _ if any(|said| matches!(said, Said::NotOverTcp(_))) => {
-                "let TCP to port 53 of the name server through"
-            }
-            _ if any(|said| *said == Said::Refused) => {
-                "ask a name server that serves this host: set nameservers"
-            }
-            _ => "retrying; check /etc/resolv.conf or nameservers",
         }
     }
 }

@@ -56,12 +56,15 @@
 mod clip;
 pub mod config;
 pub mod dns;
+mod env;
 pub mod error;
 mod features;
 pub mod health;
 #[cfg(feature = "http-client")]
 pub mod http;
 mod kit;
+mod mapper;
+pub mod naming;
 pub mod platform;
 pub mod polling;
 pub mod port_mapper;
@@ -72,12 +75,6 @@ pub mod strategies;
 pub mod usage;
 #[cfg(feature = "http-client")]
 mod yaml;
-
-pub mod naming {
-    //! `node_basename`: how the part of a node's name before the `@` is found.
-
-    pub use crate::kit::basename::{Naming, Template};
-}
 
 pub use config::ConfigError;
 pub use error::DiscoverError;

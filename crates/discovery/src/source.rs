@@ -17,6 +17,8 @@ use crate::DiscoverError;
 use crate::sharing::OtherAgents;
 use crate::usage::Meter;
 
+pub use crate::usage::Quota;
+
 /// The trait that most strategies implement: one question, asked on the schedule of
 /// [`Polling`](crate::Polling). `Err` means "I don't know", and the source's last good answer
 /// stands. There is no partial `Ok`: if one page of an answer failed, return `Err`.
@@ -57,17 +59,6 @@ pub struct PollCx {
 pub(crate) struct Spent {
     pub(crate) quota: Option<Quota>,
     pub(crate) text: Option<Vec<u8>>,
-}
-
-/// How many requests an API still allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Quota {
-    /// Requests allowed in one window.
-    pub limit: u64,
-    /// Requests left in this window, for all users of the token.
-    pub remaining: u64,
-    /// Time until the window ends or its oldest request expires.
-    pub reset: Duration,
 }
 
 impl PollCx {

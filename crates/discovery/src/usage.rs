@@ -6,10 +6,20 @@
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::source::Quota;
+/// How many requests an API still allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Quota {
+    /// Requests allowed in one window.
+    pub limit: u64,
+    /// Requests left in this window, for all users of the token.
+    pub remaining: u64,
+    /// Time until the window ends or its oldest request expires.
+    pub reset: Duration,
+}
 
 /// What a source has used since its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,7 +33,7 @@ pub struct Usage {
     pub quota: Option<Quota>,
 }
 
-/// Reads the [`Usage`] of a source while it runs. Cheap to clone.
+/// Reads the [`Usage`] of a source while it runs. It is cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Meter(Arc<Counts>);
 
@@ -31,7 +41,7 @@ pub struct Meter(Arc<Counts>);
 struct Counts {
     requests: AtomicU64,
     errors: AtomicU64,
-    /// The last quota, and when it was reported.
+    /// The last quota that the API reported, with the time of the report.
     quota: Mutex<Option<(Quota, Instant)>>,
 }
 

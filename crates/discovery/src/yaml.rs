@@ -46,7 +46,9 @@ pub(crate) fn read(text: &str) -> Result<Value, String> {
             None => return Ok(value),
             Some(Open::List(list)) => list.push(value),
             Some(Open::Map(map, key)) => match (key.take(), value) {
-                (Some(key), value) => drop(map.insert(key, value)),
+                (Some(key), value) => {
+                    map.insert(key, value);
+                }
                 (None, Value::String(text)) => *key = Some(text),
                 (None, _) => return Err(wrong("a key must be a text")),
             },

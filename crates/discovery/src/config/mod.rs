@@ -24,8 +24,8 @@ pub(crate) use secret::short_text;
 pub use secret::{ALLOWED as SECRET, Secret, SecretText};
 
 use crate::dns;
-use crate::platform::Env;
-use crate::port_mapper::{self, PortMapper};
+use crate::env::Env;
+use crate::mapper::{self, PortMapper};
 
 /// What a strategy can use while it is built, beside its options. Building sends nothing.
 #[derive(Clone, Debug)]
@@ -45,13 +45,13 @@ pub struct BuildCx {
 }
 
 impl BuildCx {
-    /// With this environment and the system's resolver, but no port mapper.
+    /// Creates a context with this environment and the system's resolver, but no port mapper.
     pub fn new(env: Env) -> Self {
         let port = env.text("ERL_EPMD_PORT").and_then(|text| text.parse().ok());
         Self {
             epmd_port: port
                 .filter(|port| *port != 0)
-                .unwrap_or(port_mapper::DEFAULT_PORT),
+                .unwrap_or(mapper::DEFAULT_PORT),
             env,
             resolver: None,
             timeout: Duration::from_secs(10),
@@ -59,7 +59,7 @@ impl BuildCx {
         }
     }
 
-    /// With the environment of this process and the system's resolver.
+    /// Creates a context with the environment of this process and the system's resolver.
     pub fn from_process() -> Self {
         Self::new(Env::from_process())
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use super::{ConfigError, Secret, SecretText};
-use crate::platform::Env;
+use crate::env::Env;
 
 /// [`Secret::token`] or [`Secret::passphrase`].
 type Read = fn(&Secret, &Env, &str, &str) -> Result<SecretText, ConfigError>;

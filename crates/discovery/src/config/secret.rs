@@ -8,7 +8,7 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use zeroize::Zeroizing;
 
 use super::ConfigError;
-use crate::platform::Env;
+use crate::env::Env;
 use crate::short_file;
 
 /// The place of a secret: the configuration itself (`"text"`), the environment (`{ env = "NAME"

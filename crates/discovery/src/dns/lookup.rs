@@ -11,10 +11,10 @@ use hickory_proto::rr::{Name, RecordType};
 use tokio::time::Instant;
 
 use super::exchange;
+use super::failure::DnsFailure;
 use super::message::{Found, MAX_ALIASES, Question, Reply};
 use super::servers::SystemConfig;
 use super::verdict::{Flaw, Said, Verdict};
-use crate::error::DnsFailure;
 
 /// If a server answered after an earlier one failed, it is asked first for this time.
 const PREFERENCE: Duration = Duration::from_secs(60);

@@ -4,6 +4,7 @@
 
 mod cache;
 mod exchange;
+pub(crate) mod failure;
 mod hosts;
 mod lookup;
 mod message;
@@ -24,8 +25,8 @@ pub(crate) use servers::search_domains;
 pub use servers::{NameserverError, parse_nameserver};
 pub use verdict::{Flaw, Said, Verdict};
 
-use crate::error::DnsFailure;
 use cache::Cache;
+use failure::DnsFailure;
 use hosts::Hosts;
 use lookup::Upstream;
 use message::Found;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use hickory_proto::rr::Name;
 use thiserror::Error;
 
-use crate::error::DnsFailure;
+use super::failure::DnsFailure;
 
 /// The port of DNS servers.
 pub(super) const PORT: u16 = 53;

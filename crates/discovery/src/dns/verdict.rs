@@ -1,4 +1,4 @@
-//! The result of a failed lookup: every server that was asked, and its answer.
+//! What one server answered in a failed lookup.
 
 use std::fmt;
 use std::net::SocketAddr;

@@ -39,7 +39,7 @@ use crate::DiscoverError;
 use crate::clip::clip;
 use crate::config::SecretText;
 use crate::dns::Resolver;
-use crate::source::Quota;
+use crate::usage::Quota;
 
 /// The `User-Agent` of every request.
 pub const USER_AGENT: &str = concat!("trunkline/", env!("CARGO_PKG_VERSION"));

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use reqwest::Url;
 
 use super::{host_ip, is_loopback};
-use crate::platform::Env;
+use crate::env::Env;
 
 /// A proxy for HTTP or SOCKS 5. `Display` and `Debug` show neither user nor password.
 #[derive(Clone)]

@@ -2,23 +2,20 @@
 
 use std::fmt;
 
-use toml::Table;
 use trunkline_proto::NodeName;
 
-use crate::config::references;
 use crate::naming::Naming;
-use crate::platform::{Env, Network, OwnAddress, Platform, PodHost};
-use crate::strategies;
+use crate::platform::{Network, OwnAddress, Platform, PodHost};
 
 /// How the nodes of a topology are named.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Names {
-    /// Those of each source, if the topology has several. The other fields are then empty.
+    /// The names of each source, if the topology has several. The other fields are then empty.
     pub sources: Vec<Self>,
-    /// The platform of its nodes. There, no other topology decides our own node's name.
+    /// The platform of the topology's nodes. There, no other topology decides our own node's name.
     pub platform: Option<Platform>,
-    /// Nodes that it lists by name.
+    /// The nodes that the topology lists by name.
     pub listed: Vec<NodeName>,
     /// Host names whose addresses are those of the nodes.
     pub hosts: Vec<String>,
@@ -30,11 +27,11 @@ pub struct Names {
     pub as_own: bool,
     /// The host's network whose address is in its node's name.
     pub network: Network,
-    /// The name of that network, if the hosts are in several.
+    /// The name of the network whose address is used, if the hosts are in several.
     pub network_name: Option<String>,
-    /// Whether that is an IPv6 address.
+    /// Whether the address in a node's name is an IPv6 address.
     pub ipv6: bool,
-    /// Whether the host's name in its cloud's DNS takes the place of that address.
+    /// Whether the host's name in its cloud's DNS takes the place of its address.
     pub dns: bool,
     /// What follows the `@` in the name of a pod's node.
     pub pod_host: PodHost,
@@ -43,8 +40,8 @@ pub struct Names {
 }
 
 impl Names {
-    /// Those of a topology that finds hosts. `basename` is the option `node_basename`, a template
-    /// of which may have these `labels`. By default it is that of our own node.
+    /// The names of a topology that finds hosts. `basename` is the option `node_basename`, a
+    /// template of which may have these `labels`. By default it is that of our own node.
     pub(crate) fn on_hosts(basename: Option<&str>, labels: &[&str]) -> Self {
         Self {
             basename: basename.and_then(|text| Naming::parse(text, labels).ok()),
@@ -53,33 +50,7 @@ impl Names {
         }
     }
 
-    /// Reads a topology's options, which include `strategy`. The result is empty if the topology is
-    /// switched off or has a mistake, which is reported when it is built. An option whose variable or
-    /// file is missing counts as not set.
-    pub fn of(table: &Table, env: &Env) -> Self {
-        let resolved = references::topology("", table, env);
-        let table = &resolved.table;
-        let row = strategies::name_of(table);
-        let enabled = table.get("enabled").and_then(toml::Value::as_bool);
-        let Some(row) = row
-            .and_then(strategies::find)
-            .filter(|_| enabled != Some(false))
-        else {
-            return Self::default();
-        };
-        let mut own = table.clone();
-        own.remove("strategy");
-        strategies::COMMON
-            .iter()
-            .for_each(|field| drop(own.remove(field.name)));
-        // A required option may be missing on this host, while the basename is known.
-        let basename = own.get("node_basename").and_then(toml::Value::as_str);
-        let basename = basename.filter(|_| !resolved.errors.is_empty());
-        let partly = || basename.map(|text| Self::on_hosts(Some(text), &[]));
-        (row.names)(&own, env).or_else(partly).unwrap_or_default()
-    }
-
-    /// Those of each source, or these if the topology has only one.
+    /// Splits the names of a topology into those of each source.
     pub(crate) fn each(self) -> Vec<Self> {
         match self.sources.is_empty() {
             true => vec![self],
@@ -100,7 +71,7 @@ impl Names {
         }
     }
 
-    /// Whether it contains this node, in a list or by its basename.
+    /// Whether the topology contains this node, in a list or by its basename.
     pub fn lists(&self, node: &NodeName) -> bool {
         let listed = |name: &NodeName| name.canonical() == node.canonical();
         let fixed =

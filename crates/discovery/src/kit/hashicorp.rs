@@ -14,8 +14,8 @@ use super::client;
 use super::options::{Declaration, options, takes};
 use super::own_server::{ENCRYPT, ServerOptions, check_secret, identity_in};
 use crate::config::{BuildCx, ConfigError, Renewable, Secret, SecretText};
+use crate::env::Env;
 use crate::http::{self, Client, Reply, Request, Route, TlsName};
-use crate::platform::Env;
 use crate::{DiscoverError, short_file};
 
 pub(crate) const BASE_URL: Declaration = takes("an address with http or https, or unix:///PATH");

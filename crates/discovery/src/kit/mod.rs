@@ -22,13 +22,10 @@ pub(crate) mod own_server;
 #[cfg(feature = "http-client")]
 pub(crate) mod paging;
 #[cfg(feature = "http-client")]
-pub mod provider;
-#[cfg(feature = "http-client")]
 pub(crate) mod proxy;
 pub(crate) mod registry;
 #[cfg(feature = "http-client")]
 pub(crate) mod status;
-pub(crate) mod substitutes;
 #[cfg(feature = "http-client")]
 pub(crate) mod tcp;
 #[cfg(feature = "http-client")]

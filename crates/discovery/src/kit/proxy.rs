@@ -5,8 +5,8 @@ use toml::Value;
 
 use super::options::{Declaration, takes};
 use crate::config::{ConfigError, SecretText};
+use crate::env::Env;
 use crate::http::Proxy;
-use crate::platform::Env;
 
 pub(crate) const PROXY: Declaration = takes("an address with http, https or socks5, or false")
     .summary("the proxy for requests to the API; by default none")

@@ -11,7 +11,7 @@ use super::expected_names::Names;
 use super::options::{Declaration, FLAG, TTL};
 use crate::clip::clip;
 use crate::config::{ConfigError, Millis};
-use crate::platform::Env;
+use crate::env::Env;
 
 pub(crate) const REGISTER: Declaration = FLAG
     .summary("whether the agent writes the entry of our own node; with false it only reads, and something else must write it")

@@ -10,7 +10,6 @@ pub(crate) mod clouds;
 mod cookie;
 #[cfg(feature = "http-client")]
 pub mod droplet;
-mod env;
 mod error;
 pub mod fly;
 #[cfg(feature = "http-client")]
@@ -33,7 +32,6 @@ pub use choice::{
 #[cfg(feature = "http-client")]
 pub use clouds::CloudHost;
 pub use cookie::{CookieFileError, CookieSource, FoundCookie, cookie, env_cookie, file_cookie};
-pub use env::Env;
 pub use error::PlatformError;
 pub use host::{address_towards, completed, is_own_address, is_own_name};
 pub use kubernetes::PodHost;
@@ -41,3 +39,5 @@ pub use kubernetes::PodHost;
 pub use name::{NameOptions, NameSource, Named, given, name, name_preferring};
 pub use own_address::OwnAddress;
 pub use weakness::Weakness;
+
+pub use crate::env::Env;

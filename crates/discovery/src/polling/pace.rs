@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::DiscoverError;
-use crate::source::Quota;
+use crate::usage::Quota;
 
 /// Errors never slow polling below this, unless the interval is longer. So every agent recovers
 /// within a minute after an outage.

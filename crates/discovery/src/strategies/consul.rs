@@ -15,13 +15,13 @@ use trunkline_reconcile::evidence::{Answer, Kind};
 use super::{Names, Place, Sources, Strategy};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError, Millis, Secret};
+use crate::env::Env;
 use crate::http::Request;
 use crate::kit::blocking_query::{Api, Listing, Product, name_at};
 use crate::kit::hashicorp::{AgentOptions, BASE_URL};
 use crate::kit::options::{BASENAME, Options as _, POLLING_INTERVAL, SECRET, TTL, options, takes};
 use crate::kit::own_entry::OwnEntry;
 use crate::kit::registry;
-use crate::platform::Env;
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
 

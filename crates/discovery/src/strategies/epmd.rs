@@ -9,9 +9,9 @@ use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 
 use super::{Names, Place, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError};
+use crate::env::Env;
 use crate::kit::options::{Options as _, options, takes};
 use crate::naming::Naming;
-use crate::platform::Env;
 use crate::source::{Source, SourceCx};
 
 pub(super) const STRATEGY: Strategy = Strategy {

@@ -11,10 +11,10 @@ use trunkline_reconcile::evidence::Answer;
 use super::{Names, Place, Sources, Strategy};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError, Millis};
+use crate::env::Env;
 use crate::kit::basename::Basenames;
 use crate::kit::entries::{self, MOST_BYTES};
 use crate::kit::options::{HOST_BASENAME, Options as _, POLLING_INTERVAL, options, takes};
-use crate::platform::Env;
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
 

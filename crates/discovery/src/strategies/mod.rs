@@ -2,14 +2,15 @@
 //!
 //! To add a strategy, write one file beside this one (its options in `options!`, `build`, `poll`), a
 //! row in [`TABLE`], recorded replies in `tests/fixtures/<name>/`, and a page in `docs/strategies/`.
-//! The contract tests find it here. What strategies share is in `kit/`.
+//! The contract tests find it here. What strategies share is in `kit/`. `topology/` is no strategy:
+//! it finds the row for a topology, and builds it.
 
 #[cfg(feature = "azure")]
 mod azure;
 #[cfg(feature = "consul")]
 mod consul;
 #[cfg(feature = "digitalocean")]
-pub(crate) mod digitalocean;
+mod digitalocean;
 mod dns;
 #[cfg(feature = "docker")]
 mod docker;
@@ -33,7 +34,7 @@ mod hetzner;
 #[cfg(feature = "http")]
 mod http_list;
 #[cfg(feature = "kubernetes")]
-pub(crate) mod kubernetes;
+mod kubernetes;
 mod kubernetes_dns;
 mod local_epmd;
 #[cfg(feature = "mdns")]
@@ -47,21 +48,24 @@ mod redis;
 mod sources;
 #[cfg(feature = "tailscale")]
 mod tailscale;
+pub(crate) mod topology;
 
-use toml::{Table, Value};
+use toml::Table;
 
 #[cfg(feature = "digitalocean")]
 pub use digitalocean::LABELS as DROPLET_LABELS;
+#[cfg(feature = "http-client")]
+pub use topology::provider;
+pub use topology::substitutes::{instead, renamed};
+pub use topology::{Topology, build};
 
 pub use crate::kit::expected_names::Names;
-pub use crate::kit::substitutes::{instead, renamed};
 #[cfg(feature = "http-client")]
-pub use crate::kit::{name_options::depends_on_release, name_options::own_name, provider};
+pub use crate::kit::name_options::{depends_on_release, own_name};
 
-use crate::config::{BuildCx, ConfigError, Field, nearest, references};
-use crate::features;
-use crate::health::{self, HealthCheck};
-use crate::platform::Env;
+use crate::config::{BuildCx, ConfigError, Field};
+use crate::env::Env;
+use crate::health;
 use crate::source::{BuiltSource, Source};
 
 /// All strategies that this build has. Some are Cargo features.
@@ -117,13 +121,13 @@ pub const TABLE: &[&Strategy] = &[
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Strategy {
-    /// Its name in `strategy = "…"`.
+    /// The strategy's name in `strategy = "…"`.
     pub name: &'static str,
-    /// Its names elsewhere, which are also accepted. The libcluster module comes first.
+    /// The strategy's names in other libraries, which are also accepted. The libcluster module comes first.
     pub modules: &'static [&'static str],
-    /// What it does, as one clause.
+    /// What the strategy does, as one clause.
     pub summary: &'static str,
-    /// Its own options. [`COMMON`] are added to them.
+    /// The strategy's own options. [`COMMON`] are added to them.
     pub fields: &'static [Field],
     /// Keys that its counterpart elsewhere has but that have no effect here, with the reason. A reason
     /// that begins with `write` names the key that takes its place.
@@ -142,7 +146,7 @@ pub struct Strategy {
     pub unconfigured: Option<(&'static str, &'static str)>,
 }
 
-/// For strategies without suspicious settings.
+/// The `suspicious` of a strategy that has no such settings.
 fn nothing(_: &str, _: &Table, _: Option<&str>) -> Vec<ConfigError> {
     Vec::new()
 }
@@ -168,19 +172,19 @@ const ENABLED: &str = "true or false";
 /// A topology's name, and how errors name it.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'a> {
-    /// `web`.
+    /// The topology's name, such as `web`.
     pub topology: &'a str,
-    /// `topologies.web`.
+    /// The path of the topology's table, such as `topologies.web`.
     pub path: &'a str,
 }
 
 /// What a strategy built.
 #[derive(Debug)]
 pub enum Sources {
-    /// These sources.
+    /// The strategy built these sources.
     Ask(Vec<BuiltSource>),
-    /// Nothing, because the configuration switches it off (an empty query), with the reason as one
-    /// clause.
+    /// The configuration switches the strategy off, for example by an empty query. The text is the
+    /// reason, as one clause.
     Off(String),
 }
 
@@ -190,21 +194,6 @@ impl Sources {
         let id = format!("{}/{name}", place.topology);
         Self::Ask(vec![BuiltSource::new(id, source)])
     }
-}
-
-/// A topology, ready to run.
-#[derive(Debug)]
-pub struct Topology {
-    /// Its name in the configuration.
-    pub name: String,
-    /// The name of its strategy in [`TABLE`].
-    pub strategy: &'static str,
-    /// Its sources; empty if it is [`off`](Self::off).
-    pub sources: Vec<BuiltSource>,
-    /// What a peer must pass before it is connected.
-    pub health_check: Option<HealthCheck>,
-    /// Why it has no sources.
-    pub off: Option<String>,
 }
 
 /// The row of a strategy, by its name or by that of a libcluster module.
@@ -220,167 +209,8 @@ pub fn find(name: &str) -> Option<&'static Strategy> {
 pub fn name_of(table: &Table) -> Option<&str> {
     match table.get("strategy") {
         Some(name) => name.as_str(),
-        None => (table.contains_key("sources")).then_some(sources::STRATEGY.name),
+        None => table
+            .contains_key("sources")
+            .then_some(sources::STRATEGY.name),
     }
-}
-
-/// Builds the topology `name` from its table, which includes `strategy`. Returns every mistake that
-/// can be found without sending anything.
-///
-/// An option may be `{ env = "NAME" }`, `{ env = "NAME", default = "…" }`, `{ file = "/path" }` or
-/// `{ template = "${NAME}.internal" }`. The variables are those of [`BuildCx::env`].
-pub fn build(name: &str, table: &Table, cx: &BuildCx) -> Result<Topology, ConfigError> {
-    let path = format!("topologies.{name}");
-    let place = Place {
-        topology: name,
-        path: &path,
-    };
-    let resolved = references::topology(&path, table, &cx.env);
-    if let Some(row) = name_of(&resolved.table).and_then(find) {
-        check_keys(&path, row, table)?;
-    }
-    resolved.read(|table| build_resolved(place, table, cx))
-}
-
-fn build_resolved(place: Place<'_>, table: &Table, cx: &BuildCx) -> Result<Topology, ConfigError> {
-    let row = row(place.path, table)?;
-    let mut options = table.clone();
-    options.remove("strategy");
-    let enabled = enabled(place.path, &mut options)?;
-    let health_check = health_check(place.path, &mut options)?;
-    let built = if enabled {
-        (row.build)(&place, &options, cx).map_err(|error| atom(error, row, &options))?
-    } else {
-        // A missing token is not a mistake on a host where the topology is off.
-        Sources::Off("enabled is false".into())
-    };
-    let (sources, off) = match built {
-        Sources::Ask(sources) => (sources, None),
-        Sources::Off(why) => (Vec::new(), Some(why)),
-    };
-    Ok(Topology {
-        name: place.topology.into(),
-        strategy: row.name,
-        sources,
-        health_check,
-        off,
-    })
-}
-
-pub(crate) const STRATEGIES: &str = "a name that `trunkline strategies` lists, like \"dns\"";
-
-fn row(path: &str, table: &Table) -> Result<&'static Strategy, ConfigError> {
-    if let Some(row) = name_of(table).and_then(find) {
-        return Ok(row);
-    }
-    let Some(value) = table.get("strategy") else {
-        return Err(ConfigError::missing(path, "strategy", STRATEGIES));
-    };
-    let found = value.as_str().and_then(find);
-    found.ok_or_else(|| {
-        if let Some(error) = value.as_str().and_then(|n| features::missing(path, n)) {
-            return error;
-        }
-        if let Some((name, instead)) = value.as_str().and_then(|n| Some((n, instead(n)?))) {
-            let what = format!("the strategy {name:?} is not built yet");
-            return ConfigError::new(path, Some("strategy"), what, instead);
-        }
-        let names = TABLE.iter().map(|row| row.name);
-        let near = value.as_str().and_then(|name| nearest(name, names));
-        let hint = near.map_or(String::new(), |near| format!("; did you mean {near:?}?"));
-        let shown = crate::config::show(value);
-        ConfigError::bad_value(path, "strategy", &shown, &format!("{STRATEGIES}{hint}"))
-    })
-}
-
-/// Adds to an error that the option is written as in Elixir: `":private"`.
-fn atom(error: ConfigError, row: &Strategy, options: &Table) -> ConfigError {
-    let is_word = |text: &&str| text.starts_with(|c: char| c.is_ascii_lowercase());
-    let shown = row.fields.iter().filter(|field| !field.secret);
-    let key = shown
-        .map(|f| f.name)
-        .find(|key| error.key.as_deref() == Some(key));
-    let value = key.and_then(|key| options.get(key)?.as_str()?.strip_prefix(':'));
-    match (key, value.filter(is_word)) {
-        (Some(key), Some(text)) => {
-            let what = format!("{key} = \":{text}\" is written as an atom of Elixir");
-            ConfigError::new(&error.place, Some(key), what, format!("write \"{text}\""))
-        }
-        _ => error,
-    }
-}
-
-/// Keys of a libcluster topology that have no effect here, with the reason and what to do.
-const LIBCLUSTER: &[(&str, &str, &str)] = &[
-    (
-        "config",
-        "its keys belong in the topology itself",
-        "move them up, beside strategy",
-    ),
-    (
-        "connect",
-        "the node connects by its own net_kernel",
-        "remove it",
-    ),
-    (
-        "disconnect",
-        "[engine] on_removed says what happens to nodes that are no longer listed",
-        "remove it",
-    ),
-    ("list_nodes", "the node's own links are read", "remove it"),
-];
-
-fn check_keys(path: &str, row: &Strategy, options: &Table) -> Result<(), ConfigError> {
-    for (key, why, cure) in LIBCLUSTER {
-        if options.contains_key(*key) {
-            let what = format!("{key} is not supported: {why}");
-            return Err(ConfigError::new(path, Some(key), what, *cure));
-        }
-    }
-    for (key, why) in row.retired {
-        if options.contains_key(*key) {
-            let (what, cure) = if why.starts_with("write ") {
-                (format!("{key} has another name here"), *why)
-            } else {
-                (format!("{key} is not supported: {why}"), "remove it")
-            };
-            return Err(ConfigError::new(path, Some(key), what, cure));
-        }
-    }
-    let fields = || row.fields.iter().chain(COMMON).map(|field| field.name);
-    let known = || fields().chain(["strategy"]);
-    match options.keys().find(|key| !known().any(|name| name == *key)) {
-        Some(key) => Err(ConfigError::unknown_key(path, key, known())),
-        None => Ok(()),
-    }
-}
-
-fn enabled(path: &str, options: &mut Table) -> Result<bool, ConfigError> {
-    match options.remove("enabled") {
-        None => Ok(true),
-        Some(Value::Boolean(enabled)) => Ok(enabled),
-        Some(other) => {
-            let shown = crate::config::show(&other);
-            Err(ConfigError::bad_value(path, "enabled", &shown, ENABLED))
-        }
-    }
-}
-
-fn health_check(path: &str, options: &mut Table) -> Result<Option<HealthCheck>, ConfigError> {
-    let Some(value) = options.remove("health_check") else {
-        return Ok(None);
-    };
-    let inner = value.as_table().into_iter().flatten();
-    if let Some((key, _)) = inner
-        .into_iter()
-        .find(|(key, _)| !health::KEYS.contains(&key.as_str()))
-    {
-        let path = format!("{path}.health_check");
-        return Err(ConfigError::unknown_key(path, key, health::KEYS));
-    }
-    let shown = crate::config::show(&value);
-    let read = value.try_into();
-    read.map(Some).map_err(|_: toml::de::Error| {
-        ConfigError::bad_value(path, "health_check", &shown, health::ALLOWED)
-    })
 }

@@ -8,8 +8,8 @@ use toml::Table;
 use self::merged::{Group, Merged};
 use super::{Names, Place, Sources, Strategy, Topology};
 use crate::config::{BuildCx, ConfigError};
+use crate::env::Env;
 use crate::kit::options::{Options as _, options, takes};
-use crate::platform::Env;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "sources",

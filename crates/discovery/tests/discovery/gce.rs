@@ -73,12 +73,12 @@ impl Google {
                 // The token ends between the pages.
                 self.valid.store(2, SeqCst);
             }
-            Some("CjA=") => drop(
+            Some("CjA=") => {
                 page["items"]
                     .as_object_mut()
                     .unwrap()
-                    .remove("zones/us-central1-a"),
-            ),
+                    .remove("zones/us-central1-a");
+            }
             other => panic!("{other:?}"),
         }
         ok(page.to_string())

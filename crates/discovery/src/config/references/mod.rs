@@ -5,18 +5,17 @@
 //! [`strategies::build`](crate::strategies::build) uses it for every topology.
 
 mod reference;
-mod shape;
+pub(crate) mod shape;
 mod template;
-mod topology;
 
 use toml::{Table, Value};
 
-pub use topology::{topology, with_sources};
+pub use crate::strategies::topology::references::{topology, with_sources};
 
 use self::reference::Reference;
 use self::shape::Shape;
 use super::{ConfigError, Field};
-use crate::platform::Env;
+use crate::env::Env;
 
 /// A table without references. It has no `Debug`, because it may hold secrets.
 pub struct Resolved<'a> {
@@ -61,7 +60,8 @@ impl Resolved<'_> {
         }
     }
 
-    fn option(&mut self, field: &Field, shape: Shape, env: &Env) {
+    /// Replaces the references in the option `field`, whose value has this `shape`.
+    pub(crate) fn option(&mut self, field: &Field, shape: Shape, env: &Env) {
         let Some(value) = self.table.get_mut(field.name) else {
             return;
         };

@@ -8,7 +8,7 @@ use toml::{Table, Value};
 use super::template::{self, Part};
 use crate::config::ConfigError;
 use crate::config::secret::{not_readable, not_set, short_text, shown, shown_path};
-use crate::platform::Env;
+use crate::env::Env;
 
 /// `{ env = … }`, `{ file = … }` or `{ template = … }`, with or without `default`.
 pub(super) struct Reference<'a> {

@@ -5,7 +5,7 @@ use toml::{Table, Value};
 use crate::config::Field;
 
 /// The type of a value.
-pub(super) enum Shape {
+pub(crate) enum Shape {
     /// A string or a duration.
     Text,
     Number,
@@ -30,7 +30,7 @@ pub(super) enum Shape {
 impl Shape {
     /// Reads the type from the option's example or default. A test compares the result with the
     /// parser of every option.
-    pub(super) fn of(field: &Field) -> Self {
+    pub(crate) fn of(field: &Field) -> Self {
         let shown = field.shown().and_then(|toml| toml.parse::<Value>().ok());
         let is_text = shown.as_ref().is_none_or(Value::is_str);
         match shown {

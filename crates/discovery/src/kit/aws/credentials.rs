@@ -10,7 +10,7 @@ use super::profile::Profile;
 use super::roles;
 use crate::DiscoverError;
 use crate::config::{Renewable, SecretText};
-use crate::platform::Env;
+use crate::env::Env;
 
 /// An instance has new credentials at least five minutes before the old ones expire ("Retrieve
 /// security credentials from instance metadata" in the EC2 user guide).

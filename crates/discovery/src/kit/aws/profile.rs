@@ -9,7 +9,7 @@ use configparser::ini::Ini;
 
 use super::credentials::{Keys, pair};
 use crate::config::SecretText;
-use crate::platform::Env;
+use crate::env::Env;
 use crate::{DiscoverError, short_file};
 
 /// More than any person's file has.

@@ -5,7 +5,7 @@ use reqwest::Url;
 use super::machine::{Machine, url_in};
 use super::profile::Profile;
 use super::settings::Settings;
-use crate::platform::Env;
+use crate::env::Env;
 use crate::{DiscoverError, http};
 
 /// The region in which we run.

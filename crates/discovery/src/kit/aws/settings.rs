@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use super::profile::Profile;
 use crate::config::{BuildCx, ConfigError};
+use crate::env::Env;
 use crate::http;
 use crate::kit::client;
-use crate::platform::Env;
 
 #[derive(Debug)]
 pub(super) struct Settings {

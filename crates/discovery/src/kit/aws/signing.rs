@@ -92,7 +92,9 @@ fn path(path: &str) -> String {
     for segment in path.split('/') {
         match segment {
             "" | "." => {}
-            ".." => drop(segments.pop()),
+            ".." => {
+                segments.pop();
+            }
             _ => segments.push(utf8_percent_encode(segment, RESERVED).to_string()),
         }
     }

@@ -2,8 +2,9 @@
 
 use super::{BASENAME_ALIAS, options, takes};
 use crate::config::{BuildCx, ConfigError};
-use crate::kit::basename::{Basenames, Naming};
+use crate::kit::basename::Basenames;
 use crate::kit::entries::BASENAME;
+use crate::naming::Naming;
 
 options! {
     pub(crate) struct AppPrefix {

@@ -9,9 +9,9 @@ use toml::Table;
 
 use super::login::{Application, Proof};
 use crate::config::{BuildCx, ConfigError, Millis, Secret};
+use crate::env::Env;
 use crate::kit::client::{self, ClientOptions};
 use crate::kit::options::{BASENAME_OR_LEARN, FLAG, POLLING_INTERVAL, SECRET, URL, options, takes};
-use crate::platform::Env;
 
 const ID: &str = r#""00000000-0000-0000-0000-000000000000""#;
 const CLIENT_ID: &str = "letters, digits and -";

@@ -8,9 +8,9 @@ use reqwest::Url;
 
 use crate::DiscoverError;
 use crate::config::Renewable;
+use crate::env::Env;
 use crate::http::Client;
 use crate::kit::token::{self, Login, Token, form, no_metadata};
-use crate::platform::Env;
 use crate::platform::metadata::{Said, Service};
 
 const ELSEWHERE: &str = "give this machine a managed identity with the role Reader, \

@@ -7,7 +7,7 @@ use super::own::Own;
 use crate::config::BuildCx;
 use crate::kit::client;
 use crate::kit::options::Options as _;
-use crate::kit::provider::{Api, ApiError, own_options};
+use crate::strategies::provider::{Api, ApiError, own_options};
 
 /// The Droplets that a `digitalocean` topology means.
 #[derive(Debug)]

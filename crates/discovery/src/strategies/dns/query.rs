@@ -9,7 +9,7 @@ use trunkline_proto::Basename;
 
 use super::super::Place;
 use crate::config::{self, ConfigError};
-use crate::platform::Env;
+use crate::env::Env;
 
 pub(super) const ALLOWED: &str = "a domain name, { env = \"NAME\" }, { basename = \"app\", query = … } \
      or a list of these; \"\" switches it off";

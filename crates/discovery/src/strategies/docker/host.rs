@@ -7,11 +7,11 @@ use reqwest::Url;
 
 use super::engine::Engine;
 use crate::config::{BuildCx, ConfigError, without_login};
+use crate::env::Env;
 use crate::http::{self, Client, Identity, Route};
 use crate::kit::client;
 use crate::kit::options::{options, takes};
 use crate::kit::proxy::{PROXY, ProxyOption};
-use crate::platform::Env;
 use crate::short_file;
 
 options! {

@@ -13,11 +13,11 @@ use toml::Table;
 
 use super::{Names, Place, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError, Millis};
+use crate::env::Env;
 use crate::kit::entries;
 use crate::kit::options::{
     BASENAME_OR_LEARN, Options as _, POLLING_INTERVAL, Strings, options, takes,
 };
-use crate::platform::Env;
 use crate::polling::Polling;
 use engine::Filters;
 use host::Host;

@@ -11,11 +11,11 @@ use super::objects::List;
 use super::own;
 use super::peers::Peers;
 use crate::config::{BuildCx, ConfigError, Millis};
+use crate::env::Env;
 use crate::kit::basename::Basenames;
 use crate::kit::options::{
     BASENAME, BASENAME_ALIAS, Options as _, POLLING_INTERVAL, options, takes,
 };
-use crate::platform::Env;
 use crate::polling::Polling;
 use crate::strategies::{Names, Place, Sources, Strategy, nothing};
 

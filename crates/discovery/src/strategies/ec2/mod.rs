@@ -9,11 +9,12 @@ use toml::Table;
 use super::{Names, Place, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError};
 use crate::kit::aws;
+use crate::kit::entries;
 use crate::kit::options::Options as _;
 use crate::kit::paging::LISTING;
-use crate::kit::{entries, substitutes};
 use crate::platform::{self, Env, Platform};
 use crate::polling::Polling;
+use crate::strategies::topology::substitutes;
 use config::{Address, Config};
 use listing::Instances;
 

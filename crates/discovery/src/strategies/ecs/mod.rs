@@ -8,11 +8,12 @@ use toml::Table;
 use super::{Names, Place, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError, Millis};
 use crate::kit::aws::{self, Access};
+use crate::kit::entries;
 use crate::kit::options::{AppPrefix, Options as _, POLLING_INTERVAL, Strings, options, takes};
 use crate::kit::paging::LISTING;
-use crate::kit::{entries, substitutes};
 use crate::platform::{Env, Platform};
 use crate::polling::Polling;
+use crate::strategies::topology::substitutes;
 use listing::{Tasks, Wanted};
 
 pub(super) const STRATEGY: Strategy = Strategy {

@@ -9,7 +9,7 @@ use trunkline_etf::{Consult, ParseError, Term};
 use trunkline_proto::NodeName;
 
 use crate::DiscoverError;
-use crate::platform::Env;
+use crate::env::Env;
 
 /// The name of the file in each folder.
 const NAME: &str = ".hosts.erlang";

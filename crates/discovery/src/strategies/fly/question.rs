@@ -14,9 +14,9 @@ use super::machines::{Machine, Machines};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError};
 use crate::dns::{Family, Resolver, Said, Verdict};
+use crate::env::Env;
 use crate::error::DnsFailure;
 use crate::naming;
-use crate::platform::Env;
 use crate::port_mapper::{Learned, Learner};
 use crate::source::{Poll, PollCx};
 

@@ -26,12 +26,12 @@ use crate::kit::options::{
     options, takes,
 };
 use crate::kit::paging::LISTING;
-use crate::kit::substitutes;
 use crate::kit::token::Session;
 use crate::platform::clouds::{gce_metadata, zonal_name};
 use crate::platform::{Env, Network, Platform};
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
+use crate::strategies::topology::substitutes;
 use crate::{DiscoverError, http, sharing};
 
 pub(super) const STRATEGY: Strategy = Strategy {

@@ -9,8 +9,8 @@ use serde::{Deserialize, Deserializer, de};
 use toml::{Table, Value};
 
 use crate::config::{ConfigError, Secret, SecretText};
+use crate::env::Env;
 use crate::kit::options::{Declaration, FLAG, SECRET, options, takes};
-use crate::platform::Env;
 
 const ADDRESS: Declaration = takes(r#"an IPv4 address, "10.0.0.5""#);
 

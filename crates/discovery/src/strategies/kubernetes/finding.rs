@@ -9,9 +9,9 @@ use super::access::Place;
 use super::config::Config;
 use super::kubeconfig::Files;
 use crate::config::ConfigError;
+use crate::env::Env;
 use crate::http;
 use crate::kit::options::Strings;
-use crate::platform::Env;
 use crate::platform::kubernetes::{self, SERVICE_ACCOUNT};
 
 pub(super) const NAMESPACE: &str = "the name of a namespace, or a list of them";

@@ -15,8 +15,8 @@ use serde_json::Value;
 use super::exec::Exec;
 use super::impersonation::Impersonation;
 use crate::config::SecretText;
+use crate::env::Env;
 use crate::http::{self, Proxy, Route, TlsName};
-use crate::platform::Env;
 use crate::short_file;
 use crate::yaml;
 

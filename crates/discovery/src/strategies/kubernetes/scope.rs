@@ -6,8 +6,8 @@ use super::watching::LookUp;
 use super::{Access, Config, find, siblings};
 use crate::config::BuildCx;
 use crate::kit::options::Options as _;
-use crate::kit::provider::{Api, ApiError, own_options};
 use crate::platform::kubernetes::hostname;
+use crate::strategies::provider::{Api, ApiError, own_options};
 
 /// The pods that a `kubernetes` topology means.
 #[derive(Debug)]

@@ -9,9 +9,9 @@ use toml::Table;
 use self::source::{Mdns, Settings};
 use super::{Names, Place, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError};
+use crate::env::Env;
 use crate::kit::entries;
 use crate::kit::options::{FLAG, HOST_BASENAME, Options as _, options, takes};
-use crate::platform::Env;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "mdns",

@@ -69,7 +69,11 @@ impl Authorities {
         };
         let (mut fit, mut unfit) = (Vec::new(), Vec::new());
         for ca in &self.0 {
-            match (ca.fields.as_ref()).map(|it| self.check(it, now, LONGEST_CHAIN)) {
+            match ca
+                .fields
+                .as_ref()
+                .map(|it| self.check(it, now, LONGEST_CHAIN))
+            {
                 Some(Err(why)) => unfit.push((ca, why)),
                 _ => fit.push(ca),
             }

@@ -2,11 +2,12 @@
 
 use toml::{Table, Value};
 
-use super::shape::Shape;
-use super::{Resolved, resolve};
+use super::STRATEGIES;
 use crate::config::Field;
-use crate::platform::Env;
-use crate::strategies::{COMMON, STRATEGIES, find, name_of};
+use crate::config::references::shape::Shape;
+use crate::config::references::{Resolved, resolve};
+use crate::env::Env;
+use crate::strategies::{COMMON, find, name_of};
 
 const STRATEGY: Field = Field::new("strategy", STRATEGIES, "");
 
@@ -36,7 +37,7 @@ pub fn topology<'a>(place: &'a str, table: &'a Table, env: &Env) -> Resolved<'a>
     resolved
 }
 
-/// The same as [`topology`], and in each of its `sources`.
+/// Replaces the references in a topology as [`topology`] does, and also those in its `sources`.
 pub fn with_sources<'a>(place: &'a str, table: &'a Table, env: &Env) -> Resolved<'a> {
     let mut resolved = topology(place, table, env);
     let is_on = resolved.table.get("enabled") != Some(&Value::Boolean(false));

@@ -1,4 +1,4 @@
-//! The environment for platform detection: variables, and the root of fixed paths.
+//! The environment that options and platform detection read: variables, and the root of fixed paths.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -20,28 +20,28 @@ impl Env {
         std::env::vars_os().collect()
     }
 
-    /// The value as bytes. An empty value is treated as unset, as in a shell's `${NAME:-default}`.
+    /// The value of a variable. An empty value is treated as unset, as in a shell's `${NAME:-default}`.
     pub fn get(&self, name: &str) -> Option<&OsStr> {
         let value = self.vars.get(OsStr::new(name))?;
         (!value.is_empty()).then_some(value)
     }
 
-    /// The value, even if it is empty: `NAME=""` can deliberately mean "off".
+    /// The value of a variable, even if it is empty: `NAME=""` can deliberately mean "off".
     pub fn given(&self, name: &str) -> Option<&OsStr> {
         self.vars.get(OsStr::new(name)).map(OsString::as_os_str)
     }
 
-    /// The value as text; `None` if it is not UTF-8.
+    /// The value of a variable as text; `None` if it is not UTF-8.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.get(name)?.to_str()
     }
 
-    /// The value as bytes.
+    /// The value of a variable as bytes.
     pub fn bytes(&self, name: &str) -> Option<&[u8]> {
         self.get(name).map(OsStr::as_bytes)
     }
 
-    /// The value as a path.
+    /// The value of a variable as a path.
     pub fn path(&self, name: &str) -> Option<&Path> {
         self.get(name).map(Path::new)
     }
@@ -76,13 +76,13 @@ impl Env {
     }
 
     /// Whether the machine's firmware says `text` in this file of `/sys/class/dmi/id`.
-    pub(super) fn firmware_says(&self, file: &str, text: &str) -> bool {
+    pub(crate) fn firmware_says(&self, file: &str, text: &str) -> bool {
         self.firmware(file).is_some_and(|said| said.trim() == text)
     }
 
     /// What the machine's firmware says in this file of `/sys/class/dmi/id`. This needs no request
     /// and no permission.
-    pub(super) fn firmware(&self, file: &str) -> Option<String> {
+    pub(crate) fn firmware(&self, file: &str) -> Option<String> {
         let path = self.system_path("sys/class/dmi/id").join(file);
         std::fs::read_to_string(path).ok()
     }

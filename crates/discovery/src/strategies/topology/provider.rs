@@ -18,13 +18,13 @@ use crate::{ConfigError, DiscoverError};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApiError {
-    /// A mistake in the topology.
+    /// The topology has a mistake.
     #[error("{0}")]
     Config(#[from] ConfigError),
-    /// No usable answer.
+    /// The API gave no usable answer.
     #[error("{0}")]
     Request(#[from] DiscoverError),
-    /// The status and the message of a refusal.
+    /// The API refused the request. The text has the status and the message.
     #[error("the API answers {0}")]
     Refused(String),
 }

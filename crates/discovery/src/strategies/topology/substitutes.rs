@@ -24,7 +24,7 @@ pub fn renamed(name: &str) -> Option<(&'static str, &'static str)> {
     found.map(|(_, what, cure)| (*what, *cure))
 }
 
-/// A warning if the topology still has the name of such a strategy.
+/// A warning if the topology names a strategy whose nodes have other names than ours finds.
 pub(crate) fn other_names(path: &str, options: &Table) -> Option<ConfigError> {
     let name = name_of(options)?;
     let (what, cure) = renamed(name)?;
@@ -58,7 +58,7 @@ const SERVICE: &str = "use dns on the service's name";
 const CONSUL: &str = "use dns on SERVICE.service.consul, with Consul's DNS port in nameservers";
 
 /// A word in the name of the module or library, in small letters, and its replacement. The first
-/// match counts.
+/// match is used.
 const TABLE: &[(&str, &str)] = &[
     ("rancher", SERVICE),
     ("docker", "use docker with a label of the containers"),
