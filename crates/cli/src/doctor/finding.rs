@@ -6,7 +6,7 @@ use serde::Serialize;
 use trunkline_proto::Reason;
 
 /// One line of the output. No field holds a secret.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Finding {
     pub(crate) check: Check,
     pub(crate) status: Status,

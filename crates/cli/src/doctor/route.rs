@@ -1,15 +1,61 @@
 //! Runs the checks between this host and one node in order, up to the first that fails.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
 use trunkline::own_name::probe;
 use trunkline_node::Node;
 use trunkline_node::probe::Depth;
-use trunkline_proto::{Reason, Step};
+use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_reconcile::other_image;
 
 use super::checks::cookie::{self, Fingerprints};
 use super::checks::{epmd, family, handshake, name, port, resolver, tls};
 use super::finding::{Finding, Status};
+use super::way::Session;
 use crate::reach::peer::Peer;
 use crate::reach::probing::{prefer_name_form, probe_config};
+
+/// The findings on the routes to nodes, and the connections that succeeded.
+#[derive(Default)]
+pub(super) struct Routes {
+    pub(super) findings: Vec<(NodeName, Finding)>,
+    pub(super) sessions: Vec<Session>,
+    pub(super) fingerprints: Fingerprints,
+}
+
+impl Routes {
+    /// Peers whose machines run another image go into `apart`, if it is given, and get no findings.
+    pub(super) async fn dial(
+        &mut self,
+        peers: Vec<Peer>,
+        mut apart: Option<&mut BTreeSet<String>>,
+    ) {
+        peers.iter().for_each(|peer| self.fingerprints.add(peer));
+        let checks = peers.iter().map(|peer| check(peer, &self.fingerprints));
+        let results = join_all(checks).await;
+        for (peer, (findings, result)) in peers.into_iter().zip(results) {
+            if apart.is_some() && result.as_ref().is_err_and(other_image::involves_runner) {
+                continue;
+            }
+            if let (Err(why), Some(apart)) = (&result, &mut apart)
+                && other_image::find(&peer.node, why).is_some()
+            {
+                apart.insert(peer.node.to_string());
+                continue;
+            }
+            let me = result.ok().flatten();
+            for finding in findings {
+                self.findings.push((peer.node.clone(), finding));
+            }
+            if let (Some(me), Some(cookies)) = (me, peer.cookies.clone()) {
+                let cookies = Arc::new(cookies);
+                self.sessions.push(Session { me, peer, cookies });
+            }
+        }
+    }
+}
 
 /// The findings, and a hidden node that is connected to `peer` if all went well. `Err` is the reason of the last finding.
 pub(super) async fn check(

@@ -3,8 +3,9 @@
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_proto::NodeName;
 
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding, Status};
-use crate::doctor::report::Report;
+use crate::doctor::report::{Report, Subject};
 
 const ALARM: Check = Check("alarm");
 
@@ -28,7 +29,14 @@ const LINK: &[(&str, &str)] = &[
     ("members", "no_answer"),
 ];
 
-pub(crate) fn check(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
+pub(super) fn review(exam: &Examination, report: &mut Report) {
+    for agent in &exam.agents {
+        let findings = judge(&agent.node, &agent.health(), report);
+        report.add(Subject::Host, findings);
+    }
+}
+
+fn judge(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
     let mut findings = Vec::new();
     for alarm in &health.alarms {
         let known = KNOWN.into_iter().find(|(code, _)| *code == alarm.code);
@@ -75,7 +83,6 @@ fn is_reported(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::doctor::report::Subject;
 
     /// The status of the alarm of `a@h` beside this finding, if it is reported.
     fn beside(found: (&'static str, &'static str, &str), code: &str, peer: &str) -> Option<Status> {
@@ -93,7 +100,7 @@ mod tests {
             alarms: vec![alarm],
             ..Health::default()
         };
-        let findings = check(&"a@h".parse().unwrap(), &health, &report);
+        let findings = judge(&"a@h".parse().unwrap(), &health, &report);
         Some(findings.first()?.status)
     }
 

@@ -11,6 +11,7 @@ use super::tls::TLS;
 use crate::console::output::{counted, list};
 use crate::doctor::cluster::Cluster;
 use crate::doctor::each_member::ask_each;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::way::Session;
 
@@ -19,7 +20,8 @@ const LINES: usize = 10;
 
 static VERIFIES: Program = Program::new(include_str!("verifies.erl"));
 
-pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
+    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
     let tls = |session: &Session| session.peer.tls.as_ref().map(Tls::is_mutual);
     let uses_tls = |session: &Session| tls(session).is_some();
     let answers = ask_each(cluster, sessions, uses_tls, |route| read(route).boxed()).await;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 
 const CLOCK: Check = Check("clock");
@@ -12,7 +13,11 @@ const WARNING: i64 = 1_000;
 /// In milliseconds. Members that differ by this much disagree about leases, tokens and the last write.
 const FAILURE: i64 = 30_000;
 
-pub(super) fn check(answers: &Answers<'_>) -> Option<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    Vec::from_iter(judge(&exam.answers()))
+}
+
+fn judge(answers: &Answers<'_>) -> Option<Finding> {
     let (least, fast) = answers
         .iter()
         .map(|(node, facts)| (facts.ahead.0, node.as_str()))

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::console::output::list;
-use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 
 const EXPOSURE: Check = Check("exposure");
 
-pub(super) fn check(answers: &Answers<'_>) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     let (mut epmds, mut ports, mut unknown) = (BTreeSet::new(), Vec::new(), Vec::new());
-    for (node, facts) in answers {
+    for (node, facts) in exam.answers() {
         epmds.extend(facts.public_epmd.iter().flatten().copied());
         ports.extend(
             facts

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use trunkline_node::Family;
 use trunkline_proto::Reason;
 
-use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 
 pub(crate) const FAMILY: Check = Check("family");
@@ -22,7 +22,8 @@ pub(crate) fn check(answered: SocketAddr, addresses: &[IpAddr]) -> Finding {
 }
 
 /// The members that dial only IPv6, and are named after an IPv4 address. Nodes without that flag can still dial them.
-pub(super) fn of_members(answers: &Answers<'_>) -> Vec<Finding> {
+pub(super) fn of_members(exam: &Examination) -> Vec<Finding> {
+    let answers = exam.answers();
     let findings = answers.iter().filter_map(|(node, facts)| {
         let flag = &facts.proto_dist;
         let ip = node

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::console::output::list;
-use crate::doctor::cluster::{Answers, SECOND_LOOK};
+use crate::doctor::cluster::SECOND_LOOK;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
-use crate::doctor::process::Processes;
 
 const GLOBAL: Check = Check("global");
 
-pub(super) fn check(answers: &Answers<'_>, processes: &Processes) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    let (answers, processes) = (&exam.answers(), &exam.processes);
     let [mut silent, mut unknown, mut syncs, mut own_lock, mut locks] =
         [const { BTreeSet::new() }; 5];
     for (node, facts) in answers {

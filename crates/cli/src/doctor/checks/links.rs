@@ -6,6 +6,7 @@ use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Term;
 
 use crate::console::output::{counted, list};
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::senders::{Senders, TRACE, Trace};
@@ -16,7 +17,11 @@ const LINKS: Check = Check("links");
 
 const SEND_LESS: &str = "make that process send less, or end it";
 
-pub(super) fn check(survey: &Survey, processes: &Processes) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    judge(&exam.survey, &exam.processes)
+}
+
+fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
     let mut by_cause = BTreeMap::<_, Vec<_>>::new();
     for fault in &survey.faults {
         let cause = cause(fault.kind, !survey.senders.is_empty());
@@ -179,7 +184,7 @@ mod tests {
             faults: faults.iter().map(fault).collect(),
             ..Survey::default()
         };
-        check(&survey, &Processes::default())
+        judge(&survey, &Processes::default())
     }
 
     #[test]
@@ -206,7 +211,7 @@ mod tests {
             unmeasured: ["a@h".parse().unwrap()].into(),
             ..Survey::default()
         };
-        let found = check(&survey, &Processes::default());
+        let found = judge(&survey, &Processes::default());
         let codes = found.iter().map(|finding| finding.code);
         assert_eq!(Vec::from_iter(codes), [Some("not_checked")]);
     }

@@ -1,14 +1,14 @@
 //! Whether a process falls behind its messages.
 
 use crate::console::output::list;
-use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::facts::MAX_SCANNED;
 use crate::doctor::finding::{Check, Finding};
-use crate::doctor::process::Processes;
 
 const MAILBOXES: Check = Check("mailboxes");
 
-pub(super) fn check(answers: &Answers<'_>, processes: &Processes) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    let (answers, processes) = (&exam.answers(), &exam.processes);
     let (mut growing, mut partial, mut unread) = (Vec::new(), Vec::new(), Vec::new());
     for &(node, facts) in answers {
         growing.extend(facts.huge_mailboxes().iter().map(|it| (node, it)));

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use trunkline_discovery::platform::FoundCookie;
 use trunkline_proto::NodeName;
 
-use super::cookie::{COOKIE, Fingerprints};
+use super::cookie::COOKIE;
 use crate::console::output::list;
 use crate::cookie_change::CookieChange;
-use crate::doctor::cluster::{Answers, Cluster};
+use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::facts::Digests;
 use crate::doctor::finding::Finding;
 use crate::reach::cookie_pair::CookiePair;
@@ -39,11 +40,12 @@ fn known(cookies: &CookiePair, challenge: u32) -> Known {
 }
 
 /// A connection outlives a change of the cookie, but cannot be made again.
-pub(super) fn compare(
-    answers: &Answers<'_>,
-    cookies: Option<&CookiePair>,
-    challenge: u32,
-) -> Option<Finding> {
+pub(super) fn compare(exam: &Examination, answers: &Answers<'_>) -> Vec<Finding> {
+    let cluster = &exam.cluster;
+    let first = answers
+        .first()
+        .and_then(|(node, _)| cluster.members.get(*node));
+    let session = first.and_then(|member| exam.routes.sessions.get(member.partition));
     let members = answers.iter().filter_map(|&(node, facts)| {
         Some(Member {
             node,
@@ -51,8 +53,8 @@ pub(super) fn compare(
             connected: &facts.nodes,
         })
     });
-    let known = cookies.and_then(|it| known(it, challenge));
-    judge(&Vec::from_iter(members), known)
+    let known = session.and_then(|session| known(&session.cookies, cluster.challenge));
+    Vec::from_iter(judge(&Vec::from_iter(members), known))
 }
 
 fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
@@ -105,15 +107,15 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
     }
 }
 
-/// Who has which cookie. `None` with one cookie. `expected` are nodes that should be members. `is_complete`: there are no others.
-pub(crate) fn change(
-    cluster: &Cluster,
-    cookies: &CookiePair,
-    fingerprints: &Fingerprints,
-    expected: &BTreeSet<NodeName>,
-    is_complete: bool,
-) -> Option<CookieChange> {
-    let [new, old] = known(cookies, cluster.challenge)?;
+/// Who has which cookie. `None` unless a session has two cookies.
+pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
+    let (cluster, fingerprints) = (&exam.cluster, &exam.routes.fingerprints);
+    let (cookies, [new, old]) = exam.routes.sessions.iter().find_map(|session| {
+        Some((
+            &session.cookies,
+            known(&session.cookies, cluster.challenge)?,
+        ))
+    })?;
     let shown = |found: &FoundCookie| fingerprints.get(&found.secret_cookie).map(str::to_owned);
     let mut change = CookieChange {
         new_fingerprint: shown(&cookies.new),
@@ -139,16 +141,18 @@ pub(crate) fn change(
         group.insert(node.to_string());
     }
     let members = BTreeSet::from_iter(cluster.members.keys().map(NodeName::canonical));
-    let away = expected
-        .iter()
-        .filter(|node| !members.contains(&node.canonical()));
+    let expected = exam.targets.nodes.union(&exam.sources.all);
+    let away = expected.filter(|node| !members.contains(&node.canonical()));
     change.unknown.extend(away.map(ToString::to_string));
-    change.old_can_go = is_complete && change.all_have_new();
+    change.old_can_go = exam.sources.is_complete() && change.all_have_new();
     Some(change)
 }
 
 /// A change in progress is no fault.
-pub(crate) fn of_change(change: &CookieChange) -> Vec<Finding> {
+pub(super) fn of_change(exam: &Examination) -> Vec<Finding> {
+    let Some(change) = change(exam) else {
+        return Vec::new();
+    };
     let rows = change.rows(str::to_owned).into_iter();
     let rows = rows.map(|(label, nodes)| COOKIE.ok(format!("{label}: {nodes}")));
     rows.chain([COOKIE.ok(change.verdict())]).collect()

@@ -4,13 +4,18 @@ use std::collections::BTreeMap;
 
 use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::Silence;
 
 pub(super) const MEMBERS: Check = Check("members");
 
-pub(super) fn check(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    judge(&exam.cluster, &exam.survey)
+}
+
+fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     let (mut answered, mut draining, mut unable) = (Vec::new(), Vec::new(), Vec::new());
     let mut rust = Vec::new();
     let mut silent = BTreeMap::<_, Vec<_>>::new();
@@ -127,7 +132,7 @@ mod tests {
         cluster
             .members
             .insert("rust@h".parse().unwrap(), Member::of_rust(0, &[]));
-        let found = check(&cluster, &Survey::default());
+        let found = judge(&cluster, &Survey::default());
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| (it.code, it.text.as_str()))),
             [

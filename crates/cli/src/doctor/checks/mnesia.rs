@@ -10,14 +10,15 @@ use trunkline_proto::NodeName;
 use crate::console::output::list;
 use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::each_member::ask_each;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
-use crate::doctor::way::Session;
 
 const MNESIA: Check = Check("mnesia");
 
 type Databases = BTreeMap<NodeName, Result<Option<Database>, RpcError>>;
 
-pub(in crate::doctor) async fn check(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
+    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
     let look = || ask_each(cluster, sessions, |_| true, |route| read(route).boxed());
     let first = look().await;
     let before = pairs(cluster, &first);

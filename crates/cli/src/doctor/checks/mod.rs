@@ -1,7 +1,8 @@
-//! The checks, one in each file. Each has a fault in `interop/tests/verbs/doctor/`.
+//! The checks, one in each file. `all.rs` lists them. Each has a fault in `interop/tests/verbs/doctor/`.
 
-pub(super) mod alarms;
-pub(super) mod certificates;
+mod alarms;
+pub(super) mod all;
+mod certificates;
 mod clock;
 pub(super) mod cookie;
 pub(super) mod epmd;
@@ -11,19 +12,19 @@ mod global;
 pub(super) mod handshake;
 mod links;
 mod mailboxes;
-pub(super) mod member_cookies;
+mod member_cookies;
 mod members;
-pub(super) mod mnesia;
+mod mnesia;
 pub(super) mod name;
 mod overload;
 mod paths;
-pub(super) mod peers;
-pub(super) mod platform;
+mod peers;
+mod platform;
 pub(super) mod port;
 mod release;
 pub(super) mod resolver;
 mod settings;
-pub(super) mod silent_host;
+mod silent_host;
 pub(super) mod sources;
 pub(crate) mod tls;
 
@@ -32,54 +33,9 @@ use std::fmt::Display;
 
 use trunkline_proto::NodeName;
 
-use super::cluster::{Answers, Cluster};
+use super::cluster::Answers;
 use super::facts::Facts;
-use super::finding::Finding;
-use super::links::Survey;
-use super::process::Processes;
-use super::way::Session;
 use crate::console::output::list;
-
-/// The checks over all members. Partitions are compared with each other only if they should be one cluster.
-pub(super) fn of_cluster(
-    cluster: &Cluster,
-    sessions: &[Session],
-    survey: &Survey,
-    processes: &Processes,
-    is_one_cluster: bool,
-) -> Vec<Finding> {
-    let mut findings = members::check(cluster, survey);
-    let partitions = cluster.partitions();
-    let all = partitions.concat();
-    if all.is_empty() {
-        if cluster.members.values().any(|it| it.rust.is_some()) {
-            findings.extend(paths::check(cluster, is_one_cluster));
-        }
-        return findings;
-    }
-    let compared = if is_one_cluster {
-        std::slice::from_ref(&all)
-    } else {
-        &partitions
-    };
-    for answers in compared {
-        let first = answers.first().and_then(|it| cluster.members.get(it.0));
-        let session = first.and_then(|member| sessions.get(member.partition));
-        let cookies = session.map(|session| &*session.cookies);
-        findings.extend(member_cookies::compare(answers, cookies, cluster.challenge));
-        findings.push(release::check(answers));
-        findings.extend(settings::check(answers));
-    }
-    findings.extend(name::without_dot(&all));
-    findings.extend(family::of_members(&all));
-    findings.extend(global::check(&all, processes));
-    findings.extend(mailboxes::check(&all, processes));
-    findings.extend(clock::check(&all));
-    findings.extend(paths::check(cluster, is_one_cluster));
-    findings.extend(links::check(survey, processes));
-    findings.extend(exposure::check(&all));
-    findings
-}
 
 /// The members that have each value.
 type Groups<'a, T> = BTreeMap<T, Vec<&'a NodeName>>;

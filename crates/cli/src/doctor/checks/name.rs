@@ -8,7 +8,8 @@ use trunkline_node::probe::Depth;
 use trunkline_proto::{NameForm, NodeName, Reason};
 
 use super::handshake;
-use crate::doctor::cluster::{AT_ONCE, Answers, Cluster};
+use crate::doctor::cluster::AT_ONCE;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::way::Session;
 use crate::reach::probing::probe_config;
@@ -25,11 +26,17 @@ pub(crate) fn check(node: &NodeName) -> Finding {
     NAME.ok(format!("a {} name{reach}", form(node)))
 }
 
+/// Where the names of the dialled nodes come from, and which names could not be used.
+pub(super) fn of_targets(exam: &Examination) -> Vec<Finding> {
+    exam.targets.findings.clone()
+}
+
 /// The members that were started with `-name` and a host without a dot. Nodes with `-sname` can still dial them.
-pub(super) fn without_dot(answers: &Answers<'_>) -> Vec<Finding> {
+pub(super) fn without_dot(exam: &Examination) -> Vec<Finding> {
     let why = Reason::LONG_NAME_WITHOUT_DOT;
-    let misnamed = answers
-        .iter()
+    let misnamed = exam
+        .answers()
+        .into_iter()
         .filter(|(node, facts)| facts.uses_long_names && node.form() == NameForm::Short);
     let findings = misnamed.map(|(node, facts)| {
         let text = format!(
@@ -43,7 +50,8 @@ pub(super) fn without_dot(answers: &Answers<'_>) -> Vec<Finding> {
 }
 
 /// The names of members under which two nodes answer. A tunnel reaches only one address.
-pub(crate) async fn duplicates(cluster: &Cluster, sessions: &[Session]) -> Vec<Finding> {
+pub(super) async fn duplicates(exam: &Examination) -> Vec<Finding> {
+    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
     let Some(Session { peer, cookies, .. }) = sessions.iter().find(|it| it.peer.via.is_none())
     else {
         return Vec::new();

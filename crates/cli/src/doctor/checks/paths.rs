@@ -7,6 +7,7 @@ use trunkline_proto::NodeName;
 
 use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
+use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::member::Member;
@@ -15,7 +16,19 @@ const PATHS: Check = Check("paths");
 
 const ON_THEIR_HOSTS: &str = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
 
-pub(super) fn check(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    let cluster = &exam.cluster;
+    if cluster
+        .members
+        .values()
+        .all(|member| member.nodes().is_none())
+    {
+        return Vec::new();
+    }
+    judge(cluster, exam.targets.is_one_cluster)
+}
+
+fn judge(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut partitions = Vec::new();
     for answers in cluster.partitions() {
@@ -163,7 +176,7 @@ mod tests {
                 .members
                 .insert("a@h".parse().unwrap(), Member::of_rust(0, &[]));
             cluster.members.insert("b@h".parse().unwrap(), apart);
-            Vec::from_iter(check(&cluster, true).iter().map(|it| it.code))
+            Vec::from_iter(judge(&cluster, true).iter().map(|it| it.code))
         };
         assert_eq!(codes(false), [Some("partitioned")]);
         assert_eq!(codes(true), [None]);

@@ -7,11 +7,16 @@ use trunkline_agent::socket::LocalAgent;
 use trunkline_discovery::platform::{Detected, Env, detect};
 
 use crate::console::output::counted;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 
 const PLATFORM: Check = Check("platform");
 
-pub(crate) fn check(env: &Env, agents: &[LocalAgent]) -> Finding {
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    vec![judge(&exam.env, &exam.agents)]
+}
+
+fn judge(env: &Env, agents: &[LocalAgent]) -> Finding {
     let host = format!("{OS} on {ARCH}, {}", counted(agents.len(), "agent"));
     let Some(Detected { platform, because }) = detect(env) else {
         return PLATFORM.ok(host);

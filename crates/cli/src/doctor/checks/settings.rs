@@ -5,6 +5,7 @@ use trunkline_proto::NodeName;
 use super::{describe, group_by, name};
 use crate::console::output::list;
 use crate::doctor::cluster::Answers;
+use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
 
@@ -50,7 +51,7 @@ const COMPARED: [Setting; 5] = [
     },
 ];
 
-pub(super) fn check(answers: &Answers<'_>) -> Vec<Finding> {
+pub(super) fn compare(_: &Examination, answers: &Answers<'_>) -> Vec<Finding> {
     let (mut findings, mut equal) = (Vec::new(), Vec::new());
     for Setting { name, value, cure } in COMPARED {
         let groups = group_by(answers, value);

@@ -2,14 +2,13 @@
 
 use trunkline::health::LinkState;
 use trunkline_agent::health::Health;
-use trunkline_agent::socket::LocalAgent;
 use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
 
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::{Kind, Silence};
-use crate::doctor::report::{Report, Subject};
 
 /// A link that is only slow has an acknowledgement within this time.
 const OLD_ACK_MS: u64 = 5_000;
@@ -17,25 +16,18 @@ const OLD_ACK_MS: u64 = 5_000;
 /// After this time a host may be back, behind a firewall.
 const RECENT_MS: u64 = 5 * 60_000;
 
-/// Rewrites the findings about ports that don't answer, if the links to their node show more.
-pub(crate) fn explain(report: &mut Report, agents: &[LocalAgent], survey: &Survey) {
-    for (subject, findings) in &mut report.findings {
-        let Subject::Node(node) = subject else {
-            continue;
-        };
-        for finding in findings {
-            explain_one(node, finding, agents, survey);
-        }
+/// The findings on the routes to the dialled nodes, each after [`explain`].
+pub(super) fn explained_routes(exam: &Examination) -> Vec<(NodeName, Finding)> {
+    let mut findings = exam.routes.findings.clone();
+    for (node, finding) in &mut findings {
+        explain(node, finding, exam);
     }
+    findings
 }
 
-/// The same for one finding about the route to `node`.
-pub(crate) fn explain_one(
-    node: &NodeName,
-    finding: &mut Finding,
-    agents: &[LocalAgent],
-    survey: &Survey,
-) {
+/// Rewrites a finding about a port that doesn't answer, if the links to `node` show more.
+pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) {
+    let (agents, survey) = (&exam.agents, &exam.survey);
     let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
     if finding.is_host_silent
         && let Some(evidence) = of_survey(node, survey).or_else(by_agent)

@@ -23,6 +23,7 @@ use super::paths;
 use crate::console::failure::Failure;
 use crate::console::output::{counted, list};
 use crate::context::Context;
+use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::other_image;
 
@@ -45,60 +46,17 @@ pub(crate) struct Sources {
     pub(crate) all: BTreeSet<NodeName>,
 }
 
-/// The one finding for all listed nodes whose machines run another image.
-pub(crate) fn of_other_images(nodes: &BTreeSet<String>) -> Option<Finding> {
-    other_image::line(nodes.iter().map(String::as_str)).map(|line| SOURCE.ok(line))
+/// The findings on each source, and one for all listed nodes whose machines run another image.
+pub(super) fn check(exam: &Examination) -> Vec<Finding> {
+    let mut findings = exam.sources.findings.clone();
+    let apart = other_image::line(exam.sources.apart.iter().map(String::as_str));
+    findings.extend(apart.map(|line| SOURCE.ok(line)));
+    findings
 }
 
 fn of_planned_stop(node: &str) -> Finding {
     let text = format!("{node} was stopped on purpose, and is not back yet");
     SOURCE.warn("stopped", text, "wait for the deploy, or start the node")
-}
-
-/// Some strategies name their peers after the node `me`. Nodes that find their peers with `libraries` don't use the source that the
-/// environment suggests, so only a configured one is asked then.
-pub(crate) async fn check(
-    agents: &[LocalAgent],
-    me: Option<&NodeName>,
-    libraries: &BTreeSet<&str>,
-    limit: Duration,
-    cx: &Context,
-) -> Sources {
-    let mut sources = Sources::default();
-    if !agents.is_empty() {
-        agents
-            .iter()
-            .for_each(|agent| sources.read_agent(&agent.status, &agent.health().draining));
-        return sources;
-    }
-    let has_file = !matches!(cx.config_file(), Ok(None));
-    let choice = default_strategy(&cx.env).choice;
-    if !libraries.is_empty() && !may_have_topology(cx) {
-        let text = format!(
-            "none is configured here, and none is guessed beside {}",
-            list(libraries)
-        );
-        sources.findings.push(SOURCE.ok(text));
-    } else if !has_file && choice == StrategyChoice::LocalEpmd {
-        sources.findings.push(SOURCE.ok("none is configured here"));
-    } else if let Err(why) = sources.ask_all(me, limit, cx).await {
-        let cure = "trunkline config check lists all mistakes";
-        let finding = SOURCE.fail("bad_configuration", &why, cure);
-        // The file in /etc may name secrets that only the agent can read.
-        let is_tolerable = cx.or_warn::<(), _>(Err(why)).is_ok();
-        sources.findings.push(finding.warning_if(is_tolerable));
-    }
-    // A variable of the platform does not show that this cluster uses the platform's API.
-    if !has_file && !matches!(choice, StrategyChoice::Dns { .. } | StrategyChoice::Fly) {
-        sources.listed.clear();
-        sources.findings = sources
-            .findings
-            .into_iter()
-            .map(|finding| finding.warning_if(true))
-            .collect();
-    }
-    sources.all.extend(sources.listed.keys().cloned());
-    sources
 }
 
 /// Whether the configuration file has a topology, or a mistake that may hide one.
@@ -112,6 +70,52 @@ fn may_have_topology(cx: &Context) -> bool {
 }
 
 impl Sources {
+    /// Some strategies name their peers after the node `me`. Nodes that find their peers with `libraries` don't use the source that the
+    /// environment suggests, so only a configured one is asked then.
+    pub(crate) async fn collect(
+        agents: &[LocalAgent],
+        me: Option<&NodeName>,
+        libraries: &BTreeSet<&str>,
+        limit: Duration,
+        cx: &Context,
+    ) -> Self {
+        let mut sources = Self::default();
+        if !agents.is_empty() {
+            agents
+                .iter()
+                .for_each(|agent| sources.read_agent(&agent.status, &agent.health().draining));
+            return sources;
+        }
+        let has_file = !matches!(cx.config_file(), Ok(None));
+        let choice = default_strategy(&cx.env).choice;
+        if !libraries.is_empty() && !may_have_topology(cx) {
+            let text = format!(
+                "none is configured here, and none is guessed beside {}",
+                list(libraries)
+            );
+            sources.findings.push(SOURCE.ok(text));
+        } else if !has_file && choice == StrategyChoice::LocalEpmd {
+            sources.findings.push(SOURCE.ok("none is configured here"));
+        } else if let Err(why) = sources.ask_all(me, limit, cx).await {
+            let cure = "trunkline config check lists all mistakes";
+            let finding = SOURCE.fail("bad_configuration", &why, cure);
+            // The file in /etc may name secrets that only the agent can read.
+            let is_tolerable = cx.or_warn::<(), _>(Err(why)).is_ok();
+            sources.findings.push(finding.warning_if(is_tolerable));
+        }
+        // A variable of the platform does not show that this cluster uses the platform's API.
+        if !has_file && !matches!(choice, StrategyChoice::Dns { .. } | StrategyChoice::Fly) {
+            sources.listed.clear();
+            sources.findings = sources
+                .findings
+                .into_iter()
+                .map(|finding| finding.warning_if(true))
+                .collect();
+        }
+        sources.all.extend(sources.listed.keys().cloned());
+        sources
+    }
+
     /// Whether there is a list of nodes, and no source may have left one out.
     pub(crate) fn is_complete(&self) -> bool {
         let is_harmless = |code| matches!(code, "off" | "quota_low");

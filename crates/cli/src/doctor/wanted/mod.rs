@@ -38,6 +38,7 @@ pub(super) fn libraries(asked: &Asked) -> BTreeSet<&str> {
     all.map(String::as_str).collect()
 }
 
+#[derive(Clone)]
 pub(super) struct Wanted {
     pub(super) node: NodeName,
     pub(super) form: NameForm,
@@ -55,6 +56,7 @@ pub(super) struct Wanted {
 }
 
 /// One topology of libcluster, one host of its `.hosts.erlang`, or one query of dns_cluster.
+#[derive(Clone)]
 pub(super) struct List {
     /// For people: `dns_cluster`, `libcluster's topology web`.
     pub(super) origin: String,
@@ -65,7 +67,7 @@ pub(super) struct List {
     pub(super) nodes: Option<BTreeSet<NodeName>>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// The node dials the list again and again.
     Polls,
@@ -85,7 +87,7 @@ pub(super) enum Kind {
     Silent,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Mistake {
     /// This option is missing, `nil` or empty.
     Unset(String),

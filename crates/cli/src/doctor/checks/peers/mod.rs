@@ -14,13 +14,16 @@ use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::{is_helper, other_image};
 
 use super::cookie::Fingerprints;
+use super::silent_host;
 use crate::console::output::{counted, list};
-use crate::doctor::cluster::{Cluster, SECOND_LOOK};
+use crate::doctor::cluster::SECOND_LOOK;
+use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding, Status};
+use crate::doctor::report::{Report, Subject};
 use crate::doctor::route;
 use crate::doctor::targets::MAX_ABSENT;
-use crate::doctor::wanted::{Asked, Kind, List, Wanted};
+use crate::doctor::wanted::{Kind, List, Wanted};
 use crate::doctor::way::Session;
 use crate::reach::peer::Peer;
 
@@ -46,14 +49,10 @@ struct Lister<'a> {
     is_out: bool,
 }
 
-/// Judges the nodes that were `asked`. A node without such a library gets no finding. `explain` adds what else is known to the fault of a peer.
-pub(in crate::doctor) async fn check(
-    cluster: &Cluster,
-    sessions: &[Session],
-    mut asked: Asked,
-    fingerprints: &Fingerprints,
-    explain: impl Fn(&NodeName, &mut Finding),
-) -> Vec<Finding> {
+/// Judges the dialled nodes. A node without such a library gets no finding.
+pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
+    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
+    let (mut asked, fingerprints) = (exam.wanted.clone(), &exam.routes.fingerprints);
     let answers = sessions.iter().filter_map(|session| {
         let node = &session.peer.node;
         Some((session, cluster.facts(node)?, asked.remove(node)?))
@@ -79,7 +78,7 @@ pub(in crate::doctor) async fn check(
     let looks = looks.map(async |(peer, (session, lister))| {
         let mut seen = look(peer, session, lister, fingerprints).await;
         if let Seen::Fault(fault, _) = &mut seen {
-            explain(peer, fault);
+            silent_host::explain(peer, fault, exam);
         }
         (peer.clone(), seen)
     });
@@ -94,6 +93,19 @@ pub(in crate::doctor) async fn check(
         findings.extend(lister.judge(&seen, |peer| cluster.is_draining(peer)));
     }
     findings
+}
+
+/// Removes the warning of `paths` that a node is alone, if its lists show a problem. They tell better whether it should have a peer.
+pub(super) fn review(_: &Examination, report: &mut Report) {
+    let Some(findings) = report.findings.get_mut(&Subject::Cluster) else {
+        return;
+    };
+    let is_problem = |finding: &Finding| {
+        finding.check == PEERS && finding.code.is_some_and(|code| code != "not_checked")
+    };
+    if findings.iter().any(is_problem) {
+        findings.retain(|finding| finding.check == PEERS || finding.code != Some("alone"));
+    }
 }
 
 /// Checks the route to `node` with the cookie and the TLS files that the node of `session` has accepted.
