@@ -1,4 +1,5 @@
 //! An HTTP server with limits, so that slow and idle clients can't use up the file descriptors.
+//! For Trunkline's own crates: it is no part of the stable API.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -32,7 +33,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Answers with `routes` until `stop`, then finishes answers that are under way. `place` names the
 /// listener in the log.
-pub(crate) async fn serve<S>(
+pub async fn serve<S>(
     place: &str,
     mut accept: impl FnMut(&mut Context<'_>) -> Poll<io::Result<S>>,
     routes: Router,

@@ -35,7 +35,8 @@ pub mod events;
 #[doc(hidden)]
 pub mod health;
 mod hooks;
-mod http;
+#[doc(hidden)]
+pub mod http;
 pub mod identity;
 mod local_agent;
 mod metrics;

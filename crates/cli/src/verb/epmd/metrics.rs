@@ -1,24 +1,18 @@
 //! `/metrics` of the port mapper, in Prometheus's text format.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::sync::Arc;
+use std::task::Context;
 
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode, header};
-use hyper_util::rt::TokioIo;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use axum::Router;
+use axum::http::{StatusCode, header};
+use axum::routing::any;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+use trunkline_agent::http;
 use trunkline_node::epmd::server::{Server, Stats};
 
 use crate::console::failure::Failure;
-
-/// A further connection closes the oldest.
-const MAX_CONNECTIONS: usize = 32;
-const MAX_HEAD: usize = 16 << 10;
-const TIMEOUT: Duration = Duration::from_secs(30);
-const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) async fn bind(addr: Option<SocketAddr>) -> Result<Option<TcpListener>, Failure> {
     let Some(addr) = addr else { return Ok(None) };
@@ -31,44 +25,21 @@ pub(super) async fn bind(addr: Option<SocketAddr>) -> Result<Option<TcpListener>
     })
 }
 
-/// Answers one request on each connection. Never returns.
-pub(super) async fn serve(listener: Option<TcpListener>, server: &Server) {
+/// Answers requests, and never returns.
+pub(super) async fn serve(listener: Option<TcpListener>, server: Arc<Server>) {
     let Some(listener) = listener else {
         return std::future::pending().await;
     };
-    let mut clients: Vec<JoinHandle<_>> = Vec::new();
-    loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
-        clients.retain(|client| !client.is_finished());
-        if clients.len() == MAX_CONNECTIONS {
-            clients.remove(0).abort();
-        }
-        clients.push(tokio::spawn(timeout(
-            TIMEOUT,
-            answer(stream, server.stats()),
-        )));
-    }
-}
-
-async fn answer(stream: TcpStream, stats: Stats) -> hyper::Result<()> {
-    let service = service_fn(move |request: Request<_>| {
-        let (status, body) = match request.uri().path() {
-            "/metrics" => (StatusCode::OK, text(&stats)),
-            _ => (StatusCode::NOT_FOUND, "see /metrics\n".to_owned()),
-        };
-        let response = Response::builder()
-            .status(status)
-            .header(header::CONTENT_TYPE, "text/plain; version=0.0.4");
-        std::future::ready(response.body(body))
-    });
-    http1::Builder::new()
-        .keep_alive(false)
-        .max_buf_size(MAX_HEAD)
-        .serve_connection(TokioIo::new(stream), service)
-        .await
+    let metrics = move || {
+        let content_type = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
+        std::future::ready((content_type, text(&server.stats())))
+    };
+    let routes = Router::new()
+        .route("/metrics", any(metrics))
+        .fallback(async || (StatusCode::NOT_FOUND, "see /metrics\n"));
+    let accept = |cx: &mut Context<'_>| listener.poll_accept(cx).map_ok(|(stream, _)| stream);
+    let never = CancellationToken::new();
+    http::serve("the metrics of epmd", accept, routes, never).await;
 }
 
 fn text(stats: &Stats) -> String {

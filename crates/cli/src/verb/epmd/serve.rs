@@ -3,6 +3,7 @@
 use std::io::{self, Read as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use trunkline_discovery::Env;
@@ -38,7 +39,7 @@ pub(super) fn run(flags: &Flags, env: &Env) -> Result<(), Failure> {
     open_files::raise_limit();
     runtime::block_on_this_thread(async {
         let mut signals = Signals::listen()?;
-        let server = start(&settings, inherited)?;
+        let server = Arc::new(start(&settings, inherited)?);
         let metrics = metrics::bind(settings.metrics).await?;
         log_start(&server);
         if flags.daemon {
@@ -48,7 +49,7 @@ pub(super) fn run(flags: &Flags, env: &Env) -> Result<(), Failure> {
         tokio::select! {
         _ = signals.stop() => {}
         () = server.killed() => tracing::info!("epmd stops at the request of a client"),
-        () = metrics::serve(metrics, &server) => {}
+        () = metrics::serve(metrics, Arc::clone(&server)) => {}
         }
         Ok(())
     })
@@ -59,7 +60,7 @@ pub(crate) async fn serve_in_background(env: &Env) -> Result<(), Failure> {
     let mut settings = Settings::new(&Flags::default(), env)?;
     settings.options.refuse_kill = true;
     let server = match start(&settings, None) {
-        Ok(server) => server,
+        Ok(server) => Arc::new(server),
         // Another port mapper would not enforce the allowed networks.
         Err(failure) if settings.options.allow.is_some() => return Err(failure),
         Err(failure) => {
@@ -75,7 +76,8 @@ pub(crate) async fn serve_in_background(env: &Env) -> Result<(), Failure> {
     };
     let metrics = metrics::bind(settings.metrics).await?;
     log_start(&server);
-    tokio::spawn(async move { metrics::serve(metrics, &server).await });
+    // The task owns the port mapper, also without metrics.
+    tokio::spawn(metrics::serve(metrics, server));
     Ok(())
 }
 
