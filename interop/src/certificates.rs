@@ -2,14 +2,17 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Result;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
-    date_time_ymd,
+    BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, SanType, date_time_ymd,
 };
+use rustls::pki_types::PrivateKeyDer;
 use tempfile::TempDir;
+use tokio_rustls::TlsAcceptor;
 
 use crate::process::run;
 
@@ -42,6 +45,12 @@ impl Certificates {
         self.dir.path().join(file)
     }
 
+    /// Copies the authority's certificate to `file`, which outlives the folder.
+    pub fn write_ca(&self, file: &Path) -> Result<()> {
+        std::fs::copy(self.path("ca.pem"), file)?;
+        Ok(())
+    }
+
     /// A certificate for the host.
     pub fn issue(&self, name: &str, host: &str) -> Result<()> {
         self.issue_until(name, host, date_time_ymd(NEVER, 1, 1).into())
@@ -54,16 +63,34 @@ impl Certificates {
 
     /// A certificate for the host that expires at `until`. It replaces an earlier one of that name.
     pub fn issue_until(&self, name: &str, host: &str, until: SystemTime) -> Result<()> {
-        let key = KeyPair::generate()?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, "a node");
-        params.subject_alt_names = names(host)?;
-        params.not_before = date_time_ymd(2000, 1, 1);
-        params.not_after = until.into();
-        let leaf = params.signed_by(&key, &self.issuer)?;
+        let (leaf, key) = self.sign(&[host], until)?;
         std::fs::write(self.path(&format!("{name}.pem")), leaf.pem())?;
         std::fs::write(self.path(&format!("{name}.key")), key.serialize_pem())?;
         Ok(())
+    }
+
+    /// The TLS side of a server in this process, with a certificate for these hosts.
+    pub(crate) fn acceptor(&self, hosts: &[&str]) -> Result<TlsAcceptor> {
+        let (leaf, key) = self.sign(hosts, date_time_ymd(NEVER, 1, 1).into())?;
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = rustls::ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_single_cert(vec![leaf.der().clone()], key)?;
+        Ok(TlsAcceptor::from(Arc::new(config)))
+    }
+
+    fn sign(&self, hosts: &[&str], until: SystemTime) -> Result<(Certificate, KeyPair)> {
+        let key = KeyPair::generate()?;
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, "a node");
+        for host in hosts {
+            params.subject_alt_names.extend(names(host)?);
+        }
+        params.not_before = date_time_ymd(2000, 1, 1);
+        params.not_after = until.into();
+        Ok((params.signed_by(&key, &self.issuer)?, key))
     }
 
     /// Copies a certificate of another authority into this folder.
@@ -164,6 +191,14 @@ fn names(host: &str) -> Result<Vec<SanType>> {
         names.push(SanType::IpAddress(address));
     }
     Ok(names)
+}
+
+/// The flags that make an OTP node on `host` require TLS, and the authority whose folder holds the files.
+pub fn requiring_tls(host: &str) -> Result<(Certificates, Vec<String>)> {
+    let authority = Certificates::new("fleet")?;
+    authority.issue("node", host)?;
+    let flags = arguments("inet_tls", &authority.one_sided("node")?);
+    Ok((authority, flags))
 }
 
 /// The flags that make an OTP node use TLS with this option file.

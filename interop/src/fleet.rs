@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
+use crate::certificates::Certificates;
 use crate::digitalocean::metadata::{Ipv6Form, Metadata};
-use crate::digitalocean::{Api, Authority, Droplet};
+use crate::digitalocean::{Api, Droplet};
 use crate::netns::{API_HOST, Host, Lab};
 use crate::process::Process;
 use crate::release::{Otp, Release};
@@ -95,8 +96,8 @@ impl Fleet {
     /// An account without Droplets.
     pub fn new(settings: Settings) -> Result<Self> {
         let lab = Lab::new()?;
-        let authority = Authority::new()?;
-        authority.write(&lab.dir().join("ca.pem"))?;
+        let authority = Certificates::new("api")?;
+        authority.write_ca(&lab.dir().join("ca.pem"))?;
         let api = Api::start(&lab.host(API_HOST)?, &authority)?;
         if settings.polling.is_some() {
             api.allow_bursts();

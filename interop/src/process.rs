@@ -127,7 +127,6 @@ fn missing(program: &str) -> String {
         "mix" => "elixir",
         "erl" | "epmd" => "erlang-base",
         "mmdebstrap" => "mmdebstrap",
-        "script" => "bsdutils",
         _ => return String::from("is it installed?"),
     };
     format!("when missing: apt-get install -y --no-install-recommends {package}")

@@ -14,7 +14,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::server::{Remote, Server};
-use super::{Authority, Droplet, schema};
+use super::{Droplet, schema};
+use crate::certificates::Certificates;
 use crate::netns::Host;
 
 /// The only token that the account accepts.
@@ -95,7 +96,7 @@ struct Account {
 
 impl Api {
     /// Serves on port 443 of `host`, with a certificate for `api.digitalocean.com` and the host's private address.
-    pub fn start(host: &Host, authority: &Authority) -> Result<Self> {
+    pub fn start(host: &Host, authority: &Certificates) -> Result<Self> {
         let account = Arc::new(Mutex::new(Account {
             droplets: Vec::new(),
             faults: Vec::new(),

@@ -6,9 +6,7 @@ mod firewalls;
 pub mod metadata;
 pub mod schema;
 mod server;
-mod tls;
 
 pub use api::{Api, Fault, Request, Trouble};
 pub use droplet::{Droplet, Status};
 pub use firewalls::Firewalls;
-pub use tls::Authority;

@@ -15,7 +15,7 @@ use super::machine::{Machine, Role, compiled_modules};
 use super::record::{Break, Event, Kind, whole_since};
 use super::setup::{Player, Setup};
 use crate::certificates::{self, Certificates};
-use crate::digitalocean::{Api, Authority, Trouble};
+use crate::digitalocean::{Api, Trouble};
 use crate::dns::NameServer;
 use crate::netns::{API_HOST, Lab};
 use crate::wait;
@@ -68,8 +68,8 @@ impl Mesh {
             "the laboratory's Rust member has no TLS"
         );
         let lab = Lab::new()?;
-        let authority = Authority::new()?;
-        authority.write(&lab.dir().join("ca.pem"))?;
+        let authority = Certificates::new("api")?;
+        authority.write_ca(&lab.dir().join("ca.pem"))?;
         let api = Api::start(&lab.host(API_HOST)?, &authority)?;
         if setup.topology.contains("polling_interval") {
             // Tests poll fast in order to be short.

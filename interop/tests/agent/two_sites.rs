@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use trunkline_interop::agent::{Agent, Place};
-use trunkline_interop::digitalocean::{Api, Authority, Droplet, Trouble};
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::digitalocean::{Api, Droplet, Trouble};
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::otp::{Otp, Release};
@@ -174,9 +175,9 @@ struct Sites {
 impl Sites {
     fn new(otp: Release, connect_all: bool) -> Self {
         let lab = Lab::new().unwrap();
-        let authority = Authority::new().unwrap();
+        let authority = Certificates::new("api").unwrap();
         let ca = lab.dir().join("ca.pem");
-        authority.write(&ca).unwrap();
+        authority.write_ca(&ca).unwrap();
         let api = Api::start(&lab.host(API_HOST).unwrap(), &authority).unwrap();
         api.allow_bursts();
         let server = NameServer::start(&lab.host(DNS_HOST).unwrap(), 1).unwrap();

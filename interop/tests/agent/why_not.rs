@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::agent::{Agent, Pang, Place};
+use trunkline_interop::certificates::requiring_tls;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::scripted::{self, Behind, Scripted};
@@ -168,7 +169,7 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
     let host = |n: usize| &hosts[n - 1];
     let at = |alive: &str, n: usize| format!("{alive}@{}", host(n).private());
 
-    let (_tls_dir, tls) = tls_options(host(10))?;
+    let (_authority, tls) = requiring_tls(&host(10).private().to_string())?;
     let tls: Vec<&str> = tls.iter().map(String::as_str).collect();
     let (os, newer) = (Release::Otp25, Release::Otp27);
     let fixed_port = [
@@ -398,21 +399,4 @@ fn strangers(host: &Host) -> Result<Vec<(&'static str, &'static str, &'static st
         Ok((alive, code, words, Scripted::start(host, alive, behind)?))
     })
     .collect()
-}
-
-/// A self-signed certificate, and the options with which a node requires TLS.
-fn tls_options(host: &Host) -> Result<(tempfile::TempDir, [String; 4])> {
-    let dir = tempfile::tempdir_in(host.dir())?;
-    let key = rcgen::generate_simple_self_signed(vec![host.private().to_string()])?;
-    std::fs::write(dir.path().join("cert.pem"), key.cert.pem())?;
-    std::fs::write(dir.path().join("key.pem"), key.signing_key.serialize_pem())?;
-    let folder = dir.path().display();
-    let options = format!(
-        "[{{server,[{{certfile,\"{folder}/cert.pem\"}},{{keyfile,\"{folder}/key.pem\"}}]}}]."
-    );
-    let file = dir.path().join("dist.conf");
-    std::fs::write(&file, options)?;
-    let args = ["-proto_dist", "inet_tls", "-ssl_dist_optfile"].map(String::from);
-    let [a, b, c] = args;
-    Ok((dir, [a, b, c, file.display().to_string()]))
 }

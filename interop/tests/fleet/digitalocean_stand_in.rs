@@ -5,8 +5,9 @@ use std::slice;
 use std::time::Duration;
 
 use serde_json::Value;
+use trunkline_interop::certificates::Certificates;
 use trunkline_interop::digitalocean::metadata::{Ipv6Form, Metadata};
-use trunkline_interop::digitalocean::{Api, Authority, Droplet, Trouble, schema};
+use trunkline_interop::digitalocean::{Api, Droplet, Trouble, schema};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::{wait, workspace};
 
@@ -26,8 +27,8 @@ struct World {
 impl World {
     fn new() -> Self {
         let lab = Lab::new().unwrap();
-        let authority = Authority::new().unwrap();
-        authority.write(&lab.dir().join("ca.pem")).unwrap();
+        let authority = Certificates::new("api").unwrap();
+        authority.write_ca(&lab.dir().join("ca.pem")).unwrap();
         let api = Api::start(&lab.host(API_HOST).unwrap(), &authority).unwrap();
         let client = lab.host(1).unwrap();
         Self { api, client, lab }

@@ -3,8 +3,8 @@
 
 use trunkline_interop::fly::machine::App;
 use trunkline_interop::fly::{Fly, Settings};
+use trunkline_interop::iex::remote;
 use trunkline_interop::in_every_fly_world;
-use trunkline_interop::terminal::remote;
 
 in_every_fly_world!(the_guide);
 
@@ -41,7 +41,7 @@ fn console(fly: &Fly, n: u8) {
     let mut shell = fly.command(n, member.release.script()).unwrap();
     shell.arg("remote");
     let lines = ["Node.list", "Node.get_cookie()"];
-    let said = remote(&shell, &lines, &member.host.dir().join("remote.txt")).unwrap();
+    let said = remote(&shell, &lines).unwrap();
     // A line break may come between any two names.
     let listed = said[0].replace(['\r', '\n', ' '], "");
     for other in fly.members() {

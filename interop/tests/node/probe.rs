@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::Duration;
 
 use anyhow::Result;
+use trunkline_interop::certificates::requiring_tls;
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_node::probe::{Depth, Probe, ProbeConfig, probe};
 use trunkline_node::{Family, Target};
@@ -177,18 +178,8 @@ async fn other_programs_on_the_port_have_their_own_reasons() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_requires_tls_is_recognised() -> Result<()> {
     let epmd = Epmd::start()?;
-    let dir = tempfile::tempdir()?;
-    let key = rcgen::generate_simple_self_signed(vec!["127.0.0.1".into()])?;
-    std::fs::write(dir.path().join("cert.pem"), key.cert.pem())?;
-    std::fs::write(dir.path().join("key.pem"), key.signing_key.serialize_pem())?;
-    let folder = dir.path().display();
-    let options = format!(
-        "[{{server,[{{certfile,\"{folder}/cert.pem\"}},{{keyfile,\"{folder}/key.pem\"}}]}}]."
-    );
-    let file = dir.path().join("dist.conf");
-    std::fs::write(&file, options)?;
-    let file = file.display().to_string();
-    let args = ["-proto_dist", "inet_tls", "-ssl_dist_optfile", &file];
+    let (_authority, flags) = requiring_tls("127.0.0.1")?;
+    let args = Vec::from_iter(flags.iter().map(String::as_str));
     let otp = Otp::start(&epmd, "tls@127.0.0.1", "monster", &args)?;
     assert_eq!(
         code(&probe(&config(&epmd), &target(otp.name())).await),

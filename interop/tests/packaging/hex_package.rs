@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use trunkline_interop::iex::remote;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::newer_otp::OTP27;
 use trunkline_interop::process::run;
-use trunkline_interop::terminal::remote;
 use trunkline_interop::{wait, workspace};
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -76,8 +76,7 @@ fn releases_with_the_package_form_a_cluster() {
         });
     }
 
-    let shown = a.host.dir().join("remote.txt");
-    let answers = remote(&a.command(&["remote"]), &["Node.list()"], &shown).unwrap();
+    let answers = remote(&a.command(&["remote"]), &["Node.list()"]).unwrap();
     assert!(answers[0].contains(&b.node()), "{answers:?}");
 
     // The next agent can only start when the one before has ended.

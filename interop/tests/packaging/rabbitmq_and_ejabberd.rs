@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use trunkline_interop::certificates::Certificates;
 use trunkline_interop::digitalocean::metadata::{Ipv6Form, Metadata};
-use trunkline_interop::digitalocean::{Api, Authority, Droplet};
+use trunkline_interop::digitalocean::{Api, Droplet};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::systemd::Systemd;
 use trunkline_interop::turn::Turn;
@@ -90,9 +91,9 @@ impl Site {
     fn new(package: &str, tag: &str) -> Result<Self> {
         let base = debian::installed("bookworm-servers", PACKAGES)?;
         let lab = Lab::new()?;
-        let authority = Authority::new()?;
+        let authority = Certificates::new("api")?;
         let trusted = lab.dir().join("ca.pem");
-        authority.write(&trusted)?;
+        authority.write_ca(&trusted)?;
         let api = Api::start(&lab.host(API_HOST)?, &authority)?;
         let server = |n| {
             let host = lab.host(n)?;

@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use trunkline_interop::iex::remote;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::process::run;
-use trunkline_interop::terminal::remote;
 use trunkline_interop::wait;
 
 use crate::release_hello::{App, Built, COOKIE, Elixir, PATIENCE, Project};
@@ -55,8 +55,7 @@ fn commands_work_in_a_new_shell(app: &App) {
     until_it_answers("IO.puts(node())", "hello@10.20.0.1");
     assert_eq!(hello(&["pid"]).unwrap().trim(), process.id().to_string());
     assert!(run(&mut app.bin("migrate")).unwrap().contains("migrated"));
-    let shown = app.host.dir().join("remote.txt");
-    let answers = remote(app.bin("hello").arg("remote"), &["6 * 7"], &shown).unwrap();
+    let answers = remote(app.bin("hello").arg("remote"), &["6 * 7"]).unwrap();
     assert!(answers[0].contains("42"), "{answers:?}");
 
     let checked = run(app

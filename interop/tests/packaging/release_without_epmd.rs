@@ -5,10 +5,10 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use trunkline_interop::iex::remote;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::Process;
 use trunkline_interop::release::{Otp, Release};
-use trunkline_interop::terminal::remote;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{wait, workspace};
 
@@ -64,7 +64,7 @@ fn releases_meet(otp: Otp, flags: &str) -> Result<()> {
     let mut shell = release.command(release.script())?;
     shell.arg("remote").current_dir("/");
     let question = "IO.puts(\"answer \" <> to_string(node()) <> \" #{6 * 7}\")";
-    let output = remote(&shell, &[question], &hosts[0].dir().join("remote.txt"))?;
+    let output = remote(&shell, &[question])?;
     let answer = format!("answer {} 42", names[0]);
     assert!(output[0].contains(&answer), "{output:?}");
     Ok(())

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::process::Output;
 
 use serde_json::Value;
-use trunkline_interop::digitalocean::{Api, Authority, Droplet};
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::digitalocean::{Api, Droplet};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::workspace;
 
@@ -48,9 +49,9 @@ fn the_demo_runs_in_an_empty_root() {
 #[test]
 fn discover_uses_https_in_an_empty_root() {
     let lab = Lab::new().unwrap();
-    let authority = Authority::new().unwrap();
+    let authority = Certificates::new("api").unwrap();
     let ca = lab.dir().join("ca.pem");
-    authority.write(&ca).unwrap();
+    authority.write_ca(&ca).unwrap();
     let api = Api::start(&lab.host(API_HOST).unwrap(), &authority).unwrap();
     let host = lab.host(1).unwrap();
     let other = lab.host(2).unwrap();

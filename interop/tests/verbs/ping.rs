@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context as _, Result};
+use trunkline_interop::certificates::{Certificates, requiring_tls};
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::{Epmd, Otp, epmd_on, free_port};
 use trunkline_interop::verb::{Desk, Said};
@@ -171,23 +172,11 @@ fn wrong_names_and_refusals_are_explained() -> Result<()> {
     Ok(())
 }
 
-fn behind_tls(epmd: &Epmd) -> Result<(tempfile::TempDir, Otp)> {
-    let dir = tempfile::tempdir()?;
-    let key = rcgen::generate_simple_self_signed(vec!["127.0.0.1".into()])?;
-    let (cert, secret_key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
-    std::fs::write(&cert, key.cert.pem())?;
-    std::fs::write(&secret_key, key.signing_key.serialize_pem())?;
-    let options = format!(
-        "[{{server,[{{certfile,\"{}\"}},{{keyfile,\"{}\"}}]}}].",
-        cert.display(),
-        secret_key.display()
-    );
-    let file = dir.path().join("dist.conf");
-    std::fs::write(&file, options)?;
-    let file = file.display().to_string();
-    let args = ["-proto_dist", "inet_tls", "-ssl_dist_optfile", &file];
+fn behind_tls(epmd: &Epmd) -> Result<(Certificates, Otp)> {
+    let (authority, flags) = requiring_tls("127.0.0.1")?;
+    let args = Vec::from_iter(flags.iter().map(String::as_str));
     let otp = Otp::start(epmd, "tls@127.0.0.1", COOKIE, &args)?;
-    Ok((dir, otp))
+    Ok((authority, otp))
 }
 
 /// Registered ports with something else behind them: nothing, a web server, a silent listener, and a node that is too

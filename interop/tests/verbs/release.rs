@@ -1,8 +1,8 @@
 //! `bin/app remote`, `rpc`, `stop` and `pid` on each host, from a shell that inherited nothing, with a fixed port.
 
 use trunkline_interop::fleet::{Fleet, Member, Naming, PATIENCE, Settings};
+use trunkline_interop::iex::remote;
 use trunkline_interop::process::run;
-use trunkline_interop::terminal::remote;
 use trunkline_interop::wait;
 
 const PORT: u16 = 9100;
@@ -48,7 +48,7 @@ fn verbs_work(ipv6: bool) {
         let mut shell = member.release.command(member.release.script()).unwrap();
         shell.arg("remote").current_dir("/");
         let line = "IO.puts(\"answer \" <> to_string(node()) <> \" #{6 * 7}\")";
-        let output = remote(&shell, &[line], &member.host.dir().join("remote.txt")).unwrap();
+        let output = remote(&shell, &[line]).unwrap();
         let answer = format!("answer {} 42", member.node);
         assert!(output[0].contains(&answer), "{output:?}");
         verb(member, &["stop"]);

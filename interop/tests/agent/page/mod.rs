@@ -8,7 +8,8 @@ use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 use serde_json::json;
 use trunkline_interop::agent::{Agent, Place};
-use trunkline_interop::digitalocean::{Api, Authority, Droplet};
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::digitalocean::{Api, Droplet};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
 use trunkline_interop::otp::{Otp, Release, epmd_on};
 use trunkline_interop::wait;
@@ -222,8 +223,8 @@ fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
 fn own_node_is_shown_in_its_region() -> Result<()> {
     let lab = Lab::new()?;
     let host = &lab.host(1)?;
-    let authority = Authority::new()?;
-    authority.write(&host.dir().join("ca.pem"))?;
+    let authority = Certificates::new("api")?;
+    authority.write_ca(&host.dir().join("ca.pem"))?;
     let api = Api::start(&lab.host(API_HOST)?, &authority)?;
     api.put(Droplet::of(host, "app"));
     let _node = node(host, Release::Otp25)?;

@@ -1,7 +1,8 @@
 //! Faults of name servers and APIs, with and without an agent.
 
 use anyhow::Result;
-use trunkline_interop::digitalocean::{Api, Authority, Droplet, Trouble};
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::digitalocean::{Api, Droplet, Trouble};
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::API_HOST;
 use trunkline_interop::{wait, workspace};
@@ -45,8 +46,8 @@ fn dns_answers_are_shown_and_listed_peers_are_dialled() -> Result<()> {
 fn api_shows_scope_quota_and_empty_list() -> Result<()> {
     let mut site = Site::new()?;
     site.desk = site.server.clone();
-    let authority = Authority::new()?;
-    authority.write(&site.desk.dir().join("ca.pem"))?;
+    let authority = Certificates::new("api")?;
+    authority.write_ca(&site.desk.dir().join("ca.pem"))?;
     let api = Api::start(&site.lab.host(API_HOST)?, &authority)?;
     api.allow_bursts();
     let _node = site.node("app", "")?;
