@@ -1,4 +1,4 @@
-//! A program written against the public API of commits 3619b98 and 151bda70, which are released.
+//! A program written against the public API of commits 3619b98, 151bda70 and ef66f702, which are released.
 //!
 //! Programs written against that API must keep compiling and working. So this one uses every public function, type,
 //! trait, constant, variant and path of the library crates. Each crate has a folder with a file for each topic. Its

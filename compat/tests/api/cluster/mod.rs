@@ -9,6 +9,7 @@ mod low_level;
 mod node;
 mod reexports;
 mod server;
+mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

@@ -3,6 +3,7 @@
 mod engine;
 mod evidence;
 mod healing;
+mod holds;
 mod joining;
 mod status;
 
