@@ -1,4 +1,4 @@
-//! The layers of a crate: a top module uses only those before it, so the modules form no circle.
+//! The layers of a crate: a module uses only those before it, so the modules form no circle.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::run::root;
 
-const CRATES: &[Layers] = &[DISCOVERY, NODE, AGENT, CLI];
+const CRATES: &[Layers] = &[DISCOVERY, NODE, CLUSTER, AGENT, CLI];
 
 const DISCOVERY: Layers = Layers {
     root: "crates/discovery/src/lib.rs",
@@ -99,6 +99,62 @@ const NODE: Layers = Layers {
     machines: &["peers", "signals"],
 };
 
+const CLUSTER: Layers = Layers {
+    root: "crates/cluster/src/lib.rs",
+    modules: &[
+        // What keeps a member connected. It begins with other nodes and how to reach them.
+        "lock",
+        "remote/own_name",
+        "remote/hidden_nodes",
+        "remote/duplicates",
+        "remote/link",
+        "remote/eval",
+        "remote/health",
+        "remote",
+        // What a member is, and what both kinds of member do on nodes.
+        "member",
+        "beam/calls",
+        "beam/databases",
+        "beam/membership",
+        "beam/cookie",
+        "beam/two_cookies",
+        "beam",
+        "joining",
+        // The two kinds of member.
+        "attached",
+        "rust_node",
+        // The sources and the engine, the task that drives them, and the handle of that task.
+        "cluster/epmd",
+        "cluster/change",
+        "cluster/event",
+        "cluster/planned",
+        "cluster/bursts",
+        "cluster/images",
+        "cluster/shared",
+        "cluster/sharing",
+        "cluster/sources",
+        "cluster/work",
+        "cluster/driver",
+        "cluster/handle",
+        "cluster/plan_questions",
+        "cluster",
+        "low_level",
+        // The library for Rust programs.
+        "library/exception",
+        "library/error",
+        "library/convert",
+        "library/elixir",
+        "library/topology",
+        "library/server",
+        "library/pubsub",
+        "library/node",
+        "library",
+        "guide",
+    ],
+    exceptions: &[],
+    machines: &[],
+};
+
 const AGENT: Layers = Layers {
     root: "crates/agent/src/lib.rs",
     modules: &[
@@ -182,7 +238,8 @@ const IMPURE: [&str; 4] = ["tokio", "std::sync", "std::time::Instant", "tracing"
 struct Layers {
     /// The crate's `lib.rs` or `main.rs`. It lies above every layer.
     root: &'static str,
-    /// The top modules, from the bottom up.
+    /// The modules, from the bottom up. A folder with layers of its own lists them first, as
+    /// `folder/module`. Then `folder` stands for the rest of it, and for what it re-exports.
     modules: &'static [&'static str],
     /// Uses that go up. This list only gets shorter.
     exceptions: &'static [(&'static str, &'static str)],
@@ -205,7 +262,8 @@ impl Layers {
     fn faults(&self, workspace: &Path) -> Result<Vec<String>> {
         let root = workspace.join(self.root);
         let source = root.parent().expect("the root is in a folder");
-        let imports = imports(&code(&fs::read_to_string(&root)?));
+        let root_code = code(&fs::read_to_string(&root)?);
+        let imports = imports(&root_code);
         let mut faults = Vec::new();
         let mut missing = self.modules.to_vec();
         for file in files(source)? {
@@ -215,7 +273,7 @@ impl Layers {
             if file == root || path.contains(&"tests") {
                 continue;
             }
-            missing.retain(|it| *it != path[0]);
+            missing.retain(|module| !contains(module, &path));
             let found = self.faults_in(&path, &code(&fs::read_to_string(&file)?), &imports);
             let file = file.strip_prefix(workspace)?.display();
             faults.extend(found.iter().map(|fault| format!("{file}: {fault}")));
@@ -226,18 +284,18 @@ impl Layers {
     }
 
     /// The violations in the code of the module at `path`.
-    fn faults_in(&self, path: &[&str], code: &str, imports: &Imports) -> Vec<String> {
-        let module = path[0];
-        let layer = |name: &str| self.modules.iter().position(|it| *it == name);
-        let Some(own) = layer(module) else {
-            return vec![format!("{module} has no layer")];
+    fn faults_in(&self, path: &[&str], code: &str, imports: &Imports<'_>) -> Vec<String> {
+        let Some(own) = self.layer(path) else {
+            return vec![format!("{} has no layer", path[0])];
         };
+        let module = self.modules[own];
         let mut faults = Vec::new();
-        for name in uses(code, path.len()) {
-            let import = imports.get(name).filter(|_| layer(name).is_none());
-            let used = import.map_or(name, String::as_str);
+        for used in uses(code, path) {
+            let import = imports.get(used[0]).filter(|_| self.layer(&used).is_none());
+            let layer = self.layer(import.unwrap_or(&used));
             // An import without a layer comes from another crate. Other names are the root's own.
-            let is_above = layer(used).map_or_else(|| import.is_none(), |it| it > own);
+            let is_above = layer.map_or_else(|| import.is_none(), |layer| layer > own);
+            let used = layer.map_or(used[0], |layer| self.modules[layer]);
             if is_above && !self.exceptions.contains(&(module, used)) {
                 faults.push(format!("{module} uses {used}, which lies above it"));
             }
@@ -249,6 +307,17 @@ impl Layers {
         }
         faults
     }
+
+    /// The position of the first module that contains `path`.
+    fn layer(&self, path: &[&str]) -> Option<usize> {
+        self.modules
+            .iter()
+            .position(|module| contains(module, path))
+    }
+}
+
+fn contains(module: &str, path: &[&str]) -> bool {
+    path.starts_with(&Vec::from_iter(module.split('/')))
 }
 
 /// The source without comment lines and without the outermost `#[cfg(test)]` items.
@@ -264,38 +333,67 @@ fn code(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The names that a module takes from the crate's root. `depth` times `super::` leads there too.
-/// Inline modules don't add to the depth, so they name their parent by `crate::`.
-fn uses(code: &str, depth: usize) -> Vec<&str> {
-    let mut names = Vec::new();
-    for to_root in ["crate::", &"super::".repeat(depth)] {
-        for (at, _) in code.match_indices(to_root) {
-            if !code[..at].ends_with(is_in_name) {
-                names.extend(first_names(&code[at + to_root.len()..]));
+/// The paths that the module at `own` names by `crate::` or `super::`, each from the crate's root.
+/// Inline modules are not part of `own`, so they name their parent by `crate::`.
+fn uses<'a>(code: &'a str, own: &[&'a str]) -> Vec<Vec<&'a str>> {
+    let mut used = Vec::new();
+    for (start, base) in [("crate::", &[][..]), ("super::", own)] {
+        for (at, _) in code.match_indices(start) {
+            let before = &code[..at];
+            if before.ends_with(is_in_name) || before.ends_with("super::") {
+                continue;
+            }
+            for path in paths(&code[at..]) {
+                let up = path.iter().take_while(|name| **name == "super").count();
+                let base = &base[..base.len().saturating_sub(up)];
+                used.push([base, &path[up.max(1)..]].concat());
             }
         }
     }
-    names
+    used.retain(|path| !path.is_empty());
+    used
 }
 
-/// The first name of a path, or of each path in a group: `a` and `d` in `{a::{b, c}, d}`.
-fn first_names(tree: &str) -> Vec<&str> {
-    let mut names = Vec::new();
+/// The paths at the start of `tree`: `a::b` and `a::c` in `a::{b, c}`. The name after `as` ends its path.
+fn paths(tree: &str) -> Vec<Vec<&str>> {
+    if tree.starts_with('{') {
+        return group_members(tree).into_iter().flat_map(paths).collect();
+    }
+    let name = first_name(tree);
+    let rest = &tree[name.len()..];
+    if name.is_empty() {
+        return Vec::new();
+    }
+    let tails = match rest
+        .strip_prefix("::")
+        .or_else(|| rest.strip_prefix(" as "))
+    {
+        Some(rest) => paths(rest),
+        None => Vec::new(),
+    };
+    if tails.is_empty() {
+        return vec![vec![name]];
+    }
+    let tails = tails.iter();
+    tails.map(|tail| [&[name], &tail[..]].concat()).collect()
+}
+
+/// The text from each member of a group on: from `a` and from `d` in `{a::{b, c}, d}`.
+fn group_members(group: &str) -> Vec<&str> {
+    let mut members = Vec::new();
     let mut depth = 0;
-    for (at, letter) in tree.char_indices() {
+    for (at, letter) in group.char_indices() {
         match letter {
             '{' => depth += 1,
-            _ if depth == 0 => return vec![first_name(tree)],
             '}' if depth == 1 => break,
             '}' => depth -= 1,
             _ => {}
         }
         if depth == 1 && matches!(letter, '{' | ',') {
-            names.push(first_name(tree[at + 1..].trim_start()));
+            members.push(group[at + 1..].trim_start());
         }
     }
-    names.retain(|name| !name.is_empty());
-    names
+    members
 }
 
 fn first_name(text: &str) -> &str {
@@ -306,22 +404,18 @@ fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '*')
 }
 
-/// The top module or the crate that each name comes from.
-type Imports = BTreeMap<String, String>;
+/// The path that each name comes from. It begins with a top module or with another crate.
+type Imports<'a> = BTreeMap<&'a str, Vec<&'a str>>;
 
 /// The names that a crate's root imports. Its modules can use the private ones too.
-fn imports(root: &str) -> Imports {
+fn imports(root: &str) -> Imports<'_> {
     let starts = ["\nuse ", "\npub use ", "\npub(crate) use "];
     let trees = starts.iter().flat_map(|start| root.split(start).skip(1));
     let mut imports = Imports::new();
-    for tree in trees.filter_map(|it| it.split(';').next()) {
-        let tree = tree
-            .trim_start_matches("crate::")
-            .trim_start_matches("self::");
-        let module = first_name(tree);
-        for path in tree.split([',', '}']).filter(|_| !module.is_empty()) {
-            let name = path.rsplit(|it| !is_in_name(it)).next().unwrap_or_default();
-            imports.insert(name.to_owned(), module.to_owned());
+    for mut path in trees.flat_map(paths) {
+        path.retain(|name| !matches!(*name, "crate" | "self"));
+        if let Some(&name) = path.last() {
+            imports.insert(name, path);
         }
     }
     imports
@@ -395,6 +489,29 @@ mod tests {
         }
         assert_eq!(faults(&["middle", "inner"], "use super::high;"), 0);
         assert_eq!(faults(&["low"], "use crate::middle;"), 0);
+    }
+
+    #[test]
+    fn layers_within_a_folder_are_checked() {
+        let layers = Layers {
+            modules: &["low", "high/first", "high/deep", "high"],
+            ..LAYERS
+        };
+        let faults = |path: &[&str], text| layers.faults_in(path, text, &imports(ROOT));
+        for text in [
+            "use super::deep::Deep;",
+            "use crate::high::{deep, first};",
+            "use crate::{Deep, Plain};",
+            "use crate::New;",
+        ] {
+            let expected = ["high/first uses high/deep, which lies above it"];
+            assert_eq!(faults(&["high", "first"], text), expected, "{text}");
+            assert!(faults(&["high", "deep"], text).is_empty(), "{text}");
+        }
+        let inner = ["high", "first", "inner"];
+        assert_eq!(faults(&inner, "use super::super::deep;").len(), 1);
+        assert_eq!(faults(&inner, "use crate::high::Reexported;").len(), 1);
+        assert!(faults(&inner, "use super::deep;").is_empty());
     }
 
     #[test]

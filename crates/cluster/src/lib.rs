@@ -61,52 +61,40 @@
 //! | `chrono` | `Date`, `NaiveDateTime`, `DateTime` |
 //! | `rust_decimal` | `Decimal` |
 
-#[doc(hidden)]
-pub mod attached;
-mod bursts;
-mod change;
-#[doc(hidden)]
-pub mod cluster;
-mod convert;
-mod driver;
-#[doc(hidden)]
-pub mod duplicates;
-pub mod elixir;
-#[doc(hidden)]
-pub mod epmd;
-mod error;
-#[doc(hidden)]
-pub mod eval;
-mod event;
-mod exception;
-#[cfg(any(doc, doctest))]
-pub mod guide;
-#[doc(hidden)]
-pub mod health;
-mod images;
-mod joining;
-pub mod low_level;
+// What keeps a member connected, from the bottom up. `xtask/src/layers.rs` checks the order.
+mod lock;
+
+mod remote;
+
 #[doc(hidden)]
 pub mod member;
-mod node;
+
+mod beam;
+
+mod joining;
+
 #[doc(hidden)]
-pub mod own_name;
-#[doc(hidden)]
-pub mod planned;
-mod pubsub;
+pub mod attached;
 #[doc(hidden)]
 pub mod rust_node;
-mod server;
-mod sharing;
-mod sources;
-mod topology;
-mod work;
 
-pub use error::{BoxError, Error};
-pub use node::{HasCookie, NoCookie, Node, NodeBuilder, To};
-pub use pubsub::Subscription;
-pub use server::{Caller, Context, GenServer, Reply, Restart, Timer};
-pub use topology::Topology;
+#[doc(hidden)]
+pub mod cluster;
+
+pub mod low_level;
+
+// The library for Rust programs, which is built on those.
+mod library;
+
+#[cfg(any(doc, doctest))]
+pub mod guide;
+
+pub use library::elixir;
+pub use library::error::{BoxError, Error};
+pub use library::node::{HasCookie, NoCookie, Node, NodeBuilder, To};
+pub use library::pubsub::Subscription;
+pub use library::server::{Caller, Context, GenServer, Reply, Restart, Timer};
+pub use library::topology::Topology;
 
 // With these a program needs no other dependency.
 pub use bytes::Bytes;
@@ -126,3 +114,20 @@ pub use low_level::{
     ClusterStatus, Epmd, Joins, Member, MemberError, MemberEvent, MemberEvents, Neighbours,
     NodeEnvironment, ReadCookie, RustNode, build_cx, core_node,
 };
+
+#[doc(hidden)]
+pub use remote::{duplicates, eval, health, own_name};
+
+/// The port mappers for sources. The documentation has these items in [`low_level`].
+#[doc(hidden)]
+pub mod epmd {
+    pub use crate::cluster::epmd::{Epmd, build_cx};
+}
+
+/// Notices of nodes that go on purpose. For Trunkline's own crates, and no part of the stable API.
+#[doc(hidden)]
+pub mod planned {
+    pub use crate::cluster::planned::{End, LATE, is_closed};
+    pub use crate::member::exit::{Dump, Exit};
+    pub use crate::member::notice::{Detail, Notice, Word};
+}

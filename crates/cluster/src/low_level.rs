@@ -60,10 +60,9 @@ pub use crate::attached::{
 };
 #[doc(inline)]
 pub use crate::{
-    change::Change,
+    cluster::change::Change,
+    cluster::epmd::{Epmd, build_cx},
     cluster::{Cluster, ClusterConfig, ClusterEvent, ClusterStatus, Paused},
-    epmd::{Epmd, build_cx},
-    joining::Joins,
-    member::{Member, MemberError, MemberEvent, MemberEvents},
+    member::{Joins, Member, MemberError, MemberEvent, MemberEvents},
     rust_node::RustNode,
 };

@@ -14,11 +14,12 @@ use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use crate::attached::hidden_nodes::HiddenNodes;
-use crate::attached::membership;
-use crate::joining::{Board, Greeter, JoinTask, Joining, Native, Own, Programs, Seen, Steps, Turn};
-use crate::planned::{self, Detail, Notice};
-use crate::{Joins, Member, MemberError, MemberEvent, MemberEvents};
+use crate::beam::membership;
+use crate::beam::membership::is_stopping;
+use crate::joining::{Greeter, JoinTask, Joining, Native, Own, Programs, Seen, Steps, Turn};
+use crate::member::notice::{Detail, Notice, send_from};
+use crate::member::{Board, Joins, Member, MemberError, MemberEvent, MemberEvents};
+use crate::remote::hidden_nodes::HiddenNodes;
 
 /// A [`Node`] of this program, kept connected by the engine.
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub struct RustNode {
     node: Node,
     probing: ProbeConfig,
     board: Arc<Board>,
-    /// Set if the node is visible, so that `global` keeps its mesh complete.
+    /// The way to the joiner. Only a visible node has one, because `global` keeps its mesh complete.
     joining: Option<Joining>,
     _stop: Arc<DropGuard>,
 }
@@ -284,11 +285,11 @@ impl Member for RustNode {
     fn tell(&self, mut notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
         // No watcher tells the end of a stop.
         notice.detail.take_if(|it| *it == Detail::UnderWay);
-        async move { planned::send_from(&self.node, &notice, &peers) }.boxed()
+        async move { send_from(&self.node, &notice, &peers) }.boxed()
     }
 
     fn is_stopping(&self, peer: NodeName) -> BoxFuture<'_, Option<bool>> {
-        async move { planned::is_stopping(&self.node, &peer, &peer).await }.boxed()
+        async move { is_stopping(&self.node, &peer, &peer).await }.boxed()
     }
 
     fn board(&self) -> Option<&Board> {

@@ -1,5 +1,5 @@
 //! One agent: an engine, and a driver that runs the engine's actions on the modelled node. The
-//! driver follows `crates/cluster`: `driver.rs`, and `attached/connect.rs` for a connect.
+//! driver follows `crates/cluster`: `cluster/driver/`, and `attached/connect.rs` for a connect.
 
 mod task;
 

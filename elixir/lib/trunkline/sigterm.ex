@@ -17,7 +17,7 @@ defmodule Trunkline.Sigterm do
 
   @impl true
   def handle_event(:sigterm, nil) do
-    # The agent's process on this node forwards the notice: crates/cluster/src/planned/notice.rs. Without it the message is dropped.
+    # The agent's process on this node forwards the notice: crates/cluster/src/member/notice.rs. Without it the message is dropped.
     send({:trunkline_agent, node()}, {:trunkline_plan, node(), :stopping, []})
     {:ok, nil}
   end

@@ -9,9 +9,9 @@ use trunkline_proto::{Cookie, NameError, NodeName};
 /// Which node to attach to, and how.
 #[derive(Clone, Debug)]
 pub struct AttachConfig {
-    /// The node.
+    /// The node to attach to.
     pub node: NodeName,
-    /// Its cookie.
+    /// The cookie of that node.
     pub cookie: Cookie,
     /// Its port, if EPMD need not be asked. Peers are assumed to have the same port until the node
     /// says how it finds them (`-erl_epmd_port`, `erl_epmd_node_listen_port`).

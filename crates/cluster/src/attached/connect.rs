@@ -6,12 +6,12 @@ use trunkline_proto::{Cookie, Reason, Step};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use super::beam::Beam;
-use super::membership::check_peer;
 use super::{Session, duplicate_names};
-use crate::MemberError;
+use crate::beam::calls::Beam;
+use crate::beam::membership::check_peer;
 use crate::joining::{Greeter, Seen};
-use crate::own_name::probe;
+use crate::member::MemberError;
+use crate::remote::own_name::probe;
 
 /// The settings for the probes of one agent. `depth` is set for each probe.
 pub(super) type Probing = ProbeConfig;

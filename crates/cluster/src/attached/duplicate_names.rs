@@ -20,9 +20,9 @@ use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::{NodeName, Reason};
 
 use super::{Session, say};
-use crate::MemberEvent;
-use crate::cluster::lock;
-use crate::duplicates::{addresses_of, differ, find};
+use crate::lock::lock;
+use crate::member::MemberEvent;
+use crate::remote::duplicates::{addresses_of, differ, find};
 
 /// The time for the connection that has replaced a link to come up.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub(super) struct Suspects {
 struct Checked {
     addresses: BTreeSet<IpAddr>,
     at: Instant,
-    /// Set while it is reported as a duplicate: the checks in a row that found none.
+    /// How many checks in a row found no duplicate. It is set while the name is reported as one.
     misses: Option<u32>,
 }
 
@@ -59,7 +59,10 @@ impl Suspects {
     }
 
     fn add(&self, name: &NodeName, addresses: Vec<IpAddr>) {
-        (lock(&self.due).entry(name.clone()).or_default()).extend(addresses);
+        lock(&self.due)
+            .entry(name.clone())
+            .or_default()
+            .extend(addresses);
         self.added.notify_one();
     }
 }

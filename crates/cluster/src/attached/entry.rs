@@ -19,8 +19,8 @@ use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::sharing::{Answered, Entry, Question};
 
-use super::beam::Beam;
-use crate::MemberError;
+use crate::beam::calls::Beam;
+use crate::member::MemberError;
 
 /// A later format begins with another number, and is ignored.
 const VERSION: i64 = 1;
@@ -152,7 +152,7 @@ fn no_time() -> MemberError {
     MemberError::Failed("erlang:monotonic_time/1 did not return a number there".to_owned())
 }
 
-/// `None` if it is not set.
+/// Reads a key of the environment of the application `trunkline`. Returns `None` if it is not set.
 async fn get_env(
     beam: &Beam,
     peer: &NodeName,

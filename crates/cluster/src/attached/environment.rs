@@ -2,7 +2,9 @@
 
 use std::sync::{PoisonError, RwLock, Weak};
 
-use super::{Beam, CookieOwners, Session};
+use super::Session;
+use crate::beam::calls::Beam;
+use crate::beam::two_cookies::CookieOwners;
 
 /// The environment that the attached node was started with. Its agent's may differ.
 #[derive(Clone, Debug)]

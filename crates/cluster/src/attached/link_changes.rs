@@ -14,10 +14,11 @@ use trunkline_node::{Message, Node, Process, SendError, SpawnError};
 use trunkline_proto::NodeName;
 
 use super::duplicate_names::Suspects;
+use super::say;
 use super::watcher::{self, Seen};
-use super::{membership, say};
-use crate::MemberEvent;
-use crate::joining::{Board, Joining};
+use crate::beam::membership;
+use crate::joining::Joining;
+use crate::member::{Board, MemberEvent};
 
 /// Watches the links of the attached node.
 pub(super) struct LinkChanges<'a> {

@@ -3,17 +3,12 @@
 //! No module of ours is loaded into it. We connect under a fixed name, run one watcher process
 //! there (`watcher.rs`), and attach again whenever the connection is lost.
 
-pub(crate) mod beam;
 mod config;
 mod connect;
-mod cookie;
-pub(crate) mod databases;
 mod duplicate_names;
 mod entry;
 mod environment;
-pub(crate) mod hidden_nodes;
 mod link_changes;
-pub mod membership;
 mod other_agent;
 mod own_node;
 mod relay;
@@ -21,7 +16,6 @@ mod resolver;
 mod retries;
 mod sampler;
 mod session;
-mod two_cookies;
 mod watcher;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,20 +33,23 @@ use trunkline_proto::{NameError, NodeName, Reason, Step};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use self::beam::Beam;
 pub use self::config::AttachConfig;
-use self::cookie::AgentCookie;
-pub use self::cookie::ReadCookie;
 pub use self::environment::NodeEnvironment;
-use self::hidden_nodes::HiddenNodes;
 use self::resolver::NodeResolver;
 pub use self::sampler::{Sample, Sampler};
-pub use self::two_cookies::CookieOwners;
-pub(crate) use self::two_cookies::TwoCookies;
-use crate::joining::{Board, Joining};
-use crate::own_name::old_form;
-use crate::planned::{Detail, Notice, RECEIVER, is_stopping};
-use crate::{Member, MemberError, MemberEvent, MemberEvents};
+use crate::beam::calls::Beam;
+use crate::beam::cookie::AgentCookie;
+pub use crate::beam::cookie::ReadCookie;
+use crate::beam::databases;
+pub use crate::beam::membership;
+use crate::beam::membership::is_stopping;
+pub use crate::beam::two_cookies::CookieOwners;
+use crate::beam::two_cookies::TwoCookies;
+use crate::joining::Joining;
+use crate::member::notice::{Detail, Notice, RECEIVER};
+use crate::member::{Board, Member, MemberError, MemberEvent, MemberEvents};
+use crate::remote::hidden_nodes::HiddenNodes;
+use crate::remote::own_name::old_form;
 
 /// The attached node as a [`Member`]. Dropping it closes the connection, which does not affect the
 /// application.
@@ -72,7 +69,7 @@ struct Session {
     probing: ProbeConfig,
     cookie: Arc<AgentCookie>,
     two_cookies: Arc<TwoCookies>,
-    /// Set if `global` keeps the node's mesh complete. Peers then join it through this.
+    /// The way to the joiner, if `global` keeps the node's mesh complete.
     joining: Option<Joining>,
     board: Arc<Board>,
     own: own_node::OwnNode,
@@ -198,9 +195,9 @@ impl Attached {
 /// The nodes that are connected to a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Neighbours {
-    /// `nodes()`.
+    /// The visible peers, from `nodes()`.
     pub visible: BTreeSet<NodeName>,
-    /// `nodes(hidden)`.
+    /// The hidden peers, from `nodes(hidden)`.
     pub hidden: BTreeSet<NodeName>,
 }
 

@@ -8,9 +8,9 @@ use trunkline_node::Target;
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_proto::{NodeName, Reason, Step};
 
-use super::beam::Beam;
-use super::hidden_nodes::HiddenNodes;
-use crate::MemberError;
+use crate::beam::calls::Beam;
+use crate::member::MemberError;
+use crate::remote::hidden_nodes::HiddenNodes;
 
 /// The name of the other agent, if one is connected to the node. Fails if our connection has ended.
 pub(super) async fn find(ours: &HiddenNodes, beam: &Beam) -> Result<Option<NodeName>, Reason> {
@@ -45,7 +45,7 @@ pub(super) async fn wait_until_gone(other: NodeName, probing: &ProbeConfig, targ
     }
 }
 
-/// As often as a second agent with the same name retries.
+/// How often we look for the other agent. A second agent with the same name retries as often.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// The node logs each greeting that it refuses.

@@ -4,18 +4,18 @@ use trunkline_etf::Term;
 use trunkline_node::Target;
 use trunkline_proto::{NameForm, Reason};
 
-use super::beam::{ANSWER_LIMIT, Beam, address};
-use crate::MemberError;
-use crate::eval::{Program, Route};
+use crate::beam::calls::{ANSWER_LIMIT, Beam, address};
+use crate::member::MemberError;
+use crate::remote::eval::{Program, Route};
 
 static LOCATE: Program = Program::new(include_str!("locate.erl"));
 
 /// What doesn't change while the node runs.
 #[derive(Clone, Debug)]
 pub(super) struct OwnNode {
-    /// Where the agent reaches it.
+    /// Where the agent reaches the node.
     pub(super) target: Target,
-    /// It was started with `-name`, and its host has no dot.
+    /// Whether the node was started with `-name` and its host has no dot.
     lacks_dot: bool,
     has_epmd_module: bool,
 }

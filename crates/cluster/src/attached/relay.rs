@@ -11,9 +11,9 @@ use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::Reason;
 use trunkline_reconcile::Dial;
 
-use super::beam::Beam;
-use super::membership;
-use crate::planned::Notice;
+use crate::beam::calls::Beam;
+use crate::beam::membership;
+use crate::member::notice::Notice;
 
 /// Each further peer is tried this much later, in case the earlier ones are silent.
 const STAGGER: Duration = Duration::from_millis(200);

@@ -53,7 +53,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(600);
 /// An application may set its cookie while it starts. The agent allows this long for that.
 const BOOT: Duration = Duration::from_secs(60);
 
-/// libcluster dials this often.
+/// The pause after a refused cookie. libcluster dials this often.
 const COOKIE_RETRY: Duration = Duration::from_secs(5);
 
 #[cfg(test)]

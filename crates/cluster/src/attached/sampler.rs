@@ -8,7 +8,7 @@ use trunkline_node::{Node, NodeKind, RpcError};
 use trunkline_proto::NodeName;
 
 use super::NodeEnvironment;
-use crate::eval::{Program, Route, node_names};
+use crate::remote::eval::{Program, Route, node_names};
 
 const CALL_LIMIT: Duration = Duration::from_secs(3);
 
@@ -20,7 +20,7 @@ const FIGURES: &str = include_str!("figures.erl");
 pub struct Sample {
     /// The visible nodes that it is connected to.
     pub links: BTreeSet<NodeName>,
-    /// Allocated bytes.
+    /// The bytes that the node has allocated.
     pub memory: Option<u64>,
     /// Processes and ports that are ready to run.
     pub run_queue: Option<u64>,
@@ -30,7 +30,7 @@ pub struct Sample {
     pub process_limit: Option<u64>,
     /// The schedulers that are online.
     pub schedulers: Option<u64>,
-    /// Time since it started.
+    /// The time since the node started.
     pub uptime: Option<Duration>,
     /// Its major release of OTP, such as `27`.
     pub otp_release: Option<String>,
@@ -62,7 +62,9 @@ impl Sample {
             process_limit: limit.as_u64(),
             schedulers: schedulers.as_u64(),
             uptime: uptime.as_u64().map(Duration::from_millis),
-            otp_release: (release.as_binary()).map(|it| String::from_utf8_lossy(it).into_owned()),
+            otp_release: release
+                .as_binary()
+                .map(|it| String::from_utf8_lossy(it).into_owned()),
             is_rust: false,
         })
     }

@@ -19,17 +19,18 @@ use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_node::{Family, Node, NodeEvent, NodeEvents, NodeType, Target};
 use trunkline_proto::{Creation, Reason, Step};
 
-use super::beam::Beam;
-use super::cookie::AgentCookie;
 use super::duplicate_names::{self, Suspects};
-use super::hidden_nodes::HiddenNodes;
 use super::link_changes::{LinkChanges, Refused};
 use super::own_node::OwnNode;
 use super::retries::Retries;
-use super::{Session, TwoCookies, other_agent, say};
-use crate::joining::{Board, JoinTask, Joining, Own, Programs, Steps};
-use crate::own_name::probe;
-use crate::{MemberError, MemberEvent};
+use super::{Session, other_agent, say};
+use crate::beam::calls::Beam;
+use crate::beam::cookie::AgentCookie;
+use crate::beam::two_cookies::TwoCookies;
+use crate::joining::{JoinTask, Joining, Own, Programs, Steps};
+use crate::member::{Board, MemberError, MemberEvent};
+use crate::remote::hidden_nodes::HiddenNodes;
+use crate::remote::own_name::probe;
 
 /// The task behind an attached node.
 pub(super) struct Keeper {

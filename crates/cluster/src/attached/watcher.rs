@@ -8,15 +8,15 @@ use trunkline_etf::{Pid, Term};
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;
 
-use super::membership;
-use crate::eval::tree::{atom, call, form, list, operator, tuple, variable};
-use crate::eval::{millis, node_atom};
-use crate::planned::{AWAY_LIMIT, Notice, RECEIVER, TAG, Word};
+use crate::beam::membership;
+use crate::member::notice::{AWAY_LIMIT, Notice, RECEIVER, TAG, Word};
+use crate::remote::eval::millis;
+use crate::remote::eval::tree::{atom, call, form, list, operator, tuple, variable};
 
 /// The messages of the watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Seen {
-    /// It has subscribed, so no later event is missed.
+    /// The watcher has subscribed, so no later event is missed.
     Watching,
     /// A link came to be.
     Up(NodeName),
@@ -191,16 +191,6 @@ fn clause<const P: usize, const B: usize>(patterns: [Term; P], body: [Term; B]) 
     )
 }
 
-/// The arguments of `erlang:send/2` on `node` that pass an order to its agent. A message to
-/// `{Name, Node}` is dropped if no watcher has that name.
-pub(super) fn membership_message(node: &NodeName, membership: Membership) -> Vec<Term> {
-    let order = [MEMBERSHIP, membership.as_str()].map(Term::atom);
-    vec![
-        Term::tuple([Term::atom(RECEIVER), node_atom(node)]),
-        Term::tuple(order),
-    ]
-}
-
 /// A message of the watcher; `None` if it is unknown.
 pub(super) fn parse(message: &Term) -> Option<Seen> {
     if message.is_atom(WATCHING) {
@@ -210,7 +200,7 @@ pub(super) fn parse(message: &Term) -> Option<Seen> {
         return Some(Seen::Notice(notice));
     }
     if let [tag, order] = message.as_tuple()?
-        && tag.is_atom(MEMBERSHIP)
+        && tag.is_atom(membership::ORDER_TAG)
     {
         return Some(Seen::Membership(membership::parse(order)));
     }
@@ -245,8 +235,6 @@ fn down_reason(info: &Term) -> String {
 
 /// An application can take long to stop, and its peers should know meanwhile.
 const CHECK_INTERVAL_MS: i64 = 1000;
-
-const MEMBERSHIP: &str = "trunkline_membership";
 
 const WATCHING: &str = "trunkline_watching";
 

@@ -10,9 +10,9 @@ use trunkline_node::{Node, NodeBuilder, Target};
 use trunkline_proto::{Creation, Flags, NodeName, Reason, Step};
 use trunkline_reconcile::Proof;
 
-use super::{Board, Joins};
-use crate::attached::membership::{check_connected, connect_with};
-use crate::own_name::probe;
+use crate::beam::membership::{check_connected, connect_with};
+use crate::member::{Board, Joins};
+use crate::remote::own_name::probe;
 
 /// At most this many connections are made or kept at once. In a large fleet `global` makes most
 /// links, so more handshakes would only load a cold start.
@@ -53,7 +53,7 @@ impl Greeter {
     /// Whether a greeting should go on to a full handshake. A peer logs each one that it refuses,
     /// so the engine limits them with `proof`. The rounds have a connection of their own.
     pub(crate) fn should_connect(board: &Board, proof: Proof) -> bool {
-        proof == Proof::WhenItFails && *board.joins.borrow() != Joins::Tested
+        proof == Proof::WhenItFails && board.joins() != Joins::Tested
     }
 
     /// Connects to `target` if a slot is free. Otherwise gets only its greeting.

@@ -4,7 +4,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
 
 use super::unresolved::Unresolved;
-use crate::MemberEvent;
+use crate::member::MemberEvent;
 
 pub(super) fn event(
     event: HealingEvent,

@@ -1,5 +1,5 @@
 //! The programs as functions of a Rust node. Each has the arguments and the value of its Erlang source
-//! in `programs/`. `relay` serves [`Route`](crate::eval::Route).
+//! in `programs/`. `relay` serves [`Route`](crate::remote::eval::Route).
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -14,10 +14,10 @@ use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Exception, Node, RpcError, Target};
 use trunkline_proto::NodeName;
 
-use super::Board;
 use super::steps::names;
-use crate::cluster::lock;
-use crate::eval::{NATIVE_MODULE, node_atom, node_names};
+use crate::lock::lock;
+use crate::member::Board;
+use crate::remote::eval::{NATIVE_MODULE, node_atom, node_names};
 
 /// The same limits as in the Erlang texts.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
@@ -84,7 +84,7 @@ impl Native {
         *lock(&self.targets) = targets.map(|it| (it.name.clone(), it.clone())).collect();
     }
 
-    /// `None` for arguments of another form.
+    /// Runs the program of this name. Returns `None` if the arguments don't fit it.
     async fn call(&self, function: &str, args: &[Term]) -> Option<Term> {
         let node = |node: &Term| node.as_atom()?.as_str().parse().ok();
         Some(match (function, args) {
@@ -205,7 +205,12 @@ impl Native {
     async fn knock(&self, peer: &NodeName) -> bool {
         let ips = match peer.ip() {
             Some(ip) => vec![ip],
-            None => (self.probing.resolver.resolve(peer.host()).await).unwrap_or_default(),
+            None => self
+                .probing
+                .resolver
+                .resolve(peer.host())
+                .await
+                .unwrap_or_default(),
         };
         let port = self.probing.peer_port.unwrap_or(self.probing.epmd_port);
         let answers = async |ip| match timeout(CONNECT_LIMIT, TcpStream::connect((ip, port))).await

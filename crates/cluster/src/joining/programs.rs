@@ -5,9 +5,9 @@ use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 
-use crate::MemberError;
-use crate::attached::beam::ANSWER_LIMIT;
-use crate::eval::{NATIVE_MODULE, Program, Route};
+use crate::beam::calls::ANSWER_LIMIT;
+use crate::member::MemberError;
+use crate::remote::eval::{NATIVE_MODULE, Program, Route};
 
 /// A program and its counterpart on a Rust node.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) struct Function {
     variables: &'static [&'static str],
 }
 
-/// All programs.
+/// The programs of all steps of a join.
 #[derive(Debug)]
 pub(crate) struct Programs {
     pub(super) look: Function,
@@ -49,7 +49,11 @@ impl Programs {
             dial: function!("dial", "To"),
             cookie: function!("cookie", "Node", "Salt"),
             knock: function!("knock", "Node"),
-            disconnect: function!("disconnect", "Node"),
+            disconnect: Function {
+                name: "disconnect",
+                program: Program::new(include_str!("../beam/disconnect.erl")),
+                variables: &["Node"],
+            },
         }
     }
 

@@ -13,10 +13,10 @@ use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::healing::joiner::{Answer, Input};
 
 use super::greeting::{Greeter, Kept};
-use crate::MemberEvent;
-use crate::attached::membership::check_peer;
-use crate::cluster::lock;
-use crate::own_name::probe;
+use crate::beam::membership::check_peer;
+use crate::lock::lock;
+use crate::member::MemberEvent;
+use crate::remote::own_name::probe;
 
 /// How often a peer that can't join yet is probed, because it may be gone. That is for each 16
 /// peers that wait, so that the probes of a cold start don't grow with the square of the fleet.

@@ -18,12 +18,13 @@ use super::programs::{Function, Programs};
 use super::request::Greeted;
 use super::terms::{binary_name, parse_claims, parse_look};
 use super::unresolved::Unresolved;
-use crate::MemberError;
-use crate::attached::beam::Beam;
-use crate::attached::hidden_nodes::HiddenNodes;
-use crate::attached::{TwoCookies, databases, membership};
-use crate::cluster::lock;
-use crate::eval::{Route, node_atom, node_names};
+use crate::beam::calls::Beam;
+use crate::beam::two_cookies::TwoCookies;
+use crate::beam::{databases, membership};
+use crate::lock::lock;
+use crate::member::MemberError;
+use crate::remote::eval::{Route, node_atom, node_names};
+use crate::remote::hidden_nodes::HiddenNodes;
 
 /// The time limits of the programs.
 const LOOK_LIMIT: Duration = Duration::from_secs(8);
@@ -56,7 +57,7 @@ pub(crate) struct Steps {
     /// Connects to peers that our node has no link to.
     pub(crate) hidden: HiddenNodes,
     pub(crate) programs: Arc<Programs>,
-    /// `None` for a Rust node.
+    /// Prepares joins while there are two cookies. A Rust node has none.
     pub(crate) two_cookies: Option<Arc<TwoCookies>>,
     pub(crate) unresolved: Arc<Mutex<Unresolved>>,
 }
@@ -250,7 +251,9 @@ impl Steps {
         let theirs = join_all(members.iter().map(|at| self.keeps(at, node)));
         let (theirs, own) = tokio::join!(theirs, own);
         let answers = members.iter().zip(theirs).chain([(me, own)]);
-        (answers.filter_map(|(at, keeps)| Some((at.clone(), keeps?)))).collect()
+        answers
+            .filter_map(|(at, keeps)| Some((at.clone(), keeps?)))
+            .collect()
     }
 
     /// Whether `at` reaches `node` or shares a database with it. `None` if it doesn't say.

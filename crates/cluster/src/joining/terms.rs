@@ -14,7 +14,7 @@ use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::{Path, Refusal, View};
 
-use crate::eval::node_names;
+use crate::remote::eval::node_names;
 
 /// Leaves out what the agent of `me` found itself. `None` if the node keeps its links whatever other
 /// nodes do: it is hidden, or `connect_all` or `prevent_overlapping_partitions` is off.
@@ -54,7 +54,9 @@ fn add_finding(view: &mut View, finding: &Term) -> Option<()> {
     };
     let path = Path::new(parse_name(one)?, parse_name(other)?);
     match rest {
-        [] => drop(view.mesh.broken.insert(path)),
+        [] => {
+            view.mesh.broken.insert(path);
+        }
         [refusal] => {
             let known = view.refused.entry(path).or_insert(Refusal::Unknown);
             if refusal.as_binary() == Some(COOKIE) {

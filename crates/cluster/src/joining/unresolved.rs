@@ -19,14 +19,15 @@ const TAG: &[u8] = b"unresolved";
 #[derive(Debug, Default)]
 pub(crate) struct Unresolved {
     own: BTreeSet<Lookup>,
-    /// Those of other agents, by the node whose look had them.
+    /// The failed lookups of other agents, by the node whose look had them.
     read: BTreeMap<NodeName, BTreeSet<Lookup>>,
 }
 
 impl Unresolved {
     /// Takes the answer of `test.erl` on `from`.
     pub(super) fn tested(&mut self, from: &NodeName, to: &[NodeName], answer: &Term) {
-        (self.own).retain(|(node, peer)| node != from || !to.contains(peer));
+        self.own
+            .retain(|(node, peer)| node != from || !to.contains(peer));
         let peer = |entry: &Term| entry.as_tuple()?.get(1)?.to_text()?.parse().ok();
         let entries = answer.as_list().unwrap_or_default().iter();
         // An address of the other family fails in the same way.

@@ -61,7 +61,9 @@ impl Stage {
     }
 
     async fn round_trip(&self) {
-        let call = (self.client).erpc::<bool>(self.service.name(), "erlang", "is_alive", (), LIMIT);
+        let call = self
+            .client
+            .erpc::<bool>(self.service.name(), "erlang", "is_alive", (), LIMIT);
         assert!(call.await.unwrap());
     }
 

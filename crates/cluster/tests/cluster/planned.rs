@@ -35,7 +35,8 @@ impl Scene {
     }
 
     fn says(&self, node: &str, word: Word) {
-        (self.stage).tell(MemberEvent::Notice(Notice::new(&name(node), word)));
+        self.stage
+            .tell(MemberEvent::Notice(Notice::new(&name(node), word)));
     }
 
     fn says_with(&self, node: &str, word: Word, detail: Detail) {
@@ -45,7 +46,8 @@ impl Scene {
 
     fn goes(&self, node: &str, why: &str) {
         self.stage.member.set_failure(node, Some(CLOSED));
-        (self.stage).tell(MemberEvent::LinkDown(name(node), why.to_owned()));
+        self.stage
+            .tell(MemberEvent::LinkDown(name(node), why.to_owned()));
     }
 
     /// The first words of the warnings in the next seconds, in each of which the source lists `listed`.
@@ -110,7 +112,10 @@ async fn stopped_peer_that_returns_with_another_cookie_is_a_warning_at_once() {
     scene.says("a@h", Word::Stopping);
     scene.goes("a@h", "connection_closed");
     assert_eq!(scene.warnings(1, &ALL).await, NONE);
-    (scene.stage.member).set_failure("a@h", Some(Reason::CookieMismatch));
+    scene
+        .stage
+        .member
+        .set_failure("a@h", Some(Reason::CookieMismatch));
     assert_eq!(scene.warnings(10, &ALL).await, ["cannot connect"]);
 }
 
@@ -298,7 +303,9 @@ async fn peer_without_an_agent_is_asked_less_in_a_large_cluster_and_not_after_it
     for (links, expected) in [(2, 27), (100, 6)] {
         let scene = Scene::whole().await;
         for n in 2..links {
-            (scene.stage).tell(MemberEvent::LinkUp(name(&format!("n{n}@h"))));
+            scene
+                .stage
+                .tell(MemberEvent::LinkUp(name(&format!("n{n}@h"))));
         }
         scene.says("a@h", Word::Unwatched);
         sleep(Duration::from_secs(11)).await;
@@ -325,7 +332,9 @@ async fn stop_is_unfinished_only_if_it_was_slow_and_its_end_was_promised() {
         let scene = Scene::whole().await;
         for (detail, pause) in [(first, seconds), (last, 0)] {
             let notice = Notice::new(&name("a@h"), Word::Stopping);
-            (scene.stage).tell(MemberEvent::Notice(Notice { detail, ..notice }));
+            scene
+                .stage
+                .tell(MemberEvent::Notice(Notice { detail, ..notice }));
             sleep(Duration::from_secs(pause)).await;
         }
         scene.goes("a@h", "connection_closed");

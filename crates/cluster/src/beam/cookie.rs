@@ -1,0 +1,196 @@
+//! The cookie that the agent uses. The attached node decides it.
+//!
+//! While the agent is attached it follows `erlang:get_cookie/0` there. It takes the cookie from its
+//! source only when the node refuses the one in use. So a file that changes before the node does
+//! has no effect.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{mpsc, watch};
+use trunkline_node::{Node, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
+
+use super::calls::Beam;
+use crate::member::MemberEvent;
+use crate::remote::hidden_nodes::HiddenNodes;
+
+/// Reads the cookie of a node again.
+pub trait ReadCookie: fmt::Debug + Send + Sync {
+    /// The present cookie; `None` if there is none, or it can't have changed.
+    fn read_cookie(&self) -> Option<Cookie>;
+
+    /// The file or variable, for a person who has to correct it.
+    fn place(&self) -> String;
+
+    /// Called when the agent switches to `cookie`, which it has from this source or from the node.
+    fn switched_to(&self, _cookie: &Cookie) {}
+
+    /// The new and the old cookie, while there are two. No part of the stable API.
+    #[doc(hidden)]
+    fn both(&self) -> Option<watch::Receiver<Option<[Cookie; 2]>>> {
+        None
+    }
+}
+
+/// The cookie of the agent's hidden nodes and probes.
+#[derive(Debug)]
+pub(crate) struct AgentCookie {
+    nodes: HiddenNodes,
+    source: Option<Arc<dyn ReadCookie>>,
+    events: mpsc::UnboundedSender<MemberEvent>,
+    cookies: Mutex<Cookies>,
+}
+
+#[derive(Debug)]
+struct Cookies {
+    in_use: Cookie,
+    /// The last one that the source had. A restarted node has it again.
+    stored: Cookie,
+    /// The peers for which another cookie was tried. The hidden nodes keep an entry for each.
+    tried: BTreeSet<NodeName>,
+}
+
+/// Makes the hidden nodes use the cookie in use for this peer again, when it is dropped.
+struct Trial<'a>(&'a AgentCookie, &'a NodeName);
+
+impl Drop for Trial<'_> {
+    fn drop(&mut self) {
+        let mut cookies = self.0.cookies();
+        self.0.set_for(self.1, &cookies.in_use);
+        cookies.tried.insert(self.1.clone());
+    }
+}
+
+impl AgentCookie {
+    pub(crate) fn new(
+        cookie: Cookie,
+        source: Option<Arc<dyn ReadCookie>>,
+        nodes: HiddenNodes,
+        events: mpsc::UnboundedSender<MemberEvent>,
+    ) -> Self {
+        let cookies = Mutex::new(Cookies {
+            in_use: cookie.clone(),
+            stored: cookie,
+            tried: BTreeSet::new(),
+        });
+        Self {
+            nodes,
+            source,
+            events,
+            cookies,
+        }
+    }
+
+    pub(crate) fn in_use(&self) -> Cookie {
+        self.cookies().in_use.clone()
+    }
+
+    pub(crate) fn watch_both(&self) -> Option<watch::Receiver<Option<[Cookie; 2]>>> {
+        self.source.as_ref()?.both()
+    }
+
+    /// The new and the old cookie, while there are two.
+    pub(crate) fn both(&self) -> Option<[Cookie; 2]> {
+        self.watch_both()?.borrow().clone()
+    }
+
+    /// Connects to the agent's own node. Of two cookies, the one that it accepts is used from now on.
+    pub(crate) async fn attach(&self, target: &Target) -> Result<&Node, Reason> {
+        let Some([new, old]) = self.both() else {
+            return self.nodes.connect(target).await;
+        };
+        let is_old = self.in_use() == old;
+        let order = if is_old { [&old, &new] } else { [&new, &old] };
+        let (node, cookie) = self.connect_with_either(target, order).await?;
+        self.switch_to(cookie.clone());
+        Ok(node)
+    }
+
+    /// Tries the second cookie if `target` refuses the first. Returns the connected node, and the cookie.
+    pub(crate) async fn connect_with_either<'c>(
+        &self,
+        target: &Target,
+        cookies: [&'c Cookie; 2],
+    ) -> Result<(&Node, &'c Cookie), Reason> {
+        for cookie in cookies {
+            let _trial = (*cookie != self.in_use()).then(|| {
+                self.set_for(&target.name, cookie);
+                Trial(self, &target.name)
+            });
+            match self.nodes.connect(target).await {
+                Err(Reason::CookieMismatch) => {}
+                result => return result.map(|node| (node, cookie)),
+            }
+        }
+        Err(Reason::CookieMismatch)
+    }
+
+    fn set_for(&self, peer: &NodeName, cookie: &Cookie) {
+        for node in self.nodes.both() {
+            node.set_cookie(peer.clone(), cookie.clone());
+        }
+    }
+
+    pub(crate) fn say(&self, event: MemberEvent) {
+        // If the driver is gone, it has dropped us too, and the event is not needed.
+        self.events.send(event).ok();
+    }
+
+    /// The file or variable of the source, if there is a source.
+    pub(crate) fn place(&self) -> Option<String> {
+        Some(self.source.as_ref()?.place())
+    }
+
+    /// Switches to the cookie that the node uses now. Returns whether it is another one. A node
+    /// that gives no answer changes nothing.
+    pub(crate) async fn follow_node(&self, beam: &Beam) -> bool {
+        let changed = beam.cookie().await.is_some_and(|new| self.switch_to(new));
+        if changed {
+            self.say(MemberEvent::CookieChanged);
+        }
+        changed
+    }
+
+    /// Switches to the cookie at its source. Returns whether it is another one.
+    pub(crate) fn follow_source(&self) -> bool {
+        self.switch_to(self.read_source())
+    }
+
+    /// Whether the cookie at its source is not the one in use.
+    pub(crate) fn source_differs(&self) -> bool {
+        self.read_source() != self.in_use()
+    }
+
+    fn read_source(&self) -> Cookie {
+        let read = self.source.as_ref().and_then(|source| source.read_cookie());
+        let mut cookies = self.cookies();
+        if let Some(read) = read {
+            cookies.stored = read;
+        }
+        cookies.stored.clone()
+    }
+
+    fn switch_to(&self, cookie: Cookie) -> bool {
+        let mut cookies = self.cookies();
+        if cookies.in_use == cookie {
+            return false;
+        }
+        for node in self.nodes.both() {
+            node.set_default_cookie(cookie.clone());
+        }
+        for peer in &cookies.tried {
+            self.set_for(peer, &cookie);
+        }
+        if let Some(source) = &self.source {
+            source.switched_to(&cookie);
+        }
+        cookies.in_use = cookie;
+        true
+    }
+
+    fn cookies(&self) -> MutexGuard<'_, Cookies> {
+        self.cookies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

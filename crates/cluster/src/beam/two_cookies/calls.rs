@@ -1,0 +1,101 @@
+//! Reads the cookies of a mesh, and corrects the entries of its members.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline_etf::Term;
+use trunkline_node::Node;
+use trunkline_proto::{Cookie, Digest, NodeName};
+
+use super::pairs::{Cookies, Member, Mesh, gives_way};
+use crate::beam::calls::ANSWER_LIMIT;
+use crate::remote::eval::{Program, Route, node_atom, node_names};
+
+static READ: Program = Program::new(include_str!("read.erl"));
+static TELL: Program = Program::new(include_str!("tell.erl"));
+
+/// The cookies of `via` and its members. `cookie` is the one that `via` has accepted. `None` if it doesn't answer.
+pub(super) async fn read_mesh(
+    caller: &Node,
+    via: &NodeName,
+    cookie: &Cookie,
+    challenge: u32,
+    limit: impl Fn(&NodeName) -> Duration,
+) -> Option<Mesh> {
+    let nodes = caller.erpc(via, "erlang", "nodes", vec![], ANSWER_LIMIT);
+    let mut nodes = node_names(&nodes.await.ok()?);
+    nodes.insert(via.clone());
+    let accepted = cookie.digest(challenge);
+    let nodes = Vec::from_iter(nodes.into_iter().map(|node| (limit(&node), node)));
+    let members = nodes.into_iter().map(|(limit, node)| async move {
+        let route = Route::new(caller, via, limit).to(&node);
+        if let Some(told) = read(route, &node, challenge).await {
+            return (node, told);
+        }
+        let used = read(Route::new(caller, via, ANSWER_LIMIT), &node, challenge).await;
+        let cookies = match used {
+            Some(slow) if node == *via => slow,
+            _ => Cookies {
+                own: used.map_or(accepted, |it| it.own),
+                old: None,
+                is_told: false,
+            },
+        };
+        (node, cookies)
+    });
+    Some(
+        join_all(Vec::from_iter(members))
+            .await
+            .into_iter()
+            .collect(),
+    )
+}
+
+/// The cookie that the node at the end of `route` uses for `node`.
+async fn read(route: Route<'_>, node: &NodeName, challenge: u32) -> Option<Cookies> {
+    let variables = [("Node", node_atom(node)), ("Challenge", challenge.into())];
+    let answer = READ.run(route, &variables).await.ok()?;
+    let [own, old] = answer.as_tuple()? else {
+        return None;
+    };
+    let digest = |term: &Term| Digest::try_from(term.as_binary()?).ok();
+    Some(Cookies {
+        own: digest(own)?,
+        old: old.as_list().and_then(<[Term]>::first).and_then(digest),
+        is_told: true,
+    })
+}
+
+/// Corrects the entries of `node` for `peers`, which are members or about to join. Links to those in `stale` are from their
+/// last run. Returns whether the node has confirmed it, or needs no entries.
+pub(super) async fn correct(
+    caller: &Node,
+    via: &NodeName,
+    node: Member<'_>,
+    peers: &Mesh,
+    stale: &BTreeSet<NodeName>,
+) -> bool {
+    if node.1.old.is_none() {
+        return true;
+    }
+    let names = |is_with: bool| {
+        let peers = peers.iter().filter(|it| gives_way(node, *it) == is_with);
+        Term::list(peers.map(|(name, _)| node_atom(name)))
+    };
+    let restarted = peers
+        .iter()
+        .filter(|it| stale.contains(it.0) && !gives_way(node, *it));
+    let joining = Term::list(restarted.map(|(name, _)| node_atom(name)));
+    let variables = [
+        ("With", names(true)),
+        ("Without", names(false)),
+        ("Joining", joining),
+    ];
+    let route = Route::new(caller, via, ANSWER_LIMIT).to(node.0);
+    let answer = TELL.run(route, &variables).await;
+    answer.is_ok_and(|it| {
+        it.as_list()
+            .is_some_and(|all| all.iter().all(|it| it.is_atom("ok")))
+    })
+}

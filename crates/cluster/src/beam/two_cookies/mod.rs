@@ -1,0 +1,367 @@
+//! Lets nodes with a new cookie and nodes with the old one form one mesh.
+//!
+//! A node with the new cookie has an entry (`erlang:set_cookie/2`) for each peer with the old one. Nodes with the old cookie
+//! need nothing. One process on the node owns the entries (`keep.erl`). Before a join, the agent reads the cookies of both
+//! meshes and has all members correct their entries, because one refused dial would make `global` cut other links.
+//! Only names and digests travel between nodes.
+//!
+//! `pairs.rs` says which node takes the other's cookie, and `keep.erl` for how long. Each rule has a step in
+//! `interop/tests/fleet/new_cookie.rs`.
+
+mod calls;
+mod pairs;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use trunkline_etf::Atom;
+use trunkline_node::{Node, Process, RpcError, Target};
+use trunkline_proto::{Cookie, Creation, NodeName, Reason, Step};
+use trunkline_reconcile::is_helper;
+
+use self::calls::{correct, read_mesh};
+use self::pairs::{Mesh, without_common_cookie};
+use crate::beam::calls::{ANSWER_LIMIT, Beam};
+use crate::beam::cookie::AgentCookie;
+use crate::lock::lock;
+use crate::member::MemberEvent;
+use crate::remote::eval::{Program, Route};
+
+static KEEP: Program = Program::new(include_str!("keep.erl"));
+
+/// How long to wait for a member that is expected to be silent. Its neighbour then answers for it.
+const MEMBER_LIMIT: Duration = Duration::from_secs(2);
+
+/// A mesh that was prepared this recently isn't read again for its other members. No node restarts that fast.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// For this time a member of that mesh is expected to have the same cookie.
+const RECENT: Duration = Duration::from_secs(10);
+
+/// How long a peer's agent may take to attach after its node has started.
+const ATTACHING: Duration = Duration::from_secs(20);
+
+/// How often the own mesh is read, for each 8 members. So the calls of a cluster don't grow with the square of its size.
+const RECOUNT: Duration = Duration::from_secs(2);
+
+/// Bounds the memory beside peers whose names keep changing.
+const MAX_APART: usize = 256;
+
+/// The attached node and its members, by the cookie that each has as its own. No part of the stable API.
+#[derive(Clone, Debug, Default)]
+pub struct CookieOwners {
+    /// The nodes with the new cookie.
+    pub new: BTreeSet<NodeName>,
+    /// The nodes with the old cookie.
+    pub old: BTreeSet<NodeName>,
+    /// The nodes that don't tell, or have a third cookie.
+    pub unknown: BTreeSet<NodeName>,
+}
+
+/// The state of one attachment. With one cookie it makes no call.
+#[derive(Debug)]
+pub(crate) struct TwoCookies {
+    beam: Beam,
+    cookie: Arc<AgentCookie>,
+    /// Peers are prepared one at a time, so that the first one shows the cookies of its mesh.
+    state: tokio::sync::Mutex<State>,
+    owners: Mutex<CookieOwners>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The old cookie that the node has got, and the process whose end takes it back.
+    lent: Option<(Cookie, Process)>,
+    last: Option<Prepared>,
+    /// The agent's connections that were made with the old cookie.
+    by_old: BTreeMap<NodeName, Node>,
+    /// The peers that have no cookie in common with a member, and since when.
+    apart: BTreeMap<NodeName, (Option<Creation>, Instant)>,
+    /// The members that missed their last question. Each holds up only one join, so silence keeps no node out.
+    silent: BTreeSet<NodeName>,
+}
+
+/// The other mesh of a join.
+#[derive(Debug)]
+struct Prepared {
+    at: Instant,
+    /// Its members, and whether each has the old cookie.
+    is_old: BTreeMap<NodeName, bool>,
+    /// A pair that can't connect.
+    obstacle: Option<[NodeName; 2]>,
+}
+
+/// A peer that the agent is connected to.
+pub(crate) struct Admitted<'a> {
+    /// The hidden node that has the connection.
+    pub(crate) caller: &'a Node,
+    pub(crate) cookie: Cookie,
+    /// Why `global` would not keep a link to the peer.
+    pub(crate) obstacle: Option<Reason>,
+}
+
+impl TwoCookies {
+    pub(crate) fn new(beam: Beam, cookie: Arc<AgentCookie>) -> Self {
+        Self {
+            beam,
+            cookie,
+            state: tokio::sync::Mutex::default(),
+            owners: Mutex::default(),
+        }
+    }
+
+    /// Whether the agent has two cookies now.
+    pub(crate) fn is_on(&self) -> bool {
+        self.cookie.both().is_some()
+    }
+
+    pub(crate) fn owners(&self) -> CookieOwners {
+        lock(&self.owners).clone()
+    }
+
+    /// Connects the agent to a peer with either cookie, and prepares both meshes for a join. `None` with one cookie.
+    /// `is_whole` says whether `global` keeps the node's mesh complete.
+    pub(crate) async fn admit(
+        &self,
+        peer: &Target,
+        is_whole: bool,
+    ) -> Result<Option<Admitted<'_>>, Reason> {
+        let Some([new, old]) = self.cookie.both() else {
+            return Ok(None);
+        };
+        let mut state = self.state.lock().await;
+        self.lend(&mut state, &old).await;
+        let is_old = state.had_old_cookie(&peer.name);
+        let order = if is_old { [&old, &new] } else { [&new, &old] };
+        let (caller, cookie) = self.cookie.connect_with_either(peer, order).await?;
+        if *cookie == old {
+            state.by_old.insert(peer.name.clone(), caller.clone());
+        }
+        let is_fresh =
+            |it: &mut Prepared| it.at.elapsed() < FRESH && it.is_old.contains_key(&peer.name);
+        let prepared = match state.last.take_if(is_fresh) {
+            Some(last) => last,
+            None => {
+                let prepared = self
+                    .prepare(
+                        caller,
+                        &peer.name,
+                        [cookie, &old],
+                        is_whole,
+                        &mut state.silent,
+                    )
+                    .await;
+                prepared.ok_or(Reason::Timeout {
+                    step: Step::Connect,
+                })?
+            }
+        };
+        let creation = caller.connection(&peer.name).map(|it| it.creation);
+        let obstacle = prepared.obstacle.as_ref();
+        let obstacle = obstacle.map(|pair| state.reason(&peer.name, creation, pair));
+        let cookie = cookie.clone();
+        state.last = Some(prepared);
+        Ok(Some(Admitted {
+            caller,
+            cookie,
+            obstacle,
+        }))
+    }
+
+    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if either node is silent,
+    /// or a member has missed its correction for the first time.
+    async fn prepare(
+        &self,
+        caller: &Node,
+        peer: &NodeName,
+        [cookie, old]: [&Cookie; 2],
+        is_whole: bool,
+        silent: &mut BTreeSet<NodeName>,
+    ) -> Option<Prepared> {
+        let (me, challenge) = (&self.beam.name, rand::random());
+        let in_use = self.cookie.in_use();
+        // Both ends of the join answer directly.
+        let limit = |node: &NodeName| match node == me || node == peer || silent.contains(node) {
+            true => MEMBER_LIMIT,
+            false => ANSWER_LIMIT,
+        };
+        let (mine, theirs) = tokio::join!(
+            read_mesh(&self.beam.node, me, &in_use, challenge, &limit),
+            read_mesh(caller, peer, cookie, challenge, &limit)
+        );
+        let (mut mine, mut theirs) = (mine?, theirs?);
+        // A mesh may still have the link to the last run of a node.
+        let (my_stale, their_stale) = (untold(&mine), untold(&theirs));
+        theirs.retain(|name, it| it.is_told || !mine.contains_key(name) || name == peer);
+        mine.retain(|name, it| it.is_told || !theirs.contains_key(name) || name == me);
+        let old = old.digest(challenge);
+        let is_old = BTreeMap::from_iter(
+            theirs
+                .iter()
+                .map(|(name, it)| (name.clone(), it.own == old)),
+        );
+        let obstacle = without_common_cookie([&mine, &theirs], &old);
+        let obstacle = obstacle.filter(|_| is_whole);
+        let obstacle = obstacle.map(|pair| pair.map(NodeName::clone));
+        let mut missed = BTreeSet::new();
+        // Only a part of the entries would let only a part of the links come up.
+        if obstacle.is_none() {
+            let mut corrections = Vec::new();
+            for node in &mine {
+                corrections.push(correct(&self.beam.node, me, node, &theirs, &my_stale));
+            }
+            for node in &theirs {
+                corrections.push(correct(caller, peer, node, &mine, &their_stale));
+            }
+            let results = join_all(corrections).await;
+            let results = mine.keys().chain(theirs.keys()).zip(results);
+            missed.extend(
+                results
+                    .filter(|(_, is_done)| !is_done)
+                    .map(|it| it.0.clone()),
+            );
+        }
+        let is_prepared = missed.is_subset(silent);
+        if silent.len() > MAX_APART {
+            silent.clear();
+        }
+        silent.retain(|name| !mine.contains_key(name) && !theirs.contains_key(name));
+        silent.extend(
+            [missed, untold(&mine), untold(&theirs)]
+                .into_iter()
+                .flatten(),
+        );
+        is_prepared.then(|| Prepared {
+            at: Instant::now(),
+            is_old,
+            obstacle,
+        })
+    }
+
+    /// Gives the node the old cookie, unless it has it.
+    async fn lend(&self, state: &mut State, old: &Cookie) {
+        if state.lent.as_ref().is_some_and(|(lent, _)| lent == old) {
+            return;
+        }
+        // The handshake takes each character as one byte.
+        let text: String = old.expose().iter().copied().map(char::from).collect();
+        let Ok(atom) = Atom::new(&text) else {
+            return;
+        };
+        let process = self.beam.node.process();
+        let variables = [("Agent", process.pid().into()), ("Old", atom.into())];
+        let route = Route::new(&self.beam.node, &self.beam.name, ANSWER_LIMIT);
+        match KEEP.run(route, &variables).await {
+            Err(RpcError::Timeout | RpcError::Disconnected) => return,
+            Ok(started) if started.is_atom("true") => {}
+            // The error may contain the cookie.
+            _ => self.cookie.say(MemberEvent::Note(format!(
+                "the node can't take the old cookie for its peers · {} · keep stdlib's erl_eval, erl_scan and erl_parse in the release",
+                self.beam.name
+            ))),
+        }
+        (state.lent, state.last) = (Some((old.clone(), process)), None);
+    }
+
+    /// Follows the configuration, and reads the cookies of the own mesh while there are two.
+    pub(crate) async fn run(&self) -> Infallible {
+        let Some(mut both) = self.cookie.watch_both() else {
+            return pending().await;
+        };
+        loop {
+            let cookies = both.borrow_and_update().clone();
+            let counting = async {
+                let Some(cookies) = cookies else {
+                    *self.state.lock().await = State::default();
+                    *lock(&self.owners) = CookieOwners::default();
+                    return pending::<Infallible>().await;
+                };
+                loop {
+                    let members = self.count(&cookies).await;
+                    sleep(RECOUNT * u32::try_from(members / 8 + 1).unwrap_or(1)).await;
+                }
+            };
+            tokio::select! {
+                never = counting => return never,
+                Ok(()) = both.changed() => self.cookie.say(MemberEvent::CookieChanged),
+            }
+        }
+    }
+
+    /// Reads who has which cookie, and corrects the own node's entries. Returns the number of members.
+    async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
+        let (caller, me, challenge) = (&self.beam.node, &self.beam.name, rand::random());
+        self.lend(&mut *self.state.lock().await, old).await;
+        let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge, |_| {
+            MEMBER_LIMIT
+        })
+        .await;
+        let mut mesh = mesh.unwrap_or_default();
+        let (new, old) = (new.digest(challenge), old.digest(challenge));
+        let mut owners = CookieOwners::default();
+        for (name, cookies) in mesh.iter().filter(|(name, _)| !is_helper(name)) {
+            let group = match (cookies.own, cookies.is_told) {
+                (own, true) if own == new => &mut owners.new,
+                (own, true) if own == old => &mut owners.old,
+                _ => &mut owners.unknown,
+            };
+            group.insert(name.clone());
+        }
+        *lock(&self.owners) = owners;
+        let members = mesh.len();
+        // Links that are older than this agent have no entries yet.
+        mesh.retain(|_, it| it.is_told);
+        if let Some(node) = mesh.get_key_value(me) {
+            correct(caller, me, node, &mesh, &BTreeSet::new()).await;
+        }
+        members
+    }
+}
+
+impl State {
+    /// Whether to try the old cookie first. The peer logs each refused handshake.
+    fn had_old_cookie(&mut self, peer: &NodeName) -> bool {
+        self.by_old
+            .retain(|peer, caller| caller.connection(peer).is_some());
+        let last = self.last.as_ref().filter(|it| it.at.elapsed() < RECENT);
+        self.by_old.contains_key(peer) || last.is_some_and(|it| it.is_old.get(peer) == Some(&true))
+    }
+
+    /// The agent of a node that has just started may still bring the missing cookie, so the reason passes at first.
+    fn reason(
+        &mut self,
+        peer: &NodeName,
+        creation: Option<Creation>,
+        [one, other]: &[NodeName; 2],
+    ) -> Reason {
+        if self.apart.len() > MAX_APART {
+            self.apart.clear();
+        }
+        let now = (creation, Instant::now());
+        let known = self.apart.entry(peer.clone()).or_insert(now);
+        if known.0 != creation {
+            *known = now;
+        }
+        if known.1.elapsed() < ATTACHING {
+            return Reason::Closed {
+                step: Step::Connect,
+            };
+        }
+        Reason::DiffersFromHere {
+            detail: format!(
+                "{one} and {other} have different cookies, and the one with the new cookie has no agent with both"
+            ),
+        }
+    }
+}
+
+/// The members that didn't answer themselves.
+fn untold(mesh: &Mesh) -> BTreeSet<NodeName> {
+    let untold = mesh.iter().filter(|(_, it)| !it.is_told);
+    untold.map(|(name, _)| name.clone()).collect()
+}

@@ -1,0 +1,161 @@
+//! What the driver reports: each event of the engine, unless a plan explains it, and the member's
+//! absence.
+
+use std::time::Duration;
+
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::{Engine, Event};
+
+use super::Driver;
+use crate::cluster::event::ClusterEvent;
+use crate::cluster::work::Done;
+use crate::member::MemberEvent;
+use crate::member::notice::{AWAY_LIMIT, Detail, Notice};
+
+/// What the log already says about the member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Presence {
+    Attached,
+    /// The member disappeared a moment ago and may be restarting.
+    Awaited,
+    Away,
+}
+
+/// A node that stops also ends its agent under `exec`, and a restarted node is back by then. Only a
+/// node that stays away is worth a warning.
+const RESTART: Duration = Duration::from_secs(20);
+
+impl Driver {
+    /// Reports an event of the engine, now or when no plan explains it any more.
+    pub(super) fn engine_event(&mut self, event: Event) {
+        let shared = &self.shared;
+        let mut plans = shared.plans();
+        plans.follow(&event);
+        let mut held = shared.held();
+        if let Event::Connected { peer } = &event {
+            self.telling.inform(peer);
+            if held.is_arriving() {
+                self.telling.greet(peer);
+            }
+        }
+        let event = held.admit(event, &plans, || shared.engine_status());
+        drop((plans, held));
+        if let Some(event) = event {
+            self.say(event);
+        }
+    }
+
+    /// Reports the warnings that no plan explains any more.
+    pub(super) fn release_held(&mut self) {
+        let shared = &self.shared;
+        let plans = shared.plans();
+        let events = shared.held().release(&plans, || shared.engine_status());
+        drop(plans);
+        events.into_iter().for_each(|event| self.say(event));
+    }
+
+    fn say(&mut self, event: Event) {
+        let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);
+        let Some(event) = self.images.report(event, is_linked) else {
+            return;
+        };
+        let connect_timeout = self.shared.engine().config().connect_timeout;
+        if self.link_lines.take(&event) {
+            self.link_lines.log(&self.shared.plans());
+            self.shared.publish(&event);
+        } else if self.bursts.admit(&event, connect_timeout) {
+            self.shared.say(&event);
+        } else {
+            self.shared.say_counted(&event);
+        }
+    }
+
+    /// A node that disconnects itself while it stops may not have told its peers.
+    pub(super) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        self.shared.plans().link_down(peer, why);
+        if why == "disconnect" && !self.telling.is_relaying() {
+            let notice = self.shared.plans().word_after_disconnect(peer);
+            self.relay(notice);
+        }
+    }
+
+    /// Sends a notice of our node through a peer.
+    pub(super) fn relay(&mut self, notice: Option<Notice>) {
+        if let Some(notice) = notice {
+            let status = self.shared.engine_status();
+            let peers = self.shared.plans().relays(&status);
+            self.telling.relay(notice, peers);
+        }
+    }
+
+    /// A node, our own or a peer, has said what it is about to do.
+    pub(super) fn notice(&mut self, notice: &Notice) {
+        let engine = self.shared.engine();
+        let (links, is_own) = (engine.linked_nodes(), notice.from == *engine.me());
+        drop(engine);
+        self.shared.plans().hear(notice, &links);
+        if is_own {
+            return;
+        }
+        self.telling.hear(notice, links.len());
+        if let Some(Detail::Exit(exit)) = notice.detail {
+            let peer = notice.from.clone();
+            self.shared.say(&ClusterEvent::PeerExited { peer, exit });
+        }
+    }
+
+    pub(super) fn detached(&mut self, reason: Reason, event: &ClusterEvent) {
+        let passes = !reason.is_lasting();
+        self.sources.node_runs(false);
+        self.end_attaching();
+        self.shared.set_detached(Some(reason));
+        match self.presence {
+            Presence::Attached if passes => {
+                self.presence = Presence::Awaited;
+                self.shared.plans().detached();
+                let is_planned = self.shared.plans().is_stopping();
+                let wait = if is_planned { AWAY_LIMIT } else { RESTART };
+                let node = self.shared.engine().me().clone();
+                self.shared.say_awaited(&node, event);
+                let time = self.time;
+                self.tasks.spawn(async move {
+                    tokio::time::sleep(wait).await;
+                    Done::StaysAway(time)
+                });
+            }
+            Presence::Awaited if passes => {}
+            _ => self.is_away(event),
+        }
+        self.tell(Engine::me_down);
+    }
+
+    /// Drops the events that wait for the first list of links. Our own node's notice still counts,
+    /// because it explains why the node is gone.
+    fn end_attaching(&mut self) {
+        let me = self.shared.engine().me().clone();
+        for event in self.attaching.take().unwrap_or_default().later {
+            match event {
+                MemberEvent::Notice(notice) if notice.from == me => self.notice(&notice),
+                _ => {}
+            }
+        }
+    }
+
+    /// The node disappeared and did not restart in time. `time` is the attachment for which the
+    /// timer was set.
+    pub(super) fn stays_away(&mut self, time: u64) {
+        if self.presence == Presence::Awaited
+            && time == self.time
+            && let Some(reason) = self.shared.detached()
+        {
+            let node = self.shared.engine().me().clone();
+            self.is_away(&ClusterEvent::Detached { node, reason });
+        }
+    }
+
+    fn is_away(&mut self, event: &ClusterEvent) {
+        self.presence = Presence::Away;
+        self.shared.plans().stays_away();
+        self.shared.say(event);
+    }
+}

@@ -1,0 +1,130 @@
+//! The events of a cluster, and their lines in the log.
+
+use std::fmt;
+use std::time::Duration;
+
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::Event;
+
+use crate::member::exit::Exit;
+
+/// A change. `Display` is the line in the log: `what · where · what to do`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClusterEvent {
+    /// An event of the engine.
+    Engine(Event),
+    /// The member is attached.
+    Attached {
+        /// The member's name.
+        node: NodeName,
+    },
+    /// The member is not attached any more, or not yet.
+    Detached {
+        /// The member's name.
+        node: NodeName,
+        /// Why the member is not attached.
+        reason: Reason,
+    },
+    /// The member is not attached, because it refuses the agent's cookie.
+    CookieRefused {
+        /// The member's name.
+        node: NodeName,
+        /// The file or variable that the agent's cookie was read from.
+        place: String,
+    },
+    /// A note of the member, in the format of the log.
+    Note(String),
+    /// A note about something that needs a person.
+    Alert(String),
+    /// The cause of an alert has ended.
+    AlertOver(String),
+    /// The `exec` of a peer says how its node ended. That agent raises the alarm.
+    #[doc(hidden)]
+    PeerExited {
+        /// The peer whose node ended.
+        peer: NodeName,
+        /// How the peer's node ended.
+        exit: Exit,
+    },
+    /// The agent raised an alarm about its node or a link.
+    #[doc(hidden)]
+    AlarmRaised {
+        /// The alarm's code in the status.
+        code: &'static str,
+        /// The peer that it is about, if any.
+        peer: Option<String>,
+        /// The line in the log.
+        line: String,
+    },
+    /// An alarm of the agent about its node or a link has ended.
+    #[doc(hidden)]
+    AlarmEnded {
+        /// The alarm's code in the status.
+        code: &'static str,
+        /// The peer that it was about, if any.
+        peer: Option<String>,
+        /// The line in the log.
+        line: String,
+    },
+    /// The member answers again after a silence of at least 2 s.
+    #[doc(hidden)]
+    NodePaused {
+        /// How long the member was silent.
+        lasted: Duration,
+        /// The line in the log.
+        line: String,
+    },
+}
+
+impl ClusterEvent {
+    /// Whether an operator should look at it.
+    pub const fn is_warning(&self) -> bool {
+        match self {
+            Self::Engine(event) => event.is_warning(),
+            Self::Detached { .. } | Self::CookieRefused { .. } | Self::Alert(_) => true,
+            Self::Attached { .. } | Self::Note(_) | Self::AlertOver(_) => false,
+            Self::PeerExited { .. } => false,
+            Self::AlarmRaised { .. } => true,
+            Self::AlarmEnded { .. } | Self::NodePaused { .. } => false,
+        }
+    }
+
+    /// Logs `line` at the level of this event.
+    pub(crate) fn log(&self, line: &dyn fmt::Display) {
+        if self.is_warning() {
+            tracing::warn!("{line}");
+        } else {
+            tracing::info!("{line}");
+        }
+    }
+}
+
+impl fmt::Display for ClusterEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Engine(event) => event.fmt(f),
+            Self::Attached { node } => write!(f, "attached · {node}"),
+            Self::Detached {
+                node,
+                reason: Reason::AlreadyConnected,
+            } => write!(
+                f,
+                "not attached (already_connected): another agent serves that node · {node} · stop one of the two: a node can have only one agent"
+            ),
+            Self::Detached { node, reason } => {
+                let (code, cure) = (reason.code(), reason.cure());
+                write!(f, "not attached ({code}): {reason} · {node} · {cure}")
+            }
+            Self::CookieRefused { node, place } => write!(
+                f,
+                "not attached (cookie_mismatch): the node refuses the agent's cookie · {node} · put the node's cookie into {place}"
+            ),
+            Self::PeerExited { peer, exit } => write!(f, "{exit} · {peer}"),
+            Self::Note(text) | Self::Alert(text) | Self::AlertOver(text) => f.write_str(text),
+            Self::AlarmRaised { line, .. }
+            | Self::AlarmEnded { line, .. }
+            | Self::NodePaused { line, .. } => f.write_str(line),
+        }
+    }
+}

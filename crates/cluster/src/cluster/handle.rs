@@ -1,0 +1,283 @@
+//! Starts and stops a member with its sources and its engine, and shows their state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use trunkline_discovery::Usage;
+use trunkline_discovery::strategies::Topology;
+use trunkline_node::{Resolve, SystemResolver};
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::evidence::SourceId;
+use trunkline_reconcile::healing::{Hold, Path};
+use trunkline_reconcile::{Config, Engine, Membership, Status};
+
+use super::change::{self, Change};
+use super::driver::Driver;
+use super::event::ClusterEvent;
+use super::shared::Shared;
+use super::work::Work;
+use crate::lock::lock;
+use crate::member::{Joins, Member, MemberEvents};
+
+/// The configuration of a cluster.
+#[derive(Debug)]
+pub struct ClusterConfig {
+    /// The options of the engine.
+    pub engine: Config,
+    /// Where to look for peers. Without topologies no peer is dialled.
+    pub topologies: Vec<Topology>,
+    /// The seed of the engine's jitter. Default: random.
+    pub seed: u64,
+    /// Resolves the host of a peer for its health check, if only the name is known. Default: the
+    /// operating system.
+    pub resolver: Arc<dyn Resolve>,
+}
+
+impl ClusterConfig {
+    /// The defaults, with these topologies.
+    pub fn new(topologies: Vec<Topology>) -> Self {
+        Self {
+            engine: Config::default(),
+            topologies,
+            seed: rand::random(),
+            resolver: Arc::new(SystemResolver),
+        }
+    }
+}
+
+/// A running cluster, as seen by one member. A cheap handle. Dropping the last one stops
+/// everything.
+#[derive(Clone)]
+pub struct Cluster {
+    pub(super) shared: Arc<Shared>,
+    /// The driver owns it and drops it at its end.
+    member: Weak<dyn Member>,
+    changes: mpsc::UnboundedSender<(Change, oneshot::Sender<()>)>,
+    task: Arc<Mutex<Option<JoinHandle<()>>>>,
+    _stop: Arc<DropGuard>,
+}
+
+/// Keeps a new [`Cluster`] from starting, until it is dropped.
+#[derive(Debug)]
+pub struct Paused {
+    _resume: oneshot::Sender<()>,
+}
+
+impl Cluster {
+    /// Keeps `member`, whose name is `me`, connected. Returns at once, even if the member is not up
+    /// yet.
+    ///
+    /// Must be called within a tokio runtime.
+    pub fn start(
+        me: NodeName,
+        member: impl Member,
+        events: MemberEvents,
+        config: ClusterConfig,
+    ) -> Self {
+        Self::start_paused(me, member, events, config).0
+    }
+
+    /// As [`start`](Self::start), but nothing happens until the second result is dropped. A
+    /// subscriber of [`events`](Self::events) from before that misses none.
+    pub fn start_paused(
+        me: NodeName,
+        member: impl Member,
+        events: MemberEvents,
+        config: ClusterConfig,
+    ) -> (Self, Paused) {
+        let mut engine = Engine::new(me.clone(), config.engine, config.seed);
+        for topology in &config.topologies {
+            enter(&mut engine, topology);
+        }
+        let stop = CancellationToken::new();
+        let shared = Arc::new(Shared::new(me, engine, stop.clone()));
+        let member: Arc<dyn Member> = Arc::new(member);
+        let there = Arc::downgrade(&member);
+        let work = Work::new(member, &config.topologies, config.resolver);
+        let (changes, changed) = mpsc::unbounded_channel();
+        let driver = Driver::new(Arc::clone(&shared), work, events, changed);
+        let (_resume, resumed) = oneshot::channel();
+        let task = tokio::spawn(async move {
+            resumed.await.ok();
+            driver.run(config.topologies).await;
+        });
+        let cluster = Self {
+            shared,
+            member: there,
+            changes,
+            task: Arc::new(Mutex::new(Some(task))),
+            _stop: Arc::new(stop.drop_guard()),
+        };
+        (cluster, Paused { _resume })
+    }
+
+    /// See [`Engine::allow_guest`].
+    pub(crate) fn allow_guest(&self) {
+        self.shared.engine().allow_guest();
+    }
+
+    /// See [`Engine::allow_unlisted`].
+    #[doc(hidden)]
+    pub fn allow_unlisted(&self) {
+        self.shared.engine().allow_unlisted();
+    }
+
+    /// The present state.
+    pub fn status(&self) -> ClusterStatus {
+        let membership = self.shared.engine().membership();
+        let mut engine = self.shared.engine_status();
+        for topology in &mut engine.topologies {
+            let is_held = self.shared.held().has_alarm(&topology.topology);
+            topology.alarm.take_if(|_| is_held);
+        }
+        ClusterStatus {
+            membership,
+            engine,
+            detached: self.shared.detached(),
+            broken_paths: self
+                .member
+                .upgrade()
+                .map_or_else(BTreeSet::new, |it| it.broken_paths()),
+            usage: self.shared.usage(),
+        }
+    }
+
+    /// The age of each link that came up while the member was attached. No part of the stable API.
+    #[doc(hidden)]
+    pub fn link_ages(&self) -> BTreeMap<NodeName, Duration> {
+        let now = self.shared.now();
+        let engine = self.shared.engine();
+        let ages = engine.link_ages(now);
+        ages.map(|(peer, age)| (peer.clone(), age)).collect()
+    }
+
+    /// For each peer that answers and is not joined yet, the pair or node that holds it back.
+    pub fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        let member = self.member.upgrade();
+        member.map(|it| it.held_back()).unwrap_or_default()
+    }
+
+    /// Sets how the member is connected to peers from now on. Default: [`Joins::Auto`].
+    pub fn set_joins(&self, joins: Joins) {
+        if let Some(member) = self.member.upgrade() {
+            member.set_joins(joins);
+        }
+    }
+
+    /// Whether the member is up: we are attached, or it answered and refused us. Cheap.
+    pub fn member_answers(&self) -> bool {
+        let refused = |reason: &Reason| {
+            reason.is_lasting() || matches!(reason, Reason::AlreadyConnected | Reason::LostRace)
+        };
+        self.shared.engine().is_up() || self.shared.detached().as_ref().is_some_and(refused)
+    }
+
+    /// All events from now on. They are also in the log, which only counts many of one kind.
+    pub fn events(&self) -> mpsc::UnboundedReceiver<ClusterEvent> {
+        self.shared.subscribe()
+    }
+
+    /// Each visible link that comes up or ends from now on, listed or not, before the engine learns
+    /// of it. Only the latest caller gets them.
+    #[doc(hidden)]
+    pub fn visible_links(&self) -> MemberEvents {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let member = self.member.upgrade();
+        if let Some(board) = member.as_deref().and_then(Member::board) {
+            board.subscribe_visible(sender);
+        }
+        receiver
+    }
+
+    /// The peers that are listed now. `None` until every source has answered.
+    #[doc(hidden)]
+    pub fn listed(&self) -> Option<BTreeSet<NodeName>> {
+        let listing = self.shared.engine().listing(self.shared.now());
+        listing.age.map(|_| listing.listed)
+    }
+
+    /// Sends a [`ClusterEvent::Alert`] of the caller to all subscribers. It is not logged.
+    pub fn alert(&self, text: String) {
+        self.shared.publish(&ClusterEvent::Alert(text));
+    }
+
+    /// Sends an event of the caller to all subscribers. It is not logged.
+    #[doc(hidden)]
+    pub fn publish(&self, event: &ClusterEvent) {
+        self.shared.publish(event);
+    }
+
+    /// [`ClusterStatus::detached`], without the cost of the whole status.
+    #[doc(hidden)]
+    pub fn detached(&self) -> Option<Reason> {
+        self.shared.detached()
+    }
+
+    /// Makes no new links and leaves existing ones alone, for an application that drains before it
+    /// ends. Attempts that have not reached the node yet are given up.
+    pub fn stop_dialling(&self) {
+        let now = self.shared.now();
+        self.shared.engine().stop_dialling(now);
+        self.shared.woken.notify_one();
+    }
+
+    /// Applies another configuration. Returns when it is in effect. It ends no link.
+    pub async fn change(&self, change: Change) {
+        let (done, changed) = oneshot::channel();
+        // If the driver has ended, there is nothing to change.
+        if self.changes.send((change, done)).is_ok() {
+            changed.await.ok();
+        }
+    }
+
+    /// Stops everything. Sources withdraw what they announced, and the member is dropped. Links of
+    /// an attached node stay. Returns when that is done, after at most two seconds.
+    pub async fn shutdown(&self) {
+        self.shared.stop.cancel();
+        let task = lock(&self.task).take();
+        if let Some(mut task) = task {
+            // The panic hook has printed a panic. The task has ended either way.
+            if tokio::time::timeout(SHUTDOWN, &mut task).await.is_err() {
+                task.abort();
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cluster").finish_non_exhaustive()
+    }
+}
+
+/// The time limit of a shutdown.
+const SHUTDOWN: Duration = Duration::from_secs(2);
+
+fn enter(engine: &mut Engine, topology: &Topology) {
+    let id = change::id(topology);
+    engine.add_topology(id.clone(), change::rules(topology));
+    for (source, kind) in change::sources(topology) {
+        engine.add_source(source, id.clone(), kind);
+    }
+}
+
+/// The state of the engine and of the member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterStatus {
+    /// Peers, topologies, sources, links.
+    pub engine: Status,
+    /// What an operator ordered for the member.
+    pub membership: Membership,
+    /// Why we are not attached to the member now. Also `None` before the first attempt.
+    pub detached: Option<Reason>,
+    /// Pairs of living nodes that can't connect, which keeps their meshes apart.
+    pub broken_paths: BTreeSet<Path>,
+    /// The requests of each running source since its start.
+    pub usage: BTreeMap<SourceId, Usage>,
+}

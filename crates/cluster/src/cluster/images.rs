@@ -1,0 +1,44 @@
+//! Reports Fly Machines with another image: one note for each image, and no warning.
+
+use std::collections::VecDeque;
+
+use trunkline_proto::NodeName;
+use trunkline_reconcile::Event;
+use trunkline_reconcile::other_image::{self, FIX, TEXT};
+
+use super::event::ClusterEvent;
+
+/// At most this many images are remembered. A deploy has two.
+const REMEMBERED: usize = 16;
+
+/// The other images that were reported, by the names of their nodes.
+#[derive(Default)]
+pub(crate) struct OtherImages(VecDeque<String>);
+
+impl OtherImages {
+    /// What to report for an event of the engine.
+    pub(crate) fn report(
+        &mut self,
+        event: Event,
+        is_linked: impl FnOnce(&NodeName) -> bool,
+    ) -> Option<ClusterEvent> {
+        let Event::CannotConnect { peer, reason } = &event else {
+            return Some(ClusterEvent::Engine(event));
+        };
+        if other_image::is_placeholder(peer, reason, is_linked) {
+            return None;
+        }
+        let Some(image) = other_image::find(peer, reason) else {
+            return Some(ClusterEvent::Engine(event));
+        };
+        if self.0.iter().any(|known| known == image) {
+            return None;
+        }
+        self.0.truncate(REMEMBERED - 1);
+        self.0.push_front(image.to_owned());
+        let host = peer.host();
+        Some(ClusterEvent::Note(format!(
+            "{TEXT}, like every machine with that image · {image}@{host} · {FIX}"
+        )))
+    }
+}

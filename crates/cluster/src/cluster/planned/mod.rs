@@ -1,0 +1,22 @@
+//! Tells a node that goes on purpose from one that fails. It changes what is reported, and never
+//! who is dialled. The notices themselves are in `member/notice.rs`.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `plans` | what the notices said, and how long that holds |
+//! | `ends` | how the links of the last seconds ended |
+//! | `lines` | the log's lines about links, which wait for a late notice |
+//! | `held` | the warnings that wait while a plan explains them |
+//! | `telling` | the tasks that send our notices, and ask a peer whose agent has ended |
+
+mod ends;
+mod held;
+mod lines;
+mod plans;
+mod telling;
+
+pub use ends::{End, LATE, is_closed};
+pub(crate) use held::Held;
+pub(crate) use lines::LinkLines;
+pub(crate) use plans::Plans;
+pub(crate) use telling::Telling;

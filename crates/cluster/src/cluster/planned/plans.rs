@@ -1,0 +1,439 @@
+//! Which nodes go on purpose, our own included.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use trunkline_node::DownReason;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::{Dial, Event, Membership, Status};
+
+use super::End;
+use super::ends::Ends;
+use crate::member::exit::Exit;
+use crate::member::notice::{AWAY_LIMIT, Detail, MAX_AWAY, Notice, Word};
+
+/// How long a node that is back may take to be listed, and to pass its health checks, which come
+/// every 30 s.
+const WARM_UP: Duration = Duration::from_secs(60);
+
+/// The last notice of a quick stop races with the end of its link. Only a stop that has lasted this long
+/// counts as unfinished without it.
+const SLOW_STOP: Duration = Duration::from_secs(2);
+
+/// At most this many peers are remembered. The ends of further ones are warnings.
+const MAX_PEERS: usize = 1024;
+
+/// At most this many peers are asked to pass on a notice.
+const MAX_RELAYS: usize = 3;
+
+#[derive(Debug)]
+pub(crate) struct Plans {
+    me: NodeName,
+    membership: Membership,
+    /// Until when our own node's stop explains anything. It is set when that stop begins.
+    own_stop: Option<Instant>,
+    /// Whether our own node got the signal to stop. A node that is still starting attaches after that.
+    is_signalled: bool,
+    peers: BTreeMap<NodeName, Plan>,
+    /// Nodes that came back, and the end of their [`WARM_UP`].
+    back: BTreeMap<NodeName, Instant>,
+    ends: Ends,
+    /// The listed peers that were connected in this run of our node, and have not failed since.
+    met: BTreeSet<NodeName>,
+    /// How our own node ended.
+    exit: Option<Exit>,
+}
+
+#[derive(Debug)]
+struct Plan {
+    /// The peer's last word: `Draining`, `Left` or `Stopping`.
+    word: Word,
+    place: Place,
+    /// When the plan expires. `None` while our dials show that the peer has left.
+    until: Option<Instant>,
+    progress: Progress,
+}
+
+/// What a stopping node has said of its applications.
+#[derive(Clone, Copy, Debug)]
+enum Progress {
+    Unknown,
+    Since(Instant),
+    Done(End),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Linked,
+    Away,
+    Forgotten,
+}
+
+impl Plan {
+    fn holds(&self) -> bool {
+        self.until.is_none_or(is_ahead)
+    }
+
+    /// What it means if the link ends now. Draining ends no link.
+    fn end(&self) -> Option<End> {
+        let is_slow = |since: Instant| self.place == Place::Linked && since.elapsed() >= SLOW_STOP;
+        match (self.word, self.progress) {
+            _ if !self.holds() => None,
+            (Word::Left, _) => Some(End::Left),
+            (Word::Stopping, Progress::Done(end)) => Some(end),
+            (Word::Stopping, Progress::Since(at)) if is_slow(at) => {
+                Some(End::Unfinished(at.elapsed()))
+            }
+            (Word::Stopping, _) => Some(End::Stopping),
+            _ => None,
+        }
+    }
+}
+
+impl Plans {
+    pub(crate) fn new(me: NodeName) -> Self {
+        Self {
+            me,
+            membership: Membership::Joined,
+            own_stop: None,
+            is_signalled: false,
+            peers: BTreeMap::new(),
+            back: BTreeMap::new(),
+            ends: Ends::default(),
+            met: BTreeSet::new(),
+            exit: None,
+        }
+    }
+
+    /// Whether this node, our own or a peer, drains, has left, stops or has stopped on purpose.
+    pub(crate) fn has(&self, node: &NodeName) -> bool {
+        match *node == self.me {
+            true => self.drains_or_has_left() || self.is_stopping(),
+            false => self.peers.get(node).is_some_and(Plan::holds),
+        }
+    }
+
+    /// Whether an operator's order stands for our own node.
+    pub(crate) fn drains_or_has_left(&self) -> bool {
+        self.membership != Membership::Joined
+    }
+
+    /// Whether our own node stops, or has stopped on purpose.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.own_stop.is_some_and(is_ahead)
+    }
+
+    /// As [`is_stopping`](Self::is_stopping), however long the stop takes.
+    pub(crate) const fn was_told_to_stop(&self) -> bool {
+        self.is_signalled || self.own_stop.is_some()
+    }
+
+    /// Whether a plan, the peer's or our own, ends the link to this peer or keeps it down.
+    pub(crate) fn parts_from(&self, peer: &NodeName) -> bool {
+        let end = self.peers.get(peer).and_then(Plan::end);
+        self.cause(end).is_some()
+    }
+
+    /// The peer's plan that has just ended its link. The peer may be back already.
+    pub(crate) fn end_of_link(&self, peer: &NodeName) -> Option<End> {
+        let own = (*peer == self.me && self.membership == Membership::Left).then_some(End::Left);
+        let planned = || self.peers.get(peer)?.end();
+        own.or_else(|| self.ends.get(peer)).or_else(planned)
+    }
+
+    /// Why the link to this peer has just ended, if that is planned.
+    pub(crate) fn cause_of_end(&self, peer: &NodeName) -> Option<&'static str> {
+        self.cause(self.end_of_link(peer))
+    }
+
+    fn cause(&self, end: Option<End>) -> Option<&'static str> {
+        match end {
+            Some(End::Left) => Some("that node has left"),
+            Some(_) => Some("that node stops"),
+            _ if self.is_stopping() => Some("our own node stops"),
+            _ if self.membership == Membership::Left => Some("our own node has left"),
+            _ => None,
+        }
+    }
+
+    /// Whether health checks and sources may lack this node: it has a plan, or is just back from one.
+    pub(super) fn excuses(&self, node: &NodeName) -> bool {
+        self.has(node) || self.back.get(node).copied().is_some_and(is_ahead)
+    }
+
+    /// The nodes that are [excused](Self::excuses), forgotten ones and our own included.
+    pub(super) fn excused(&self) -> BTreeSet<&NodeName> {
+        let known = self.peers.keys().chain(self.back.keys()).chain([&self.me]);
+        known.filter(|node| self.excuses(node)).collect()
+    }
+
+    /// The peers to show as draining, and our own node if it stops.
+    pub(crate) fn shown(&self) -> BTreeSet<NodeName> {
+        let mut plans: Vec<_> = self.peers.iter().collect();
+        plans.retain(|(_, plan)| plan.holds() && plan.place != Place::Forgotten);
+        let own = self.is_stopping().then_some(&self.me);
+        let peers = plans.into_iter().map(|(peer, _)| peer);
+        peers.chain(own).cloned().collect()
+    }
+
+    pub(super) fn hello(&self) -> Notice {
+        Notice::new(&self.me, Word::Hello)
+    }
+
+    /// What a peer should know from us; `None` if there is nothing.
+    pub(super) fn news(&self) -> Option<Notice> {
+        let stopped = self.peers.iter().filter_map(|(peer, plan)| {
+            let left = plan.until?.checked_duration_since(Instant::now())?;
+            let is_stopped = plan.word == Word::Stopping && plan.place == Place::Away;
+            is_stopped.then(|| (peer.clone(), left))
+        });
+        let word = match self.is_stopping() {
+            true => Word::Stopping,
+            false => self.membership.into(),
+        };
+        let notice = Notice {
+            away: stopped.take(MAX_AWAY).collect(),
+            // The watcher says nothing before `init:stop/0`, which a signalled node may never reach.
+            detail: (self.is_signalled && word == Word::Stopping).then_some(Detail::UnderWay),
+            ..Notice::new(&self.me, word)
+        };
+        // `Joined` is news when our node is just back.
+        (self.excuses(&self.me) || !notice.away.is_empty()).then_some(notice)
+    }
+
+    /// What the peers should know of the end of our node. They have been told of an orderly stop.
+    pub(crate) fn last_word(&self) -> Option<Notice> {
+        let exit = self
+            .exit
+            .filter(|exit| !exit.is_success() || !self.was_told_to_stop())?;
+        Some(Notice::new(&self.me, Word::Exited).with(Detail::Exit(exit)))
+    }
+
+    /// What the peers should know when our node has disconnected `peer`.
+    pub(crate) fn word_after_disconnect(&self, peer: &NodeName) -> Option<Notice> {
+        let is_due = self.is_stopping() && self.met.contains(peer);
+        is_due.then(|| Notice::new(&self.me, Word::Stopping).with(Detail::Disconnected))
+    }
+
+    /// The peers that may pass on a notice of our node when it has no links, the likeliest first.
+    pub(crate) fn relays(&self, status: &Status) -> Vec<Dial> {
+        let mut peers =
+            Vec::from_iter(status.peers.iter().filter(|it| self.met.contains(&it.node)));
+        peers.sort_by_key(|it| (self.has(&it.node), it.missing, it.failures));
+        let dials = peers.into_iter().take(MAX_RELAYS).map(|it| Dial {
+            node: it.node.clone(),
+            address: it.address,
+            port: it.port,
+        });
+        dials.collect()
+    }
+
+    pub(crate) const fn exited(&mut self, exit: Exit) {
+        self.exit = Some(exit);
+    }
+
+    pub(crate) fn set_membership(&mut self, membership: Membership) {
+        if membership == Membership::Joined && self.membership != membership {
+            self.returned(&self.me.clone());
+        }
+        self.membership = membership;
+    }
+
+    /// Records that our own node begins to stop.
+    pub(crate) fn stop(&mut self) {
+        self.own_stop.get_or_insert_with(limit);
+    }
+
+    /// Records that our own node got the signal to stop, and won't start again.
+    pub(crate) fn signalled(&mut self) {
+        self.is_signalled = true;
+        self.stop();
+    }
+
+    /// Records that our own node runs, perhaps again.
+    pub(crate) fn attached(&mut self) {
+        self.met.clear();
+        if self.own_stop.take().is_some() {
+            self.returned(&self.me.clone());
+        }
+    }
+
+    /// Records that the absence of our own node needs a person.
+    pub(crate) fn stays_away(&mut self) {
+        self.own_stop = None;
+        self.detached();
+    }
+
+    /// Records that our own node is gone, and its links with it.
+    pub(crate) fn detached(&mut self) {
+        self.membership = Membership::Joined;
+        self.own_stop = self.own_stop.filter(|at| is_ahead(*at)).map(|_| limit());
+        let peers: Vec<_> = self.peers.keys().cloned().collect();
+        peers.iter().for_each(|peer| self.link_ended(peer, ""));
+    }
+
+    /// Takes a notice. `links` are those of our own node.
+    pub(crate) fn hear(&mut self, notice: &Notice, links: &BTreeSet<NodeName>) {
+        let Notice {
+            from,
+            word,
+            away,
+            detail,
+        } = notice;
+        let known = self.peers.get(from).map(|plan| (plan.word, plan.place));
+        let holds = self.has(from);
+        match word {
+            Word::Stopping if *from == self.me => self.stop(),
+            _ if *from == self.me => {}
+            Word::Hello | Word::Unwatched => {}
+            Word::Exited => {
+                let has_failed = matches!(detail, Some(Detail::Exit(exit)) if !exit.is_success());
+                if has_failed && !links.contains(from) {
+                    self.peers.remove(from);
+                }
+            }
+            // A repeated notice gives a hanging stop no more time.
+            _ if known == Some((Word::Stopping, Place::Linked))
+                && (holds || *word == Word::Stopping) => {}
+            Word::Joined if known.is_some() => self.returned(from),
+            Word::Joined => {}
+            Word::Draining | Word::Left | Word::Stopping => {
+                let is_linked = links.contains(from);
+                let place = if is_linked {
+                    Place::Linked
+                } else {
+                    Place::Away
+                };
+                self.insert(from, *word, place, Some(limit()));
+            }
+        }
+        if *word == Word::Stopping {
+            self.hear_progress(from, *detail);
+        }
+        for (peer, left) in away {
+            if !links.contains(peer) && *peer != self.me && !self.peers.contains_key(peer) {
+                let until = Instant::now() + AWAY_LIMIT.min(*left);
+                self.insert(peer, Word::Stopping, Place::Away, Some(until));
+            }
+        }
+    }
+
+    fn hear_progress(&mut self, peer: &NodeName, detail: Option<Detail>) {
+        let told = match detail {
+            Some(Detail::Orderly) => Some(End::Stopped),
+            Some(Detail::Disconnected) => Some(End::Disconnected),
+            _ => None,
+        };
+        self.ends.hear_stop(peer, told);
+        if let Some(plan) = self.peers.get_mut(peer) {
+            plan.progress = match (told, plan.progress) {
+                (Some(end), _) => Progress::Done(end),
+                (None, Progress::Unknown | Progress::Done(End::Disconnected))
+                    if detail == Some(Detail::UnderWay) =>
+                {
+                    Progress::Since(Instant::now())
+                }
+                (_, known) => known,
+            };
+        }
+    }
+
+    /// The member reports the end of a link.
+    pub(crate) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        let end = self.peers.get(peer).and_then(Plan::end);
+        self.link_ended(peer, why);
+        let end = end.filter(|_| self.peers.contains_key(peer));
+        self.ends.insert(peer, why, end);
+    }
+
+    /// A link to this node came up.
+    pub(crate) fn link_began(&mut self, peer: &NodeName) {
+        if self
+            .peers
+            .get(peer)
+            .is_some_and(|plan| plan.place != Place::Linked)
+        {
+            self.returned(peer);
+        }
+    }
+
+    /// A node that stops or leaves closes its links. Silence is a lost host or a broken path.
+    fn link_ended(&mut self, peer: &NodeName, why: &str) {
+        let plan = self.peers.get_mut(peer);
+        let Some(plan) = plan.filter(|plan| plan.place == Place::Linked) else {
+            return;
+        };
+        let was_silent = why == "net_tick_timeout" || why == DownReason::TickTimeout.to_string();
+        if plan.word == Word::Draining || was_silent || !plan.holds() {
+            self.peers.remove(peer);
+        } else {
+            (plan.place, plan.until) = (Place::Away, Some(limit()));
+        }
+    }
+
+    /// Learns from an event of the engine, which also knows of changes that no watcher reported.
+    pub(crate) fn follow(&mut self, event: &Event) {
+        match event {
+            Event::Connected { peer } => {
+                self.met.insert(peer.clone());
+            }
+            Event::CannotConnect { peer, .. } | Event::Forgotten { peer } => {
+                self.met.remove(peer);
+            }
+            _ => {}
+        }
+        match event {
+            Event::Connected { peer } => self.link_began(peer),
+            Event::Lost { peer, why } => self.link_ended(peer, why),
+            Event::CannotConnect { peer, reason } => match self.peers.get(peer) {
+                _ if *reason == Reason::Left => self.insert(peer, Word::Left, Place::Away, None),
+                // The node is back, and something else is wrong.
+                Some(_) if reason.is_lasting() => {
+                    self.peers.remove(peer);
+                }
+                // A node that has left has no link over which it could announce its stop.
+                Some(plan) if plan.word == Word::Left && plan.holds() => {
+                    self.insert(peer, Word::Stopping, Place::Away, Some(limit()));
+                }
+                _ => {}
+            },
+            Event::Forgotten { peer } => {
+                self.link_ended(peer, "");
+                if let Some(plan) = self.peers.get_mut(peer) {
+                    plan.place = Place::Forgotten;
+                    plan.until.get_or_insert_with(limit);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn returned(&mut self, peer: &NodeName) {
+        self.peers.remove(peer);
+        self.back.retain(|_, until| is_ahead(*until));
+        self.back.insert(peer.clone(), Instant::now() + WARM_UP);
+    }
+
+    fn insert(&mut self, peer: &NodeName, word: Word, place: Place, until: Option<Instant>) {
+        self.peers
+            .retain(|_, plan| plan.holds() || plan.place == Place::Linked);
+        if self.peers.len() < MAX_PEERS || self.peers.contains_key(peer) {
+            let plan = Plan {
+                word,
+                place,
+                until,
+                progress: Progress::Unknown,
+            };
+            self.peers.insert(peer.clone(), plan);
+        }
+    }
+}
+
+fn limit() -> Instant {
+    Instant::now() + AWAY_LIMIT
+}
+
+fn is_ahead(moment: Instant) -> bool {
+    Instant::now() < moment
+}

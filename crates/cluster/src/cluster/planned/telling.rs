@@ -1,0 +1,177 @@
+//! Sends the notices of our node, and asks a peer that can't send its own any more.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
+use trunkline_proto::NodeName;
+use trunkline_reconcile::Dial;
+
+use super::Plans;
+use crate::member::Member;
+use crate::member::notice::{Notice, Word};
+
+/// A node and its agent often get SIGTERM together, or the agent first. For this long after the
+/// agent's end the node is asked whether it stops.
+const ASKED_FOR: Duration = Duration::from_secs(60);
+
+/// Up to OTP 27 every stop takes more than a second.
+const ASK_INTERVAL: Duration = Duration::from_millis(400);
+
+/// All peers ask, so each waits this long for each of its links. The node then gets at most 50
+/// questions a second, after the first one of each peer.
+const FOR_EACH_LINK: Duration = Duration::from_millis(20);
+
+/// How often a node that drains or has left says so again, because a notice expires.
+const REPEAT: Duration = Duration::from_secs(60);
+
+/// At most this many peers are asked at once.
+const MAX_ASKED: usize = 8;
+
+/// How long a notice may take through a peer. It delays the exit of `exec`, which is promised within a second.
+const RELAY_LIMIT: Duration = Duration::from_millis(800);
+
+pub(crate) struct Telling {
+    member: Arc<dyn Member>,
+    /// Peers that wait for our hello, and for our news.
+    to_greet: BTreeSet<NodeName>,
+    to_inform: BTreeSet<NodeName>,
+    repeat_at: Option<Instant>,
+    /// The task that sends notices. There is at most one, so that no requests pile up on a frozen node.
+    sending: JoinSet<()>,
+    /// The task that passes a notice through a peer. There is at most one, until the agent ends.
+    relaying: JoinSet<()>,
+    /// The tasks that ask peers whether they stop. Each returns its peer if it does.
+    asking: JoinSet<Option<NodeName>>,
+    asked: BTreeMap<NodeName, AbortHandle>,
+}
+
+impl Telling {
+    pub(crate) fn new(member: Arc<dyn Member>) -> Self {
+        Self {
+            member,
+            to_greet: BTreeSet::new(),
+            to_inform: BTreeSet::new(),
+            repeat_at: None,
+            sending: JoinSet::new(),
+            relaying: JoinSet::new(),
+            asking: JoinSet::new(),
+            asked: BTreeMap::new(),
+        }
+    }
+
+    /// Asks the peer's agent for its news.
+    pub(crate) fn greet(&mut self, peer: &NodeName) {
+        self.to_greet.insert(peer.clone());
+    }
+
+    /// Sends the peer our news, if there is any.
+    pub(crate) fn inform(&mut self, peer: &NodeName) {
+        self.to_inform.insert(peer.clone());
+    }
+
+    /// Whether a notice is on its way through a peer. It reaches that peer's whole mesh.
+    pub(crate) fn is_relaying(&self) -> bool {
+        !self.relaying.is_empty()
+    }
+
+    /// Sends a notice through one of `peers`, to which our node has no link.
+    pub(crate) fn relay(&mut self, notice: Notice, peers: Vec<Dial>) {
+        let member = Arc::clone(&self.member);
+        self.relaying.spawn(async move {
+            timeout(RELAY_LIMIT, member.relay(notice, peers)).await.ok();
+        });
+    }
+
+    /// Waits for the notices that go through a peer.
+    pub(crate) async fn finish(&mut self) {
+        while self.relaying.join_next().await.is_some() {}
+    }
+
+    /// Reacts to the notice of a peer. Our node has that many `links`.
+    pub(crate) fn hear(&mut self, Notice { from, word, .. }: &Notice, links: usize) {
+        if matches!(
+            word,
+            Word::Hello | Word::Left | Word::Stopping | Word::Unwatched
+        ) && let Some(asking) = self.asked.remove(from)
+        {
+            asking.abort();
+        }
+        self.asked.retain(|_, asking| !asking.is_finished());
+        match word {
+            Word::Hello => self.inform(from),
+            Word::Unwatched if self.asked.len() < MAX_ASKED => {
+                let asking = ask(Arc::clone(&self.member), from.clone(), links);
+                self.asked.insert(from.clone(), self.asking.spawn(asking));
+            }
+            _ => {}
+        }
+    }
+
+    /// When [`flush`](Self::flush) has a notice to repeat.
+    pub(crate) const fn due(&self) -> Option<Instant> {
+        self.repeat_at
+    }
+
+    /// Sends what waits, unless earlier notices are still on their way. `links` is called only if it
+    /// is needed.
+    pub(crate) fn flush(&mut self, plans: &Plans, links: impl FnOnce() -> BTreeSet<NodeName>) {
+        let (now, is_ordered) = (Instant::now(), plans.drains_or_has_left());
+        // The end of an order is told at once.
+        if self
+            .repeat_at
+            .take_if(|at| *at <= now || !is_ordered)
+            .is_some()
+        {
+            self.to_inform.extend(links());
+        }
+        if is_ordered {
+            self.repeat_at.get_or_insert(now + REPEAT);
+        }
+        if !self.sending.is_empty() || self.to_greet.is_empty() && self.to_inform.is_empty() {
+            return;
+        }
+        let (greeted, informed) = (
+            std::mem::take(&mut self.to_greet),
+            std::mem::take(&mut self.to_inform),
+        );
+        let hello = [(plans.hello(), greeted)];
+        let notices = hello.into_iter().chain(plans.news().zip(Some(informed)));
+        let notices: Vec<_> = notices.filter(|(_, peers)| !peers.is_empty()).collect();
+        if notices.is_empty() {
+            return;
+        }
+        let member = Arc::clone(&self.member);
+        self.sending.spawn(async move {
+            for (notice, peers) in notices {
+                member.tell(notice, peers.into_iter().collect()).await;
+            }
+        });
+    }
+
+    /// Returns when a task has ended, with the notice for a peer that was found stopping.
+    pub(crate) async fn next(&mut self) -> Option<Notice> {
+        tokio::select! {
+            Some(asked) = self.asking.join_next() => Some(Notice::new(&asked.ok()??, Word::Stopping)),
+            Some(_) = self.sending.join_next() => None,
+            Some(_) = self.relaying.join_next() => None,
+            else => std::future::pending().await,
+        }
+    }
+}
+
+/// Ends at the first question that gets no answer.
+async fn ask(member: Arc<dyn Member>, peer: NodeName, links: usize) -> Option<NodeName> {
+    let end = Instant::now() + ASKED_FOR;
+    let interval = ASK_INTERVAL.max(FOR_EACH_LINK * u32::try_from(links).unwrap_or(u32::MAX));
+    sleep(ASK_INTERVAL).await;
+    while Instant::now() < end {
+        if member.is_stopping(peer.clone()).await? {
+            return Some(peer);
+        }
+        sleep(interval).await;
+    }
+    None
+}

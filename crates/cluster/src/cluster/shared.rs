@@ -1,0 +1,123 @@
+//! The engine, the plans and the subscribers of a running cluster, behind their locks.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+
+use tokio::sync::{Notify, mpsc};
+use tokio::time::Instant as Clock;
+use tokio_util::sync::CancellationToken;
+use trunkline_discovery::{Meter, Usage};
+use trunkline_proto::{Instant, NodeName, Reason};
+use trunkline_reconcile::evidence::SourceId;
+use trunkline_reconcile::{Engine, Status};
+
+use super::event::ClusterEvent;
+use super::planned::{Held, Plans};
+use crate::lock::lock;
+
+/// The state that the handle and the driver share.
+pub(crate) struct Shared {
+    engine: Mutex<Engine>,
+    begun: Clock,
+    /// Wakes the driver when the handle changed something.
+    pub(crate) woken: Notify,
+    pub(crate) stop: CancellationToken,
+    detached: Mutex<Option<Reason>>,
+    subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
+    /// The meters of all running sources.
+    meters: Mutex<BTreeMap<SourceId, Meter>>,
+    /// These two and `engine` are locked in the order `plans`, `held`, `engine`.
+    plans: Mutex<Plans>,
+    held: Mutex<Held>,
+}
+
+impl Shared {
+    pub(crate) fn new(me: NodeName, engine: Engine, stop: CancellationToken) -> Self {
+        Self {
+            engine: Mutex::new(engine),
+            begun: Clock::now(),
+            woken: Notify::new(),
+            stop,
+            detached: Mutex::new(None),
+            subscribers: Mutex::default(),
+            meters: Mutex::default(),
+            plans: Mutex::new(Plans::new(me)),
+            held: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn engine(&self) -> MutexGuard<'_, Engine> {
+        lock(&self.engine)
+    }
+
+    pub(crate) fn engine_status(&self) -> Status {
+        self.engine().status(self.now())
+    }
+
+    pub(crate) fn plans(&self) -> MutexGuard<'_, Plans> {
+        lock(&self.plans)
+    }
+
+    pub(crate) fn held(&self) -> MutexGuard<'_, Held> {
+        lock(&self.held)
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        Instant::at(self.begun.elapsed())
+    }
+
+    /// Converts one of the engine's times to the runtime's clock.
+    pub(crate) fn clock(&self, at: Instant) -> Clock {
+        self.begun + at.since_start()
+    }
+
+    pub(crate) fn set_detached(&self, reason: Option<Reason>) {
+        *lock(&self.detached) = reason;
+    }
+
+    pub(crate) fn set_meters(&self, meters: BTreeMap<SourceId, Meter>) {
+        *lock(&self.meters) = meters;
+    }
+
+    pub(crate) fn usage(&self) -> BTreeMap<SourceId, Usage> {
+        let meters = lock(&self.meters);
+        let usage = meters.iter().map(|(id, meter)| (id.clone(), meter.usage()));
+        usage.collect()
+    }
+
+    pub(crate) fn detached(&self) -> Option<Reason> {
+        lock(&self.detached).clone()
+    }
+
+    pub(crate) fn say(&self, event: &ClusterEvent) {
+        event.log(event);
+        self.publish(event);
+    }
+
+    /// Reports an event that the log only counts.
+    pub(crate) fn say_counted(&self, event: &ClusterEvent) {
+        tracing::debug!("{event}");
+        self.publish(event);
+    }
+
+    /// Reports that the node is gone and may be restarting. If it stays away, another report says
+    /// what to do.
+    pub(crate) fn say_awaited(&self, node: &NodeName, event: &ClusterEvent) {
+        let reason = self.detached();
+        let reason = reason.map_or_else(String::new, |reason| {
+            format!(" ({}): {reason}", reason.code())
+        });
+        tracing::info!("not attached{reason} · {node} · waiting for it");
+        self.publish(event);
+    }
+
+    pub(crate) fn subscribe(&self) -> mpsc::UnboundedReceiver<ClusterEvent> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        lock(&self.subscribers).push(sender);
+        receiver
+    }
+
+    pub(crate) fn publish(&self, event: &ClusterEvent) {
+        lock(&self.subscribers).retain(|subscriber| subscriber.send(event.clone()).is_ok());
+    }
+}

@@ -1,0 +1,111 @@
+//! The running sources, by topology.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, watch};
+use trunkline_discovery::strategies::Topology;
+use trunkline_discovery::{Meter, Report, SourceHandle};
+use trunkline_proto::NodeName;
+use trunkline_reconcile::evidence::SourceId;
+
+use super::sharing::Agents;
+
+/// The time limit for sources to withdraw what they announced.
+const WITHDRAW: Duration = Duration::from_secs(1);
+
+/// How many reports can wait. Then sources wait, too.
+const REPORTS: usize = 64;
+
+/// All sources and their reports.
+#[derive(Debug)]
+pub(crate) struct Sources {
+    running: BTreeMap<String, Vec<SourceHandle>>,
+    reports: mpsc::Receiver<Report>,
+    /// Reports of other sources, kept while those of ended ones were dropped.
+    kept: VecDeque<Report>,
+    report: mpsc::Sender<Report>,
+    /// The other agents, with which the sources share the answers of an API.
+    agents: Arc<Agents>,
+    me: watch::Sender<Option<NodeName>>,
+    /// Whether our own node runs.
+    runs: watch::Sender<bool>,
+}
+
+impl Sources {
+    pub(crate) fn new(me: NodeName, agents: Arc<Agents>) -> Self {
+        let (report, reports) = mpsc::channel(REPORTS);
+        Self {
+            running: BTreeMap::new(),
+            reports,
+            kept: VecDeque::new(),
+            report,
+            agents,
+            me: watch::Sender::new(Some(me)),
+            runs: watch::Sender::new(false),
+        }
+    }
+
+    /// Starts the sources of a topology.
+    pub(crate) fn start(&mut self, topology: Topology) {
+        let sources = topology.sources.into_iter();
+        let started = sources.map(|source| {
+            let (report, me) = (self.report.clone(), self.me.subscribe());
+            let agents = Some(Arc::clone(&self.agents) as _);
+            source.start_beside_node(report, me, self.runs.subscribe(), agents)
+        });
+        self.running.insert(topology.name, started.collect());
+    }
+
+    /// Tells the sources whether our own node runs. They announce it only while it does.
+    pub(crate) fn node_runs(&self, runs: bool) {
+        self.runs.send_replace(runs);
+    }
+
+    /// Ends the sources of these topologies, and drops their waiting reports: a source with the
+    /// same name may follow.
+    pub(crate) async fn end(&mut self, topologies: &[String]) {
+        let ended = topologies
+            .iter()
+            .filter_map(|name| self.running.remove(name));
+        let ended: Vec<_> = ended.flatten().collect();
+        let ids: BTreeSet<_> = ended.iter().map(|source| source.id().clone()).collect();
+        join_all(ended.into_iter().map(|source| source.stop(WITHDRAW))).await;
+        while let Ok(report) = self.reports.try_recv() {
+            self.kept.push_back(report);
+        }
+        self.kept.retain(|report| !ids.contains(&report.source));
+    }
+
+    /// Has all sources answer now, as far as their limits allow.
+    pub(crate) fn poke(&self) {
+        self.running.values().flatten().for_each(SourceHandle::poke);
+    }
+
+    /// The meters of all sources.
+    pub(crate) fn meters(&self) -> BTreeMap<SourceId, Meter> {
+        let running = self.running.values().flatten();
+        let meters = running.map(|source| (source.id().clone(), source.meter().clone()));
+        meters.collect()
+    }
+
+    /// Ends all sources.
+    pub(crate) async fn end_all(&mut self) {
+        let all: Vec<_> = self.running.keys().cloned().collect();
+        self.end(&all).await;
+    }
+
+    /// The next report. Dropping the future loses none.
+    pub(crate) async fn next(&mut self) -> Report {
+        match self.kept.pop_front() {
+            Some(report) => report,
+            None => match self.reports.recv().await {
+                Some(report) => report,
+                // Can't happen, because we have a sender ourselves.
+                None => std::future::pending().await,
+            },
+        }
+    }
+}

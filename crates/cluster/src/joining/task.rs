@@ -1,0 +1,175 @@
+//! The task around [`Joiner`]: gives it requests, link events, listings and the time, and runs its jobs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::{Instant as Clock, sleep_until};
+use trunkline_etf::Term;
+use trunkline_proto::{Instant, NodeName};
+use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Output};
+use trunkline_reconcile::healing::{Ask, Path};
+
+use super::request::{Greeted, Request, Requests};
+use super::terms::findings;
+use super::{Own, Steps, log};
+use crate::lock::lock;
+use crate::member::{Board, MemberEvent};
+
+/// The task behind a [`Joining`](super::Joining).
+pub(crate) struct JoinTask {
+    steps: Steps,
+    board: Arc<Board>,
+    events: mpsc::UnboundedSender<MemberEvent>,
+    requests: Requests,
+    joiner: Joiner,
+    begun: Clock,
+    waiting: BTreeMap<NodeName, (Greeted, oneshot::Sender<Answer>)>,
+    jobs: JoinSet<Input>,
+    /// What was last written for `trunkline nodes`, and for other agents.
+    published: Option<[Term; 2]>,
+    publishing: JoinSet<()>,
+}
+
+impl JoinTask {
+    pub(crate) fn new(
+        steps: Steps,
+        board: Arc<Board>,
+        requests: Requests,
+        events: mpsc::UnboundedSender<MemberEvent>,
+    ) -> Self {
+        Self {
+            joiner: Joiner::new(steps.me().clone(), rand::random()),
+            steps,
+            board,
+            events,
+            requests,
+            begun: Clock::now(),
+            waiting: BTreeMap::new(),
+            jobs: JoinSet::new(),
+            published: None,
+            publishing: JoinSet::new(),
+        }
+    }
+
+    /// Runs until dropped.
+    pub(crate) async fn run(mut self) -> Infallible {
+        let (mut listing, mut joins) = (self.board.watch_listing(), self.board.watch_joins());
+        listing.mark_changed();
+        joins.mark_changed();
+        loop {
+            self.publish();
+            let due = self.joiner.poll_timeout();
+            let timer = async {
+                match due {
+                    Some(at) => sleep_until(self.begun + at.since_start()).await,
+                    None => pending().await,
+                }
+            };
+            let input = tokio::select! {
+                // A listing comes before the requests that follow from it, and a link event before
+                // the result of the dial that caused it.
+                biased;
+                Ok(()) = joins.changed() => Input::Mode(self.board.mode()),
+                Ok(()) = listing.changed() => Input::Listed(listing.borrow_and_update().clone()),
+                Some(request) = self.requests.0.recv() => match request {
+                    Request::Input(input) => input,
+                    Request::Join(peer, answer) => {
+                        let name = peer.target.name.clone();
+                        self.waiting.insert(name.clone(), (peer, answer));
+                        Input::Greeted(name)
+                    }
+                },
+                Some(Ok(done)) = self.jobs.join_next() => done,
+                Some(_) = self.publishing.join_next() => continue,
+                () = timer => Input::Timeout,
+            };
+            self.joiner.handle(Instant::at(self.begun.elapsed()), input);
+            while let Some(output) = self.joiner.poll_output() {
+                tracing::debug!(?output, "joining");
+                self.carry_out(output);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, output: Output) {
+        let me = self.steps.me();
+        let line = match output {
+            Output::Start(number, job) => return self.start(number, job),
+            Output::Answer(peer, answer) => {
+                // The attempt may have been dropped.
+                if let Some((_, waiting)) = self.waiting.remove(&peer) {
+                    waiting.send(answer).ok();
+                }
+                None
+            }
+            Output::HangUp(peer) => return self.steps.disconnect(&peer),
+            Output::Event(event) => log::event(event, me, &lock(&self.steps.unresolved)),
+            Output::Visitor(node, visitor) => Some(log::visitor(&node, &visitor, me)),
+            Output::Dropped(node) => Some(log::dropped(&node, me)),
+        };
+        // If the driver is gone, it has dropped us too, and the line is not needed.
+        line.map(|line| self.events.send(line));
+    }
+
+    fn start(&mut self, number: u64, job: Job) {
+        // A Rust node dials the address and port that a source gave.
+        if let Own::Rust(native) = &self.steps.own {
+            native.set_targets(self.waiting.values().map(|(peer, _)| &peer.target));
+        }
+        let peer = match &job {
+            Job::Ask(Ask::Look { node }) => self.waiting.get(node).map(|(it, _)| it.clone()),
+            _ => None,
+        };
+        let steps = self.steps.clone();
+        self.jobs
+            .spawn(async move { Input::Done(number, steps.run_job(job, peer).await) });
+    }
+
+    fn publish(&mut self) {
+        let (healing, broken) = (self.joiner.healing(), self.joiner.broken());
+        let mut unresolved = lock(&self.steps.unresolved);
+        let refused = healing.refused();
+        let failed: BTreeSet<_> = healing
+            .found()
+            .iter()
+            .chain(refused.keys())
+            .cloned()
+            .collect();
+        // The joiner may not know the result of a running job yet, and repeats a dial before it counts as failed.
+        if self.jobs.is_empty() {
+            let waits = |path: &Path| {
+                <[_; 2]>::from(path.ends())
+                    .iter()
+                    .any(|end| self.waiting.contains_key(*end))
+            };
+            unresolved.keep(|path| broken.contains(path) || failed.contains(path) || waits(path));
+        }
+        let holds = healing.held_back().iter();
+        let holds = holds.map(|(peer, hold)| (peer.clone(), unresolved.explain(hold)));
+        self.board.show(&broken, holds.collect());
+        let broken = findings(&broken, &BTreeMap::new());
+        let found = findings(healing.found(), &refused);
+        let found = found.as_list().unwrap_or_default().iter().cloned();
+        let terms = [broken, Term::list(found.chain(unresolved.entries(&failed)))];
+        if self.publishing.is_empty() && self.published.as_ref() != Some(&terms) {
+            let (steps, [broken, found]) = (self.steps.clone(), terms.clone());
+            self.published = Some(terms);
+            self.publishing
+                .spawn(async move { steps.publish(broken, found).await });
+        }
+    }
+}
+
+impl Drop for JoinTask {
+    /// The task is dropped when our node is gone or the agent ends.
+    fn drop(&mut self) {
+        for peer in self.joiner.called().iter() {
+            self.steps.disconnect(peer);
+        }
+        self.board.show(&Default::default(), BTreeMap::new());
+    }
+}

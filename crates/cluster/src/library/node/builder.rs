@@ -1,0 +1,333 @@
+//! The settings of a [`Node`].
+
+use std::marker::PhantomData;
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::RangeInclusive;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use trunkline_discovery::config::BuildCx;
+use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{Resolve, SystemResolver, Tls};
+use trunkline_proto::conn::Sending;
+use trunkline_proto::{Cookie, NodeName};
+
+use super::port_mapper::{self, PortMapper};
+use super::{Node, Options};
+use crate::Error;
+
+/// The settings of a node. They apply to connections, probes and discovery alike.
+///
+/// Only the cookie has no default. Without it the program does not compile:
+///
+/// ```compile_fail,E0277
+/// let node = trunkline::Node::builder("rust@127.0.0.1").start();
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct NodeBuilder<C = NoCookie> {
+    settings: Settings,
+    cookie: PhantomData<C>,
+}
+
+/// The state of a [`NodeBuilder`] before [`cookie`](NodeBuilder::cookie).
+#[derive(Clone, Copy, Debug)]
+pub struct NoCookie(());
+
+/// The state of a [`NodeBuilder`] that can start.
+#[diagnostic::on_unimplemented(
+    message = "this node has no cookie",
+    label = "call `.cookie(…)` before `.start()`",
+    note = "all nodes of a cluster share one cookie; an Elixir release has it in RELEASE_COOKIE"
+)]
+pub trait HasCookie {}
+
+impl HasCookie for Cookie {}
+
+#[derive(Clone, Debug)]
+struct Settings {
+    name: String,
+    cookie: Result<Cookie, String>,
+    hidden: bool,
+    strict: bool,
+    drops_abandoned: bool,
+    shutdown_limit: Duration,
+    atom_cache: bool,
+    addresses: Option<Vec<IpAddr>>,
+    ports: RangeInclusive<u16>,
+    epmd_port: u16,
+    start_epmd: bool,
+    /// The port of every node, in a cluster without EPMD.
+    peer_port: Option<u16>,
+    tls: Option<Tls>,
+    resolver: Arc<dyn Resolve>,
+    tick_time: Option<Duration>,
+    connect_timeout: Option<Duration>,
+    max_message_size: Option<usize>,
+    max_mailboxes: Option<usize>,
+    max_calls: Option<usize>,
+}
+
+impl NodeBuilder {
+    pub(super) fn new(name: String) -> Self {
+        let settings = Settings {
+            name,
+            cookie: Err("it is not set".to_owned()),
+            hidden: false,
+            strict: false,
+            drops_abandoned: true,
+            shutdown_limit: SHUTDOWN_LIMIT,
+            atom_cache: true,
+            addresses: None,
+            ports: 0..=0,
+            epmd_port: BuildCx::from_process().epmd_port,
+            start_epmd: true,
+            peer_port: None,
+            tls: None,
+            resolver: Arc::new(SystemResolver),
+            tick_time: None,
+            connect_timeout: None,
+            max_message_size: None,
+            max_mailboxes: None,
+            max_calls: None,
+        };
+        Self {
+            settings,
+            cookie: PhantomData,
+        }
+    }
+}
+
+impl<C> NodeBuilder<C> {
+    /// The cookie of the cluster. White space at its end is dropped, such as the line end of a file.
+    pub fn cookie(self, cookie: impl AsRef<[u8]>) -> NodeBuilder<Cookie> {
+        let cookie = Cookie::new(cookie.as_ref().trim_ascii_end());
+        self.exact_cookie(cookie.map_err(|why| why.to_string()))
+    }
+
+    pub(super) fn exact_cookie(mut self, cookie: Result<Cookie, String>) -> NodeBuilder<Cookie> {
+        self.settings.cookie = cookie;
+        NodeBuilder {
+            settings: self.settings,
+            cookie: PhantomData,
+        }
+    }
+
+    /// Keeps the node out of `Node.list()`, `global`, `pg` and Phoenix.PubSub, as `erl -hidden`.
+    /// Use it for clients that come and go.
+    pub const fn hidden(mut self) -> Self {
+        self.settings.hidden = true;
+        self
+    }
+
+    /// Turns on two corrections that change what a program sees. Use it in every new program.
+    ///
+    /// - `nil`, `undefined`, `true` and `false` are not read as strings. `%User{name: nil}` is then an error
+    ///   that names the field. By default it gives the name `"nil"`.
+    /// - A time-out is [`Error::NoAnswer`], which names the callee. By default it is `Error::Timeout`.
+    pub const fn strict(mut self) -> Self {
+        self.settings.strict = true;
+        self
+    }
+
+    /// The limit that [`Node::run`] gives to [`Node::shutdown`]. Running calls get half of it.
+    /// Default: 10 s, after which Docker kills a container.
+    pub const fn shutdown_limit(mut self, limit: Duration) -> Self {
+        self.settings.shutdown_limit = limit;
+        self
+    }
+
+    /// The addresses to listen on. A hidden node may have none. Default: all addresses, or only
+    /// loopback if the node's name has a loopback host.
+    pub fn listen(mut self, addresses: impl Into<Vec<IpAddr>>) -> Self {
+        self.settings.addresses = Some(addresses.into());
+        self
+    }
+
+    /// The port to listen on. Default: a free one.
+    pub const fn port(self, port: u16) -> Self {
+        self.port_range(port..=port)
+    }
+
+    /// Listens on the first free port of a range: OTP's `inet_dist_listen_min` and
+    /// `inet_dist_listen_max`.
+    pub const fn port_range(mut self, ports: RangeInclusive<u16>) -> Self {
+        self.settings.ports = ports;
+        self
+    }
+
+    /// The port of EPMD on all hosts. Default: `ERL_EPMD_PORT`, else 4369.
+    pub const fn epmd_port(mut self, port: u16) -> Self {
+        self.settings.epmd_port = port;
+        self
+    }
+
+    /// Whether the node runs a port mapper itself whenever the host has none. Default: yes.
+    ///
+    /// That port mapper ends with the node, also for other nodes that have registered with it: see
+    /// [a shared host](crate::guide::operating#the-port-mapper-on-a-shared-host).
+    pub const fn start_epmd(mut self, start: bool) -> Self {
+        self.settings.start_epmd = start;
+        self
+    }
+
+    /// For a cluster without EPMD, where every node listens on `port`: OTP's
+    /// `-start_epmd false -erl_epmd_port PORT`.
+    pub const fn without_epmd(mut self, port: u16) -> Self {
+        self.settings.peer_port = Some(port);
+        self.port(port)
+    }
+
+    /// Uses TLS for all connections, as `-proto_dist inet_tls`. Default: plain TCP.
+    pub fn tls(mut self, tls: Tls) -> Self {
+        self.settings.tls = Some(tls);
+        self
+    }
+
+    /// Resolves the hosts in the names of peers. Default: the operating system.
+    pub fn resolver(mut self, resolver: Arc<dyn Resolve>) -> Self {
+        self.settings.resolver = resolver;
+        self
+    }
+
+    /// Whether atoms are sent through the protocol's cache, as OTP sends them. Default: yes, because
+    /// BEAM nodes then read small messages about twice as fast. Rust nodes alone are faster without.
+    pub const fn atom_cache(mut self, cache: bool) -> Self {
+        self.settings.atom_cache = cache;
+        self
+    }
+
+    /// OTP's `net_ticktime`, for peers that don't report their own. Default: 60 s.
+    pub const fn tick_time(mut self, tick_time: Duration) -> Self {
+        self.settings.tick_time = Some(tick_time);
+        self
+    }
+
+    /// The time limit of an attempt to connect. Default: 5 s.
+    pub const fn connect_timeout(mut self, limit: Duration) -> Self {
+        self.settings.connect_timeout = Some(limit);
+        self
+    }
+
+    /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
+    ///
+    /// A larger one is dropped and logged, and its call fails with `system_limit`. Other
+    /// [limits](crate::guide::operating#limits) grow with this one. Unless it is set, a message
+    /// above 64 MiB for which OTP had to connect first ends the connection.
+    pub const fn max_message_size(mut self, bytes: usize) -> Self {
+        self.settings.max_message_size = Some(bytes);
+        self
+    }
+
+    /// How many bytes of messages from other nodes may wait in all mailboxes together. Above it,
+    /// the peers that send the most are throttled. Default: 1 GiB.
+    pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
+        self.settings.max_mailboxes = Some(bytes);
+        self
+    }
+
+    /// How many calls of exported functions may run at once. Further ones fail with
+    /// `system_limit`, and casts are dropped. Default: 10,000.
+    pub const fn max_calls(mut self, calls: usize) -> Self {
+        self.settings.max_calls = Some(calls);
+        self
+    }
+
+    /// Runs an `erpc` call of a [blocking export](Node::export_blocking) even if its caller has timed
+    /// out or ended while it waited for a thread. By default it is dropped.
+    pub const fn run_abandoned_calls(mut self) -> Self {
+        self.settings.drops_abandoned = false;
+        self
+    }
+
+    /// Starts the node.
+    ///
+    /// # Errors
+    /// If the name or the cookie is not valid, or the name or the port is taken.
+    // The box keeps the bound out of the future's type, so a missing cookie is reported once.
+    pub fn start(self) -> Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
+    where
+        C: HasCookie,
+    {
+        Box::pin(self.settings.start())
+    }
+}
+
+impl Settings {
+    async fn start(self) -> Result<Node, Error> {
+        let name: NodeName = self
+            .name
+            .parse()
+            .map_err(|why| Error::Invalid(format!("{:?} is not a node name: {why}", self.name)))?;
+        let cookie = self
+            .cookie
+            .map_err(|why| Error::Invalid(format!("the cookie is not valid: {why}")))?;
+        let mut probing = ProbeConfig {
+            cookie: Some(cookie.clone()),
+            epmd_port: self.epmd_port,
+            peer_port: self.peer_port,
+            tls: self.tls.clone(),
+            resolver: Arc::clone(&self.resolver),
+            ..ProbeConfig::new(format!("rem-trunkline-probe-{name}").parse()?)
+        };
+        let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
+        let core = trunkline_node::Node::builder(name.clone()).cookie(cookie);
+        let mut core = core.epmd_port(self.epmd_port).resolver(self.resolver);
+        core = core.sending(Sending::default().with_atom_cache(self.atom_cache));
+        if !self.hidden {
+            core = core.visible();
+        }
+        if self.strict {
+            core = core.strict();
+        }
+        if let Some(tls) = self.tls {
+            core = core.tls(tls);
+        }
+        if let Some(tick_time) = self.tick_time {
+            core = core.tick_time(tick_time);
+        }
+        if let Some(limit) = self.connect_timeout {
+            core = core.connect_timeout(limit);
+            probing.timeout = limit;
+        }
+        if let Some(port) = self.peer_port {
+            core = core.epmd(None).peer_port(port);
+        }
+        if let Some(bytes) = self.max_message_size {
+            core = core.max_message_size(bytes);
+        }
+        if let Some(bytes) = self.max_mailboxes {
+            core = core.max_mailboxes(bytes);
+        }
+        if let Some(calls) = self.max_calls {
+            core = core.max_calls(calls);
+        }
+        let port_mapper = PortMapper::new(self.epmd_port, &name);
+        if !addresses.is_empty() {
+            core = core.listen_range(addresses, self.ports);
+            if self.start_epmd && self.peer_port.is_none() {
+                port_mapper.ensure().await;
+            }
+        }
+        let core = core.start().await?;
+        let options = Options {
+            hidden: self.hidden,
+            strict: self.strict,
+            drops_abandoned: self.drops_abandoned,
+            shutdown_limit: self.shutdown_limit,
+        };
+        Ok(Node::new(core, probing, options, port_mapper))
+    }
+}
+
+fn default_addresses(name: &NodeName) -> Vec<IpAddr> {
+    match name.ip() {
+        Some(ip) if ip.is_loopback() => vec![ip],
+        None if name.host() == "localhost" => vec![Ipv4Addr::LOCALHOST.into()],
+        _ => port_mapper::all_addresses(),
+    }
+}
+
+/// Docker's default time between SIGTERM and SIGKILL.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);

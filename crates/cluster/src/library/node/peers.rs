@@ -1,0 +1,119 @@
+//! Finds and connects other nodes.
+
+use std::time::Duration;
+
+use trunkline_discovery::Env;
+use trunkline_node::{NodeEvents, NodeType, Target};
+use trunkline_proto::NodeName;
+
+use crate::cluster::change::Change;
+use crate::cluster::epmd::build_cx;
+use crate::cluster::{Cluster, ClusterConfig};
+use crate::lock::lock;
+use crate::member::MemberEvents;
+use crate::rust_node::RustNode;
+use crate::{Error, Node, Topology};
+
+impl Node {
+    /// Keeps this node connected to the nodes of a topology from now on. A node can join several.
+    /// Returns before the first connection: see [`wait_for_nodes`](Self::wait_for_nodes).
+    ///
+    /// The topology need not list this node, if it lists nodes of another application.
+    ///
+    /// # Errors
+    /// If the strategy or one of its options is not valid.
+    pub async fn join(&self, topology: Topology) -> Result<(), Error> {
+        let mut cx = build_cx(Env::from_process());
+        cx.epmd_port = self.shared.probing.epmd_port;
+        let mut change = Change::default();
+        {
+            let mut count = lock(&self.shared.topologies);
+            change.set.push(topology.build(*count, &cx)?);
+            *count += 1;
+        }
+        let cluster = self.shared.cluster.get_or_init(|| self.start_cluster());
+        cluster.change(change).await;
+        Ok(())
+    }
+
+    /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
+    // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
+    #[doc(hidden)]
+    pub fn member(&self) -> (RustNode, MemberEvents) {
+        RustNode::new(self.core().clone(), self.shared.probing.clone())
+    }
+
+    fn start_cluster(&self) -> Cluster {
+        let (member, events) = self.member();
+        let mut config = ClusterConfig::new(Vec::new());
+        config.resolver = std::sync::Arc::clone(&self.shared.probing.resolver);
+        config.engine.connect_timeout = self.shared.probing.timeout;
+        let cluster = Cluster::start(self.name().clone(), member, events, config);
+        cluster.allow_guest();
+        cluster
+    }
+
+    /// The status and the events of discovery. `None` before the first [`join`](Self::join).
+    pub fn cluster(&self) -> Option<&Cluster> {
+        self.shared.cluster.get()
+    }
+
+    /// `Node.connect/1`: one attempt, and no reconnection.
+    ///
+    /// # Errors
+    /// [`Error::Connect`], with the cause.
+    pub async fn connect(&self, node: &NodeName) -> Result<(), Error> {
+        match self.core().connect(&Target::new(node.clone())).await {
+            Ok(_) => Ok(()),
+            Err(why) => Err(Error::connect(node.clone(), why.into_reason())),
+        }
+    }
+
+    /// `Node.list/0`: the visible nodes that are connected, sorted.
+    pub fn list(&self) -> Vec<NodeName> {
+        self.core().list()
+    }
+
+    /// `:net_kernel.monitor_nodes(true)`.
+    pub fn monitor_nodes(&self) -> NodeEvents {
+        self.core().monitor_nodes()
+    }
+
+    /// Waits until [`list`](Self::list) has at least `count` nodes, and returns it.
+    ///
+    /// # Errors
+    /// [`Error::TooFewNodes`] after `limit`, with the failures of sources and peers.
+    pub async fn wait_for_nodes(
+        &self,
+        count: usize,
+        limit: Duration,
+    ) -> Result<Vec<NodeName>, Error> {
+        let mut events = self.core().monitor_nodes_of(NodeType::All);
+        let mut nodes = self.list();
+        let wait = async {
+            while nodes.len() < count && events.next().await.is_some() {
+                nodes = self.list();
+            }
+        };
+        tokio::time::timeout(limit, wait).await.ok();
+        if nodes.len() >= count {
+            return Ok(nodes);
+        }
+        Err(Error::TooFewNodes {
+            connected: nodes.len(),
+            wanted: count,
+            causes: self.cluster().map(failures).unwrap_or_default(),
+        })
+    }
+}
+
+fn failures(cluster: &Cluster) -> Vec<String> {
+    let status = cluster.status().engine;
+    let sources = status.topologies.into_iter().flat_map(|it| it.sources);
+    let sources = sources.filter_map(|source| source.error);
+    let sources = sources.map(|error| format!("{} · {}", error.what, error.cure));
+    let peers = status.peers.into_iter();
+    let peers = peers.filter(|peer| peer.connected_for.is_none());
+    let peers = peers.filter_map(|peer| Some(Error::connect(peer.node, peer.reason?).to_string()));
+    sources.chain(peers).collect()
+}

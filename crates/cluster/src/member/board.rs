@@ -1,0 +1,97 @@
+//! The state of a member's joins, which the cluster sets and reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use tokio::sync::{mpsc, watch};
+use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::joiner::Mode;
+use trunkline_reconcile::healing::{Hold, Listing, Path};
+
+use super::MemberEvent;
+use crate::lock::lock;
+
+/// How a member is connected to the peers that it lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Joins {
+    /// Two meshes are tested first, and stay apart while a test or dial between them fails.
+    Tested,
+    /// Each listed peer is dialled without a test, one at a time, as libcluster does.
+    Direct,
+    /// A peer is dialled at once, and tested only after a failure. At most one node is kept out.
+    #[default]
+    Auto,
+}
+
+/// What a member and its joiner tell each other. It outlives the joiner.
+#[derive(Debug, Default)]
+pub struct Board {
+    joins: watch::Sender<Joins>,
+    listing: watch::Sender<Listing>,
+    broken: Mutex<BTreeSet<Path>>,
+    held_back: Mutex<BTreeMap<NodeName, Hold>>,
+    /// Gets the changes of the member's visible links.
+    visible: Mutex<Option<mpsc::UnboundedSender<MemberEvent>>>,
+}
+
+impl Board {
+    /// Replaces the earlier subscriber.
+    pub(crate) fn subscribe_visible(&self, subscriber: mpsc::UnboundedSender<MemberEvent>) {
+        *lock(&self.visible) = Some(subscriber);
+    }
+
+    pub(crate) fn tell_visible(&self, event: &MemberEvent) {
+        if let (Some(subscriber), MemberEvent::LinkUp(_) | MemberEvent::LinkDown(..)) =
+            (&*lock(&self.visible), event)
+        {
+            subscriber.send(event.clone()).ok();
+        }
+    }
+
+    /// Whether the agent runs rounds at all.
+    pub(crate) fn is_tested(&self) -> bool {
+        self.mode() != Mode::Direct
+    }
+
+    pub(crate) fn mode(&self) -> Mode {
+        match self.joins() {
+            Joins::Auto => Mode::Auto,
+            Joins::Tested => Mode::Tested,
+            Joins::Direct => Mode::Direct,
+        }
+    }
+
+    pub(crate) fn joins(&self) -> Joins {
+        *self.joins.borrow()
+    }
+
+    pub(crate) fn watch_joins(&self) -> watch::Receiver<Joins> {
+        self.joins.subscribe()
+    }
+
+    pub(crate) fn watch_listing(&self) -> watch::Receiver<Listing> {
+        self.listing.subscribe()
+    }
+
+    pub(crate) fn set_joins(&self, joins: Joins) {
+        self.joins.send_replace(joins);
+    }
+
+    pub(crate) fn set_listing(&self, listing: Listing) {
+        self.listing.send_replace(listing);
+    }
+
+    pub(crate) fn broken(&self) -> BTreeSet<Path> {
+        lock(&self.broken).clone()
+    }
+
+    pub(crate) fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        lock(&self.held_back).clone()
+    }
+
+    pub(crate) fn show(&self, broken: &BTreeSet<Path>, held_back: BTreeMap<NodeName, Hold>) {
+        lock(&self.broken).clone_from(broken);
+        *lock(&self.held_back) = held_back;
+    }
+}

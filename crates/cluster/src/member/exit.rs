@@ -1,0 +1,132 @@
+//! How the process of a node ended, as far as its peers may know.
+
+use std::fmt;
+
+use trunkline_etf::Term;
+
+/// What `exec` saw when its child ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Exit {
+    /// The exit code, or the negated number of the signal that killed it.
+    pub status: i32,
+    /// The kind of the crash dump that it wrote.
+    pub dump: Option<Dump>,
+}
+
+/// The kind of a crash dump's slogan. The slogan itself can hold secrets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dump {
+    /// An allocation failed.
+    OutOfMemory,
+    /// The atom table is full.
+    AtomTable,
+    /// Another table of the VM is full.
+    OtherTable,
+    /// A permanent application did not start.
+    ApplicationStart,
+    /// A permanent application ended.
+    ApplicationEnd,
+    /// Another process that the VM needs ended.
+    KernelProcess,
+    /// The boot script failed.
+    Boot,
+    /// The VM got SIGUSR1, which asks for a dump.
+    Requested,
+    /// Any other slogan, such as that of `erlang:halt/1`.
+    Other,
+}
+
+impl Dump {
+    const ALL: [Self; 9] = [
+        Self::OutOfMemory,
+        Self::AtomTable,
+        Self::OtherTable,
+        Self::ApplicationStart,
+        Self::ApplicationEnd,
+        Self::KernelProcess,
+        Self::Boot,
+        Self::Requested,
+        Self::Other,
+    ];
+
+    /// Its name in a notice, and its words.
+    const fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::OutOfMemory => ("memory", "out of memory"),
+            Self::AtomTable => ("atoms", "the atom table is full"),
+            Self::OtherTable => ("table", "a table of the VM is full"),
+            Self::ApplicationStart => ("start", "an application failed to start"),
+            Self::ApplicationEnd => ("application", "an application terminated"),
+            Self::KernelProcess => ("kernel", "a kernel process terminated"),
+            Self::Boot => ("boot", "the boot failed"),
+            Self::Requested => ("requested", "requested by SIGUSR1"),
+            Self::Other => ("other", "see its slogan"),
+        }
+    }
+}
+
+impl Exit {
+    /// Whether the exit code is 0.
+    pub const fn is_success(self) -> bool {
+        self.status == 0
+    }
+
+    /// `{Status, Dump}`. The dump's name is a binary, which costs a peer no atom. It is empty without a dump.
+    pub(crate) fn to_term(self) -> Term {
+        let dump = self.dump.map_or("", |dump| dump.names().0);
+        let dump = Term::binary(dump.as_bytes().to_vec());
+        Term::tuple([i64::from(self.status).into(), dump])
+    }
+
+    pub(crate) fn parse(term: &Term) -> Option<Self> {
+        let [status, dump, ..] = term.as_tuple()? else {
+            return None;
+        };
+        let name = dump.as_binary()?;
+        let known = Dump::ALL
+            .into_iter()
+            .find(|it| it.names().0.as_bytes() == name);
+        Some(Self {
+            status: status.as_i64()?.try_into().ok()?,
+            dump: (!name.is_empty()).then_some(known.unwrap_or(Dump::Other)),
+        })
+    }
+}
+
+/// `the node ended with exit code 1 (crash dump: out of memory)`
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let how = if self.status < 0 {
+            "signal"
+        } else {
+            "exit code"
+        };
+        write!(
+            f,
+            "the node ended with {how} {}",
+            self.status.unsigned_abs()
+        )?;
+        match self.dump {
+            Some(dump) => write!(f, " (crash dump: {})", dump.names().1),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exit_is_read_back_and_an_unknown_dump_is_not_quoted() {
+        for dump in Dump::ALL.map(Some).into_iter().chain([None]) {
+            let exit = Exit { status: -9, dump };
+            assert_eq!(Exit::parse(&exit.to_term()), Some(exit));
+        }
+        let later = Term::tuple([1.into(), Term::binary(b"hush".to_vec())]);
+        assert_eq!(
+            Exit::parse(&later).unwrap().to_string(),
+            "the node ended with exit code 1 (crash dump: see its slogan)"
+        );
+    }
+}

@@ -1,0 +1,192 @@
+//! A node of the cluster that the engine controls, wherever it runs.
+
+mod board;
+pub(crate) mod exit;
+pub(crate) mod notice;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::sync::mpsc;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::healing::{Hold, Listing, Path};
+use trunkline_reconcile::sharing::{Entry, Question};
+use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
+
+pub(crate) use self::board::Board;
+pub use self::board::Joins;
+use self::notice::Notice;
+
+/// A node whose links the engine maintains: an attached BEAM node, or a Rust node of our own.
+///
+/// The driver calls the methods concurrently, each in its own task. A slow method delays no other.
+pub trait Member: fmt::Debug + Send + Sync + 'static {
+    /// Makes the member connect to `target`. Probe the target first: a dead address should cost one
+    /// of our sockets, and nothing in the member.
+    fn connect(&self, target: Dial, proof: Proof) -> BoxFuture<'_, Attempt>;
+
+    /// Probes `target` up to its greeting. The target doesn't log that.
+    fn look(&self, target: Dial) -> BoxFuture<'_, Attempt>;
+
+    /// All links that the member has now, hidden ones included.
+    fn links(&self) -> BoxFuture<'_, Result<BTreeSet<NodeName>, MemberError>>;
+
+    /// Makes the member leave the others gently: `global:disconnect/0`. Hidden links stay.
+    fn leave(&self) -> BoxFuture<'_, Result<(), MemberError>>;
+
+    /// Asks `peer`, which is connected to the member, to leave gently.
+    fn ask_leave(&self, peer: NodeName) -> BoxFuture<'_, Result<(), MemberError>>;
+
+    /// Cuts the member's link to `peer`.
+    fn disconnect(&self, peer: NodeName) -> BoxFuture<'_, Result<(), MemberError>>;
+
+    /// Which nodes in `among` have an agent. All of them are connected to the member. Nodes that
+    /// don't answer are left out.
+    fn find_agents(&self, among: Vec<NodeName>) -> BoxFuture<'_, BTreeMap<NodeName, bool>>;
+
+    /// A waiting [`connect`](Self::connect) to this peer should end, because the peer isn't wanted
+    /// any more. The cluster also drops that future.
+    fn give_up(&self, _peer: &NodeName) {}
+
+    /// Pairs of living nodes that can't connect, as far as the member's mesh knows.
+    fn broken_paths(&self) -> BTreeSet<Path> {
+        self.board().map(Board::broken).unwrap_or_default()
+    }
+
+    /// Why each peer of a waiting [`connect`](Self::connect) is not joined yet.
+    fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        self.board().map(Board::held_back).unwrap_or_default()
+    }
+
+    /// Tells the member what the sources list, after each of their answers.
+    fn set_listing(&self, listing: Listing) {
+        if let Some(board) = self.board() {
+            board.set_listing(listing);
+        }
+    }
+
+    /// Sets how the member is connected to peers from now on.
+    fn set_joins(&self, joins: Joins) {
+        if let Some(board) = self.board() {
+            board.set_joins(joins);
+        }
+    }
+
+    /// The state behind the four methods above, for our own members. No part of the stable API.
+    #[doc(hidden)]
+    fn board(&self) -> Option<&Board> {
+        None
+    }
+
+    /// Sends a notice to those of `peers` that the member is visibly linked to. No part of the
+    /// stable API.
+    #[doc(hidden)]
+    fn tell(&self, _notice: Notice, _peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    /// Sends a notice through one of `peers`, without a link of the member. No part of the stable API.
+    #[doc(hidden)]
+    fn relay(&self, _notice: Notice, _peers: Vec<Dial>) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    /// Whether a linked peer is in `init:stop/0`; `None` if it doesn't say. No part of the stable
+    /// API.
+    #[doc(hidden)]
+    fn is_stopping(&self, _peer: NodeName) -> BoxFuture<'_, Option<bool>> {
+        async { None }.boxed()
+    }
+
+    /// Writes our entry into the member, where the agents of other nodes read it. By default
+    /// nothing is written.
+    fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {
+        drop(entry);
+        async { Ok(()) }.boxed()
+    }
+
+    /// Writes the texts of the answers that are in the entry. By default nothing is written.
+    fn write_texts(
+        &self,
+        texts: BTreeMap<Question, Vec<u8>>,
+    ) -> BoxFuture<'_, Result<(), MemberError>> {
+        drop(texts);
+        async { Ok(()) }.boxed()
+    }
+
+    /// Reads the entry of the agent at `peer`, a node that the member is linked to; `None` if there
+    /// is none. By default there is none.
+    fn read_entry(&self, peer: NodeName) -> BoxFuture<'_, Result<Option<Entry>, MemberError>> {
+        drop(peer);
+        async { Ok(None) }.boxed()
+    }
+
+    /// Reads the text of an answer that the agent at `peer` got. By default there is none.
+    fn read_text(
+        &self,
+        peer: NodeName,
+        question: Question,
+    ) -> BoxFuture<'_, Result<Option<Vec<u8>>, MemberError>> {
+        drop((peer, question));
+        async { Ok(None) }.boxed()
+    }
+}
+
+/// Events of a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MemberEvent {
+    /// The member is attached. Its links are read next.
+    Attached {
+        /// The member's name.
+        node: NodeName,
+    },
+    /// The member is gone, or can't be reached. Reported once for each reason.
+    Detached {
+        /// Why the member is not attached.
+        reason: Reason,
+    },
+    /// The member is not attached, because it refuses our cookie.
+    CookieRefused {
+        /// The file or variable that the cookie was read from.
+        place: String,
+    },
+    /// The member uses another cookie now, so peers that failed are retried.
+    CookieChanged,
+    /// A link came to be.
+    LinkUp(NodeName),
+    /// A link ended, for the reason that the member gives.
+    LinkDown(NodeName, String),
+    /// Links may have come or gone without an event, so the whole list is read now.
+    LinksUnseen,
+    /// The member needs a new listing, so all sources should answer now. Our own members don't send it.
+    ListingWanted,
+    /// What an operator ordered for the member. It may be the same as before.
+    Membership(Membership),
+    /// Something an operator should know, in the form `what · where · what to do`.
+    Note(String),
+    /// A note about something that needs a person.
+    Alert(String),
+    /// The cause of an alert has ended.
+    AlertOver(String),
+    /// The member or a peer says what it is about to do.
+    #[doc(hidden)]
+    Notice(Notice),
+}
+
+/// The events of a member.
+pub type MemberEvents = mpsc::UnboundedReceiver<MemberEvent>;
+
+/// Why a member did not carry out a request. The engine's state is unchanged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum MemberError {
+    /// We are not attached to the member now.
+    #[error("the node is not attached")]
+    Detached,
+    /// The member did not answer, or answered with an error.
+    #[error("{0}")]
+    Failed(String),
+}

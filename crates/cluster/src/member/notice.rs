@@ -1,0 +1,241 @@
+//! The message that a node sends to `trunkline_agent` on its visible peers.
+//!
+//! ```erlang
+//! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}]}
+//! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}], Detail}
+//! ```
+//!
+//! It travels over the link itself, so it arrives before the link's end. A node without an agent
+//! drops it, and an agent that doesn't know it ignores it. It never makes a link, and never waits
+//! for a full one. `attached/relay.rs` delivers the notice of a node that has no links any more.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use trunkline_etf::{Atom, Term};
+use trunkline_node::Node;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::Membership;
+
+use super::exit::Exit;
+use crate::remote::eval::{millis, node_atom};
+
+/// The registered name of an agent's process. Also in `joining/programs/look.erl` and
+/// `joining/native.rs`.
+pub(crate) const RECEIVER: &str = "trunkline_agent";
+
+pub(crate) const TAG: &str = "trunkline_plan";
+
+/// How long a node may take to stop, and then how long it may stay away. A deploy that pulls an
+/// image fits into it. The shipped alerts wait as long. No notice holds longer, so a lost one does
+/// no lasting harm.
+pub(crate) const AWAY_LIMIT: Duration = Duration::from_secs(300);
+
+/// A notice names at most this many other nodes.
+pub(crate) const MAX_AWAY: usize = 32;
+
+/// What a node says about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// The node that the notice is about.
+    pub from: NodeName,
+    /// The state of that node.
+    pub word: Word,
+    /// Other nodes that it saw stop on purpose, and how long each may still stay away.
+    pub away: Vec<(NodeName, Duration)>,
+    /// More about a stop or an exit. Older agents send none, and ignore it.
+    pub detail: Option<Detail>,
+}
+
+/// What a [`Notice`] adds to its word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The node's applications still run, and another notice follows when they have stopped. Sent as `false`, with `Stopping`.
+    UnderWay,
+    /// The node's applications have stopped. Sent as `true`, with `Stopping`.
+    Orderly,
+    /// The node has closed its links itself. Sent as `disconnect`, with `Stopping`.
+    Disconnected,
+    /// How the node's process ended. Sent with `Exited`.
+    Exit(Exit),
+}
+
+impl Detail {
+    fn to_term(self) -> Term {
+        match self {
+            Self::UnderWay => Term::atom("false"),
+            Self::Orderly => Term::atom("true"),
+            Self::Disconnected => Term::atom("disconnect"),
+            Self::Exit(exit) => exit.to_term(),
+        }
+    }
+
+    fn parse(term: &Term) -> Option<Self> {
+        match term.as_atom().map(Atom::as_str) {
+            Some("false") => Some(Self::UnderWay),
+            Some("true") => Some(Self::Orderly),
+            Some("disconnect") => Some(Self::Disconnected),
+            _ => Exit::parse(term).map(Self::Exit),
+        }
+    }
+}
+
+/// The state in a [`Notice`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Word {
+    /// Its agent has just attached, and asks for the receiver's notice.
+    Hello,
+    /// The node is an ordinary member.
+    Joined,
+    /// The node drains, after `trunkline drain`.
+    Draining,
+    /// The node has left, after `trunkline leave`.
+    Left,
+    /// The node shuts down in order.
+    Stopping,
+    /// Its agent has ended, so no notice will announce its stop.
+    Unwatched,
+    /// The node's process has ended.
+    Exited,
+}
+
+impl Word {
+    const ALL: [Self; 7] = [
+        Self::Hello,
+        Self::Joined,
+        Self::Draining,
+        Self::Left,
+        Self::Stopping,
+        Self::Unwatched,
+        Self::Exited,
+    ];
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Hello => "hello",
+            Self::Joined => "joined",
+            Self::Draining => "draining",
+            Self::Left => "left",
+            Self::Stopping => "stopping",
+            Self::Unwatched => "unwatched",
+            Self::Exited => "exited",
+        }
+    }
+}
+
+impl From<Membership> for Word {
+    fn from(membership: Membership) -> Self {
+        match membership {
+            Membership::Draining => Self::Draining,
+            Membership::Left => Self::Left,
+            _ => Self::Joined,
+        }
+    }
+}
+
+impl Notice {
+    /// A notice that names no other node.
+    pub fn new(from: &NodeName, word: Word) -> Self {
+        Self {
+            from: from.clone(),
+            word,
+            away: Vec::new(),
+            detail: None,
+        }
+    }
+
+    /// The same notice with this detail.
+    #[must_use]
+    pub fn with(mut self, detail: Detail) -> Self {
+        self.detail = Some(detail);
+        self
+    }
+
+    pub(crate) fn to_term(&self) -> Term {
+        let away = self.away.iter().map(|(node, left)| {
+            let name = Term::binary(node.as_str().as_bytes().to_vec());
+            Term::tuple([name, millis(*left)])
+        });
+        let items = [
+            Term::atom(TAG),
+            node_atom(&self.from),
+            Term::atom(self.word.as_str()),
+            Term::list(away),
+        ];
+        Term::tuple(items.into_iter().chain(self.detail.map(Detail::to_term)))
+    }
+
+    /// Reads a notice. Returns `None` for any other message, and for a word of a later version.
+    pub(crate) fn parse(message: &Term) -> Option<Self> {
+        let [tag, from, word, away, more @ ..] = message.as_tuple()? else {
+            return None;
+        };
+        if !tag.is_atom(TAG) {
+            return None;
+        }
+        let away = away.as_list()?.iter().take(MAX_AWAY).filter_map(|item| {
+            let [node, left] = item.as_tuple()? else {
+                return None;
+            };
+            let node = std::str::from_utf8(node.as_binary()?).ok()?.parse().ok()?;
+            Some((node, Duration::from_millis(left.as_u64()?)))
+        });
+        Some(Self {
+            from: from.as_atom()?.as_str().parse().ok()?,
+            word: Word::ALL
+                .into_iter()
+                .find(|known| word.is_atom(known.as_str()))?,
+            away: away.collect(),
+            detail: more.first().and_then(Detail::parse),
+        })
+    }
+}
+
+/// Sends the notice from a Rust node to those of `peers` that it is visibly connected to.
+pub(crate) fn send_from(node: &Node, notice: &Notice, peers: &[NodeName]) {
+    let (sender, message) = (node.process(), notice.to_term());
+    let receiver = Atom::new(RECEIVER).expect("the name is short");
+    for peer in node.list().iter().filter(|peer| peers.contains(peer)) {
+        sender.send((&receiver, peer), &message).now_or_never();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline_etf::term;
+
+    use super::*;
+
+    #[test]
+    fn notice_is_read_back_and_other_messages_are_ignored() {
+        for word in Word::ALL {
+            let notice = Notice {
+                away: vec![("b@h".parse().unwrap(), Duration::from_secs(7))],
+                ..Notice::new(&"a@h".parse().unwrap(), word)
+            };
+            let exit = Detail::Exit(Exit {
+                status: 1,
+                dump: None,
+            });
+            let detailed = [
+                Detail::UnderWay,
+                Detail::Orderly,
+                Detail::Disconnected,
+                exit,
+            ]
+            .map(|it| notice.clone().with(it));
+            for notice in detailed.into_iter().chain([notice]) {
+                assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
+            }
+        }
+        let node = || Term::atom("a@h");
+        for other in [
+            term!(hello),
+            term!({trunkline_plan, (node()), hibernating, []}),
+            term!({trunkline_plan, nameless, left, []}),
+            term!({nodedown, (node()), left, []}),
+        ] {
+            assert_eq!(Notice::parse(&other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The agent's own hidden nodes: one for each form of its name (see [`super::own_name`]).
+
+use std::sync::Arc;
+
+use trunkline_node::probe::ProbeConfig;
+use trunkline_node::{Node, NodeBuilder, StartError, Target};
+use trunkline_proto::{Cookie, NodeName, Reason};
+
+use super::own_name::{OwnName, old_form};
+
+/// The hidden nodes with the new and the old name. The agent connects to any BEAM node with only one of them.
+#[derive(Clone, Debug)]
+pub(crate) struct HiddenNodes {
+    new: Node,
+    /// Connects only to nodes that refuse the name of `new`.
+    old: Node,
+    epmd_port: u16,
+}
+
+impl HiddenNodes {
+    /// Starts both. `new` begins with `rem-trunkline-`.
+    pub(crate) async fn start(
+        new: NodeName,
+        cookie: &Cookie,
+        probing: &ProbeConfig,
+    ) -> Result<Self, StartError> {
+        let old = old_form(&new).expect("the agent's name begins with rem-trunkline-");
+        // A second agent must not replace the first one.
+        let node = |name| caller(name, cookie.clone(), probing).respect_existing();
+        Ok(Self {
+            new: node(new).start().await?,
+            old: node(old).start().await?,
+            epmd_port: probing.epmd_port,
+        })
+    }
+
+    /// The node that is connected to `peer`, if one is.
+    pub(crate) fn towards(&self, peer: &NodeName) -> &Node {
+        match self.old.connection(peer) {
+            Some(_) => &self.old,
+            None => &self.new,
+        }
+    }
+
+    /// Connects to `target` under the name that it allows. Returns the node that has the connection.
+    pub(crate) async fn connect(&self, target: &Target) -> Result<&Node, Reason> {
+        let mut name = OwnName::towards(self.new.name(), &target.name, self.epmd_port);
+        loop {
+            let is_new = name.get() == self.new.name();
+            let node = if is_new { &self.new } else { &self.old };
+            let result = node.connect(target).await;
+            let result = result.map(|_| node).map_err(|error| error.into_reason());
+            if !name.switches_after(&result) {
+                return result;
+            }
+        }
+    }
+
+    /// The node with the new name, and the one with the old name.
+    pub(crate) const fn both(&self) -> [&Node; 2] {
+        [&self.new, &self.old]
+    }
+}
+
+/// A hidden node that reaches peers as the probes do, and dials only when it is told to.
+pub(crate) fn caller(me: NodeName, cookie: Cookie, probing: &ProbeConfig) -> NodeBuilder<Cookie> {
+    let mut caller = Node::builder(me)
+        .cookie(cookie)
+        .epmd_port(probing.epmd_port)
+        .resolver(Arc::clone(&probing.resolver))
+        .connect_timeout(probing.timeout)
+        .auto_connect(false);
+    if let Some(tls) = &probing.tls {
+        caller = caller.tls(tls.clone());
+    }
+    if let Some(port) = probing.peer_port {
+        caller = caller.peer_port(port);
+    }
+    caller
+}

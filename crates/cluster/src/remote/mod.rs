@@ -1,0 +1,9 @@
+//! Reaches other nodes and reads them: under which name, over which links, and with which Erlang.
+//! Nothing here knows of members or of a cluster.
+
+pub mod duplicates;
+pub mod eval;
+pub mod health;
+pub(crate) mod hidden_nodes;
+mod link;
+pub mod own_name;
