@@ -103,14 +103,15 @@ fn readme_of_discovery_names_exactly_the_built_in_strategies() {
 }
 
 #[test]
-fn evidence_in_the_readme_is_on_the_reliability_page() {
+fn figures_in_the_readme_are_those_of_the_reliability_page() {
     let readme = read(&root().join("README.md"));
-    let page =
-        read(&root().join("docs/reliability.md")) + &read(&root().join("docs/complaints.md"));
-    let evidence = last_column(&readme, "| evidence |");
-    assert!(evidence.len() >= 5, "{evidence:?}");
-    for name in evidence {
-        assert!(page.contains(&format!("`{name}` |")), "{name}");
+    let page = read(&root().join("docs/reliability.md"));
+    let rows = Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("| [")));
+    assert!(rows.len() >= 5, "{rows:?}");
+    for row in rows {
+        let (when, rest) = row.split_once("](").unwrap();
+        let (_link, figures) = rest.split_once(')').unwrap();
+        assert!(page.contains(&format!("| {when}{figures}")), "{row}");
     }
 }
 
