@@ -61,7 +61,7 @@ pub(super) const LINES: &[Line] = &[
     Line {
         table: Table::Fleet,
         fault: "empty-answers",
-        when: "The API lists none of eight nodes for a minute",
+        when: "The API lists none of eight nodes for a minute, at `net_ticktime` 8",
         figure: Figure::Wrongful,
     },
     Line {
