@@ -54,12 +54,12 @@ defmodule Trunkline.BinaryTest do
     refute_received {:mix_shell, :error, _}
   end
 
-  test "a folder has its own checksums", %{folder: folder} do
+  test "a folder has its own checksums, also with CRLF", %{folder: folder} do
     File.write!(Path.join(folder, "trunkline-test"), "binary")
 
     File.write!(
       Path.join(folder, "SHA256SUMS"),
-      "#{sha256("")}  trunkline-amd64\n#{sha256("binary")}  trunkline-test\n"
+      "#{sha256("")}  trunkline-amd64\n#{sha256("binary")}  trunkline-test\r\n"
     )
 
     set(release: folder)

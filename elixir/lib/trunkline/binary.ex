@@ -57,7 +57,7 @@ defmodule Trunkline.Binary do
     end
   end
 
-  @doc "The applications that may have a binary as `priv/trunkline`. That of a clone has it itself."
+  @doc "The applications that may have a binary as `priv/trunkline`. A package that is not from Hex has it itself."
   @spec applications() :: [atom()]
   def applications, do: [:trunkline | Keyword.values(@packages)]
 
@@ -71,7 +71,7 @@ defmodule Trunkline.Binary do
   @doc "The file for `target`, if the release files are in a folder with an absolute path and have it."
   @spec local(atom()) :: Path.t() | nil
   def local(target) do
-    path = Path.join(setting() || clone(), "trunkline-#{target}")
+    path = Path.join(setting() || beside(), "trunkline-#{target}")
     if Path.type(path) == :absolute and File.exists?(path), do: path
   end
 
@@ -115,7 +115,7 @@ defmodule Trunkline.Binary do
   defp address do
     cond do
       address = setting() -> address
-      File.exists?(clone()) -> clone()
+      File.exists?(beside()) -> beside()
       true -> Mix.raise("trunkline: config/config.exs doesn't say where the release files are:\n\n" <> @example)
     end
   end
@@ -125,8 +125,8 @@ defmodule Trunkline.Binary do
     Enum.find(settings, &(&1 not in [nil, ""]))
   end
 
-  # A clone of Trunkline has the release files in dist/release, beside this package.
-  defp clone, do: Path.expand("../dist/release", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
+  # A clone of Trunkline and a project's vendor/trunkline have the release files beside this package.
+  defp beside, do: Path.expand("../dist/release", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
 
   # What a URL answers is checked against the project or this package, never against the same server.
   defp checksum(target, file, from) do
@@ -141,8 +141,9 @@ defmodule Trunkline.Binary do
     end
   end
 
+  # Git on Windows may check the file out with CRLF.
   defp listed(sums, file) do
-    case Regex.run(~r/^([0-9a-f]{64})  #{file}$/m, read!(sums)) do
+    case Regex.run(~r/^([0-9a-f]{64})  #{file}\r?$/m, read!(sums)) do
       [_, sum] -> sum
       nil -> Mix.raise("trunkline: #{sums} has no #{file}")
     end

@@ -68,8 +68,9 @@ defmodule Trunkline.Launch do
     else
       Logger.warning(
         "trunkline: there is no binary for this system, so this node starts no agent · " <>
-          "#{:erlang.system_info(:system_architecture)} · with a clone of Trunkline, run `cargo xtask dist` there " <>
-          "and compile again; `config :trunkline, agent: false` hides this warning"
+          "#{:erlang.system_info(:system_architecture)} · run `cargo xtask dist` in a clone of Trunkline on such " <>
+          "a system, add the binary and its checksum to vendor/trunkline/dist/release, and compile again; " <>
+          "`config :trunkline, agent: false` hides this warning"
       )
 
       nil

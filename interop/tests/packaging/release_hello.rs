@@ -19,6 +19,8 @@ pub(crate) const COOKIE: (&str, &str) = ("RELEASE_COOKIE", "tr7nkl1neTestCookie9
 
 pub(crate) const README: &str = "elixir/README.md";
 
+pub(crate) const INSTALL: &str = "docs/install.md";
+
 pub(crate) const GUIDE: &str = "docs/guides/moving-from-dns_cluster.md";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +48,7 @@ impl Project {
         ] {
             run(Command::new("cp").arg("-rL").args([from, to])).unwrap();
         }
+        fs::write(clone.join("dist/release/trunkline-amd64.deb"), "").unwrap();
         Self { root, elixir }
     }
 
@@ -57,11 +60,22 @@ impl Project {
         self.write("rel/env.sh.eex", "#!/bin/sh\n");
     }
 
+    /// Follows the install page, and removes the clone, which a colleague doesn't have.
     pub(crate) fn add_package(&self) {
+        let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
+        let (_, block) = install.split_once("```sh\n").unwrap();
+        let (copy, _) = block.split_once("```").unwrap();
+        let mut sh = Command::new("sh");
+        run(sh.args(["-ec", copy]).current_dir(&self.root)).unwrap();
+        fs::remove_dir_all(self.root.with_file_name("trunkline")).unwrap();
+        let copied = fs::read_dir(self.root.join("vendor/trunkline/dist/release")).unwrap();
+        assert_eq!(copied.count(), 2, "only the binary and SHA256SUMS");
+
         let steps = line(README, "releases: ").replace("my_app", "hello");
         self.replace("mix.exs", "releases: []", &steps);
-        let deps = format!("deps: [{}]", line(README, "{:trunkline, path:"));
-        self.replace("mix.exs", "deps: []", &deps);
+        let dependency = line(README, "{:trunkline, path:");
+        assert_eq!(dependency, line(INSTALL, "{:trunkline, path:"));
+        self.replace("mix.exs", "deps: []", &format!("deps: [{dependency}]"));
     }
 
     pub(crate) fn write(&self, file: &str, text: &str) {

@@ -1,17 +1,13 @@
 //! Follows the install page and the Docker guide, with the Dockerfile in the package's README: two containers form a cluster.
 
 use std::fs;
-use std::process::Command;
 
 use trunkline_interop::netns::Lab;
 use trunkline_interop::podman::Podman;
-use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
-use crate::release_hello::{COOKIE, Elixir, PATIENCE, Project, README, line};
-
-const INSTALL: &str = "docs/install.md";
+use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, README, line};
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -91,10 +87,6 @@ fn build(podman: &Podman, lab: &Lab) {
     project.write("Dockerfile", &dockerfile.replace("my_app", "hello"));
     assert!(dockerfile.contains(&line(INSTALL, "COPY vendor/")));
 
-    let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
-    let (_, block) = install.split_once("```sh\n").unwrap();
-    let (copy, _) = block.split_once("```").unwrap();
-    run(Command::new("sh").args(["-ec", copy]).current_dir(context)).unwrap();
     let build = ["build", "--layers=false", "--tag", "my_app", context];
     podman.run(&build).unwrap();
 }

@@ -1,6 +1,6 @@
 defmodule Mix.Tasks.Compile.Trunkline do
   @moduledoc false
-  # A clone has no package with the binary. This compiler puts the binary of the local release files into the
+  # Only Hex has a package with the binary. This compiler puts the binary of the local release files into the
   # application's priv/, where a release without the step and `iex -S mix` find it. It downloads nothing.
 
   use Mix.Task.Compiler
