@@ -41,6 +41,7 @@ struct Rpc {
 #[derive(Debug, Deserialize)]
 struct Cost {
     hosts: u8,
+    own_kib: Vec<f64>,
     resident_kib: Vec<f64>,
     cpu_ms: u64,
     version_ms: Vec<f64>,
@@ -84,11 +85,16 @@ pub(crate) fn tables(report: &Report) -> String {
 }
 
 fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String {
+    let own: Vec<_> = cost.own_kib.iter().map(|kib| kib / 1024.0).collect();
     let resident: Vec<_> = cost.resident_kib.iter().map(|kib| kib / 1024.0).collect();
     let (hosts, nodes) = (cost.hosts, formation.hosts);
     let rows = [
         vec![
-            format!("resident memory on {hosts} hosts, MiB"),
+            format!("own memory on {hosts} hosts, MiB"),
+            median_and_spread(&own),
+        ],
+        vec![
+            "resident memory, with the pages of its file, MiB".to_owned(),
             median_and_spread(&resident),
         ],
         vec![
@@ -162,7 +168,7 @@ mod tests {
 
     #[test]
     fn figures_have_their_median_spread_and_ratio() {
-        let report = r#"{"cost": {"hosts": 3, "resident_kib": [1024, 3072, 2048], "cpu_ms": 3,
+        let report = r#"{"cost": {"hosts": 3, "own_kib": [1024, 3072, 2048], "resident_kib": [8192], "cpu_ms": 3,
             "version_ms": [1.1], "erl_version_ms": [11.0], "binary_bytes": 1048576},
             "rpc": {"call": [[1.0, 0.9, 4.0], [2.0]], "expression": [[2.2], [2.0]], "with_agent": [[3.0], [2.0]], "elixir": [[2.5], [300.0]]},
             "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": [900.0], "resident_kib": 5120},
@@ -172,7 +178,8 @@ mod tests {
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.4]}}"#;
         let tables = tables(&serde_json::from_str(report).unwrap());
         for line in [
-            "| resident memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
+            "| own memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
+            "| resident memory, with the pages of its file, MiB | 8.00 |",
             "| one reading of 100 links, the node's processor time, ms | 2.50 |",
             "| size of the stripped binary, MiB | 1.0 |",
             "| 5 nodes form a cluster, polling every 5 s (default), s | 0.30 (0.20–0.40) |",

@@ -7,8 +7,9 @@ use anyhow::{Context, Result};
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::memory::Memory;
 use crate::netns::Host;
-use crate::process::{Process, read_lossy};
+use crate::process::Process;
 use crate::verb::Said;
 use crate::workspace;
 
@@ -175,16 +176,12 @@ impl Agent {
         &mut self.process
     }
 
-    /// Its resident memory in bytes.
+    /// Its memory at this moment.
     ///
     /// # Errors
     /// When it does not run any more.
-    pub fn resident(&self) -> Result<u64> {
-        let status = read_lossy(format!("/proc/{}/status", self.process.id()).as_ref());
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
-        let kib: u64 = kib.context("a running process has memory")?.parse()?;
-        Ok(kib * 1024)
+    pub fn memory(&self) -> Result<Memory> {
+        Memory::of(self.process.id())
     }
 
     /// Kills it, as a crash would.

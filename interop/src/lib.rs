@@ -21,6 +21,7 @@ pub mod hex;
 pub mod iex;
 pub mod member;
 pub mod members;
+pub mod memory;
 pub mod netns;
 pub mod newer_otp;
 pub mod otp;

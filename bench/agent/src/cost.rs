@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde::Serialize;
 use trunkline_interop::fleet::{Fleet, Settings};
+use trunkline_interop::memory::Memory;
 use trunkline_interop::workspace;
 
-use crate::process::{cpu_time, resident_kib};
+use crate::process::cpu_time;
 
 /// A fleet that has nothing to do but poll, at the default interval.
 const IDLE: Duration = Duration::from_secs(60);
@@ -22,6 +23,7 @@ const STARTS: usize = 40;
 pub(crate) struct Cost {
     hosts: u8,
     /// Of each host's agent.
+    own_kib: Vec<u64>,
     resident_kib: Vec<u64>,
     /// Of an idle minute, the mean of the hosts. The kernel counts in steps of 10 ms.
     cpu_ms: u128,
@@ -41,14 +43,15 @@ pub(crate) fn measure() -> Result<Cost> {
     // This is the measurement, not a wait for something.
     sleep(IDLE);
     let cpu = (total_cpu(&pids)? - before) / u32::from(HOSTS);
-    let resident: Vec<u64> = pids
+    let memory: Vec<Memory> = pids
         .iter()
-        .map(|pid| resident_kib(*pid))
+        .map(|pid| Memory::of(*pid))
         .collect::<Result<_>>()?;
     let size = fs::metadata(workspace::trunkline())?.len();
     Ok(Cost {
         hosts: HOSTS,
-        resident_kib: resident,
+        own_kib: memory.iter().map(|agent| agent.own_kib).collect(),
+        resident_kib: memory.iter().map(|agent| agent.resident_kib).collect(),
         cpu_ms: cpu.as_millis(),
         version_ms: start_up("trunkline")?,
         erl_version_ms: start_up("erl")?,

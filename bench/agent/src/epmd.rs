@@ -7,12 +7,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde::Serialize;
+use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::Process;
 use trunkline_interop::{wait, workspace};
 use trunkline_proto::epmd::{NodeType, Registration, Request};
-
-use crate::process::resident_kib;
 
 /// OTP's epmd uses select(2), which limits it to about 1,000 names.
 const CASES: [(Program, usize); 5] = [
@@ -127,7 +126,7 @@ impl Mapper {
             program: self.program,
             names: self.held.len(),
             lookups_per_second: self.rates,
-            resident_kib: resident_kib(self.process.id())?,
+            resident_kib: Memory::of(self.process.id())?.resident_kib,
         })
     }
 }

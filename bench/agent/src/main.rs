@@ -1,7 +1,7 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
-//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `cost`, `epmd`, `rpc` or `sampler` it
-//! runs only that part. `TRUNKLINE_BINARY` names the binary.
+//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With the argument `cost`, `epmd`, `formation`, `rpc` or
+//! `sampler` it runs only that part. `TRUNKLINE_BINARY` names the binary.
 
 mod cost;
 mod epmd;
@@ -33,11 +33,12 @@ fn main() -> Result<()> {
         }),
         Some("cost") => print(&cost::measure()?),
         Some("epmd") => print(&epmd::measure()?),
+        Some("formation") => print(&formation::measure()?),
         Some("rpc") => print(&rpc::measure()?),
         Some("sampler") => print(&sampler::measure()?),
         Some(other) => {
             anyhow::bail!(
-                "unknown part {other:?}: give cost, epmd, rpc, sampler, or nothing for all"
+                "unknown part {other:?}: give cost, epmd, formation, rpc, sampler, or nothing for all"
             )
         }
     }

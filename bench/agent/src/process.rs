@@ -1,17 +1,9 @@
-//! Figures of the kernel about a running process.
+//! The processor time of a running process.
 
 use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-
-/// Resident memory, in KiB.
-pub(crate) fn resident_kib(pid: u32) -> Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let number = line.and_then(|line| line.split_whitespace().next());
-    Ok(number.context("no VmRSS")?.parse()?)
-}
 
 /// Processor time used so far, in user and kernel mode.
 pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rustix::process::Signal;
 use trunkline_interop::agent::Place;
 use trunkline_interop::dns::{NameServer, Record};
+use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::process::Process;
@@ -160,9 +161,9 @@ fn watch(graveyard: &Host, agent: &Process, end: Duration) {
     thread::sleep(end.saturating_sub(now));
     let counts = packets(graveyard);
     let all: u64 = counts.values().sum();
-    let (cpu, memory) = cost(agent.id());
+    let (cpu, memory) = (cpu_time(agent.id()), Memory::of(agent.id()).unwrap());
     println!(
-        "{all} packets to {} dead addresses in {WATCHED:?}, processor {cpu:?}, memory {memory} KiB",
+        "{all} packets to {} dead addresses in {WATCHED:?}, processor {cpu:?}, memory {memory}",
         counts.len()
     );
     for n in DEAD {
@@ -259,18 +260,12 @@ fn records(hosts: &[Host], dead_ones: usize) -> Vec<Record> {
     all.map(|address| Record::address(NAME, address)).collect()
 }
 
-/// Processor time so far, and resident memory in KiB.
-fn cost(pid: u32) -> (Duration, u64) {
+/// Processor time so far.
+fn cpu_time(pid: u32) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let (_, fields) = stat.rsplit_once(')').unwrap();
     let ticks = fields.split_whitespace().skip(11).take(2);
     let ticks: u64 = ticks.map(|field| field.parse::<u64>().unwrap()).sum();
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let memory = line.unwrap().split_whitespace().next().unwrap();
     let hertz = rustix::param::clock_ticks_per_second();
-    (
-        Duration::from_millis(ticks * 1000 / hertz),
-        memory.parse().unwrap(),
-    )
+    Duration::from_millis(ticks * 1000 / hertz)
 }

@@ -9,6 +9,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::fleet::{COOKIE, Fleet, Member, Naming, PATIENCE, Settings};
+use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::{self, Otp};
 use trunkline_interop::process::Process;
@@ -24,8 +25,8 @@ const TICK_TIME: u32 = 4;
 /// Several tick times.
 const QUIET: Duration = Duration::from_secs(18);
 
-/// The memory limit for an attached agent that polls. The goal is 12 MiB.
-const RESIDENT: u64 = 20 << 20;
+/// The limit on the own memory of an attached agent that polls, as `docs/performance.md` gives it.
+const OWN_KIB: u64 = 4 * 1024;
 
 #[test]
 fn second_agent_exits_while_verbs_run() -> Result<()> {
@@ -192,18 +193,15 @@ fn an_attached_agent_that_polls_is_small() -> Result<()> {
     let agents = [1, 2].map(|n| start_binary(&fleet, n, &binary).unwrap());
     fleet.until_whole(&[1, 2]);
     let before = fleet.api.count();
-    let mut most = 0;
+    let mut most = Memory::default();
     wait::until("twenty polls", PATIENCE, || {
         for agent in &agents {
-            most = most.max(agent.resident().unwrap());
+            most = most.peak(agent.memory().unwrap());
         }
         (fleet.api.count() >= before + 20).then_some(())
     });
-    println!(
-        "an attached agent that polls takes up to {} KiB",
-        most / 1024
-    );
-    assert!(most < RESIDENT, "an agent takes {} KiB", most / 1024);
+    println!("an attached agent that polls: {most}");
+    assert!(most.own_kib < OWN_KIB, "{most}");
     Ok(())
 }
 

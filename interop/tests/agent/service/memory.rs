@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::runtime::Runtime;
 use trunkline_interop::agent::Agent;
+use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::wait::{self, Took};
@@ -18,9 +19,11 @@ use trunkline_proto::{Cookie, NodeName};
 use crate::service::site::COOKIE;
 
 const LIVE: u16 = 100;
-const LIVE_LIMIT: u64 = 16 << 20;
 const DEAD: u16 = 5000;
-const DEAD_LIMIT: u64 = 40 << 20;
+
+/// The limits on the agent's own memory, as `docs/performance.md` gives them.
+const LIVE_OWN_KIB: u64 = 6 * 1024;
+const DEAD_OWN_KIB: u64 = 28 * 1024;
 
 const PATIENCE: Duration = Duration::from_secs(240);
 
@@ -48,11 +51,11 @@ fn agent_is_small_beside_100_peers_and_5000_dead_ones() -> Result<()> {
     let _app = Otp::on(&here, Release::Otp25, &name, COOKIE, &args)?;
 
     let most = measure(&here, &name, 1..LIVE + 1, "INFO connected")?;
-    println!("{LIVE} connected peers: {} KiB", most / 1024);
-    assert!(most < LIVE_LIMIT, "{} KiB", most / 1024);
+    println!("{LIVE} connected peers: {most}");
+    assert!(most.own_kib < LIVE_OWN_KIB, "{most}");
     let most = measure(&here, &name, 256..256 + DEAD, "cannot connect (")?;
-    println!("{DEAD} dead peers: {} KiB", most / 1024);
-    assert!(most < DEAD_LIMIT, "{} KiB", most / 1024);
+    println!("{DEAD} dead peers: {most}");
+    assert!(most.own_kib < DEAD_OWN_KIB, "{most}");
     Ok(())
 }
 
@@ -87,7 +90,7 @@ fn peers(host: &Host) -> Result<(Runtime, Server, Vec<Node>)> {
 }
 
 /// The agent's peak memory, from the moment when it has logged `settled` for all peers.
-fn measure(host: &Host, name: &str, peers: std::ops::Range<u16>, settled: &str) -> Result<u64> {
+fn measure(host: &Host, name: &str, peers: std::ops::Range<u16>, settled: &str) -> Result<Memory> {
     let count = peers.len();
     let mut text = String::from("[engine]\nconnect_timeout = '500ms'\n");
     write!(text, "[topologies.many]\nstrategy = 'epmd'\nhosts = [")?;
@@ -105,11 +108,11 @@ fn measure(host: &Host, name: &str, peers: std::ops::Range<u16>, settled: &str) 
     if wait::within(PATIENCE, said).is_none() {
         panic!("{} of {count}", agent.peers_with(settled));
     }
-    let mut most = 0;
+    let mut most = Memory::default();
     for _ in 0..WATCHED.as_secs() {
         // Includes the cost of a Prometheus scrape.
         host.run("curl", &["-s", "localhost:4370/metrics"])?;
-        most = most.max(agent.resident()?);
+        most = most.peak(agent.memory()?);
         thread::sleep(Duration::from_secs(1));
     }
     Ok(most)
