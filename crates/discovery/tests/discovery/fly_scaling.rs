@@ -209,21 +209,18 @@ async fn name_server_failures_end_no_link() {
     let mut machine = Machine::start(&[ONE, TWO, THREE], "").await;
     machine.live(&[H2, H3]);
     machine.pass(MINUTE).await;
-    for fault in [
-        Answer::Code(2),
-        Answer::Code(3),
-        Answer::Records(Vec::new()),
-        Answer::Records(vec!["fdaa::1".parse().unwrap()]),
-        Answer::Raw(vec![0; 3]),
+    for (fault, lines) in [
+        (Answer::Code(2), 1),
+        (Answer::Code(3), 1),
+        (Answer::Records(Vec::new()), 1),
+        // An answer that lacks linked nodes may be a sample.
+        (Answer::Records(vec!["fdaa::1".parse().unwrap()]), 0),
+        (Answer::Raw(vec![0; 3]), 1),
     ] {
         machine.dns.fault("hello.internal", fault.clone());
         let trouble = machine.pass(MINUTE).await;
         assert_eq!(machine.links(), [H2, H3], "{fault:?} {trouble:#?}");
-        assert_eq!(
-            trouble.len(),
-            1,
-            "{fault:?}: one line for one change: {trouble:#?}"
-        );
+        assert_eq!(trouble.len(), lines, "{fault:?}: {trouble:#?}");
         machine.dns.heal();
         let healed = machine.pass(MINUTE).await;
         assert_eq!(machine.links(), [H2, H3], "{fault:?} {healed:#?}");
