@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 
 use crate::run::{cargo, output, root};
 
@@ -17,10 +17,7 @@ pub(crate) const GLIBC: &str = "The GNU C Library (LGPL-2.1-or-later)";
 pub(super) fn text(target: &str) -> Result<String> {
     let mut users = BTreeMap::<String, BTreeSet<String>>::new();
     for (name, folder) in crates(target)? {
-        let files = licence_files(&folder)?;
-        ensure!(!files.is_empty(), "{name} has no licence file");
-        for file in files {
-            let text = String::from_utf8_lossy(&fs::read(file)?).replace('\r', "");
+        for text in notices(&folder).with_context(|| format!("the notice of {name}"))? {
             let names = users.entry(text.trim().to_owned()).or_default();
             names.insert(name.clone());
         }
@@ -61,6 +58,39 @@ fn crates(target: &str) -> Result<BTreeMap<String, PathBuf>> {
         crates.insert(line.trim_end_matches(" (*)").to_owned(), folder);
     }
     Ok(crates)
+}
+
+/// The texts of a crate's licence files, or without such a file a notice from its manifest.
+fn notices(folder: &Path) -> Result<Vec<String>> {
+    let files = licence_files(folder)?;
+    if files.is_empty() {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml"))?;
+        return Ok(vec![manifest_notice(&manifest)?]);
+    }
+    let read = |file| Ok(String::from_utf8_lossy(&fs::read(file)?).replace('\r', ""));
+    files.into_iter().map(read).collect()
+}
+
+/// Cargo rewrites the manifest of a published crate: each key begins a line, and a list may have a line for each item.
+fn manifest_notice(manifest: &str) -> Result<String> {
+    let package = manifest.split("\n[").find(|it| it.starts_with("package]"));
+    let package = package.unwrap_or_default().replace("\n    ", " ");
+    let value = |key: &str| {
+        let start = format!("{key} = ");
+        let line = package.lines().find_map(|it| it.strip_prefix(&start))?;
+        let strings = Vec::from_iter(line.split('"').skip(1).step_by(2));
+        (!strings.is_empty()).then(|| strings.join(", "))
+    };
+    let licence =
+        value("license").context("it has no licence file, and no `license` in its manifest")?;
+    let mut notice =
+        format!("The crate has no licence file. Its manifest says:\n\nLicence: {licence}");
+    for (label, key) in [("Authors", "authors"), ("Source", "repository")] {
+        if let Some(value) = value(key) {
+            write!(notice, "\n{label}: {value}")?;
+        }
+    }
+    Ok(notice)
 }
 
 /// Also those in subfolders, where a crate keeps the code that it took from others.
@@ -114,6 +144,42 @@ fn c_library(target: &str) -> Option<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_released_target_has_notices() {
+        for (target, expected) in [
+            ("x86_64-unknown-linux-musl", "\nmusl (MIT)\n"),
+            ("aarch64-unknown-linux-musl", "\nmusl (MIT)\n"),
+            ("aarch64-apple-darwin", "\nobjc2-core-foundation v"),
+        ] {
+            let text = text(target).unwrap();
+            assert!(text.contains(expected), "{target}");
+            assert!(text.contains("\ntokio v"), "{target}");
+            assert!(!text.contains(GLIBC), "{target}");
+        }
+    }
+
+    #[test]
+    fn crate_without_a_licence_file_gets_a_notice_from_its_manifest() {
+        let folder = tempfile::tempdir().unwrap();
+        let notices_with = |keys: &str| {
+            let manifest = format!(
+                "# Generated\n\n[package]\n{keys}\n\n[package.metadata]\nlicense = \"other\"\n"
+            );
+            fs::write(folder.path().join("Cargo.toml"), manifest).unwrap();
+            notices(folder.path())
+        };
+        let keys = "authors = [\n    \"A <a@b>\",\n    \"B\",\n]\nlicense = \"Zlib OR MIT\"\nrepository = \"https://example.org/r\"";
+        let found = notices_with(keys).unwrap().concat();
+        let end = "\nLicence: Zlib OR MIT\nAuthors: A <a@b>, B\nSource: https://example.org/r";
+        assert!(found.ends_with(end), "{found}");
+
+        let error = notices_with("authors = []").unwrap_err().to_string();
+        assert!(error.contains("no `license`"), "{error}");
+
+        fs::write(folder.path().join("LICENSE"), "the text").unwrap();
+        assert_eq!(notices_with(keys).unwrap(), ["the text"]);
+    }
 
     #[test]
     fn markup_is_removed_and_escaped_characters_are_restored() {
