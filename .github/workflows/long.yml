@@ -1,9 +1,8 @@
-# The long tier, every night and before a release. Each part of `cargo xtask test --all` is a job.
+# The long tier, every night. Each part of `cargo xtask test --all` is a job.
 name: long
 on:
   schedule:
     - cron: "17 2 * * *"
-  workflow_call:
   workflow_dispatch:
 permissions:
   contents: read
@@ -19,7 +18,8 @@ jobs:
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      # Podman can't store images on the container's overlayfs. In a private cgroup namespace, Podman and systemd break each other.
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare

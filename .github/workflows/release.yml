@@ -6,11 +6,21 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
-env:
-  TRUNKLINE_RELEASE: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
 jobs:
-  long:
-    uses: ./.github/workflows/long.yml
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      # The tests run in the same container as in the workflow `ci`.
+      options: --privileged --init --cgroupns=host --volume /tmp
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+        with:
+          cache: crates
+      # It runs `cargo test` with fixed seeds.
+      - run: .ci/run crates
   linux:
     name: ${{ matrix.processor }}
     strategy:
@@ -23,7 +33,8 @@ jobs:
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      # Podman can't store images on the container's overlayfs. In a private cgroup namespace, Podman and systemd break each other.
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
@@ -67,6 +78,9 @@ jobs:
           path: dist/release
           merge-multiple: true
       - run: cargo xtask release --dry-run --built
+        env:
+          # This step writes the address into `install.sh`. Nothing can be downloaded there until `publish` has ended.
+          TRUNKLINE_RELEASE: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
       - uses: actions/upload-artifact@v7
         with:
           name: release
@@ -90,7 +104,7 @@ jobs:
           retention-days: 30
   publish:
     if: github.event_name == 'push'
-    needs: [long, dry-run, book]
+    needs: [test, dry-run, book]
     runs-on: ubuntu-24.04
     # The first release waits 40 minutes for the rate limit of crates.io.
     timeout-minutes: 120

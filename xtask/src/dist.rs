@@ -13,6 +13,7 @@ use std::process::Command;
 use anyhow::Result;
 
 pub(crate) use self::binary::compile;
+pub(crate) use self::install::SETTING as RELEASE_SETTING;
 pub(crate) use self::notices::GLIBC;
 use crate::run::{find, output, root};
 

@@ -1,6 +1,7 @@
 //! `cargo xtask test [TOPIC]`: the tests that `cargo test` leaves out, because they need OTP, servers or namespaces.
 
 use std::env;
+use std::process::Command;
 
 use anyhow::{Result, bail};
 
@@ -77,16 +78,23 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     if matches!(topic, None | Some("packaging")) {
         dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
     }
-    let mut nextest = cargo();
-    nextest.env("ERL_ZFLAGS", NO_BUSY_WAIT);
-    // With the whole workspace the dependencies have the features that `cargo test` built them with.
-    nextest.args(["nextest", "run", "--workspace"]);
+    let mut nextest = nextest();
     match topic {
         None => &mut nextest,
         Some("lab") => nextest.args(["--lib", "--bins"]),
         Some(program) => nextest.args(["--test", program]),
     };
     shown(nextest.arg("--filterset").arg(filter(skipped)).args(rest))
+}
+
+fn nextest() -> Command {
+    let mut nextest = cargo();
+    nextest.env("ERL_ZFLAGS", NO_BUSY_WAIT);
+    // With this variable the Hex package would download a release, and not take the binary under test.
+    nextest.env_remove(dist::RELEASE_SETTING);
+    // With the whole workspace the dependencies have the features that `cargo test` built them with.
+    nextest.args(["nextest", "run", "--workspace"]);
+    nextest
 }
 
 /// The tests of the packages that `cargo test` leaves out, without those whose names begin with one of `skipped`.
@@ -110,6 +118,12 @@ mod tests {
         names.extend(["lab".into(), "system".into()]);
         names.sort();
         assert_eq!(names, TOPICS);
+    }
+
+    #[test]
+    fn tests_do_not_inherit_the_address_of_a_release() {
+        let removed = ("TRUNKLINE_RELEASE".as_ref(), None);
+        assert!(nextest().get_envs().any(|variable| variable == removed));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use crate::run::{find, output, root};
 
 /// The URL or folder from which users will get the release files.
-const SETTING: &str = "TRUNKLINE_RELEASE";
+pub(crate) const SETTING: &str = "TRUNKLINE_RELEASE";
 
 /// Writes `SHA256SUMS` and `install.sh` into `to`, for the files in `release`.
 ///
