@@ -1,5 +1,6 @@
 //! `cargo xtask release`: makes and checks what a release publishes, or publishes it. `RELEASING.md` has the steps around it.
 
+mod notes;
 mod publish;
 mod version;
 

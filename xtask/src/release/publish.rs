@@ -1,13 +1,13 @@
 //! `cargo xtask release --publish`: uploads the crates and the Hex packages. A second run skips what the first has published.
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{env, fs, thread};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::{REPOSITORY, VERSION, crates, version};
+use super::{REPOSITORY, VERSION, crates, notes, version};
 use crate::dist::{GLIBC, Profile};
 use crate::hex::{self, BINARIES, mix};
 use crate::run::{cargo, output, root, shown};
@@ -30,10 +30,8 @@ pub(super) fn run() -> Result<()> {
         publish_package(package)?;
     }
     let library = packages.last().context("no Hex package")?;
-    for task in [&["deps.get"][..], &["hex.publish", "docs", "--yes"]] {
-        shown(mix(library).env("MIX_ENV", "docs").args(task))?;
-    }
-    Ok(())
+    shown(mix(library).env("MIX_ENV", "docs").arg("deps.get"))?;
+    publish_docs(mix(library).env("MIX_ENV", "docs"))
 }
 
 /// Why this checkout can't be published.
@@ -47,6 +45,7 @@ pub(super) fn obstacles(profile: Profile) -> Result<Vec<String>> {
     if !output(&mut status)?.is_empty() {
         found.push("the checkout has uncommitted changes".to_owned());
     }
+    found.extend(notes::obstacles(root())?);
     found.extend(binary_obstacles(&profile.folder()?.join("release")));
     for token in ["CARGO_REGISTRY_TOKEN", "HEX_API_KEY"] {
         if env::var_os(token).is_none_or(|it| it.is_empty()) {
@@ -118,6 +117,20 @@ fn publish_package(folder: &Path) -> Result<()> {
     shown(mix(folder).args(["hex.publish", "package", "--yes"]))
 }
 
+/// Hex exits with 0 when the registry refuses the docs or can't be reached, so only its message shows that failure.
+fn publish_docs(mix: &mut Command) -> Result<()> {
+    eprintln!("xtask: publishing the Hex docs");
+    mix.args(["hex.publish", "docs", "--yes"]);
+    let ended = mix.stdout(Stdio::inherit()).output().context("mix")?;
+    let errors = String::from_utf8_lossy(&ended.stderr);
+    eprint!("{errors}");
+    ensure!(
+        ended.status.success() && !errors.contains("Publishing docs failed"),
+        "the Hex docs are not published: fix the error above, and run this command again"
+    );
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,6 +140,14 @@ mod tests {
         assert!(address_obstacle("").unwrap().contains("`repository`"));
         assert!(address_obstacle("https://example.org/r/").is_some());
         assert_eq!(address_obstacle("https://example.org/r"), None);
+    }
+
+    #[test]
+    fn failed_upload_of_the_docs_is_an_error_even_with_exit_code_0() {
+        let publish = |script| publish_docs(Command::new("sh").args(["-c", script]));
+        publish("echo 'warning: unused alias' >&2").unwrap();
+        publish("echo 'Publishing docs failed' >&2").unwrap_err();
+        publish("exit 1").unwrap_err();
     }
 
     #[test]

@@ -1,0 +1,84 @@
+//! The notes that nothing is published. Some pages go into the packages, where a note would stay for good.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+
+/// The words that begin each note.
+const NOTE: &str = "Nothing is published yet";
+
+/// All pages, except the one that quotes the words.
+const PAGES: [&str; 2] = ["*.md", ":!RELEASING.md"];
+
+/// One obstacle to publishing for each page of this checkout that has a note.
+pub(super) fn obstacles(checkout: &Path) -> Result<Vec<String>> {
+    let obstacle = |page| format!("{page} says {NOTE:?}: see step 6 for the owner in RELEASING.md");
+    Ok(pages_with(NOTE, checkout)?
+        .into_iter()
+        .map(obstacle)
+        .collect())
+}
+
+fn pages_with(words: &str, checkout: &Path) -> Result<Vec<String>> {
+    let mut grep = Command::new("git");
+    grep.args(["grep", "-l", "-F", "-e", words, "--"])
+        .args(PAGES);
+    let ended = grep.current_dir(checkout).output().context("git grep")?;
+    // Git exits with 1 when it finds nothing.
+    ensure!(
+        matches!(ended.status.code(), Some(0 | 1)),
+        "git grep ended with {}: {}",
+        ended.status,
+        String::from_utf8_lossy(&ended.stderr).trim()
+    );
+    let pages = String::from_utf8(ended.stdout)?;
+    Ok(pages.lines().map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::run::{output, root};
+
+    #[test]
+    fn each_page_with_a_note_is_an_obstacle_until_the_note_is_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let checkout = folder.path();
+        fs::create_dir_all(checkout.join("docs/guides")).unwrap();
+        let pages = ["README.md", "docs/guides/rust.md"];
+        for page in pages.into_iter().chain(["RELEASING.md"]) {
+            fs::write(
+                checkout.join(page),
+                "Nothing is published yet, so clone it.",
+            )
+            .unwrap();
+        }
+        for args in [["init", "."], ["add", "."]] {
+            output(Command::new("git").args(args).current_dir(checkout)).unwrap();
+        }
+        for page in pages {
+            let found = obstacles(checkout).unwrap();
+            assert!(found[0].starts_with(page), "{found:?}");
+            fs::write(checkout.join(page), "Add the package.").unwrap();
+        }
+        assert_eq!(obstacles(checkout).unwrap(), [""; 0]);
+    }
+
+    #[test]
+    fn checklist_has_the_same_search() {
+        let checklist = fs::read_to_string(root().join("RELEASING.md")).unwrap();
+        let search = format!("git grep -n -F '{NOTE}' -- '{}'\n", PAGES.join("' '"));
+        assert!(checklist.contains(&search), "{search}");
+    }
+
+    #[test]
+    fn page_that_takes_the_crate_from_a_clone_has_the_note() {
+        let noted = pages_with(NOTE, root()).unwrap();
+        for page in pages_with("path = \"../trunkline/", root()).unwrap() {
+            assert!(noted.contains(&page), "{page} must say {NOTE:?}");
+        }
+    }
+}
