@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::fault::{Cluster, Fault, TimedFault};
 use crate::otp::{Loss, Otp};
 use crate::scenario::Scenario;
-use crate::source::Answers;
+use crate::source::{Answers, Source};
 use crate::world::{Rule, World};
 
 /// The result of a scenario.
@@ -128,6 +128,10 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
     let losses = losses.count();
     let losses_alone = lost_alone(&before, &scenario.faults, length);
 
+    // A node that was reported as missing gets one more line when a sample has it again, which may take minutes.
+    if whole_after.is_some() && scenario.source == Source::Samples {
+        world.run(world.now() + IDLE / 2);
+    }
     world.take_said();
     if whole_after.is_some() {
         world.run(world.now() + IDLE);

@@ -200,7 +200,7 @@ fn alarm_comes_in_time_although_the_source_does_not_answer_again() {
 
 #[test]
 fn unlisted_node_that_reaches_no_peer_is_reported_without_the_wait() {
-    for (failing, expected) in [(2..=2, 120), (2..=3, 5)] {
+    for (failing, expected) in [(2..=2, 120), (2..=3, 0)] {
         let mut world = service(Kind::Authoritative, Config::default(), &[2, 3]);
         failing.for_each(|i| world.set(i, Behaviour::Fails(Reason::TlsRequired)));
         world.run(600);
