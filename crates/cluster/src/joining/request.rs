@@ -87,10 +87,12 @@ impl Joining {
         };
         let (answer, answered) = oneshot::channel();
         self.turns.fetch_add(1, Ordering::Relaxed);
+        let is_refused = matches!(kept, Some(Kept::CookieRefused));
+        let asked = is_refused.then(|| (Instant::now(), Err(Reason::CookieMismatch)));
         let greeted = Greeted {
             target: target.clone(),
             creation,
-            asked: Arc::default(),
+            asked: Arc::new(Mutex::new(asked)),
         };
         let mut turn = Turn {
             joining: self,

@@ -168,6 +168,9 @@ impl Joiner {
     /// Takes an input. Call [`Joiner::poll_output`] afterwards, until it gives `None`.
     pub fn handle(&mut self, now: Instant, input: Input) {
         self.healing.set_time(now);
+        if matches!(input, Input::Timeout | Input::Done(_, Outcome::Looked(_))) {
+            self.before_round();
+        }
         match input {
             Input::Greeted(peer) => self.greeted(peer),
             Input::GiveUp(peer) => {

@@ -21,6 +21,15 @@ impl Joiner {
         }
     }
 
+    /// A round may go on now. With several broken paths the other meshes change too, and it then sees only some.
+    pub(super) fn before_round(&mut self) {
+        let findings = &self.healing.findings;
+        let first = findings.known().next();
+        if findings.known().any(|path| Some(path) != first) {
+            self.unsettle();
+        }
+    }
+
     /// A link of our node ends. While several paths are broken that is a cut after a failed dial. It
     /// counts as a failure of each, because the rounds test only the path to the best mesh.
     pub(super) fn note_cut(&mut self) {
