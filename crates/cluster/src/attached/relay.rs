@@ -10,6 +10,7 @@ use trunkline_node::Target;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::Reason;
 use trunkline_reconcile::Dial;
+use trunkline_reconcile::healing::joiner::CLOSED;
 
 use crate::beam::calls::Beam;
 use crate::beam::membership;
@@ -52,9 +53,15 @@ async fn through(probing: &ProbeConfig, notice: &Notice, peer: &Target) -> Resul
         return Ok(false);
     };
     let beam = Beam::of(&caller, &peer.name);
-    let Ok(mut mesh) = beam.nodes("visible").await else {
-        return Ok(false);
-    };
-    mesh.insert(peer.name.clone());
-    Ok(membership::tell(&beam, notice, &mesh).await)
+    if let Ok(mut mesh) = beam.nodes("visible").await {
+        mesh.insert(peer.name.clone());
+        if membership::tell(&beam, notice, &mesh).await {
+            return Ok(true);
+        }
+    }
+    match caller.connection(&peer.name) {
+        Some(_) => Ok(false),
+        // A probe of ours has taken its place.
+        None => Err(CLOSED),
+    }
 }
