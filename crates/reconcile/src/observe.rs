@@ -7,7 +7,9 @@ use alloc::vec::Vec;
 use trunkline_proto::{Instant, NodeName};
 
 use crate::event::NO_ANSWER_YET;
-use crate::evidence::{self, Answer, Kind, OWN_ENTRY_UNSEEN, SourceId, TopologyId, Unknown};
+use crate::evidence::{
+    self, Answer, Kind, OWN_ENTRY_UNSEEN, POLLS_INSTEAD, SourceId, TopologyId, Unknown,
+};
 use crate::names::{is_helper, same_node};
 use crate::topology::{Member, Presence};
 use crate::{Engine, Event};
@@ -81,7 +83,8 @@ impl Engine {
         let new: Vec<_> = notes.difference(&state.notes).cloned().collect();
         state.notes = notes;
         // A new entry may take a moment to show, which is not worth a line in the log.
-        for note in new.into_iter().filter(|note| note != OWN_ENTRY_UNSEEN) {
+        let is_quiet = |note: &str| note == OWN_ENTRY_UNSEEN || note.starts_with(POLLS_INSTEAD);
+        for note in new.into_iter().filter(|note| !is_quiet(note)) {
             let source = source.clone();
             self.say(Event::Note { source, note });
         }

@@ -11,15 +11,22 @@ use super::SERVER;
 use super::server::Cluster;
 use crate::deploys::{Replica, Reports, built, start_epmd};
 
+const WITH_WATCH: &[&str] = &["list", "watch"];
+
 #[test]
 fn pods_that_start_together_and_are_replaced_raise_nothing() -> Result<()> {
-    deploy().map(drop)
+    deploy(WITH_WATCH).map(drop)
+}
+
+#[test]
+fn deploy_with_the_verbs_of_libcluster_raises_nothing() -> Result<()> {
+    deploy(&["get", "list"]).map(drop)
 }
 
 #[test]
 #[ignore = "waits for minutes: cargo xtask test --all repeats"]
 fn pod_whose_node_never_starts_is_reported() -> Result<()> {
-    let (_pods, deployment) = deploy()?;
+    let (_pods, deployment) = deploy(WITH_WATCH)?;
     deployment.reports.stay_quiet_afterwards();
     let stuck = deployment.lab.host(7)?;
     start_epmd(&stuck)?;
@@ -31,8 +38,8 @@ fn pod_whose_node_never_starts_is_reported() -> Result<()> {
     Ok(())
 }
 
-fn deploy() -> Result<(Vec<Replica>, Deployment)> {
-    let mut deployment = Deployment::new()?;
+fn deploy(verbs: &[&str]) -> Result<(Vec<Replica>, Deployment)> {
+    let mut deployment = Deployment::new(verbs)?;
     let hosts = (1..=6).map(|n| deployment.lab.host(n));
     let hosts = hosts.collect::<Result<Vec<_>>>()?;
     let (old, new) = hosts.split_at(3);
@@ -77,10 +84,10 @@ struct Deployment {
 }
 
 impl Deployment {
-    fn new() -> Result<Self> {
+    fn new(verbs: &[&str]) -> Result<Self> {
         let lab = Lab::new()?;
         let cluster = Cluster::start(lab.host(SERVER)?, "token")?;
-        cluster.allow_pods()?;
+        cluster.allow_on_pods(verbs)?;
         Ok(Self {
             reports: Reports::default(),
             built: built()?,

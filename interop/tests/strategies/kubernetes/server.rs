@@ -128,10 +128,15 @@ impl Cluster {
 
     /// A Role for the user `agent`.
     pub(crate) fn allow_pods(&self) -> Result<()> {
+        self.allow_on_pods(&["list", "watch"])
+    }
+
+    /// A Role with these verbs for the user `agent`.
+    pub(crate) fn allow_on_pods(&self, verbs: &[&str]) -> Result<()> {
         let namespace = json!({"metadata": {"name": "shop"}});
         self.ask("POST", "/api/v1/namespaces", Some(&namespace))?;
         let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/shop";
-        let rule = json!({"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch"]});
+        let rule = json!({"apiGroups": [""], "resources": ["pods"], "verbs": verbs});
         let role = json!({"metadata": {"name": "agent"}, "rules": [rule]});
         self.ask("POST", &format!("{roles}/roles"), Some(&role))?;
         let group = "rbac.authorization.k8s.io";

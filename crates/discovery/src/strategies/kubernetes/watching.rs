@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
-use trunkline_reconcile::evidence::{Answer, Kind};
+use trunkline_reconcile::evidence::{Answer, Kind, POLLS_INSTEAD};
 
 use super::access::Access;
 use super::peers::PodNames;
@@ -244,7 +244,7 @@ impl Watching {
         let every = self.interval.as_secs_f32();
         matches!(error, DiscoverError::Status { status: 403, .. }).then(|| {
             format!(
-                "changes are seen every {every} s, not at once, because {error}: {}",
+                "{POLLS_INSTEAD} {every} s, not at once, because {error}: {}",
                 error.cure()
             )
         })
