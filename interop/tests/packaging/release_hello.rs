@@ -63,7 +63,8 @@ impl Project {
     /// Follows the install page, and removes the clone, which a colleague doesn't have.
     pub(crate) fn add_package(&self) {
         let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
-        let (_, block) = install.split_once("```sh\n").unwrap();
+        let mut blocks = install.split("```sh\n");
+        let block = blocks.find(|it| it.starts_with("rm -rf vendor/")).unwrap();
         let (copy, _) = block.split_once("```").unwrap();
         let mut sh = Command::new("sh");
         run(sh.args(["-ec", copy]).current_dir(&self.root)).unwrap();
@@ -73,8 +74,8 @@ impl Project {
 
         let steps = line(README, "releases: ").replace("my_app", "hello");
         self.replace("mix.exs", "releases: []", &steps);
-        let dependency = line(README, "{:trunkline, path:");
-        assert_eq!(dependency, line(INSTALL, "{:trunkline, path:"));
+        let dependency = line(INSTALL, "{:trunkline, path:");
+        assert!(!readme_names_the_copy() || dependency == line(README, "{:trunkline, path:"));
         self.replace("mix.exs", "deps: []", &format!("deps: [{dependency}]"));
     }
 
@@ -115,6 +116,12 @@ pub(crate) fn line(document: &str, start: &str) -> String {
     found
         .unwrap_or_else(|| panic!("{document} has no {start}"))
         .to_owned()
+}
+
+/// Whether the package's README takes it from `vendor/`, as it does until the package is published.
+pub(crate) fn readme_names_the_copy() -> bool {
+    let readme = fs::read_to_string(workspace::root().join(README)).unwrap();
+    readme.contains("{:trunkline, path:")
 }
 
 /// A release.

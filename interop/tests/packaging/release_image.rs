@@ -7,7 +7,9 @@ use trunkline_interop::podman::Podman;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
-use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, README, line};
+use crate::release_hello::{
+    COOKIE, Elixir, INSTALL, PATIENCE, Project, README, line, readme_names_the_copy,
+};
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -83,9 +85,14 @@ fn build(podman: &Podman, lab: &Lab) {
     let (_, block) = readme.split_once("```dockerfile\n").unwrap();
     let lines = block.lines().take_while(|line| *line != "```");
     let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
-    let dockerfile = Vec::from_iter(lines).join("\n");
+    let mut dockerfile = Vec::from_iter(lines).join("\n");
+    let copy = line(INSTALL, "COPY vendor/");
+    if !readme_names_the_copy() {
+        let deps = "RUN mix deps.get";
+        dockerfile = dockerfile.replace(deps, &format!("{copy}\n{deps}"));
+    }
     project.write("Dockerfile", &dockerfile.replace("my_app", "hello"));
-    assert!(dockerfile.contains(&line(INSTALL, "COPY vendor/")));
+    assert!(dockerfile.contains(&copy));
 
     let build = ["build", "--layers=false", "--tag", "my_app", context];
     podman.run(&build).unwrap();

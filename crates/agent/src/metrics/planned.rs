@@ -41,7 +41,7 @@ impl Collector for PlannedAway {
         Lines(encoder).gauges(
             "trunkline_peers_away_as_planned",
             "Listed peers that are not connected because they, or this node, left or stopped on purpose",
-            (self.0.iter()).map(|(topology, peers)| ([("topology", topology.as_str())], *peers)),
+            self.0.iter().map(|(topology, peers)| ([("topology", topology.as_str())], *peers)),
         )
     }
 }

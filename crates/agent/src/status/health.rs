@@ -47,9 +47,9 @@ pub struct CookieChange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CertificateEnds {
-    /// Of the node and of the agent's files.
+    /// The earliest end among the node's certificates and those in the agent's files.
     pub own_end_s: Option<u64>,
-    /// Of all peers.
+    /// The earliest end among the certificates of all peers.
     pub peers_end_s: Option<u64>,
     /// The nodes that have not told.
     pub unknown: BTreeSet<String>,

@@ -49,7 +49,7 @@ impl Dump {
         Self::Other,
     ];
 
-    /// Its name in a notice, and its words.
+    /// The name of this cause in a notice, and its text for people.
     const fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::OutOfMemory => ("memory", "out of memory"),

@@ -16,7 +16,7 @@ pub struct Sending {
     pub shared_piece: usize,
     /// Whether atoms go through the cache, if `DIST_HDR_ATOM_CACHE` was negotiated. Default no,
     /// because no peer needs it. With it, messages take 1.4 to 1.5 times as long to send, and are
-    /// half as long (`tests/atom_cache_cost.rs`: 304 ns and 213 bytes for a `gen_server` call
+    /// half as long (`tests/proto/atom_cache_cost.rs`: 304 ns and 213 bytes for a `gen_server` call
     /// without, 459 ns and 116 bytes with). It pays on a busy network slower than 5 Gbit/s.
     pub atom_cache: bool,
 }

@@ -97,7 +97,7 @@ pub(super) struct Seen<'a> {
     node: &'a str,
     at: u64,
     record: &'a Record,
-    /// Its position among all.
+    /// The record's position among the records of all nodes.
     index: usize,
 }
 

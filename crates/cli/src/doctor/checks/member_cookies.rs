@@ -107,7 +107,7 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
     }
 }
 
-/// Who has which cookie. `None` unless a session has two cookies.
+/// The nodes with the old cookie and those with the new one. `None` unless a session has two cookies.
 pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
     let (cluster, fingerprints) = (&exam.cluster, &exam.routes.fingerprints);
     let (cookies, [new, old]) = exam.routes.sessions.iter().find_map(|session| {

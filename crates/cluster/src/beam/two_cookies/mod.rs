@@ -90,7 +90,7 @@ struct State {
 #[derive(Debug)]
 struct Prepared {
     at: Instant,
-    /// Its members, and whether each has the old cookie.
+    /// The members of that mesh, and whether each has the old cookie.
     is_old: BTreeMap<NodeName, bool>,
     /// A pair that can't connect.
     obstacle: Option<[NodeName; 2]>,
