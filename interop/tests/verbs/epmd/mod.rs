@@ -74,7 +74,12 @@ fn register(host: &Host, ip: Ipv4Addr, name: &str) -> Result<TcpStream> {
 }
 
 fn assert_metric(host: &Host, end: &str) -> Result<()> {
-    let request = send(host, LOOPBACK, 9369, b"GET /metrics HTTP/1.0\r\n\r\n")?;
+    let request = send(
+        host,
+        LOOPBACK,
+        9369,
+        b"GET /metrics HTTP/1.1\r\nHost: epmd\r\n\r\n",
+    )?;
     let text = String::from_utf8(answer(request)?)?;
     ensure!(
         text.lines().any(|line| line.ends_with(end)),

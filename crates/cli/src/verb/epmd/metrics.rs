@@ -14,6 +14,12 @@ use trunkline_node::epmd::server::{Server, Stats};
 
 use crate::console::failure::Failure;
 
+/// The connection ends after one answer, because a script may read until then.
+const HEADERS: [(header::HeaderName, &str); 2] = [
+    (header::CONTENT_TYPE, "text/plain; version=0.0.4"),
+    (header::CONNECTION, "close"),
+];
+
 pub(super) async fn bind(addr: Option<SocketAddr>) -> Result<Option<TcpListener>, Failure> {
     let Some(addr) = addr else { return Ok(None) };
     TcpListener::bind(addr).await.map(Some).map_err(|error| {
@@ -30,13 +36,10 @@ pub(super) async fn serve(listener: Option<TcpListener>, server: Arc<Server>) {
     let Some(listener) = listener else {
         return std::future::pending().await;
     };
-    let metrics = move || {
-        let content_type = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
-        std::future::ready((content_type, text(&server.stats())))
-    };
+    let metrics = move || std::future::ready((HEADERS, text(&server.stats())));
     let routes = Router::new()
         .route("/metrics", any(metrics))
-        .fallback(async || (StatusCode::NOT_FOUND, "see /metrics\n"));
+        .fallback(async || (StatusCode::NOT_FOUND, HEADERS, "see /metrics\n"));
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx).map_ok(|(stream, _)| stream);
     let never = CancellationToken::new();
     http::serve("the metrics of epmd", accept, routes, never).await;
