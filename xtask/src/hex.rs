@@ -150,7 +150,7 @@ fn build(hex: &Path, name: &str) -> Result<PathBuf> {
     eprintln!("xtask: {} has {size} bytes", tarball.display());
     ensure!(
         size <= LARGEST,
-        "{name} has {size} bytes, and Hex takes at most {LARGEST}: see [profile.dist.package] in Cargo.toml"
+        "{name} has {size} bytes, and Hex takes at most {LARGEST}: see [profile.dist] in Cargo.toml"
     );
     Ok(folder)
 }
