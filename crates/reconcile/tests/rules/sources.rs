@@ -19,7 +19,7 @@ fn source_error_changes_nothing_and_is_reported_once() {
     assert_eq!(world.said.len(), 1, "{:?}", world.said);
     assert_eq!(
         world.said[0].1.to_string(),
-        "503 Service Unavailable; the last good answer stands · api · mend it"
+        "503 Service Unavailable; the last good answer stands · api · fix it"
     );
     world.list("api", 1..=3);
     world.run(60);
@@ -35,7 +35,7 @@ fn source_that_never_answered_claims_no_last_good_answer() {
     let said = Vec::from_iter(world.said.iter().map(|(_, event)| event.to_string()));
     assert_eq!(
         said,
-        ["401 Unauthorized; there is no good answer yet · api · mend it"]
+        ["401 Unauthorized; there is no good answer yet · api · fix it"]
     );
     let status = world.engine.status(world.at());
     let error = status.topologies[0].sources[0].error.as_ref();

@@ -114,7 +114,7 @@ impl World {
     }
 
     pub(crate) fn fail(&mut self, source: &str, what: &str) {
-        let (what, cure) = (what.into(), "mend it".into());
+        let (what, cure) = (what.into(), "fix it".into());
         let source = SourceId(source.into());
         self.answers.insert(source, Err(Unknown { what, cure }));
     }
