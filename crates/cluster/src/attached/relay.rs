@@ -31,9 +31,16 @@ pub(super) async fn relay(probing: &ProbeConfig, notice: &Notice, peers: Vec<Dia
             name: peer.node,
             port: peer.port.or(probing.peer_port),
         };
+        let mut was_refused = false;
         loop {
             match through(probing, notice, &target).await {
                 Err(Reason::AlreadyConnected | Reason::LostRace | Reason::Closed { .. }) => {
+                    sleep(RETRY).await;
+                }
+                // A peer that ends this handshake for our probe's seems to refuse the cookie.
+                // It logs each real refusal, so there is only one more try.
+                Err(Reason::CookieMismatch) if !was_refused => {
+                    was_refused = true;
                     sleep(RETRY).await;
                 }
                 Ok(true) => return Ok(()),
