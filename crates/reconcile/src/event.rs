@@ -339,7 +339,7 @@ impl fmt::Display for Event {
                 Membership::Draining => write!(f, "our own node is draining, no peer is dialled · {node} · trunkline join undoes that"),
                 Membership::Left => write!(f, "our own node was taken out by trunkline leave · {node} · trunkline join brings it back"),
             },
-            Self::ConnectedAfterLeave { peer } => write!(f, "our own node has left, but the application connected it again · {peer} · stop the code that sends messages between the two nodes and repeat trunkline leave, or run trunkline join"),
+            Self::ConnectedAfterLeave { peer } => write!(f, "our own node has left, but a message or a dial connected it again · {peer} · repeat trunkline leave, or run trunkline join. If the link comes back, stop the code that uses it"),
             Self::NobodyLeaves => f.write_str(
                 "nodes stay in the cluster when they are no longer listed (on_removed = \"keep\") · this agent · to take one out, \
                  stop it",

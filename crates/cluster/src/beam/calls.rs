@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::{Cookie, NodeName};
@@ -22,6 +24,9 @@ const DIAL_LIMIT: Duration = Duration::from_secs(250);
 
 /// How long the node waits for a peer that it calls on our behalf.
 const RELAY_LIMIT: Duration = Duration::from_secs(5);
+
+/// How long a node that leaves waits for its links to become idle. A frozen peer delays it that long.
+const FLUSH_LIMIT: Duration = Duration::from_secs(2);
 
 static DISCONNECT: Program = Program::new(include_str!("disconnect.erl"));
 
@@ -142,12 +147,31 @@ impl Beam {
     /// `global:disconnect/0`: leaves the other nodes without tearing their links. Hidden links
     /// stay.
     pub(crate) async fn global_disconnect(&self) -> Result<(), MemberError> {
+        timeout(FLUSH_LIMIT, self.flush_links()).await.ok();
         self.ask("global", "disconnect", vec![]).await.map(drop)
+    }
+
+    /// Waits until `global` has exchanged its names over all new links, and each link has delivered
+    /// what is queued on it. `global` dials again if a link ends during that exchange.
+    async fn flush_links(&self) -> Result<(), MemberError> {
+        let links = self.nodes("visible").await?;
+        let key = vec![Term::atom("kernel"), Term::atom("connect_all"), Term::nil()];
+        let connect_all = self.ask("application", "get_env", key).await?;
+        // Without `connect_all` there is no exchange, and `global:sync/0` never returns.
+        if !connect_all.is_atom("false") {
+            let mesh = links.iter().chain([&self.name]);
+            join_all(mesh.map(|it| self.ask_at(it, "global", "sync", vec![]))).await;
+        }
+        // `global` releases its locks during this round trip.
+        let round_trip = |peer| self.ask_at(peer, "erlang", "node", vec![]);
+        join_all(links.iter().map(round_trip)).await;
+        Ok(())
     }
 
     /// `global:disconnect/0` on a connected peer. It cuts the link for its answer, so a missing
     /// answer counts as success.
     pub(crate) async fn global_disconnect_at(&self, peer: &NodeName) -> Result<(), MemberError> {
+        timeout(FLUSH_LIMIT, self.flush_links()).await.ok();
         match self.ask_at(peer, "global", "disconnect", vec![]).await {
             Err(MemberError::Failed(why)) if why.contains("noconnection") => Ok(()),
             other => other.map(drop),

@@ -63,11 +63,6 @@ pub async fn set(
     beam.ask("erlang", "send", order).await?;
     tell(&beam, &Notice::new(node, membership.into()), &links).await;
     if membership == Membership::Left {
-        // The end of a link drops what is still queued on it. An answer shows that the notice is through.
-        let calls = links
-            .iter()
-            .map(|it| beam.ask_at(it, "erlang", "node", vec![]));
-        timeout(NOTICE_LIMIT, join_all(calls)).await.ok();
         beam.global_disconnect().await?;
     }
     Ok(links)

@@ -112,7 +112,7 @@ fn leave_and_join(args: &[&str]) -> Result<()> {
     assert_eq!(a.readyz()?, "left, until trunkline join\n503");
 
     b.node.eval("{application, 'a@127.0.0.1'} ! hello")?;
-    a.until_logged("the application connected it again · b@");
+    a.until_logged("a message or a dial connected it again · b@");
     a.order(&["join"])?;
     a.order(&["wait", "--min-peers", "2"])?;
     a.until_logged("is a member again");
@@ -148,6 +148,37 @@ fn the_others_keep_their_link_when_a_node_leaves() -> Result<()> {
         assert_eq!(kept, format!("['{}']", nodes[2].name()));
         nodes.rotate_left(1);
     }
+    Ok(())
+}
+
+/// `global` would dial again if the link ended during its exchange of names.
+#[test]
+fn leave_waits_until_global_has_taken_in_a_new_link() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let (a, b) = (
+        Otp::start(&epmd, NAMES[0], COOKIE, &[])?,
+        Otp::start(&epmd, NAMES[1], COOKIE, &[])?,
+    );
+    // Both have one name, so an exchange leaves a trace: it calls the function that resolves the clash.
+    for node in [&a, &b] {
+        node.eval(
+            "Resolve = fun(_, Kept, _) -> persistent_term:put(resolved, true), Kept end,
+             yes = global:register_name(clash, spawn(timer, sleep, [infinity]), Resolve)",
+        )?;
+    }
+    // The exchange begins only after the notice that the node leaves.
+    b.eval(
+        "ok = sys:suspend(global_name_server),
+         Resume = fun() -> receive _ -> timer:sleep(100), sys:resume(global_name_server) end end,
+         register(trunkline_agent, spawn(Resume)),
+         true = net_kernel:connect_node('a@127.0.0.1')",
+    )?;
+    let said = desk.say(&["leave", a.name(), "--timeout", "120s"])?;
+    assert_eq!(said.code, 0, "{said:?}");
+    let resolved = "persistent_term:get(resolved, false)";
+    assert!(a.eval(resolved)? == "true" || b.eval(resolved)? == "true");
+    assert_eq!(a.eval("nodes()")?, "[]");
     Ok(())
 }
 
