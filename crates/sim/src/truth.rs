@@ -52,6 +52,11 @@ impl Truth {
         self.failed.iter().map(|(pair, at)| (*pair, *at))
     }
 
+    /// When a test or dial between these nodes last failed.
+    pub(crate) fn last_failure(&self, one: usize, other: usize) -> Option<Instant> {
+        self.failed.get(&pair(one, other)).copied()
+    }
+
     /// The link of these nodes came up or ended.
     pub(crate) fn link_changes(&mut self, one: usize, other: usize, now: Instant) {
         self.changed.insert(pair(one, other), now);

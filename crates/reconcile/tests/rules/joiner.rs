@@ -326,6 +326,21 @@ fn knock_does_not_end_a_link_that_was_made_after_it_began() {
 }
 
 #[test]
+fn slow_answer_to_a_knock_counts_but_not_one_from_before_a_suspension() {
+    for (delay, drops) in [(12_500, 1), (60_000, 0)] {
+        let mut agent = Agent::new(&[1, 2], |_| None);
+        agent.departed(&[1]);
+        let Some((_, Output::Start(number, job))) = agent.outputs.pop() else {
+            panic!("no knock");
+        };
+        agent.millis += delay;
+        let outcome = knock(&[(5, false), (2, false)])(&job).unwrap();
+        agent.tell(Input::Done(number, outcome));
+        assert_eq!(agent.drops().len(), drops, "after {delay} ms");
+    }
+}
+
+#[test]
 fn direct_joins_drop_no_node() {
     let mut agent = Agent::new(&[1, 2], knock(&[(5, false), (2, false)]));
     agent.tell(Input::Mode(Mode::Direct));

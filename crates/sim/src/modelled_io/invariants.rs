@@ -13,6 +13,9 @@ use crate::world::Rule;
 /// The deadlines of a dial, without and with a test of the agent.
 const DEADLINES: [Duration; 2] = [Duration::from_millis(2001), Duration::from_millis(5001)];
 
+/// How long a failed test holds a peer back.
+const EVIDENCE: Duration = Duration::from_secs(10);
+
 /// Evidence lasts 10 s after a round has read it, and its finder repeats it within 10 s.
 const RECENT: Duration = Duration::from_secs(20);
 
@@ -95,9 +98,15 @@ impl JoinTask {
         }
         let peers = self.waits.greeted.iter();
         let out = peers.filter(|(peer, at)| self.joiner.withholds(peer) && left(**at).is_zero());
-        // A busy node reports no links, and one over a broken path doesn't count.
+        // A busy node reports no links, and one over a broken path doesn't count. The agent knows
+        // that a path is back only from its next test.
         let (otp, node) = (&shared.otp, self.node);
-        let has_links = otp.responds(node) && otp.links(node).any(|it| otp.can_open(node, it));
+        let is_good = |peer| {
+            let failed = shared.truth.last_failure(node, peer);
+            let is_recent = |at| shared.now.saturating_since(at) <= EVIDENCE;
+            otp.can_open(node, peer) && !failed.is_some_and(is_recent)
+        };
+        let has_links = otp.responds(node) && otp.links(node).any(is_good);
         match out.count() {
             out @ 2.. if shared.rule == Rule::Auto && has_links => {
                 Err(format!("keeps {out} peers out"))

@@ -16,7 +16,8 @@ use crate::healing::times::{KNOCK, KNOCKING, later};
 pub(super) struct Knocks {
     /// The departed nodes of the last listing. Those of the first one left at an unknown time.
     departed: Option<BTreeSet<NodeName>>,
-    /// When the next knock at each node is due, and when its knocks end.
+    /// When the next knock at each node is due, and when no further one begins. The last one then
+    /// has [`KNOCK`] for its answer.
     due: BTreeMap<NodeName, (Instant, Instant)>,
 }
 
@@ -40,16 +41,19 @@ impl Joiner {
     pub(super) fn knock(&mut self) {
         let now = self.healing.now;
         for (node, (mut due, end)) in core::mem::take(&mut self.knocks.due) {
-            if now >= end || !self.may_drop(&node) {
+            if !is_awaited(now, end) || !self.may_drop(&node) {
                 continue;
             }
-            if due <= now {
+            if due <= now && now < end {
                 due = later(due, KNOCK);
                 let members = self.healing.links.iter().filter(|it| **it != node);
                 let (node, members) = (node.clone(), members.cloned().collect());
                 self.jobs.add(Job::Knock { node, members });
             }
-            self.knocks.due.insert(node, (due.min(end), end));
+            if due.max(now) >= end {
+                due = later(end, KNOCK);
+            }
+            self.knocks.due.insert(node, (due, end));
         }
     }
 
@@ -62,7 +66,9 @@ impl Joiner {
         let remains = |peer: &&NodeName| !listing.lacks(peer) && !listing.departed.contains(*peer);
         let mut members = self.healing.links.iter().filter(remains).peekable();
         let is_cut_off = members.peek().is_some() && !members.any(|peer| keeps.contains_key(peer));
-        if is_dead && !is_cut_off && self.may_drop(&node) {
+        let knocks = self.knocks.due.get(&node);
+        let is_recent = knocks.is_some_and(|(_, end)| is_awaited(self.healing.now, *end));
+        if is_dead && is_recent && !is_cut_off && self.may_drop(&node) {
             self.knocks.due.remove(&node);
             self.jobs.add(Job::Disconnect(node.clone()));
             self.outputs.push_back(Output::Dropped(node));
@@ -75,4 +81,9 @@ impl Joiner {
             && healing.listing.departed.contains(node)
             && healing.links.contains(node)
     }
+}
+
+/// Whether an answer to knocks that stop at `end` still counts. A suspended agent gets it minutes later.
+fn is_awaited(now: Instant, end: Instant) -> bool {
+    now < later(end, KNOCK)
 }
