@@ -68,7 +68,7 @@ impl<'a, 'b> Routine<'a, 'b> {
 
     /// Whether the deploy explains each record of `draft`.
     pub(super) fn explains(&self, draft: &Draft<'_>) -> bool {
-        matches!(draft.cause, "agent" | "log")
+        matches!(draft.cause, "agent" | "log" | "join")
             && self.times.contains(&draft.at)
             && draft.core.iter().all(|it| self.has(*it))
     }
@@ -93,6 +93,11 @@ impl<'a, 'b> Routine<'a, 'b> {
                 Some(joined) => seen.at <= joined + LEAD,
                 None => has_stopped && seen.at >= self.first_stop,
             },
+            // The links of a new node may come up far apart. A remote shell on it is no part of the deploy.
+            Kind::LinkUp => {
+                let is_new = |node| self.joined.get(node).is_some_and(|at| seen.at <= at + LEAD);
+                is_new(seen.peer()) || is_new(seen.node) && seen.record.listed != Some(false)
+            }
             Kind::Log => self.has_line(seen),
             _ => false,
         }

@@ -108,6 +108,30 @@ fn node_that_was_dialled_before_its_agent_attached_is_new_unless_it_is_known() {
 }
 
 #[test]
+fn later_links_of_a_new_node_are_part_of_the_deploy() {
+    let rest =
+        "18000 c closed a planned; 22000 d agent_started; 23000 c link_up d; 23000 d link_up b
+        25000 c closed b planned";
+    let with = |start: &str| texts(&parse(&format!("1000 c agent_started; {start}; {rest}")));
+    for start in [
+        "1100 c link_found a; 1200 c node; 1300 c link_up b",
+        "1100 c link_up a; 9000 c link_up b",
+    ] {
+        assert_one_calm_entry(&with(start), "; c and d joined");
+    }
+    for other in [
+        "9000 c link_up shell unlisted",
+        "9000 b link_up e",
+        "90000 c link_up e",
+    ] {
+        let texts = with(&format!("1100 c link_up a; 1100 c link_up b; {other}"));
+        let peer = other.split(' ').nth(3).unwrap();
+        let mut words = texts.iter().flat_map(|it| it.split([' ', ',']));
+        assert!(words.any(|it| it == peer), "{other}: {texts:#?}");
+    }
+}
+
+#[test]
 fn survivor_of_a_scale_down_soon_after_the_start_replaces_no_node() {
     let records = "0 a agent_started; 0 b agent_started; 0 c agent_started; 1000 a link_up b; 1000 a link_up c; 1000 b link_up c
         9000 c closed a planned; 15000 c closed b planned";
