@@ -217,6 +217,19 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     Ok(())
 }
 
+/// Peers that stop too send a notice every second. Health checks and commands make links come and go.
+#[test]
+fn stop_is_noticed_while_messages_keep_coming() -> Result<()> {
+    let peer = Peer::start()?;
+    let notice = "{trunkline_plan, 'b@127.0.0.1', hello, []}";
+    let send = format!("timer:send_interval(50, trunkline_agent, {notice})");
+    let prep_stop = format!("{send}, timer:sleep(infinity)");
+    let (node, _agent, _desk) = peer.member(Release::Otp29, "a@127.0.0.1", &prep_stop)?;
+    node.eval("timer:apply_after(100, init, stop, [])")?;
+    peer.until_draining("a@");
+    Ok(())
+}
+
 #[test]
 fn under_exec_a_stop_is_unfinished_if_it_is_killed_before_init_stop() -> Result<()> {
     let peer = Peer::start()?;

@@ -36,18 +36,20 @@ pub(super) enum Seen {
 /// process_flag(trap_exit, true),
 /// monitor(process, kernel_safe_sup),
 /// Agent ! trunkline_watching,
+/// START_TIMER,
 /// (fun Forward() ->
 ///     receive
 ///         {'EXIT', _, Reason} -> TELL(unwatched), CHECK, IF_STOPPING(AWAIT_DOWN), exit(Reason);
 ///         {'DOWN', _, _, _, _} -> CHECK;
 ///         {nodedown, _, _} = Event -> IF_STOPPING(TELL_AGENT), erlang:send(Agent, Event, [noconnect]);
+///         trunkline_check -> CHECK, START_TIMER;
 ///         Event -> erlang:send(Agent, Event, [noconnect])
-///     after 1000 -> CHECK
 ///     end,
 ///     Forward()
 /// end)()
 /// %% IF_STOPPING(X) is [X || {stopping, _} <- [init:get_status()]]
 /// %% CHECK is IF_STOPPING(TELL(stopping))
+/// %% START_TIMER is erlang:send_after(1000, self(), trunkline_check). With `after`, each message would put the check off.
 /// %% AWAIT_DOWN is receive {'DOWN', _, _, _, _} -> TELL(stopping) after 300000 -> ok end
 /// ```
 ///
@@ -110,6 +112,7 @@ fn expressions(agent: &Pid) -> Vec<Term> {
             [atom("process"), atom("kernel_safe_sup")],
         ),
         operator(variable("agent"), "!", atom(WATCHING)),
+        start_timer(),
         apply(forward),
     ];
     let agent = Term::tuple([Term::atom("agent"), agent.clone().into()]);
@@ -137,10 +140,17 @@ fn receive() -> Term {
         ),
         clause([down], [check()]),
         clause([nodedown], [tell_agent, to_agent(variable("event"))]),
+        clause([atom(CHECK)], [check(), start_timer()]),
         clause([variable("event")], [to_agent(variable("event"))]),
     ]);
-    let timeout = form("integer", [CHECK_INTERVAL_MS.into()]);
-    form("receive", [clauses, timeout, Term::list([check()])])
+    form("receive", [clauses])
+}
+
+/// Asks for the next check.
+fn start_timer() -> Term {
+    let interval = form("integer", [CHECK_INTERVAL_MS.into()]);
+    let watcher = call("erlang", "self", []);
+    call("erlang", "send_after", [interval, watcher, atom(CHECK)])
 }
 
 /// Tells of a stop, if the node is in one.
@@ -235,6 +245,8 @@ fn down_reason(info: &Term) -> String {
 
 /// An application can take long to stop, and its peers should know meanwhile.
 const CHECK_INTERVAL_MS: i64 = 1000;
+
+const CHECK: &str = "trunkline_check";
 
 const WATCHING: &str = "trunkline_watching";
 
