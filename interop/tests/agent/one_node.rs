@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rustix::process::Signal;
@@ -13,7 +13,7 @@ use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::{self, Otp};
 use trunkline_interop::process::Process;
-use trunkline_interop::release::Event;
+use trunkline_interop::release::{Event, Record};
 use trunkline_interop::turn::Turn;
 use trunkline_interop::verb::Said;
 use trunkline_interop::wait::{self, Took};
@@ -221,15 +221,26 @@ fn quiet(fleet: &mut Fleet) {
         };
         fleet.members().iter().all(attached).then_some(())
     });
-    let before = records(fleet);
-    wait::stays("the quiet", QUIET, || {
+    // Both agents dial a missing link, so the probe of the slower one may come when the link is up.
+    let (mut before, mut since) = (records(fleet), Instant::now());
+    let lasted = wait::within(PATIENCE, || {
         let now = records(fleet);
-        match now == before {
-            true => Ok(()),
-            false => Err(format!("{now:#?}\n{}", fleet.report())),
+        if now != before {
+            let holds = without_probes(&now) == without_probes(&before);
+            assert!(holds, "{now:#?}\n{}", fleet.report());
+            (before, since) = (now, Instant::now());
         }
+        (since.elapsed() >= QUIET).then_some(())
     });
+    assert!(lasted.is_some(), "the probes go on: {before:#?}");
     fleet.recorded("the quiet", |_| Vec::new());
+}
+
+fn without_probes(members: &[Vec<Record>]) -> Vec<&Record> {
+    let records = members.iter().flatten();
+    records
+        .filter(|record| !record.node.starts_with("rem-trunkline-probe-"))
+        .collect()
 }
 
 fn start_app(fleet: &Fleet, n: u8) -> Result<Process> {

@@ -66,6 +66,8 @@ fn leave_drain_and_a_rolling_update_under_load_are_quiet_and_a_kill_is_not() -> 
     ensure!(doctor.contains(r#""code":"stopped""#), "{doctor}");
     let b_node = site.node(Release::Otp25, B, "joins")?;
     until_loaded(|| b_node.output());
+    // The agent of b must hear of the next two stops, to tell the new node.
+    until_whole(&[&a, &b, &c]);
 
     // One node stays away, and another name replaces a second one, which the source drops late.
     c_node.eval("spawn(fun() -> timer:sleep(100), init:stop() end)")?;
@@ -111,6 +113,9 @@ struct Agent {
 /// SIGKILL would leave the node of `exec` running, and it would register with the EPMD of a later test.
 impl Drop for Agent {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("--- {}\n{}", self.node, self.process.output());
+        }
         if self.process.ended().is_none() {
             self.process.signal(Signal::TERM);
             wait::within(PATIENCE, || self.process.ended());
