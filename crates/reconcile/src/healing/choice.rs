@@ -61,7 +61,7 @@ impl Healing {
             self.visitors = [visitors(mine, other), visitors(other, mine)].into();
             return self.test(Trial::of_join(mine, other));
         }
-        let trial = Trial::of_paths(mine, &retests, &self.findings.found);
+        let trial = Trial::of_paths(mine, &retests, &self.findings);
         match trial.filter(|_| self.retest <= self.now) {
             Some(trial) => self.test(trial),
             None => self.pause(if acts { RETRY } else { self.scaled(CHECK) }),

@@ -18,6 +18,8 @@ pub(super) struct Findings {
     pub(super) broken: BTreeSet<Path>,
     /// The paths that failed our own tests.
     pub(super) found: BTreeSet<Path>,
+    /// The paths that passed our own tests, and still lie between meshes.
+    passed: BTreeSet<Path>,
     /// The pairs whose dial failed in our own joins.
     failed: BTreeMap<Path, Failed>,
     /// The pairs whose dial failed for other agents.
@@ -48,6 +50,7 @@ impl Findings {
             me,
             broken: BTreeSet::new(),
             found: BTreeSet::new(),
+            passed: BTreeSet::new(),
             failed: BTreeMap::new(),
             refused: BTreeMap::new(),
             unsettled: BTreeMap::new(),
@@ -67,6 +70,7 @@ impl Findings {
     ) {
         let crosses = |path: &Path| others.iter().any(|other| mine.crosses(other, path));
         self.found.retain(crosses);
+        self.passed.retain(crosses);
         let refused = views.values().flat_map(|view| &view.refused);
         self.refused = refused.map(|(path, why)| (path.clone(), *why)).collect();
         let sides: Vec<_> = others.iter().chain([mine]).collect();
@@ -110,6 +114,7 @@ impl Findings {
     /// All peers that answer are connected, so no path between other nodes is broken.
     pub(super) fn all_connected(&mut self) {
         self.found.clear();
+        self.passed.clear();
         let is_unsettled = |path| self.unsettled.contains_key(path);
         let lasting = self
             .said
@@ -172,6 +177,16 @@ impl Findings {
         self.found.iter().chain(failed.map(|(path, _)| path))
     }
 
+    /// The paths to test while a failed test keeps these meshes apart: all that have not passed one.
+    /// A node that has joined either mesh since then may have a broken path too.
+    pub(super) fn to_test(&self, one: &Side, other: &Side) -> Vec<Path> {
+        if !self.found.iter().any(|path| one.crosses(other, path)) {
+            return Vec::new();
+        }
+        let paths = one.paths_to(other);
+        paths.filter(|path| !self.passed.contains(path)).collect()
+    }
+
     /// Another agent repeats the tests and dials between these meshes.
     pub(super) fn hand_over(&mut self, one: &Side, other: &Side) {
         self.found.retain(|path| !one.crosses(other, path));
@@ -185,8 +200,10 @@ impl Findings {
             match works {
                 Some(true) => {
                     self.found.remove(*path);
+                    self.passed.insert((*path).clone());
                 }
                 Some(false) => {
+                    self.passed.remove(*path);
                     self.found.insert((*path).clone());
                 }
                 None => {}

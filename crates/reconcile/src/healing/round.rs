@@ -58,6 +58,14 @@ impl Side {
             || (only(self, other, two) && only(other, self, one))
     }
 
+    /// All paths that a join with `other` needs.
+    pub(super) fn paths_to<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = Path> + 'a {
+        self.nodes.difference(&other.nodes).flat_map(|one| {
+            let theirs = other.nodes.difference(&self.nodes);
+            theirs.map(|two| Path::new(one.clone(), two.clone()))
+        })
+    }
+
     /// The best mesh has the lowest rank.
     pub(super) fn rank(&self) -> (Reverse<usize>, bool, &NodeName) {
         let has_visitors = !self.visitors.is_empty();

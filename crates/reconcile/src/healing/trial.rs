@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use trunkline_proto::{Instant, NodeName};
 
+use super::findings::Findings;
 use super::round::Side;
 use super::times::{RETRY, later};
 use super::{Ask, Healing, Hold, Path, Phase};
@@ -13,7 +14,7 @@ use super::{Ask, Healing, Hold, Path, Phase};
 /// Some paths, and which of their ends can connect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Trial {
-    /// Our mesh and the one to join. `None` if only broken paths are tested again.
+    /// Our mesh and the one to join. `None` while broken paths keep them apart.
     pub(super) sides: Option<[Side; 2]>,
     /// The node through which each end is asked.
     pub(super) vias: BTreeMap<NodeName, NodeName>,
@@ -28,20 +29,17 @@ impl Trial {
     /// Every member of one mesh against every member of the other.
     pub(super) fn of_join(mine: &Side, other: &Side) -> Self {
         let mut trial = Self::through([mine, other]);
-        for one in mine.nodes.difference(&other.nodes) {
-            let theirs = other.nodes.difference(&mine.nodes);
-            let paths = theirs.map(|two| Path::new(one.clone(), two.clone()));
-            trial.paths.extend(paths);
-        }
+        trial.paths = mine.paths_to(other).collect();
         trial.sides = Some([mine.clone(), other.clone()]);
         trial
     }
 
-    /// Those of `paths` that lead from our mesh to one of `others`; `None` if none does.
-    pub(super) fn of_paths(mine: &Side, others: &[&Side], paths: &BTreeSet<Path>) -> Option<Self> {
+    /// The paths from our mesh to `others` that are due for another test; `None` if there is none.
+    pub(super) fn of_paths(mine: &Side, others: &[&Side], findings: &Findings) -> Option<Self> {
         let mut trial = Self::through([mine].into_iter().chain(others.iter().copied()));
-        let crosses = |path: &&Path| others.iter().any(|other| mine.crosses(other, path));
-        trial.paths = paths.iter().filter(crosses).cloned().collect();
+        for other in others {
+            trial.paths.extend(findings.to_test(mine, other));
+        }
         (!trial.paths.is_empty()).then_some(trial)
     }
 

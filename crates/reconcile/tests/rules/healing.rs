@@ -283,6 +283,25 @@ fn broken_path_is_reported_and_keeps_a_node_out_until_it_works() {
 }
 
 #[test]
+fn path_to_a_later_member_is_tested_once_while_another_path_keeps_a_node_out() {
+    let mut cluster = Cluster::new(2, &[&[1, 5], &[2]]);
+    cluster.broken = [path(2, 4), path(2, 5)].into();
+    cluster.run(10_000);
+    assert_eq!(cluster.healing.broken(), &[path(2, 5)].into());
+
+    cluster.nodes.extend(names(&[3, 4]));
+    let links = [(1, 3), (1, 4), (3, 4), (3, 5), (4, 5)];
+    cluster.links.extend(links.map(|(a, b)| path(a, b)));
+    cluster.list();
+    cluster.asks.clear();
+    cluster.run(30_000);
+    assert_eq!(cluster.healing.broken(), &cluster.broken);
+    let tests_of_1 = cluster.count(|it| matches!(it, Ask::Test { from, .. } if *from == name(1)));
+    let tests_of_3 = cluster.count(|it| matches!(it, Ask::Test { from, .. } if *from == name(3)));
+    assert_eq!((tests_of_1, tests_of_3), (0, 1));
+}
+
+#[test]
 fn silent_member_blocks_no_join() {
     let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
     cluster.silent = names(&[1]);
