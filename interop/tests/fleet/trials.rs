@@ -34,6 +34,8 @@ pub(crate) fn finish<T>(trial: &Trial, look: impl FnOnce(&Mesh) -> Result<T>) ->
 pub(crate) fn links_ended_by_the_tick(trial: &Trial) -> usize {
     let (outcome, events) = finish(trial, |mesh| {
         mesh.until_whole(trial.patience);
+        // Shown if the test fails.
+        println!("{:?}\n{}", mesh.events(), mesh.report());
         Ok(mesh.events())
     });
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");
