@@ -244,6 +244,7 @@ impl Member for Attached {
             let session = self.session()?;
             let links = session.beam.nodes("connected").await?;
             if let Some(joining) = &session.joining {
+                joining.audit();
                 joining.links(session.beam.nodes("visible").await?);
             }
             Ok(links)

@@ -138,6 +138,11 @@ impl Joining {
         }
     }
 
+    /// Call this before reading a list for [`links`](Self::links) that events can overtake.
+    pub(crate) fn audit(&self) {
+        self.send(Input::Audit);
+    }
+
     pub(crate) fn links(&self, visible: BTreeSet<NodeName>) {
         self.send(Input::Links(visible));
     }

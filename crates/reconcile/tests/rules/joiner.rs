@@ -326,6 +326,26 @@ fn knock_does_not_end_a_link_that_was_made_after_it_began() {
 }
 
 #[test]
+fn list_of_links_does_not_undo_an_event_that_has_overtaken_it() {
+    let knocks_after = |inputs: &[Input]| {
+        let mut agent = Agent::new(&[2], |_| None);
+        inputs.iter().for_each(|input| agent.tell(input.clone()));
+        agent.departed(&[1]);
+        agent.knocks().len()
+    };
+    let (with, without) = (Input::Links(nodes(&[1, 2])), Input::Links(nodes(&[2])));
+    let (up, down) = (Input::Up(node(1)), Input::Down(node(1)));
+    assert_eq!(
+        knocks_after(&[Input::Audit, up.clone(), without.clone()]),
+        1
+    );
+    assert_eq!(knocks_after(&[Input::Audit, down, with.clone()]), 0);
+    // The list corrects what is older than it.
+    assert_eq!(knocks_after(&[up, Input::Audit, without]), 0);
+    assert_eq!(knocks_after(&[Input::Audit, with]), 1);
+}
+
+#[test]
 fn slow_answer_to_a_knock_counts_but_not_one_from_before_a_suspension() {
     for (delay, drops) in [(12_500, 1), (60_000, 0)] {
         let mut agent = Agent::new(&[1, 2], |_| None);

@@ -53,7 +53,9 @@ pub enum Input {
     Up(NodeName),
     /// It has ended.
     Down(NodeName),
-    /// All visible links of our node.
+    /// The driver begins to read the links. The list may be older than an event that comes before it.
+    Audit,
+    /// All visible links of our node. Those that have changed since [`Input::Audit`] stay as they are.
     Links(BTreeSet<NodeName>),
     /// What the sources list.
     Listed(Listing),
@@ -135,6 +137,8 @@ pub struct Joiner {
     dials: Dials,
     knocks: Knocks,
     jobs: Jobs,
+    /// During an audit: the peers whose link has changed since it began.
+    changed: Option<BTreeSet<NodeName>>,
     /// The peers that the agent has connected to, to call them.
     called: BTreeSet<NodeName>,
     /// The broken paths to visitors, and when each is forgotten.
@@ -158,6 +162,7 @@ impl Joiner {
             dials: Dials::default(),
             knocks: Knocks::default(),
             jobs: Jobs::default(),
+            changed: None,
             called: BTreeSet::new(),
             visitors: BTreeMap::new(),
             next_settling: Instant::ZERO,
@@ -170,6 +175,9 @@ impl Joiner {
         self.healing.set_time(now);
         if matches!(input, Input::Timeout | Input::Done(_, Outcome::Looked(_))) {
             self.before_round();
+        }
+        if let (Input::Up(peer) | Input::Down(peer), Some(changed)) = (&input, &mut self.changed) {
+            changed.insert(peer.clone());
         }
         match input {
             Input::Greeted(peer) => self.greeted(peer),
@@ -185,11 +193,8 @@ impl Joiner {
             }
             Input::Up(peer) => self.up(&peer),
             Input::Down(peer) => self.down(&peer),
-            Input::Links(links) => {
-                let known = self.healing.links.clone();
-                links.difference(&known).for_each(|peer| self.up(peer));
-                known.difference(&links).for_each(|peer| self.down(peer));
-            }
+            Input::Audit => self.changed = Some(BTreeSet::new()),
+            Input::Links(links) => self.audit(&links),
             Input::Listed(listing) => {
                 self.note_departures(&listing);
                 self.healing.listed(now, listing);
@@ -238,6 +243,17 @@ impl Joiner {
     pub fn broken(&self) -> BTreeSet<Path> {
         let paths = self.healing.findings.known().chain(self.visitors.keys());
         paths.cloned().collect()
+    }
+
+    fn audit(&mut self, links: &BTreeSet<NodeName>) {
+        let changed = self.changed.take().unwrap_or_default();
+        let known = self.healing.links.clone();
+        for peer in links.difference(&known).filter(|it| !changed.contains(*it)) {
+            self.up(peer);
+        }
+        for peer in known.difference(links).filter(|it| !changed.contains(*it)) {
+            self.down(peer);
+        }
     }
 
     fn up(&mut self, peer: &NodeName) {
