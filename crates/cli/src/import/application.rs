@@ -83,7 +83,7 @@ fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
     Ok((tables, warnings))
 }
 
-/// The topology without the keys that libcluster ignores, and the warnings about those.
+/// The topology without the keys that have no effect, and the warnings about those.
 fn original(name: &str, spec: &Data) -> Result<(Original, Vec<Note>), Note> {
     let keys = spec
         .pairs()
@@ -158,7 +158,7 @@ mod tests {
     const CHANNEL: &str = r#"{channel_name, <<"shop">>}"#;
 
     #[test]
-    fn keys_that_libcluster_ignores_are_one_warning() {
+    fn unknown_keys_of_libcluster_are_one_warning() {
         let options = r#"{service, <<"web">>}, {kubernetes_namespace, <<"shop">>}, {poll_interval, 1000}, {mode, nil}"#;
         let all = [
             of("Kubernetes.DNS", options),
@@ -166,10 +166,39 @@ mod tests {
             translated("{strategy, 'Elixir.Cluster.Strategy.Gossip'}, {port, 1}"),
         ];
         insta::assert_snapshot!(all.join("\n"), @r#"
-        { service = "web", strategy = "kubernetes_dns" }ignoring kubernetes_namespace, poll_interval: Cluster.Strategy.Kubernetes.DNS ignores them too · config :trunkline, topologies: web · remove them, or write polling_interval for poll_interval
-        { strategy = "local_epmd" }ignoring hosts: Cluster.Strategy.LocalEpmd ignores it too · config :trunkline, topologies: web · remove it
-        { strategy = "gossip" }ignoring port: Cluster.Strategy.Gossip ignores it too · config :trunkline, topologies: web · remove it, or move options into config: [OPTIONS]
+        { service = "web", strategy = "kubernetes_dns" }ignoring kubernetes_namespace, poll_interval: Trunkline doesn't know them under Cluster.Strategy.Kubernetes.DNS · config :trunkline, topologies: web · remove them, or write polling_interval for poll_interval
+        { strategy = "local_epmd" }ignoring hosts: Trunkline doesn't know it under Cluster.Strategy.LocalEpmd · config :trunkline, topologies: web · remove it
+        { strategy = "gossip" }ignoring port: Trunkline doesn't know it under Cluster.Strategy.Gossip · config :trunkline, topologies: web · remove it, or move options into config: [OPTIONS]
         "#);
+    }
+
+    #[test]
+    fn options_of_libcluster_3_6_boot() {
+        let all = [
+            of("DNSPoll", &format!("{QUERY}, {{prune, false}}")),
+            of("DNSPoll", &format!("{QUERY}, {{prune, true}}")),
+            of("Kubernetes", "{kubernetes_ip_lookup_mode, endpoint_slices}"),
+            of(
+                "Kubernetes",
+                r#"{kubernetes_trusted_peer_cert_file, <<"/api.crt">>}"#,
+            ),
+            of("Gossip", "{max_new_node_names, 50}"),
+        ];
+        insta::assert_snapshot!(all.join("\n"), @r#"
+        { query = "a.test", strategy = "dns" }
+        { query = "a.test", strategy = "dns" }
+        { kubernetes_ip_lookup_mode = "endpoint_slices", strategy = "kubernetes" }
+        { strategy = "kubernetes" }ignoring kubernetes_trusted_peer_cert_file: Trunkline verifies the API server with ca.crt in kubernetes_service_account_path · config :trunkline, topologies: web · remove it
+        { strategy = "gossip" }ignoring max_new_node_names: Trunkline lists at most 1,024 nodes, and has no option for that · config :trunkline, topologies: web · remove it
+        "#);
+    }
+
+    #[test]
+    fn authenticated_gossip_is_refused_with_the_way_to_move() {
+        let seen = of("AuthenticatedGossip", "");
+        for part in ["refused: ", r#"format: "authenticated""#, "side by side"] {
+            assert!(seen.contains(part), "{seen}");
+        }
     }
 
     #[test]

@@ -77,6 +77,8 @@ fn query(given: &Data) -> Data {
 /// Whether a value changes nothing there. Our own defaults are compared elsewhere.
 pub(super) fn is_default(key: &str, given: &Data) -> bool {
     match given {
+        // With either value, `dns` keeps a living node that an answer lacks.
+        _ if key == "prune" => true,
         Data::Integer(number) => matches!(
             (key, *number),
             ("connect_timeout", 10_000) | ("interval", 5_000)
@@ -90,13 +92,27 @@ pub(super) fn is_default(key: &str, given: &Data) -> bool {
     }
 }
 
-/// Whether `module` reads the option at all. Those of other authors are taken to read what they are given.
+/// Whether `module` is known to read the option. Those of other authors are taken to read what they
+/// are given.
 pub(super) fn has_effect(module: &str, key: &str) -> bool {
     let read = READ.iter().find(|(name, _)| *name == module);
     read.is_none_or(|(_, keys)| keys.contains(&key))
 }
 
-/// Whether `module` is a strategy of libcluster itself, so that all keys that it reads are known.
+/// What Trunkline does in place of an option that `module` reads and that has no counterpart here.
+pub(super) fn in_place_of(module: &str, key: &str) -> Option<&'static str> {
+    match (module, key) {
+        ("Cluster.Strategy.Gossip", "max_new_node_names") => {
+            Some("Trunkline lists at most 1,024 nodes, and has no option for that")
+        }
+        ("Cluster.Strategy.Kubernetes", "kubernetes_trusted_peer_cert_file") => {
+            Some("Trunkline verifies the API server with ca.crt in kubernetes_service_account_path")
+        }
+        _ => None,
+    }
+}
+
+/// Whether `module` is a strategy of libcluster itself. Those boot with any unknown key.
 pub(super) fn is_of_libcluster(module: &str) -> bool {
     module.starts_with("Cluster.Strategy.") && READ.iter().any(|(name, _)| *name == module)
 }
@@ -131,14 +147,21 @@ const DISPENSABLE: &[&str] = &[
     "ttl_refresh_interval",
 ];
 
-/// The options that the strategies of libcluster 3.5 and dns_cluster 0.2 read. Our strategies have more.
+/// The options that the strategies of libcluster 3.6 and dns_cluster 0.2 read, except those of
+/// [`in_place_of`]. Our strategies have more.
 const READ: &[(&str, &[&str])] = &[
     ("Cluster.Strategy.Epmd", &["hosts", "timeout"]),
     ("Cluster.Strategy.LocalEpmd", &[]),
     ("Cluster.Strategy.ErlangHosts", &["timeout"]),
     (
         "Cluster.Strategy.DNSPoll",
-        &["query", "node_basename", "polling_interval", "resolver"],
+        &[
+            "query",
+            "node_basename",
+            "polling_interval",
+            "prune",
+            "resolver",
+        ],
     ),
     (
         "Cluster.Strategy.Gossip",

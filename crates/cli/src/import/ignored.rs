@@ -1,14 +1,15 @@
-//! Keys of `config :trunkline` that libcluster ignores. A release has booted with them, so they are only a warning.
+//! Keys of libcluster's strategies that have no effect here. A release has booted with them, so they
+//! are only a warning.
 
 use trunkline_discovery::config::nearest;
-use trunkline_discovery::strategies::find;
+use trunkline_discovery::strategies::{Strategy, find};
 
 use super::data::Data;
 use super::forms;
 use super::original::{Original, UNREADABLE};
 use super::topology::{Note, field};
 
-/// Removes the options that neither libcluster's strategy nor ours reads, and returns the warnings. `beside` are the unknown keys
+/// Removes the options that have no effect, and returns the warnings. `beside` are the unknown keys
 /// beside `strategy`.
 pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
     let namespace = remove_namespace(original);
@@ -16,6 +17,7 @@ pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
     let Some(row) = find(module).filter(|_| forms::is_of_libcluster(module)) else {
         return Vec::new();
     };
+
     // A missing option stops the boot, and then its misspelt form must be named.
     let is_given = |name| original.options.iter().any(|(key, _)| key == name);
     let missing = row
@@ -29,7 +31,28 @@ pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
         !is_read && nearest(key, missing.iter().copied()).is_none()
     });
     let ignored = ignored.filter(|(_, value)| !value.is_atom("nil"));
-    let mut keys = Vec::from_iter(ignored.map(|(key, _)| key));
+
+    let mut notes = Vec::new();
+    let mut unknown = Vec::new();
+    for (key, _) in ignored {
+        match forms::in_place_of(module, &key) {
+            Some(ours) => notes.push(Note::new(format!("ignoring {key}: {ours}"), "remove it")),
+            None => unknown.push(key),
+        }
+    }
+    notes.extend(warn_of_unknown(module, row, unknown, beside));
+    notes.extend(namespace);
+    notes
+}
+
+/// One warning for all unknown keys. A newer libcluster may read them, so it claims nothing about
+/// the library.
+fn warn_of_unknown(
+    module: &str,
+    row: &Strategy,
+    mut keys: Vec<String>,
+    beside: &[&str],
+) -> Option<Note> {
     let mut cures = Vec::from_iter(keys.iter().filter_map(|key| {
         let near = nearest(key, row.fields.iter().map(|field| field.name))?;
         Some(format!("write {near} for {key}"))
@@ -37,12 +60,15 @@ pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
     if !beside.is_empty() {
         cures.push("move options into config: [OPTIONS]".into());
     }
+
     keys.extend(beside.iter().map(|key| (*key).to_owned()));
     let them = if keys.len() == 1 { "it" } else { "them" };
     cures.insert(0, format!("remove {them}"));
-    let what = format!("ignoring {}: {module} ignores {them} too", keys.join(", "));
-    let all = (!keys.is_empty()).then(|| Note::new(what, cures.join(", or ")));
-    all.into_iter().chain(namespace).collect()
+    let what = format!(
+        "ignoring {}: Trunkline doesn't know {them} under {module}",
+        keys.join(", ")
+    );
+    (!keys.is_empty()).then(|| Note::new(what, cures.join(", or ")))
 }
 
 /// `Kubernetes.DNS` never reads `namespace`. Here it completes the name of a service, and would double one that has a dot.

@@ -170,7 +170,8 @@ impl Topology {
             return self.lose(key, what, "set its options");
         }
         if !self.is_live && !forms::has_effect(&self.module, key) {
-            let why = format!("it has no effect in {}", self.module);
+            let unknown = format!("Trunkline doesn't know it under {}", self.module);
+            let why = forms::in_place_of(&self.module, key).unwrap_or(&unknown);
             return self.note(format!("left out: {key}"), why);
         }
         let Some(field) = field(row, key) else {

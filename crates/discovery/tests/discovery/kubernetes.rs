@@ -179,7 +179,7 @@ async fn events_are_cut_at_newlines() {
     let empty = |_: &Request, _| recorded("pods-list-empty");
     let server = api(empty, |_, _| recorded("watch-initial-slices")).await;
     let account = account(TOKEN);
-    let more = "kubernetes_ip_lookup_mode = 'endpoints'\npolling_interval = '1h'";
+    let more = "kubernetes_ip_lookup_mode = 'endpoint_slices'\npolling_interval = '1h'";
     let mut running = run(&server, &account, more);
     while nodes(&running.next().await).len() < 12 {}
 }

@@ -67,7 +67,12 @@ fn options_have_our_names_and_forms() {
         (
             "Elixir.Cluster.Strategy.LocalEpmd",
             "[{hidden, true}]",
-            "strategy = \"local_epmd\"\n# left out: hidden · it has no effect in Cluster.Strategy.LocalEpmd\n",
+            "strategy = \"local_epmd\"\n# left out: hidden · Trunkline doesn't know it under Cluster.Strategy.LocalEpmd\n",
+        ),
+        (
+            "Elixir.Cluster.Strategy.Gossip",
+            "[{max_new_node_names, 50}]",
+            "strategy = \"gossip\"\n# left out: max_new_node_names · Trunkline lists at most 1,024 nodes, and has no option for that\n",
         ),
     ] {
         assert_eq!(one(module, config), format!("[topologies.web]\n{expected}"));

@@ -60,6 +60,7 @@ pub(super) struct Watching {
 #[serde(rename_all = "lowercase")]
 pub(super) enum LookUp {
     /// Those of a service. Its ready pods are dialled.
+    #[serde(alias = "endpoint_slices")]
     Endpoints,
     /// Those of the pods.
     Pods,

@@ -60,6 +60,11 @@ const CONSUL: &str = "use dns on SERVICE.service.consul, with Consul's DNS port 
 /// A word in the name of the module or library, in small letters, and its replacement. The first
 /// match is used.
 const TABLE: &[(&str, &str)] = &[
+    (
+        "authenticatedgossip",
+        "use gossip with a secret and format = \"authenticated\"; its packets differ, \
+         so during the move run both side by side, on different ports",
+    ),
     ("rancher", SERVICE),
     ("docker", "use docker with a label of the containers"),
     ("caravan", CONSUL),
