@@ -6,6 +6,8 @@ defmodule Trunkline do
       config :trunkline, topologies: [web: [strategy: Cluster.Strategy.DNSPoll, config: [query: "my-app.internal"]]]
 
   The application starts the agent. A node that has no name yet also needs the step `release/1`. The README of this package shows both.
+
+  To join at a place of your choice in the supervision tree, see `child_spec/1`.
   """
 
   alias Trunkline.{Binary, Steps, Topologies}
@@ -47,6 +49,32 @@ defmodule Trunkline do
   @type reason :: %{:code => String.t(), :text => String.t(), :cure => String.t(), optional(atom()) => term()}
 
   @doc """
+  A child in place of `DNSCluster` or `Cluster.Supervisor`. The agent starts there, and the next
+  child starts after the first round of connects.
+
+      {Trunkline, query: Application.get_env(:my_app, :dns_cluster_query) || :ignore}
+      {Trunkline, topologies: topologies}
+
+  It needs `config :trunkline, start: :child` in `config/config.exs`, so that no agent starts
+  before it. Without that line, or with a mistake in its options, the child fails to start.
+
+  ## Options
+
+    * `:query` - as for `DNSCluster`, whose other options may stand beside it. `:ignore`, `nil`,
+      `""` and `[]` start no agent.
+    * `:topologies` - in libcluster's shape, in place of `:query`. `[]` starts no agent.
+    * `:name` - the child's id, which tells several children apart. It also names the topology of
+      `:query`, which otherwise has the application's name.
+
+  The child leaves no process in your tree, so `Supervisor.terminate_child/2` doesn't stop the agent.
+  """
+  @spec child_spec(keyword()) :: Supervisor.child_spec()
+  def child_spec(options) do
+    name = if Keyword.keyword?(options), do: options[:name]
+    %{id: name || __MODULE__, start: {Trunkline.Child, :start, [fn -> options end]}}
+  end
+
+  @doc """
   The status of this node's agent: a map with the keys of `trunkline status --json`, as atoms. Names of nodes are strings.
 
   Returns `{:error, :no_agent}` where the package runs no agent, as in `mix test`, and `{:error, :timeout}` after 5 s without an answer.
@@ -55,7 +83,8 @@ defmodule Trunkline do
   def status, do: Trunkline.Agent.call(:status, 5_000)
 
   @doc """
-  Waits until the first round of connects has ended, for at most `timeout` milliseconds. The peers that run are then in `Node.list/0`.
+  Waits until the first round of connects has ended, for at most `timeout` milliseconds. The peers that run are then in `Node.list/0`,
+  and `:global` has their names.
 
   Returns `{:error, :no_agent}` at once where the package runs no agent, as in `mix test`.
   """

@@ -6,18 +6,18 @@ defmodule Trunkline.Agent do
 
   require Logger
 
-  alias Trunkline.{Events, Launch, Output, Topologies}
+  alias Trunkline.{Events, Global, Launch, Output, Topologies}
 
   @verb "elixir-port"
 
-  # In milliseconds: before a crashed agent starts again, for the agent to end, and for `:global` to exchange its names.
+  # In milliseconds: before a crashed agent starts again, and for the agent to end.
   @pause 1_000
   @stop_limit 3_000
-  @sync_limit 3_000
 
   # `line` is the part of a long line that has arrived. `callers` maps each waiting caller to its request.
   # `start` is the answer to `:start`, once it is known. `error` is the agent's last error.
-  defstruct [:launch, :port, :start, :error, line: [], callers: %{}, asked: false, first_round_ended: false]
+  # `round` is `:connecting`, then `:syncing` while `:global` exchanges names, then `:ended`.
+  defstruct [:launch, :port, :start, :error, line: [], callers: %{}, asked: false, round: :connecting]
 
   @spec start_link(Launch.t()) :: GenServer.on_start()
   def start_link(launch), do: GenServer.start_link(__MODULE__, launch, name: __MODULE__)
@@ -27,8 +27,8 @@ defmodule Trunkline.Agent do
   def in?(binary), do: String.contains?(File.read!(binary), @verb)
 
   @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
-  @spec call(:start | :status | :await, timeout()) ::
-          :ok | {:ok, map()} | {:error, :no_agent | :timeout | {:refused, String.t()}}
+  @spec call(:start | :status | :await | :round, timeout()) ::
+          :ok | {:ok, map() | atom()} | {:error, :no_agent | :timeout | {:refused, String.t()}}
   def call(request, timeout) do
     # Also with a timeout of 0 the server needs a moment to answer.
     GenServer.call(__MODULE__, {request, timeout}, if(timeout == 0, do: 1_000, else: timeout))
@@ -51,7 +51,8 @@ defmodule Trunkline.Agent do
   @impl true
   def handle_call({:start, _}, _from, %{start: start} = state) when start != nil, do: {:reply, start, state}
   def handle_call(_request, _from, %{port: nil} = state), do: {:reply, {:error, :no_agent}, state}
-  def handle_call({:await, _}, _from, %{first_round_ended: true} = state), do: {:reply, :ok, state}
+  def handle_call({:await, _}, _from, %{round: :ended} = state), do: {:reply, :ok, state}
+  def handle_call({:round, _}, _from, state), do: {:reply, {:ok, state.round}, state}
 
   def handle_call({request, timeout}, from, state) do
     if timeout != :infinity, do: Process.send_after(self(), {:timeout, from}, timeout)
@@ -66,7 +67,7 @@ defmodule Trunkline.Agent do
   def handle_info({:EXIT, port, reason}, %{port: port} = state), do: {:noreply, ended(state, reason)}
 
   def handle_info({:synced, port}, %{port: port} = state) do
-    {:noreply, answer(%{state | first_round_ended: true}, [:await], :ok)}
+    {:noreply, answer(%{state | round: :ended}, [:await], :ok)}
   end
 
   def handle_info({:timeout, from}, %{callers: callers} = state) when is_map_key(callers, from) do
@@ -172,6 +173,7 @@ defmodule Trunkline.Agent do
   end
 
   defp take({:log, level, text}, state) do
+    text = Topologies.name_origin(text)
     Logger.log(level, ["trunkline: ", text])
     if level == :error, do: %{state | error: text}, else: state
   end
@@ -183,22 +185,20 @@ defmodule Trunkline.Agent do
     started(state, {:error, :no_agent})
   end
 
-  # `:global` learns the names of new peers a moment after their links are up. Without them a singleton would still start twice.
   defp take(:first_round_ended, state) do
     {server, synced} = {self(), {:synced, state.port}}
-    Process.send_after(server, synced, @sync_limit)
 
     spawn(fn ->
-      if has_global?(), do: :global.sync()
+      Global.sync()
       send(server, synced)
     end)
 
     # An older agent doesn't send `:started`.
-    started(state, :ok)
+    started(%{state | round: :syncing}, :ok)
   end
 
   defp take({:status, status}, state) do
-    status = Map.put(status, :first_round_ended, state.first_round_ended)
+    status = Map.put(status, :first_round_ended, state.round == :ended)
     answer(%{state | asked: false}, [:status], {:ok, status})
   end
 
@@ -209,12 +209,6 @@ defmodule Trunkline.Agent do
 
   # A newer agent may send more.
   defp take(_message, state), do: state
-
-  # With `connect_all false` no names are exchanged, and `:global.sync/0` never returns.
-  defp has_global? do
-    Application.get_env(:kernel, :connect_all) != false and
-      :init.get_argument(:connect_all) != {:ok, [[to_charlist("false")]]}
-  end
 
   defp answer(state, requests, answer) do
     {answered, waiting} = Enum.split_with(state.callers, fn {_from, request} -> request in requests end)

@@ -15,18 +15,35 @@ defmodule Trunkline.Application do
   # An application that depends on this one starts when this function has returned.
   @impl true
   def start(_type, _args) do
-    if Node.alive?(), do: Libcluster.warn_of_topologies()
+    if Node.alive?() and not Launch.by_child?(), do: Libcluster.warn_of_topologies()
+    Launch.log_wait_for_child()
     launch = Launch.find()
-    children = if launch, do: [Trunkline.Events, {Trunkline.Agent, launch}], else: []
 
-    with {:ok, supervisor} <- Supervisor.start_link(children, strategy: :one_for_one),
-         :ok <- if(launch, do: await(launch, limit(Application.get_env(:trunkline, :await, @default_await))), else: :ok) do
+    with {:ok, supervisor} <- Supervisor.start_link(children(launch), strategy: :one_for_one, name: __MODULE__),
+         :ok <- await(launch) do
       Launch.note_boot()
       {:ok, supervisor}
     end
   end
 
-  defp await({binary, _options}, limit) do
+  @doc "Ends the agent, starts one with the present topologies, and waits as `start/2` does."
+  @spec replace_agent() :: :ok | {:error, String.t()}
+  def replace_agent do
+    _ = Supervisor.terminate_child(__MODULE__, Trunkline.Agent)
+    _ = Supervisor.delete_child(__MODULE__, Trunkline.Agent)
+
+    launch = Launch.find()
+    Enum.each(children(launch), &Supervisor.start_child(__MODULE__, &1))
+    await(launch)
+  end
+
+  defp children(nil), do: []
+  defp children(launch), do: [Trunkline.Events, {Trunkline.Agent, launch}]
+
+  defp await(nil), do: :ok
+
+  defp await({binary, _options}) do
+    limit = limit(Application.get_env(:trunkline, :await, @default_await))
     deadline = System.monotonic_time(:millisecond) + limit
 
     case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
@@ -50,14 +67,23 @@ defmodule Trunkline.Application do
 
   defp await_first_round(left, limit, binary) do
     if Trunkline.await(left) == {:error, :timeout} do
+      {what, advice} = delay(Trunkline.Agent.call(:round, 0), binary)
+
       Logger.warning(
-        "trunkline: the first round of connects has not ended after #{limit} ms, the application starts anyway · " <>
-          "config :trunkline, await: · run #{binary} status for the cause"
+        "trunkline: #{what} after #{limit} ms, the application starts anyway · config :trunkline, await: · #{advice}"
       )
     end
 
     :ok
   end
+
+  defp delay({:ok, :syncing}, binary) do
+    {"global has not exchanged names with the peers",
+     "if a member has just died, calls to :global may block for about a minute, until OTP drops it; " <>
+       "otherwise run #{binary} doctor"}
+  end
+
+  defp delay(_round, binary), do: {"the first round of connects has not ended", "run #{binary} status for the cause"}
 
   # The upper bound is that of `receive … after`.
   defp limit(limit) when limit in 0..0xFFFFFFFF, do: limit

@@ -13,7 +13,7 @@ defmodule Trunkline.Launch do
   @spec find() :: t() | nil
   def find do
     cond do
-      not Node.alive?() or Application.get_env(:trunkline, :agent) == false -> nil
+      off?() or before_child?() -> nil
       set?("TRUNKLINE_EXEC") -> leave_to("trunkline exec")
       root = release_root() -> in_release(root)
       Topologies.configured?() -> bundled([])
@@ -21,12 +21,24 @@ defmodule Trunkline.Launch do
     end
   end
 
+  @doc "Whether only a `Trunkline.Child` starts the agent."
+  @spec by_child?() :: boolean()
+  def by_child?, do: Application.get_env(:trunkline, :start) == :child
+
+  @doc "Says why no agent starts yet. It is no warning, because a worker may omit the child."
+  @spec log_wait_for_child() :: :ok
+  def log_wait_for_child do
+    if before_child?() and not off?(),
+      do: Logger.info("trunkline: waiting for the child {Trunkline, ...} · config :trunkline, start: :child"),
+      else: :ok
+  end
+
   @doc "Logs that the node has `other` as its agent."
   @spec leave_to(String.t()) :: nil
   def leave_to(other) do
     if Topologies.configured?() do
       Logger.warning(
-        "trunkline: ignoring these topologies: #{other} serves this node · config :trunkline, topologies: · " <>
+        "trunkline: ignoring these topologies: #{other} serves this node · #{Topologies.place()} · " <>
           "move them to its trunkline.toml"
       )
     else
@@ -43,6 +55,19 @@ defmodule Trunkline.Launch do
   @doc "Whether the application has started before in this process of the system."
   @spec booted?() :: boolean()
   def booted?, do: System.get_env("TRUNKLINE_BOOTED") == System.pid()
+
+  @doc "Runs `start` as a first start, which fails for a mistake in the configuration."
+  @spec as_boot(fun()) :: term()
+  def as_boot(start) do
+    System.delete_env("TRUNKLINE_BOOTED")
+    start.()
+  after
+    note_boot()
+  end
+
+  defp off?, do: not Node.alive?() or Application.get_env(:trunkline, :agent) == false
+
+  defp before_child?, do: by_child?() and Topologies.of_children() == %{}
 
   # A program that a release has started inherits the variable.
   defp release_root do

@@ -3,6 +3,9 @@ defmodule Trunkline.Topologies do
   # `config :trunkline, topologies:` on its way to the command. crates/cli/src/import/application.rs is the other end.
   # Topologies may hold tokens. So no process keeps them in its state or its start arguments, which a crash would log.
 
+  @config "config :trunkline, topologies:"
+  @child "the child {Trunkline, ...}"
+
   @spec configured?() :: boolean()
   def configured?, do: get() != []
 
@@ -27,9 +30,43 @@ defmodule Trunkline.Topologies do
     IO.puts(["\n", line()])
   end
 
+  @doc "The topologies of each `Trunkline.Child` so far. They replace those of the configuration."
+  @spec of_children() :: %{term() => keyword()}
+  def of_children, do: :persistent_term.get(__MODULE__, %{})
+
+  @doc "Stores them, and says whether their sum has changed."
+  @spec put_children(%{term() => keyword()}) :: :changed | :same
+  def put_children(children) do
+    earlier = of_children()
+    # A hot upgrade would reset the application's environment.
+    :persistent_term.put(__MODULE__, children)
+    if Enum.sort(sum(children)) == Enum.sort(sum(earlier)), do: :same, else: :changed
+  end
+
+  @doc "Where the user has written the topologies."
+  @spec place() :: String.t()
+  def place, do: if(of_children() == %{}, do: @config, else: @child)
+
+  @doc "Puts `place/0` into a line of the agent, which takes all topologies for the configuration's."
+  @spec name_origin(String.t()) :: String.t()
+  def name_origin(text) do
+    if of_children() == %{} do
+      text
+    else
+      text
+      |> String.replace("· #{@config} ·", "· #{@child} ·")
+      |> String.replace("· #{@config} ", "· #{@child}, topology ")
+      |> String.replace("config :trunkline says so", "#{@child} says so")
+    end
+  end
+
+  defp sum(children), do: children |> Map.values() |> Enum.concat() |> Enum.uniq()
+
   defp get do
-    if Application.get_env(:trunkline, :agent) == false,
-      do: [],
-      else: Application.get_env(:trunkline, :topologies) || []
+    cond do
+      Application.get_env(:trunkline, :agent) == false -> []
+      of_children() != %{} -> sum(of_children())
+      true -> Application.get_env(:trunkline, :topologies) || []
+    end
   end
 end

@@ -1,0 +1,101 @@
+defmodule Trunkline.Child do
+  @moduledoc false
+  # `{Trunkline, options}` in a supervision tree. It gives its topologies to the package's agent,
+  # waits, and leaves no process. So the agent outlives the application, and its failures never
+  # count against the user's supervisor.
+
+  require Logger
+
+  alias Trunkline.{Launch, Libcluster, Topologies}
+
+  @usage "write the child as {Trunkline, query: NAME} or {Trunkline, topologies: KEYWORD_LIST}"
+
+  @doc "`options` is a function, because a supervisor logs the arguments of a child that fails."
+  @spec start(fun()) :: :ignore | {:error, term()}
+  def start(options) do
+    with {:ok, _} <- Application.ensure_all_started(:trunkline),
+         :ok <- check_config(),
+         {:ok, name, topologies} <- read(options.()),
+         :ok <- join(name, topologies),
+         do: :ignore
+  end
+
+  # This fails in `mix test` too. On a server the package's own start would have joined the peers
+  # by now, even for `query: :ignore`.
+  defp check_config do
+    if Launch.by_child?(),
+      do: :ok,
+      else: {:error, "Trunkline as a child needs this line in config/config.exs: config :trunkline, start: :child"}
+  end
+
+  defp read(options) do
+    with true <- Keyword.keyword?(options),
+         name = options[:name] || application(),
+         topologies = topologies(name, Keyword.delete(options, :name)),
+         true <- Keyword.keyword?(topologies) do
+      {:ok, name, topologies}
+    else
+      false -> {:error, @usage}
+    end
+  end
+
+  defp topologies(_name, topologies: %{} = topologies), do: Map.to_list(topologies)
+  defp topologies(_name, topologies: topologies), do: topologies
+
+  defp topologies(name, options) do
+    cond do
+      Keyword.has_key?(options, :topologies) or not Keyword.has_key?(options, :query) -> nil
+      options[:query] in [:ignore, nil, "", []] -> []
+      true -> [{label(name), strategy: DNSCluster, config: options}]
+    end
+  end
+
+  defp label(name), do: name |> inspect() |> String.replace(~r/\W+/, "_") |> String.trim("_") |> String.to_atom()
+
+  defp application do
+    case :application.get_application() do
+      {:ok, application} -> application
+      :undefined -> :dns
+    end
+  end
+
+  defp join(_name, []), do: if(Node.alive?(), do: Libcluster.warn_of_topologies(), else: :ok)
+
+  defp join(name, topologies) do
+    # Applications may start at the same time. The lock involves no other node.
+    if Node.alive?(),
+      do: :global.trans({__MODULE__, self()}, fn -> add(name, topologies) end, [node()]),
+      else: warn_without_distribution()
+  end
+
+  # `mix phx.server` and `mix test` have no distribution either, and stay silent.
+  defp warn_without_distribution do
+    if System.get_env("RELEASE_DISTRIBUTION") == "none" do
+      Logger.warning(
+        "trunkline: this node has no distribution, so it joins no cluster · RELEASE_DISTRIBUTION=none · " <>
+          "set RELEASE_DISTRIBUTION=name and RELEASE_NODE, or give the child query: :ignore"
+      )
+    end
+
+    :ok
+  end
+
+  defp add(name, topologies) do
+    earlier = Topologies.of_children()
+    # A child that starts again replaces its own topologies.
+    children = Map.put(earlier, {application(), name, Keyword.keys(topologies)}, topologies)
+
+    with {:error, _} = refused <- Launch.as_boot(fn -> run(children) end) do
+      _ = run(earlier)
+      refused
+    end
+  end
+
+  # A supervisor that restarts brings the same topologies, and the agent goes on.
+  defp run(children) do
+    case Topologies.put_children(children) do
+      :changed -> Trunkline.Application.replace_agent()
+      :same -> :ok
+    end
+  end
+end

@@ -1,0 +1,70 @@
+defmodule Trunkline.ChildTest do
+  # This node has no distribution. interop/tests/packaging/release_child.rs has nodes that do.
+  use ExUnit.Case
+
+  import ExUnit.CaptureLog
+
+  alias Trunkline.Topologies
+
+  @web [web: [strategy: :digitalocean, config: [token: "hush"]]]
+
+  setup do
+    Process.flag(:trap_exit, true)
+    Application.put_env(:trunkline, :start, :child)
+
+    on_exit(fn ->
+      Application.delete_env(:trunkline, :start)
+      System.delete_env("RELEASE_DISTRIBUTION")
+      Topologies.put_children(%{})
+    end)
+  end
+
+  defp start(children) do
+    case Supervisor.start_link(for(options <- children, do: {Trunkline, options}), strategy: :one_for_one) do
+      {:ok, supervisor} -> Supervisor.stop(supervisor)
+      {:error, {:shutdown, {:failed_to_start_child, _id, reason}}} -> reason
+    end
+  end
+
+  test "without the line in the configuration the child fails and names it" do
+    Application.delete_env(:trunkline, :start)
+    assert start([[query: :ignore]]) =~ "config :trunkline, start: :child"
+  end
+
+  test "options of another shape fail with the right shapes" do
+    for options <- [[], "web", [@web, [name: Web]], @web, [topologies: nil], [query: :ignore, topologies: @web]] do
+      assert start([options]) =~ "{Trunkline, query: NAME} or {Trunkline, topologies: KEYWORD_LIST}"
+    end
+  end
+
+  test "without distribution children start no agent, and only a release that has a query warns" do
+    children = [[query: "web.test", interval: 100], [topologies: @web, name: A], [topologies: Map.new(@web), name: B]]
+    assert with_log(fn -> start(children) end) == {:ok, ""}
+    assert Trunkline.status() == {:error, :no_agent}
+
+    System.put_env("RELEASE_DISTRIBUTION", "none")
+    assert capture_log(fn -> start(children) end) =~ "this node has no distribution"
+
+    for off <- [query: :ignore, query: nil, query: "", query: [], topologies: []] do
+      assert with_log(fn -> start([[off]]) end) == {:ok, ""}
+    end
+  end
+
+  test "the specification that a supervisor logs shows no token" do
+    refute inspect(Trunkline.child_spec(topologies: @web)) =~ "hush"
+  end
+
+  test "a second child with the same topologies changes nothing" do
+    assert Topologies.put_children(%{a: @web}) == :changed
+    assert Topologies.put_children(%{a: @web, b: @web}) == :same
+  end
+
+  test "messages name the child once it has given the topologies" do
+    line = "ignoring these topologies · config :trunkline, topologies: · keep them in one place"
+    assert Topologies.name_origin(line) == line
+
+    Topologies.put_children(%{a: @web})
+    assert Topologies.name_origin(line) =~ "topologies · the child {Trunkline, ...} · keep"
+    assert capture_log(fn -> Trunkline.Launch.leave_to("another agent") end) =~ "· the child {Trunkline, ...} ·"
+  end
+end
