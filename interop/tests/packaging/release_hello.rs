@@ -23,6 +23,9 @@ pub(crate) const INSTALL: &str = "docs/install.md";
 
 pub(crate) const GUIDE: &str = "docs/guides/moving-from-dns_cluster.md";
 
+const DNS_CLUSTER: &str =
+    "{DNSCluster, query: Application.get_env(:hello, :dns_cluster_query) || :ignore}";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Elixir {
     V1_14,
@@ -54,14 +57,34 @@ impl Project {
 
     /// Removes the child `DNSCluster` and the lines that name the node.
     pub(crate) fn remove_dns_cluster(&self) {
-        let child = line(GUIDE, "{DNSCluster, query: App").replace("my_app", "hello");
-        self.replace("lib/hello/application.ex", &format!("{child},"), "");
+        self.replace("lib/hello/application.ex", &format!("{DNS_CLUSTER},"), "");
         fs::remove_file(self.root.join("lib/dns_cluster.ex")).unwrap();
         self.write("rel/env.sh.eex", "#!/bin/sh\n");
     }
 
-    /// Follows the install page, and removes the clone, which a colleague doesn't have.
+    /// Follows the guide: the child takes the place of `DNSCluster`, and there is no release step.
+    pub(crate) fn move_to_child(&self) {
+        self.add_dependency();
+        fs::remove_file(self.root.join("lib/dns_cluster.ex")).unwrap();
+        let child = line(GUIDE, "{Trunkline, query: App").replace("my_app", "hello");
+        self.replace("lib/hello/application.ex", DNS_CLUSTER, &child);
+        let start = line(GUIDE, "config :trunkline, start:");
+        self.replace(
+            "config/config.exs",
+            "import_config",
+            &format!("{start}\nimport_config"),
+        );
+    }
+
+    /// Adds the dependency and the release step.
     pub(crate) fn add_package(&self) {
+        self.add_dependency();
+        let steps = line(README, "releases: ").replace("my_app", "hello");
+        self.replace("mix.exs", "releases: []", &steps);
+    }
+
+    /// Follows the install page, and removes the clone, which a colleague doesn't have.
+    fn add_dependency(&self) {
         let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
         let mut blocks = install.split("```sh\n");
         let block = blocks.find(|it| it.starts_with("rm -rf vendor/")).unwrap();
@@ -72,8 +95,6 @@ impl Project {
         let copied = fs::read_dir(self.root.join("vendor/trunkline/dist/release")).unwrap();
         assert_eq!(copied.count(), 2, "only the binary and SHA256SUMS");
 
-        let steps = line(README, "releases: ").replace("my_app", "hello");
-        self.replace("mix.exs", "releases: []", &steps);
         let dependency = line(INSTALL, "{:trunkline, path:");
         assert!(!readme_names_the_copy() || dependency == line(README, "{:trunkline, path:"));
         self.replace("mix.exs", "deps: []", &format!("deps: [{dependency}]"));

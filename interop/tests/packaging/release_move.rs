@@ -17,16 +17,18 @@ const QUERY: &str = "hello.internal";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     DnsCluster,
+    Child,
     Package,
     Exec,
 }
 
-/// Each way runs beside each other one, and `exec` is reached from both.
-const MOVES: [(usize, Way); 7] = [
-    (0, Way::Package),
+/// Each way runs beside each other one, and one host goes back.
+const MOVES: [(usize, Way); 8] = [
+    (0, Way::Child),
     (1, Way::Exec),
     (1, Way::Package),
-    (2, Way::Package),
+    (2, Way::Child),
+    (0, Way::DnsCluster),
     (0, Way::Exec),
     (1, Way::Exec),
     (2, Way::Exec),
@@ -64,11 +66,18 @@ fn hosts_move(elixir: Elixir) {
         }
         members[n] = deploy(&hosts[n], way);
         until_one_cluster(&members);
+        if way == Way::Child {
+            members[n].until_status_is_whole();
+        }
     }
 }
 
 /// A release for each [`Way`], in that order.
-fn builds(folder: &Path, elixir: Elixir) -> [Built; 3] {
+fn builds(folder: &Path, elixir: Elixir) -> [Built; 4] {
+    let moved = Project::new(&folder.join("moved"), elixir);
+    moved.move_to_child();
+    let with_child = moved.build("with_child");
+
     let project = Project::new(folder, elixir);
     let before = project.build("before");
     project.remove_dns_cluster();
@@ -76,7 +85,7 @@ fn builds(folder: &Path, elixir: Elixir) -> [Built; 3] {
     let for_exec = project.build("for_exec");
     project.write("rel/env.sh.eex", "#!/bin/sh\n");
     project.add_package();
-    [before, project.build("with_package"), for_exec]
+    [before, with_child, project.build("with_package"), for_exec]
 }
 
 /// Each node has its name and both peers, and has lost only the nodes that were stopped.
@@ -139,11 +148,21 @@ impl Member {
         }
     }
 
-    /// With Trunkline, `stop` needs none of the service's variables.
+    /// Types the guide's command in a shell without the service's variables.
+    fn until_status_is_whole(&self) {
+        let typed = line(GUIDE, "/app/lib/trunkline*/priv/trunkline status");
+        let typed = typed.replace("/app", self.app.root.to_str().unwrap());
+        wait::until("the status of a whole cluster", PATIENCE, || {
+            let status = run(self.app.command(Path::new("sh")).args(["-c", &typed])).ok()?;
+            status.contains("2 of 2 peers connected").then_some(())
+        });
+    }
+
+    /// With the step or `exec`, `stop` needs none of the service's variables.
     fn stop(&mut self) {
         let mut stop = self.app.bin("hello");
         match self.way {
-            Way::DnsCluster => service(&mut stop, &self.app.host, self.way),
+            Way::DnsCluster | Way::Child => service(&mut stop, &self.app.host, self.way),
             Way::Package => &mut stop,
             Way::Exec => stop.env("PATH", path_with_trunkline()),
         };
@@ -157,7 +176,7 @@ impl Member {
 fn service<'a>(command: &'a mut Command, host: &Host, way: Way) -> &'a mut Command {
     command.envs([COOKIE, ("DNS_CLUSTER_QUERY", QUERY)]);
     match way {
-        Way::DnsCluster => command
+        Way::DnsCluster | Way::Child => command
             .env("HOST_IP", host.private().to_string())
             .env("FLEET_APP_DNS_CLUSTER", "1000"),
         Way::Package => command,
