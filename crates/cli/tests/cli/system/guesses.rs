@@ -157,6 +157,23 @@ fn token_off_digitalocean_changes_no_name() {
 
 #[test]
 #[ignore = "needs unshare: cargo xtask test system"]
+fn token_on_another_cloud_changes_no_name() {
+    in_namespaces(|| {
+        add_address("169.254.169.254");
+        Metadata::at("169.254.169.254:80", &[]);
+        for query in ["others", "containers", "unreadable"] {
+            let without_token = start("", &[(QUERY, query)]);
+            assert_eq!(name_in(&without_token), "hello@172.18.0.2");
+            assert_eq!(start("", &[TOKEN, (QUERY, query)]), without_token);
+        }
+        assert_named(POSTGRES, &[TOKEN], "hello@172.18.0.2");
+        assert_named("", &[TOKEN], ALONE);
+        assert_named(DIGITALOCEAN, &[TOKEN], "stops");
+    });
+}
+
+#[test]
+#[ignore = "needs unshare: cargo xtask test system"]
 fn metadata_service_without_an_address_shows_a_droplet_whose_firmware_is_hidden() {
     in_namespaces(|| {
         add_address("169.254.169.254");
