@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use trunkline_agent::ConfigError;
 use trunkline_agent::config::{AgentConfig, Fallback, NodeOptions, check, text_of};
+use trunkline_agent::identity::build_cx;
 use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, NameOptions};
 
@@ -108,12 +109,29 @@ impl Context {
         config.has_written_topology().then_some(file)
     }
 
-    /// The first mistake that `config check` finds in the file.
+    /// The first mistake in the configuration.
     pub(crate) fn mistake(&self) -> Option<Failure> {
+        self.mistake_in_file().or_else(|| self.mistake_in_query())
+    }
+
+    /// The first mistake that `config check` finds in the file.
+    fn mistake_in_file(&self) -> Option<Failure> {
         let file = self.config_file().ok()??;
         let checked = check(Some((file, &text_of(file).ok()?)), &self.env);
         let first = checked.mistakes.into_iter().next()?;
         Some(Failure::usage(first.what, first.place, first.cure))
+    }
+
+    /// The mistake in `DNS_CLUSTER_QUERY`, if that variable chooses the topology.
+    fn mistake_in_query(&self) -> Option<Failure> {
+        let is_written = self.fallback.get().is_some() || self.file_with_topologies().is_some();
+        if is_written || self.env.get("DNS_CLUSTER_QUERY").is_none() {
+            return None;
+        }
+
+        let config = AgentConfig::load(None, &self.env).ok()?;
+        let built = config.build(&build_cx(&self.env).ok()?);
+        built.err().map(Into::into)
     }
 
     /// The flag `--log-level`, for child processes.

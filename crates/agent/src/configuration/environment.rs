@@ -28,11 +28,30 @@ pub(super) fn choose(env: &Env) -> (TopologyOptions, String) {
 pub(super) fn explain(mut error: ConfigError, env: &Env) -> ConfigError {
     if matches!(error.key.as_deref(), Some("query" | QUERY)) {
         let query = env.given(QUERY).unwrap_or_default().to_string_lossy();
-        let allowed = "a domain name, or several with commas between them";
+        let allowed = expected_instead_of(&query);
         return ConfigError::bad_value(PLACE, QUERY, &format!("{query:?}"), allowed);
     }
     error.place = PLACE.into();
     error
+}
+
+/// What a refused query should be, in words that name its mistake.
+fn expected_instead_of(query: &str) -> &'static str {
+    let has_port = |name: &str| {
+        let parts = name.trim().split_once(':');
+        parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
+
+    // `docker run --env-file` keeps the quotes around a value.
+    if query.contains(['"', '\'']) {
+        "a domain name without quotes: they are part of the variable's value"
+    } else if query.contains("://") {
+        "a domain name, not a URL"
+    } else if query.split(',').any(has_port) {
+        "a domain name without a port"
+    } else {
+        "a domain name, or several with commas between them"
+    }
 }
 
 const QUERY: &str = "DNS_CLUSTER_QUERY";

@@ -32,6 +32,29 @@ fn ecs_task_in_bridge_mode_boots_alone_unless_a_topology_names_ecs() {
 }
 
 #[test]
+fn malformed_query_stops_the_start_and_is_named_with_its_mistake() {
+    for (query, mistake) in [
+        ("\"localhost\"", "without quotes"),
+        ("'localhost'", "without quotes"),
+        ("localhost:4369", "without a port"),
+        ("localhost, localhost:4369", "without a port"),
+        ("http://localhost", "not a URL"),
+        ("http://me:hush@localhost:4000/", "not a URL"),
+    ] {
+        let vars = [(QUERY, query), ("RELEASE_NAME", "hello")];
+        let without_file = seen(trunkline("env").envs(vars));
+        for seen in [without_file, start("", &vars)] {
+            assert!(seen.starts_with("exit 2"), "{seen}");
+            assert!(seen.contains("trunkline: DNS_CLUSTER_QUERY = "), "{seen}");
+            assert!(seen.contains(mistake) && !seen.contains("hush"), "{seen}");
+        }
+
+        let migration = start("", &[(QUERY, query), ("RELEASE_COMMAND", "eval")]);
+        assert_eq!(migration, "exit 0\n");
+    }
+}
+
+#[test]
 fn fly_app_name_off_fly_stops_no_boot_and_sets_no_ipv6() {
     let app = ("FLY_APP_NAME", "shop");
     let dns = "[topologies.a]\nstrategy = 'dns'\nquery = 'localhost'";
