@@ -194,6 +194,16 @@ fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> 
     let mut discover = app.host.command(app.root.join("bin/trunkline"));
     let found = run(discover.arg("discover").envs([TOPOLOGIES]))?;
     assert!(found.starts_with("lab (epmd): 2 nodes"), "{found}");
+
+    // EPMD has an `app`, but that is not the release's default name, `app@HOST`.
+    let mut rpc = app.script_of_another_user();
+    let said = run(rpc.args(["rpc", "IO.puts(node())"]).envs([TOPOLOGIES]))?;
+    assert_eq!(said.trim(), "app@10.20.0.1");
+    assert!(!node.output().contains("[error]"), "{}", node.output());
+
+    // Without the topologies a start would give another name, so the only node is not taken.
+    let refused = run(app.script_of_another_user().arg("stop")).unwrap_err();
+    assert!(format!("{refused:#}").contains("RPC failed"), "{refused:#}");
     Ok(())
 }
 
@@ -214,6 +224,15 @@ fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node
     line(&node, "init: peers []");
     assert!(!node.output().contains("TestCookie"), "{}", node.output());
     assert!(!alone.host.dir().join("erl_crash.dump").exists());
+
+    // This node runs under the default name, so `env` doesn't ask the release, which would warn.
+    let mut pid = alone.script_of_another_user();
+    pid.arg("pid").env("RELEASE_COOKIE", "tr7nkl1neTestCookie9");
+    let output = pid.output()?;
+    assert!(
+        output.status.success() && output.stderr.is_empty(),
+        "{output:?}"
+    );
 
     assert_refused(
         unnamed.start_unnamed(&[NO_LIMIT, TOPOLOGIES])?,
@@ -347,6 +366,14 @@ impl App {
     fn script(&self) -> Command {
         let mut script = self.host.command(self.root.join("bin/app"));
         script.env("RELEASE_NODE", format!("app@{}", self.host.private()));
+        script
+    }
+
+    /// The script without `RELEASE_NODE`, for a user who can't open the agent's socket.
+    fn script_of_another_user(&self) -> Command {
+        let mut script = self.host.command("setpriv");
+        script.args(["--reuid=65534", "--regid=65534", "--clear-groups"]);
+        script.arg(self.root.join("bin/app"));
         script
     }
 

@@ -23,6 +23,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) node: Option<&'a NodeName>,
     /// Whether [`node`](Self::node) is from a flag and so replaces `RELEASE_NODE`.
     pub(crate) named_by_flag: bool,
+    /// Whether `RELEASE_NODE` is set, or the release's `env.sh` will set it.
+    pub(crate) has_release_node: bool,
     /// The platform, when it is known.
     pub(crate) platform: Option<Platform>,
     /// The cookie, when it is exported.
@@ -100,10 +102,17 @@ impl Plan<'_> {
     fn of_platform(&self) -> impl Iterator<Item = (&'static str, OsString)> {
         let wanted = self.platform.map(|platform| platform.variables(self.env));
         wanted.into_iter().flatten().filter_map(|(name, value)| {
+            // Fly's lines include `ECTO_IPV6`. Users remove it for a database that has only IPv4.
+            let value = value.filter(|_| name != "ECTO_IPV6" || !self.is_set_up_by_user());
             let there = self.env.given(name).map(OsStr::to_owned);
             let there = there.filter(|_| !self.args.force || value.is_none());
             Some((name, there.or_else(|| value.map(OsString::from))?))
         })
+    }
+
+    /// Whether the user's own settings give the name and the protocol, as Fly's lines do.
+    fn is_set_up_by_user(&self) -> bool {
+        self.has_release_node && self.flags.find("-proto_dist").is_some() && !self.args.force
     }
 
     /// The value in the environment, else `value`. Warns when they differ.

@@ -30,6 +30,7 @@ pub(crate) fn exports(
             flags: &ErlFlags::default(),
             node: Some(node),
             named_by_flag: true,
+            has_release_node: false,
             platform,
             cookie: None,
             tool: args.tool(&nothing),

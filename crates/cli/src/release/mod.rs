@@ -10,6 +10,7 @@ pub(crate) mod flags;
 mod format;
 pub(crate) mod image;
 pub(crate) mod relx;
+mod running;
 mod shell;
 mod wish;
 
@@ -18,3 +19,4 @@ pub(crate) use env_sh_line::env_sh_line;
 pub(crate) use exports::{Exports, Plan};
 pub(crate) use file::ExportsFile;
 pub(crate) use format::Format;
+pub(crate) use running::is_running;

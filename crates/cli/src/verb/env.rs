@@ -10,14 +10,16 @@ use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{self, CookieSource, Env, Platform, Weakness};
 use trunkline_node::epmd::DEFAULT_PORT;
-use trunkline_proto::Cookie;
+use trunkline_proto::{Cookie, NodeName};
 
 use crate::console::failure::Failure;
 use crate::console::output;
 use crate::context::Context;
 use crate::import::asking::{self, Answer, Application};
 use crate::reach::cookies;
-use crate::release::{Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image};
+use crate::release::{
+    Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image, is_running,
+};
 use crate::runtime;
 
 #[derive(clap::Args)]
@@ -110,10 +112,20 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         return Ok(Vec::new());
     }
     let lacks_topologies = ask_release(args, cx)?;
-    let agent = agent_of_release(&cx.env).await;
+    let mut agents = agents_of_release(&cx.env).await;
+    let has_agents = !agents.is_empty();
+    // With several nodes of one release the user has to name one.
+    let agent = agents.pop().filter(|_| agents.is_empty());
+
     let asker = name::Asker::Env(agent.as_ref().map(|agent| &agent.node));
     let (force, starts) = (args.release.force, args.needs_name(&cx.env));
-    let named = match args.naming.find(asker, force, None, starts, cx).await {
+    let mut found = args.naming.find(asker, force, None, starts, cx).await;
+    let node = found.as_ref().ok().map(|found| &found.node);
+    if !has_agents && ask_release_to_attach(args, node, cx).await? {
+        found = args.naming.find(asker, force, None, starts, cx).await;
+    }
+
+    let named = match found {
         Ok(named) => named,
         Err(error) if error.failure.is_usage() => return Err(error.failure),
         // `bin/my_app version`, or `eval` in CI, needs no name. The release runs as without trunkline.
@@ -152,6 +164,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         flags: &ErlFlags::of(env),
         node: Some(&named.node),
         named_by_flag: args.naming.name.is_some(),
+        has_release_node: env.get("RELEASE_NODE").is_some(),
         platform: args.naming.platform_of_node(cx),
         cookie: cookie.as_ref(),
         tool: release.tool(&cx.env),
@@ -172,10 +185,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
 ///
 /// `runtime.exs` may work only in a node with a name, and may have no topology at all. So the node's agent decides whether the boot goes on.
 fn ask_release(args: &Args, cx: &Context) -> Result<bool, Failure> {
-    let is_derived = args.needs_name(&cx.env) && args.derives_name(&cx.env);
-    let release = Application::of_env_sh(&cx.env);
-    let Some(release) = release.filter(|_| is_derived && cx.file_with_topologies().is_none())
-    else {
+    let Some(release) = release_to_ask(args, cx).filter(|_| args.needs_name(&cx.env)) else {
         return Ok(false);
     };
     match release.ask(cx) {
@@ -189,6 +199,40 @@ fn ask_release(args: &Args, cx: &Context) -> Result<bool, Failure> {
             Ok(true)
         }
     }
+}
+
+/// Gives `cx` the release's topologies for a command such as `rpc` that finds no agent: its socket
+/// is another user's, or a read-only root has none. Returns whether there are any.
+///
+/// `node` is the name without them. If that node runs, `runtime.exs` is not evaluated.
+async fn ask_release_to_attach(
+    args: &Args,
+    node: Option<&NodeName>,
+    cx: &Context,
+) -> Result<bool, Failure> {
+    let Some(release) = release_to_ask(args, cx).filter(|_| attaches_to_node(&cx.env)) else {
+        return Ok(false);
+    };
+    if cx.name_options(None)?.config.is_some() || is_running(node, &cx.env).await {
+        return Ok(false);
+    }
+
+    match release.ask(cx) {
+        Answer::Read(_) => return Ok(cx.fallback().is_some()),
+        Answer::Refused(mistake) => mistake.warn(),
+        Answer::Unread(unread) => {
+            let cure =
+                "set RELEASE_NODE to the node's name, or set the variables that runtime.exs needs";
+            unread.failure(cure).warn();
+        }
+    }
+    Ok(false)
+}
+
+/// The calling release, if its topologies may decide the name.
+fn release_to_ask(args: &Args, cx: &Context) -> Option<Application> {
+    let release = Application::of_env_sh(&cx.env);
+    release.filter(|_| args.derives_name(&cx.env) && cx.file_with_topologies().is_none())
 }
 
 /// `env` with the flags that the calling command of a mix release lacks to reach the agent's node, such as those for TLS.
@@ -206,16 +250,16 @@ async fn with_flags_of_node(agent: &LocalAgent, env: &Env) -> Option<Env> {
     Some(longer)
 }
 
-/// The agent of the release that calls `env`, when its command connects to the running node. The agent knows the node's name, cookie and
-/// EPMD port. The calling shell may not.
-async fn agent_of_release(env: &Env) -> Option<LocalAgent> {
-    env.text("RELEASE_COMMAND")
-        .filter(|command| attaches(command, env))?;
-    let root = env.path("RELEASE_ROOT")?.canonicalize().ok()?;
+/// The agents of the release that calls `env`, when its command connects to the running node. An
+/// agent knows the node's name, cookie and EPMD port. The calling shell may not.
+async fn agents_of_release(env: &Env) -> Vec<LocalAgent> {
+    let root = env.path("RELEASE_ROOT").filter(|_| attaches_to_node(env));
+    let Some(root) = root.and_then(|root| root.canonicalize().ok()) else {
+        return Vec::new();
+    };
     let mut agents = LocalAgent::all(&Folders::new(env.path("XDG_RUNTIME_DIR"))).await;
     agents.retain(|agent| agent.serves_release(&root));
-    // With several nodes of one release the user has to name one.
-    agents.pop().filter(|_| agents.is_empty())
+    agents
 }
 
 /// The cookie for `--with-cookie`. It may be missing for commands that start no node.
@@ -304,6 +348,12 @@ async fn warn_of_other_cookie(args: &Args, agent: &LocalAgent, env: &Env) {
         "{} will refuse this command, which has another cookie · {place} · {cure}",
         agent.node
     );
+}
+
+/// Whether the calling command connects to a running node.
+fn attaches_to_node(env: &Env) -> bool {
+    let command = env.text("RELEASE_COMMAND");
+    command.is_some_and(|command| attaches(command, env))
 }
 
 /// Whether the calling command starts a node. An entry script, which has no `RELEASE_COMMAND`, does.

@@ -213,11 +213,14 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
     let exported = cookie.as_ref().filter(|it| is_for_release(it, tool));
     // With `--for erl`, `iex --sname a` would get a second name.
     let has_own = typed.is_some_and(|flag| !flag.name.contains('@'));
+    let env_sh = launch.env_sh(&env);
     let plan = Plan {
         env: &env,
         flags: &flags,
         node: named.as_ref().filter(|_| !has_own).map(|it| &it.node),
         named_by_flag: args.naming.name.is_some(),
+        has_release_node: env.get("RELEASE_NODE").is_some()
+            || env_sh.is_some_and(|script| script.sets("RELEASE_NODE")),
         platform: args.naming.platform_of_node(cx),
         cookie: exported.map(|it| &it.secret_cookie),
         tool: starter,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 
 use crate::support;
+use crate::support::host::Host;
 use crate::support::{FLY_GUIDE as GUIDE, after_eval, seen, stdout, trunkline};
 use insta::assert_snapshot;
 
@@ -74,6 +75,37 @@ fn exports_equal_those_of_flys_guide() {
         format!("{ours}{GUIDE}"),
     ] {
         assert_eq!(five(script.as_bytes(), &[]), guide, "{script}");
+    }
+}
+
+/// With `ECTO_IPV6`, Ecto can't reach a database that has only IPv4.
+#[test]
+fn ecto_ipv6_stays_unset_where_flys_lines_lack_it() {
+    let lines = GUIDE.replace("export ECTO_IPV6=\"true\"\n", "");
+    for (before, flag, is_set) in [
+        (lines.as_str(), "", false),
+        (&lines, "--force", true),
+        ("export RELEASE_NODE=a@fdaa::1", "", true),
+        ("export ERL_AFLAGS='-proto_dist inet6_tcp'", "", true),
+    ] {
+        let script = format!("{before}\neval \"$({} env {flag})\"", support::TRUNKLINE);
+        for command in ["start", "eval"] {
+            let set = five(script.as_bytes(), &[("RELEASE_COMMAND", command)]);
+            assert_eq!(set.contains_key("ECTO_IPV6"), is_set, "{command}: {script}");
+        }
+    }
+
+    // `exec` sets its variables before `env.sh` runs.
+    for (env_sh, expected) in [(lines.as_str(), "stdout: unset"), ("", "stdout: true")] {
+        let host = Host::new();
+        host.script("trunkline.toml", "");
+        host.script("app/releases/start_erl.data", "13.1 0.1.0");
+        host.script("app/releases/0.1.0/env.sh", env_sh);
+        let script = host.script("app/bin/app", "#!/bin/sh\necho \"${ECTO_IPV6-unset}\"\n");
+        let mut exec = host.exec("", &[script.to_str().unwrap(), "eval", ":ok"]);
+        exec.env_remove("RELEASE_NODE").envs(FLY);
+        let seen = host.seen(exec.envs([("FLY_PRIVATE_IP", "::1"), ("DNS_CLUSTER_QUERY", "")]));
+        assert!(seen.contains(expected), "{seen}");
     }
 }
 

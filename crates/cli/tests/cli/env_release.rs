@@ -355,6 +355,26 @@ fn release_that_cannot_be_asked_is_named_without_its_topologies() {
 }
 
 #[test]
+fn commands_that_find_no_agent_get_the_name_of_the_start() {
+    let release = Release::new("");
+    let port = free_port().to_string();
+    let no_epmd = [("ERL_EPMD_PORT", port.as_str())];
+    let good = print_topology("{node_basename, shop}");
+    for command in ["rpc", "remote", "restart", "stop", "pid"] {
+        let seen = release.env_with_eval(command, &good, &no_epmd);
+        assert_starts_as(&seen, "shop@127.0.0.1");
+        assert!(!seen.contains("stderr"), "{seen}");
+    }
+
+    let bad = print_topology("{polling_interval, soon}");
+    for (eval, warning) in [("exit 3", "set RELEASE_NODE"), (&bad, "polling_interval")] {
+        let seen = release.env_with_eval("stop", eval, &no_epmd);
+        assert!(seen.starts_with("exit 0\nstderr: "), "{seen}");
+        assert!(seen.contains(warning), "{seen}");
+    }
+}
+
+#[test]
 fn check_and_discover_read_the_topologies_of_their_release() {
     let release = Release::new("");
     let good = print_topology("{node_basename, shop}");
@@ -438,6 +458,9 @@ fn release_is_asked_for_its_topologies_only_when_they_name_the_node() {
         (DNS, "start", &[][..]),
         ("", "start", &named),
         ("", "version", &[]),
+        (DNS, "rpc", &[]),
+        ("", "rpc", &named),
+        ("[node]\nname = 'a@127.0.0.1'", "rpc", &[]),
     ] {
         let seen = Release::new(config).env_with_eval(command, "exit 3", vars);
         assert!(
