@@ -59,7 +59,15 @@ defmodule Trunkline.Child do
     end
   end
 
-  defp join(_name, []), do: if(Node.alive?(), do: Libcluster.warn_of_topologies(), else: :ok)
+  # Otherwise the log would end with the wait for this child.
+  defp join(_name, []) do
+    if Node.alive?() do
+      Logger.info("trunkline: the child has no query and no topology, so it looks for no peers")
+      Libcluster.warn_of_topologies()
+    end
+
+    :ok
+  end
 
   defp join(name, topologies) do
     # Applications may start at the same time. The lock involves no other node.

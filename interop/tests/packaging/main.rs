@@ -9,6 +9,7 @@ mod hex_registry;
 mod install_script;
 mod rabbitmq_and_ejabberd;
 mod release_boot;
+mod release_child;
 mod release_guides;
 mod release_hello;
 mod release_image;

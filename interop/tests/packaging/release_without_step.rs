@@ -141,7 +141,7 @@ fn starts_no_agent_that_is_not_wanted(release: &Release<'_>) -> Result<()> {
 }
 
 /// A clone with its release files, and in it a project without the step.
-fn project(folder: &Path) -> Result<PathBuf> {
+pub(crate) fn project(folder: &Path) -> Result<PathBuf> {
     let (clone, fixture) = (folder.join("trunkline"), "interop/fixtures/singleton_app");
     fs::create_dir_all(clone.join("dist"))?;
     let mut copy = Command::new("cp");
@@ -155,19 +155,19 @@ fn project(folder: &Path) -> Result<PathBuf> {
     Ok(clone.join(fixture))
 }
 
-fn mix(mut command: Command, project: &Path) -> Command {
+pub(crate) fn mix(mut command: Command, project: &Path) -> Command {
     command.current_dir(project).env_remove("TRUNKLINE_RELEASE");
     command.envs([("MIX_ENV", "prod"), ("LANG", "C.UTF-8")]);
     command
 }
 
-struct Release<'a> {
-    lab: &'a Lab,
-    root: PathBuf,
+pub(crate) struct Release<'a> {
+    pub(crate) lab: &'a Lab,
+    pub(crate) root: PathBuf,
 }
 
 impl Release<'_> {
-    fn start(&self, host: &Host, vars: &[(&str, &str)]) -> Result<Process> {
+    pub(crate) fn script(&self, host: &Host) -> Command {
         let mut script = host.command(self.root.join("bin/app"));
         script.env("RELEASE_NODE", format!("app@{}", host.private()));
         script.envs([
@@ -175,12 +175,17 @@ impl Release<'_> {
             ("RELEASE_COOKIE", COOKIE),
             NO_LIMIT,
         ]);
+        script
+    }
+
+    pub(crate) fn start(&self, host: &Host, vars: &[(&str, &str)]) -> Result<Process> {
+        let mut script = self.script(host);
         script.arg("start").envs(vars.iter().copied());
         host.start(script, "app.log")
     }
 
     /// The log of a node on host `n` that is stopped when its application has started.
-    fn log_of_boot(&self, n: u8, vars: &[(&str, &str)]) -> Result<String> {
+    pub(crate) fn log_of_boot(&self, n: u8, vars: &[(&str, &str)]) -> Result<String> {
         let host = self.lab.host(n)?;
         let node = self.start(&host, vars)?;
         line(&node, "init: peers []");
