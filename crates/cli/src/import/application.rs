@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::Table;
 use trunkline_agent::config::{Fallback, in_elixir};
+use trunkline_discovery::Env;
 use trunkline_etf::{Limits, Term};
 
 use super::data::Data;
@@ -32,7 +33,7 @@ fn fall_back_on(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
         .and_then(|it| STANDARD.decode(it).ok());
     let term = bytes.and_then(|bytes| Term::decode(&bytes.into(), &Limits::default()).ok());
     let term = term.ok_or_else(|| Failure::usage("the topologies can't be read", PLACE, SHAPE))?;
-    let (tables, warnings) = translate(&Data::from(&term))?;
+    let (tables, warnings) = translate(&Data::from(&term), &cx.env)?;
     if !tables.is_empty() {
         cx.fall_back_on(Fallback::new(tables, "config :trunkline says so")?);
     }
@@ -45,7 +46,7 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 /// `[topologies]` for a keyword list in libcluster's shape, and the warnings.
-fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
+fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Failure> {
     let wrong = |what: &str, cure| Failure::usage(what, PLACE, cure);
     let pairs = topologies.pairs();
     let pairs = pairs.ok_or_else(|| wrong("the topologies are not a keyword list", SHAPE))?;
@@ -60,7 +61,7 @@ fn translate(topologies: &Data) -> Result<(Table, Vec<Failure>), Failure> {
             Failure::usage(in_elixir(&note.what), place, in_elixir(&note.cure))
         };
         let (original, ignored) = original(name, spec).map_err(|note| failure(&note))?;
-        let topology = Topology::live(&original);
+        let topology = Topology::live(&original, env);
         if let Some(refusal) = topology.refusals.first() {
             return Err(failure(refusal));
         }
@@ -126,7 +127,7 @@ mod tests {
     /// The tables and the warnings, or the refusal, for one topology that is written as Erlang.
     fn translated(spec: &str) -> String {
         let term: Term = format!("[{{web, [{spec}]}}]").parse().unwrap();
-        match translate(&Data::from(&term)) {
+        match translate(&Data::from(&term), &Env::from_iter([("", ""); 0])) {
             Ok((tables, warnings)) => {
                 let warnings = Vec::from_iter(warnings.iter().map(Failure::to_string));
                 format!("{}{}", tables["web"], warnings.concat())
@@ -306,7 +307,7 @@ mod tests {
                 named("postgres", &format!("{CHANNEL}, {{otp_app, shop}}")),
                 "otp_app",
             ),
-            (postgres(r#"{hostnme, <<"db">>}"#), "hostname"),
+            (postgres("{otp_app, shop}"), "start: :child"),
             (postgres(r#"{socket_dir, <<"/run">>}"#), "socket_dir"),
             (
                 postgres("{ssl, [{cacerts, [<<48, 130, 1>>]}]}"),

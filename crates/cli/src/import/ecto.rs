@@ -1,96 +1,183 @@
-//! The keys of `MyApp.Repo.config()`, which libcluster_postgres takes as its options.
+//! The options of libcluster_postgres, which are usually those of an Ecto repository. They mean
+//! here what they mean to Ecto and Postgrex.
+
+use trunkline_discovery::Env;
+use trunkline_discovery::config::nearest;
+use trunkline_discovery::strategies::{Strategy, postgres_url};
 
 use super::data::Data;
+use super::original::UNREADABLE;
+use super::topology::{Note, field};
 
-/// `options` without those that only a repository needs. Other modules keep all of theirs.
-pub(super) fn without_repo_keys(module: &str, options: &[(String, Data)]) -> Vec<(String, Data)> {
-    let mut kept = options.to_vec();
-    if !matches!(
-        module,
-        "LibclusterPostgres.Strategy" | "Cluster.Strategy.Postgres"
-    ) {
-        return kept;
+type Options = Vec<(String, Data)>;
+
+/// Rewrites the library's `options` for our strategy `row`, and returns the warnings. `env` is the
+/// application's environment, which `config import` doesn't know.
+pub(super) fn translate(row: &Strategy, options: &mut Options, env: Option<&Env>) -> Vec<Note> {
+    options.retain(|(key, value)| !is_unset(key, value));
+    for (key, value) in options.iter_mut() {
+        if let ("port", Some(Ok(port))) = (key.as_str(), value.text().map(str::parse)) {
+            *value = Data::Integer(port);
+        }
     }
-    let get = |name: &str| {
-        options
-            .iter()
-            .find(|(key, _)| key == name)
-            .map(|(_, value)| value)
-    };
-    // Ecto replaces `url` by its parts: `scheme`, and a key for each parameter.
-    let had_url = get("scheme").is_some();
-    let has_tls = get("ssl").is_some_and(|ssl| ssl.is_atom("true") || ssl.pairs().is_some());
-    kept.retain(|(key, value)| match key.as_str() {
-        // Postgrex reads only `ssl`, so the two may differ.
-        "sslmode" => !(had_url && has_tls),
-        // A repository has this for a server that asks for no password.
-        "password" => value.text() != Some(""),
-        key if had_url && URL_PARAMETERS.contains(&key) => false,
-        key => !KEYS.contains(&key) && !key.starts_with("migration_"),
-    });
-    kept
+
+    let url = get(options, "url").and_then(Data::text);
+    let in_url = url.map(postgres_url::options_in).unwrap_or_default();
+    let mut notes = Vec::from_iter(prefer_url(options, &in_url));
+    notes.extend(env.and_then(|env| fill_gaps(options, &in_url, env)));
+    notes.extend(translate_tls(options, &in_url));
+    notes.extend(remove_unread(row, options));
+    notes
 }
 
-/// Options of Ecto, Ecto SQL, DBConnection and Postgrex. libcluster_postgres 0.2 passes on only `parameters` and `socket_options`.
-/// The agent needs neither: it runs no query on a table, and dials both IPv4 and IPv6.
-const KEYS: &[&str] = &[
-    "adapter",
-    "after_connect",
-    "after_connect_timeout",
-    "backoff_max",
-    "backoff_min",
-    "backoff_type",
-    "configure",
-    "connect_timeout",
-    "connection_listeners",
-    "disable_composite_types",
-    "disconnect_on_error_codes",
-    "dump_path",
-    "encoding",
-    "handshake_timeout",
-    "idle_interval",
-    "idle_limit",
-    "lc_collate",
-    "lc_ctype",
-    "log",
-    "log_stacktrace_mfa",
-    "maintenance_database",
-    "max_lifetime",
-    "max_restarts",
-    "max_seconds",
-    "name",
-    "otp_app",
-    "ownership_log",
-    "ownership_mode",
-    "ownership_timeout",
-    "parameters",
-    "ping_timeout",
-    "pool",
-    "pool_count",
-    "pool_size",
-    "prepare",
-    "priv",
-    "queue_interval",
-    "queue_target",
-    "scheme",
-    "search_path",
-    "show_sensitive_data_on_connection_error",
-    "socket_options",
-    "stacktrace",
-    "start_apps_before_migration",
-    "target_server_type",
-    "telemetry_prefix",
-    "template",
-    "timeout",
-    "transactions",
-    "types",
+/// The mistake of a `Repo.config()` that ran before the repository was configured. Ecto adds
+/// `otp_app` to that list in any case.
+pub(super) fn read_too_early(given: &Options, translated: &Options) -> Option<Note> {
+    let places = ["hostname", "database", "url", "socket", "socket_dir"];
+    let has_place = places.iter().any(|key| get(translated, key).is_some());
+    let is_off = get(given, "enabled").is_some_and(|it| it.is_atom("false"));
+
+    (get(given, "otp_app").is_some() && !has_place && !is_off).then(|| {
+        Note::new(
+            "Repo.config() has no hostname, database or url: in runtime.exs it doesn't see what that file sets",
+            "call it in application.ex, for the child {Trunkline, topologies: topologies}, and set config :trunkline, start: :child",
+        )
+    })
+}
+
+/// Ecto takes an empty `url` for none. An empty password is for a server that asks for none.
+fn is_unset(key: &str, value: &Data) -> bool {
+    value.is_atom("nil") || matches!((key, value.text()), ("url" | "password", Some("")))
+}
+
+/// Removes the parts of the login that `url` has too. `hostname` and `port` stay, because they are
+/// the way around a pooler.
+fn prefer_url(options: &mut Options, in_url: &[&str]) -> Option<Note> {
+    let login = ["username", "password", "database"];
+    options.retain(|(key, _)| !(login.contains(&key.as_str()) && in_url.contains(&key.as_str())));
+
+    // `config import` can't look into an address that comes from a variable.
+    let is_unknown = get(options, "url")?.text().is_none();
+    let beside = Vec::from_iter(login.into_iter().filter(|key| get(options, key).is_some()));
+    (is_unknown && !beside.is_empty()).then(|| {
+        let what = format!("unlike in Ecto, url doesn't replace {}", beside.join(", "));
+        Note::new(what, "remove each option that url has too")
+    })
+}
+
+/// Adds Postgrex's variables for the values that neither an option nor `url` has.
+fn fill_gaps(options: &mut Options, in_url: &[&str], env: &Env) -> Option<Note> {
+    let mut note = None;
+    for (key, variable) in VARIABLES {
+        let is_gap = get(options, key).is_none() && !in_url.contains(&key);
+        match env.bytes(variable).filter(|_| is_gap) {
+            // A server with a socket is on this host, so the default may well reach it.
+            Some([b'/' | b'@', ..]) if key == "hostname" => {
+                let what =
+                    "ignoring PGHOST: it names a unix socket, and the agent uses TCP to localhost";
+                note = Some(Note::new(what, "set hostname"));
+            }
+            // With a reference, the message about a bad value names the variable.
+            Some(_) => options.push((key.into(), Data::from_env(variable, String::new()))),
+            None => {}
+        }
+    }
+    note
+}
+
+/// Leaves the TLS options that matter in `ssl`, for [`flattened`](super::postgrex::flattened).
+fn translate_tls(options: &mut Options, in_url: &[&str]) -> Vec<Note> {
+    let ssl = get(options, "ssl").cloned();
+    let is_list = ssl.as_ref().is_some_and(|ssl| ssl.pairs().is_some());
+    let is_true = ssl.as_ref().is_some_and(|ssl| ssl.is_atom("true"));
+
+    // Ecto replaces `url` by `scheme` and a key for each parameter. Postgrex reads only `ssl`, so
+    // such an `sslmode` may contradict it.
+    if get(options, "scheme").is_some() && (is_list || is_true) {
+        options.retain(|(key, _)| key != "sslmode");
+    }
+
+    // Postgrex reads `ssl_opts` only beside `ssl: true`, which Ecto also takes from `url`.
+    let is_in_url = in_url.contains(&"ssl") && get(options, "sslmode").is_none();
+    let list = match !is_list && (is_true || is_in_url) {
+        true => get(options, "ssl_opts").cloned(),
+        false => ssl,
+    };
+    let Some(pairs) = list.as_ref().and_then(Data::pairs) else {
+        return Vec::new();
+    };
+
+    let mut kept = Vec::new();
+    let mut notes = Vec::new();
+    for (key, value) in pairs {
+        match (key, value) {
+            ("server_name_indication", Data::Text(_) | Data::Variable { .. }) => {
+                // It goes first, so that our own option replaces it.
+                options.insert(0, ("tls_server_name".into(), value.clone()));
+            }
+            ("verify_fun" | "crl_check", _) if !value.is_atom("false") => {
+                let what = format!("ignoring {key}: the agent can't run this check");
+                notes.push(Note::new(what, "leave it out of this topology"));
+            }
+            _ if TLS_KEYS.contains(&key) => kept.push((Data::atom(key), value.clone())),
+            _ => {}
+        }
+    }
+
+    options.retain(|(key, _)| key != "ssl" && key != "ssl_opts");
+    options.push(("ssl".into(), Data::Map(kept)));
+    notes
+}
+
+/// Removes the keys that neither the library nor our strategy reads. Any library may add keys to a
+/// repository, so only a misspelt option is worth a warning.
+fn remove_unread(row: &Strategy, options: &mut Options) -> Vec<Note> {
+    // Too many words resemble a short name, as `pool` resembles `port`.
+    let names = row.fields.iter().map(|field| field.name);
+    let missing = names.filter(|name| name.len() > "port".len() && get(options, name).is_none());
+    let missing = Vec::from_iter(missing);
+
+    let is_read = |key: &str| field(row, key).is_some() || OTHER_KEYS.contains(&key);
+    let unread = options.extract_if(.., |(key, _)| !is_read(key));
+    let notes = unread.filter_map(|(key, _)| {
+        let near = nearest(&key, missing.iter().copied())?;
+        let cure = format!("remove it, or write {near}");
+        Some(Note::new(format!("ignoring {key}"), cure))
+    });
+    notes.collect()
+}
+
+fn get<'a>(options: &'a Options, name: &str) -> Option<&'a Data> {
+    let option = options.iter().find(|(key, _)| key == name);
+    option.map(|(_, value)| value)
+}
+
+/// The variables of `Postgrex.Utils.default_opts/1`.
+const VARIABLES: [(&str, &str); 5] = [
+    ("hostname", "PGHOST"),
+    ("port", "PGPORT"),
+    ("username", "PGUSER"),
+    ("password", "PGPASSWORD"),
+    ("database", "PGDATABASE"),
 ];
 
-/// Parameters for other clients in the addresses that providers hand out. Postgrex ignores them.
-const URL_PARAMETERS: &[&str] = &[
-    "application_name",
-    "channel_binding",
-    "options",
-    "pgbouncer",
-    "sslrootcert",
+/// Keys that our strategy lacks, and that need a message. libcluster_postgres 0.2 also passes
+/// `parameters` and `socket_options` to Postgrex. The agent needs neither: it runs no query on a
+/// table, and dials both IPv4 and IPv6.
+const OTHER_KEYS: [&str; 4] = ["socket", "socket_dir", "ssl_opts", UNREADABLE];
+
+/// The options of OTP's `ssl` that say whom to trust, and those of a client certificate.
+const TLS_KEYS: [&str; 9] = [
+    "verify",
+    "cacertfile",
+    "cacerts",
+    "server_name_indication",
+    "cert",
+    "certfile",
+    "certs_keys",
+    "key",
+    "keyfile",
 ];
+
+#[cfg(test)]
+mod tests;

@@ -63,15 +63,15 @@ pub(super) struct Setting {
 impl Topology {
     /// The topology that does the same as `original`. It passes `config check`.
     pub(super) fn of(original: &Original, variables: &mut Variables) -> Self {
-        Self::new(original, variables, false)
+        Self::new(original, variables, None)
     }
 
-    /// The same for an agent that runs it at once. Its settings hold the secrets themselves.
-    pub(super) fn live(original: &Original) -> Self {
-        Self::new(original, &mut Variables::default(), true)
+    /// The same for an agent that runs it at once in `env`. Its settings hold the secrets themselves.
+    pub(super) fn live(original: &Original, env: &Env) -> Self {
+        Self::new(original, &mut Variables::default(), Some(env))
     }
 
-    fn new(original: &Original, variables: &mut Variables, is_live: bool) -> Self {
+    fn new(original: &Original, variables: &mut Variables, env: Option<&Env>) -> Self {
         let module = original.module.as_str();
         let strategy = find(module);
         let mut topology = Self {
@@ -82,7 +82,7 @@ impl Topology {
             notes: Vec::new(),
             lost: Vec::new(),
             refusals: Vec::new(),
-            is_live,
+            is_live: env.is_some(),
         };
         let Some(row) = strategy else {
             let cure = instead(module).unwrap_or(UNKNOWN);
@@ -91,7 +91,13 @@ impl Topology {
             topology.note(what, cure);
             return topology;
         };
-        let options = ecto::without_repo_keys(module, &original.options);
+        let mut options = original.options.clone();
+        if row.name == "postgres" && module != row.name {
+            topology.notes = ecto::translate(row, &mut options, env);
+            topology
+                .refusals
+                .extend(ecto::read_too_early(&original.options, &options));
+        }
         for (key, value) in &postgrex::flattened(row.name, &options) {
             let (key, value) = forms::ours(row.name, key, value);
             topology.take(row, key, &value, variables);

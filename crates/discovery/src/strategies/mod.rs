@@ -54,6 +54,9 @@ use toml::Table;
 
 #[cfg(feature = "digitalocean")]
 pub use digitalocean::LABELS as DROPLET_LABELS;
+#[cfg(feature = "postgres")]
+#[doc(hidden)]
+pub use postgres::url as postgres_url;
 #[cfg(feature = "http-client")]
 pub use topology::provider;
 pub use topology::substitutes::{instead, renamed};

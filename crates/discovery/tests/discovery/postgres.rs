@@ -65,3 +65,23 @@ async fn agent_that_does_not_register_never_tells_its_name() {
     let queries = server.queries.lock().unwrap();
     assert!(queries.iter().all(|it| !it.contains(ME)), "{queries:?}");
 }
+
+#[tokio::test]
+async fn failed_login_names_the_options_that_override_the_url() {
+    let server = PostgresServer::start("app", Postgres::Refuses).await;
+    let port = server.port;
+    for (place, expected) in [
+        ("127.0.0.1:1", Some("; port takes")),
+        ("localhost", Some("; hostname takes")),
+        ("localhost:1", Some("; hostname and port take")),
+        ("127.0.0.1", None),
+    ] {
+        let options = format!(
+            "strategy = 'postgres'\nchannel_name = 'app'\nurl = 'ecto://{place}/shop?ssl=false'\nhostname = '127.0.0.1'\nport = {port}"
+        );
+        let report = support::first(&options, Some(ME)).await;
+        let error = report.answer.unwrap_err().to_string();
+        let end = expected.map_or_else(String::new, |it| format!("{it} precedence over url"));
+        assert!(error.ends_with(&format!("\"postgres\"{end}")), "{error}");
+    }
+}

@@ -145,7 +145,10 @@ async fn postgres_tells_the_name_and_that_it_left() {
     }
     let queries = server.queries.lock().unwrap();
     assert_eq!(queries[0], r#"LISTEN "my_app"; LISTEN "my_app_left""#);
-    assert_eq!(queries[1], r#"NOTIFY "my_app", 'app@10.0.0.9'"#);
+    assert_eq!(
+        queries[1],
+        r#"NOTIFY "my_app_left", 'app@10.0.0.9'; NOTIFY "my_app", 'app@10.0.0.9'"#
+    );
     assert_eq!(
         queries.last().unwrap(),
         r#"NOTIFY "my_app_left", 'app@10.0.0.9'"#

@@ -148,6 +148,16 @@ impl Replica {
         Ok(Self { host, process })
     }
 
+    /// Waits for the application's start. Returns the peers that it saw then, and the singleton's node.
+    pub(crate) fn seen_at_start(&self) -> String {
+        let seen = wait::within(PATIENCE, || {
+            let output = self.process.output();
+            let (_, rest) = output.rsplit_once("init: ")?;
+            Some(rest.split_once('\n')?.0.to_owned())
+        });
+        seen.unwrap_or_else(|| panic!("no start in: {}", self.process.output()))
+    }
+
     /// Stops the node in order. Its host is silent from then on.
     pub(crate) fn stop(mut self) -> Result<()> {
         self.process.signal(Signal::TERM);

@@ -10,6 +10,7 @@ mod member;
 mod nomad;
 mod nomad_tls;
 mod postgres;
+mod postgres_boot;
 mod postgres_faults;
 mod postgres_tls;
 mod redis;

@@ -235,7 +235,10 @@ impl Database {
 
 /// The warnings after a login.
 fn connects(url: &str, more: &str) -> Result<String, String> {
-    let options = format!("strategy = 'postgres'\nchannel_name = 'app'\nurl = '{url}'\n{more}");
+    // The interval shortens the wait for other nodes' replies.
+    let options = format!(
+        "strategy = 'postgres'\nchannel_name = 'app'\nheartbeat_interval = 100\nurl = '{url}'\n{more}"
+    );
     let cx = BuildCx::from_process();
     strategies::build("web", &options.parse().unwrap(), &cx).map_err(|it| it.to_string())?;
     let member = Member::start("app@10.0.0.1", &options);

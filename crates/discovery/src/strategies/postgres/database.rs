@@ -48,6 +48,8 @@ options! {
         sslmode: Option<Mode> = takes(MODES).example(r#""verify-full""#),
         /// trust only the CAs in this file, not those of the web and of the system; without sslmode, demand TLS
         cacertfile: Option<PathBuf> = PEM_FILE.example(r#""/etc/ssl/certs/ca-certificates.crt""#),
+        /// the name in the server's certificate, also sent as SNI; by default the database's host
+        tls_server_name: Option<String> = takes("a host name").not_empty().example(r#""db.example.com""#),
     }
 }
 
@@ -65,6 +67,7 @@ impl DatabaseOptions {
             None => Url::default(),
         };
         let (mode, tls) = self.tls(path, &url)?;
+        let overrides = self.overrides(table, &url);
         let servers = self.servers(table, url.hosts);
         let mut login = url.login;
         login.application_name("trunkline");
@@ -83,9 +86,25 @@ impl DatabaseOptions {
             login,
             mode,
             tls,
+            tls_server_name: self.tls_server_name.clone(),
+            overrides,
             resolver: cx.resolver.clone().unwrap_or_default(),
             timeout: cx.timeout,
         })
+    }
+
+    /// The options that lead to another server than `url` names.
+    fn overrides(&self, table: &Table, url: &Url) -> Vec<&'static str> {
+        let mut hosts = url.hosts.iter().map(|(host, _)| host);
+        let mut ports = url.hosts.iter().filter_map(|(_, port)| *port);
+        let other_host = hosts.any(|host| !host.is_empty() && *host != self.hostname);
+        let other_port = url.has_port && ports.any(|port| port != self.port.get());
+
+        [("hostname", other_host), ("port", other_port)]
+            .into_iter()
+            .filter(|(key, differs)| *differs && table.contains_key(*key))
+            .map(|(key, _)| key)
+            .collect()
     }
 
     fn servers(&self, table: &Table, mut hosts: Vec<(String, Option<u16>)>) -> Vec<Server> {
@@ -147,6 +166,9 @@ pub(super) struct Database {
     login: Config,
     mode: Mode,
     tls: MakeRustlsConnect,
+    tls_server_name: Option<String>,
+    /// The options that replace the host or the port of `url`.
+    overrides: Vec<&'static str>,
     resolver: Resolver,
     /// The limit for one request.
     timeout: Duration,
@@ -200,6 +222,24 @@ impl Database {
         }
     }
 
+    /// Adds to a failed login that it didn't go to the server in `url`. Ecto's login does, so the
+    /// application may work with the same options.
+    pub(super) fn explain(&self, error: DiscoverError) -> DiscoverError {
+        let (takes, them) = match self.overrides.len() {
+            0 => return error,
+            1 => ("takes", "it"),
+            _ => ("take", "them"),
+        };
+        let options = self.overrides.join(" and ");
+        DiscoverError::NotReady {
+            what: format!("{error}; {options} {takes} precedence over url"),
+            cure: format!(
+                "remove {them} to use the server in url; otherwise {}",
+                error.cure()
+            ),
+        }
+    }
+
     /// The outer error is that of the network, the inner one that of the login.
     async fn attempt(
         &self,
@@ -208,7 +248,8 @@ impl Database {
     ) -> Result<Result<(Client, Connection), tokio_postgres::Error>, DiscoverError> {
         let socket = tcp::connect(&server.host, server.port, &self.resolver, self.timeout).await?;
         let mut tls = self.tls.clone();
-        let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
+        let name = self.tls_server_name.as_ref().unwrap_or(&server.host);
+        let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, name);
         let mut login = self.login.clone();
         let opened = login.ssl_mode(mode).connect_raw(socket, tls);
         self.in_time(server, opened).await

@@ -1,4 +1,6 @@
 //! A database's address in the forms of libpq and Ecto: `postgres://USER:PASSWORD@HOST:PORT/DATABASE?…`.
+//!
+//! The module is public only for the command, and no part of the stable API.
 
 use std::path::PathBuf;
 
@@ -14,12 +16,36 @@ use crate::http;
 
 const SCHEMES: [&str; 3] = ["postgres", "postgresql", "ecto"];
 
+/// The options for which an address has a value, and `ssl` if it has `ssl=true`. An address with a
+/// mistake has none.
+pub fn options_in(text: &str) -> Vec<&'static str> {
+    let url = Url::parse(text).unwrap_or_default();
+    let login = &url.login;
+    let options = [
+        ("hostname", url.hosts.iter().any(|it| !it.0.is_empty())),
+        ("port", url.has_port),
+        (
+            "username",
+            login.get_user().is_some_and(|it| !it.is_empty()),
+        ),
+        ("password", login.get_password().is_some()),
+        ("database", login.get_dbname().is_some()),
+        ("ssl", url.has_ssl),
+    ];
+    let given = options.into_iter().filter(|(_, is_given)| *is_given);
+    given.map(|(option, _)| option).collect()
+}
+
 /// What an address says. The default says nothing.
 #[derive(Default)]
 pub(super) struct Url {
     /// User, password, database, and what else is sent at the login.
     pub(super) login: Config,
     pub(super) hosts: Vec<(String, Option<u16>)>,
+    /// Whether a port is written. The driver gives 5432 to a host without one.
+    pub(super) has_port: bool,
+    /// Whether it has Ecto's `ssl=true`.
+    has_ssl: bool,
     pub(super) mode: Option<Mode>,
     pub(super) ca_file: Option<PathBuf>,
     /// The parameters `host` and `port`: lists that replace those before the path.
@@ -48,6 +74,11 @@ impl Url {
         let config = format!("postgres://{login}@{place}?{query}").parse::<Config>();
         url.login = config.map_err(|error| format!("is an {}", http::chain(&error)))?;
         url.hosts = url.hosts()?;
+
+        // An IPv6 address without a port ends with a bracket.
+        let mut hosts = place.split('/').next().unwrap_or_default().split(',');
+        url.has_port = url.port_parameter.is_some()
+            || hosts.any(|host| host.contains(':') && !host.ends_with([']', ':']));
         Ok(url)
     }
 
@@ -91,6 +122,7 @@ impl Url {
         }
         // Ecto ignores `sslmode`, so an address may have both. The stricter one is used.
         self.mode = self.mode.max(ssl);
+        self.has_ssl = ssl == Some(Mode::VerifyFull);
         if system && *self.mode.get_or_insert(Mode::VerifyFull) != Mode::VerifyFull {
             return Err("has sslrootcert=system, which needs sslmode=verify-full".into());
         }

@@ -119,11 +119,13 @@ async fn talk(
                 if listens {
                     answer.extend(names.iter().flat_map(|name| notification(channel, name)));
                 }
-                let parts: Vec<_> = query.split(['"', '\'']).collect();
-                if let ["NOTIFY ", channel, ", ", text, ""] = parts[..] {
-                    let told = notification(channel, text);
-                    answer.extend(told.iter().filter(|_| listens));
-                    shared.told.send((number, told)).ok();
+                for statement in query.split("; ") {
+                    let parts: Vec<_> = statement.split(['"', '\'']).collect();
+                    if let ["NOTIFY ", channel, ", ", text, ""] = parts[..] {
+                        let told = notification(channel, text);
+                        answer.extend(told.iter().filter(|_| listens));
+                        shared.told.send((number, told)).ok();
+                    }
                 }
                 // After the notifications, so that the client has read them all when the statement returns.
                 answer.extend(&ready);
