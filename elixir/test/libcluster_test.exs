@@ -20,6 +20,16 @@ defmodule Trunkline.LibclusterTest do
     assert log() == ""
   end
 
+  test "under either key they are a warning when the child has none" do
+    Application.put_env(:trunkline, :start, :child)
+    on_exit(fn -> Application.delete_env(:trunkline, :start) end)
+
+    for app <- [:libcluster, :trunkline] do
+      Application.put_env(app, :topologies, @topologies)
+      assert log() =~ "config :#{app}, topologies: · move them to config :my_app, and pass them to the child"
+    end
+  end
+
   test "they are no warning beside libcluster" do
     Application.put_env(:libcluster, :topologies, @topologies)
     Module.create(Cluster.Supervisor, nil, __ENV__)

@@ -1,23 +1,34 @@
 defmodule Trunkline.Libcluster do
   @moduledoc false
-  # Finds topologies that a move from libcluster has left under the old key.
+  # Finds topologies that a move from libcluster has left under a key that nothing reads.
 
   require Logger
 
-  @doc "Warns if `config :libcluster` has topologies that nothing reads."
+  alias Trunkline.{Launch, Topologies}
+
+  @for_child "move them to config :my_app, and pass them to the child {Trunkline, topologies: ...}"
+
+  @doc "Warns if the configuration has topologies that nothing reads. With a child, call it when the child has none."
   @spec warn_of_topologies() :: :ok
   def warn_of_topologies do
-    if not moved?() and topologies() not in [nil, []] and not Code.ensure_loaded?(Cluster.Supervisor) do
-      Logger.warning(
-        "trunkline: ignoring these topologies: libcluster is not in this application · " <>
-          "config :libcluster, topologies: · rename the key to config :trunkline, or remove it"
-      )
-    end
+    cond do
+      Launch.by_child?() and Topologies.of_children() == %{} and Topologies.configured?() ->
+        warn("the child has none, and takes precedence", ":trunkline", @for_child)
 
-    :ok
+      not moved?() and topologies() not in [nil, []] and not Code.ensure_loaded?(Cluster.Supervisor) ->
+        fix = if Launch.by_child?(), do: @for_child, else: "rename the key to config :trunkline, or remove it"
+        warn("libcluster is not in this application", ":libcluster", fix)
+
+      true ->
+        :ok
+    end
   end
 
-  defp moved?, do: Trunkline.Topologies.configured?() or Application.get_env(:trunkline, :agent) == false
+  defp warn(why, key, fix) do
+    Logger.warning("trunkline: ignoring these topologies: #{why} · config #{key}, topologies: · #{fix}")
+  end
+
+  defp moved?, do: Topologies.configured?() or Application.get_env(:trunkline, :agent) == false
 
   defp topologies, do: Application.get_env(:libcluster, :topologies) || in_sys_config()
 
