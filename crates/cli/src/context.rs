@@ -97,6 +97,13 @@ impl Context {
         self.fallback.get_or_init(|| fallback);
     }
 
+    /// From now on the environment chooses no topology where the file has none.
+    pub(crate) fn fall_back_on_nothing(&self) -> Result<(), Failure> {
+        let off = toml::toml! { none = { strategy = "local_epmd", enabled = false } };
+        self.fall_back_on(Fallback::new(off, "nothing else is configured")?);
+        Ok(())
+    }
+
     /// The topologies of [`fall_back_on`](Self::fall_back_on).
     pub(crate) fn fallback(&self) -> Option<Fallback> {
         self.fallback.get().cloned()

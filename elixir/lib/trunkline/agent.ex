@@ -114,6 +114,7 @@ defmodule Trunkline.Agent do
     # `Node.set_cookie/1` may have replaced the cookie that the node started with.
     variables = [
       RELEASE_COOKIE: Node.get_cookie(),
+      TRUNKLINE_CHILD: Launch.by_child?(),
       TRUNKLINE_CONFIG: options[:config],
       TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?()
     ]

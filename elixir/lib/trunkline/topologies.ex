@@ -26,8 +26,9 @@ defmodule Trunkline.Topologies do
   @spec print() :: :ok
   def print do
     Application.load(:trunkline)
+    child = if Trunkline.Launch.by_child?(), do: "config :trunkline, start: :child\n", else: ""
     # runtime.exs may have printed a part of a line.
-    IO.puts(["\n", line()])
+    IO.puts(["\n", child, line()])
   end
 
   @doc "The topologies of each `Trunkline.Child` so far. They replace those of the configuration."

@@ -207,6 +207,38 @@ fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> 
     Ok(())
 }
 
+#[test]
+fn log_has_the_true_cause_when_the_step_cannot_see_the_topologies() -> Result<()> {
+    let lab = Lab::new()?;
+    let late = format!("if Node.alive?(), do: {}", TOPOLOGIES.1);
+    let child = format!("[{{Trunkline, topologies: {}}}]", TOPOLOGIES.1);
+    for (n, variable) in [(1, (TOPOLOGIES.0, &*late)), (2, ("CHILDREN", &*child))] {
+        let app = App::install(&lab, n)?;
+        // The job inherits the pipe through which the step asks the release.
+        let env_sh = app.root.join("releases/0.1.0/env.sh");
+        fs::write(&env_sh, fs::read_to_string(&env_sh)? + "\nsleep 600 &\n")?;
+
+        let node = app.start_unnamed(&[NO_LIMIT, variable])?;
+        line(&node, "init: peers []");
+        let said = line(&node, "were not visible before the start");
+        assert!(
+            said.contains("[error]") && said.contains("RELEASE_NODE"),
+            "{said}"
+        );
+        let log = node.output();
+        assert_eq!(log.matches("were not visible").count(), 1, "{log}");
+        assert!(!log.contains("no topology is configured"), "{log}");
+    }
+
+    let raising = (TOPOLOGIES.0, r#"System.fetch_env!("DATABASE_HOST")"#);
+    let app = App::install(&lab, 3)?;
+    let mut node = app.start_unnamed(&[raising])?;
+    assert!(!node.wait(PATIENCE).success());
+    line(&node, "DATABASE_HOST");
+    assert!(!node.output().contains("topolog"), "{}", node.output());
+    Ok(())
+}
+
 /// `Node.set_cookie/1` raises in the run that asks the release for its topologies, because that node has no name.
 #[test]
 fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node() -> Result<()> {
@@ -220,7 +252,7 @@ fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node
     run(named.script().arg("pid"))?;
 
     let node = alone.start_unnamed(&[NO_LIMIT])?;
-    line(&node, "warning: did not read config :trunkline");
+    line(&node, "no topology is configured: starting as app@");
     line(&node, "init: peers []");
     assert!(!node.output().contains("TestCookie"), "{}", node.output());
     assert!(!alone.host.dir().join("erl_crash.dump").exists());

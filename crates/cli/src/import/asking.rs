@@ -4,11 +4,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
 
 use trunkline_discovery::Env;
 
-use super::application;
+use super::{application, child, printed};
 use crate::console::failure::Failure;
 use crate::console::stderr;
 use crate::context::{Context, own_release};
@@ -27,24 +28,39 @@ pub(crate) enum Answer {
     Read(Vec<Failure>),
     /// The topologies have a mistake that stops the boot.
     Refused(Failure),
-    /// The application could not evaluate its configuration, perhaps because this shell lacks a secret.
+    /// The topologies are not known.
     Unread(Unread),
 }
 
 /// Why an application's topologies are not known.
-pub(crate) struct Unread {
-    /// What was not read, and why.
-    pub(crate) what: String,
-    /// The command that shows the error.
-    pub(crate) command: String,
+pub(crate) enum Unread {
+    /// The application could not evaluate its configuration. This shell may lack a secret.
+    Failed {
+        why: String,
+        /// The command that shows the error.
+        command: String,
+    },
+    /// They are the options of a child in the supervision tree.
+    Child,
 }
 
 /// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs under `mix trunkline`.
 pub(crate) fn ask(cx: &Context) -> Answer {
+    if child::is_configured(&cx.env) {
+        return Answer::Unread(Unread::Child);
+    }
+
     let answer = match Application::of_command(&cx.env) {
-        Some(application) => application.ask(cx),
+        Some(application) => match application.run(&cx.env) {
+            // `runtime.exs` has the setting.
+            Ok(printed) if printed.lines().any(|line| line == child::SETTING) => {
+                Answer::Unread(Unread::Child)
+            }
+            printed => application.answer(printed, cx),
+        },
         None => Answer::Read(Vec::new()),
     };
+
     // Mix reads `dev` by default, and most topologies are written for `prod`.
     if let (Some(name), Answer::Read(_) | Answer::Refused(_)) = (cx.env.text(MIX_ENV), &answer) {
         stderr::write(format!(
@@ -92,48 +108,52 @@ impl Application {
 
     /// Evaluates the application's configuration once, and gives `cx` its topologies.
     pub(crate) fn ask(&self, cx: &Context) -> Answer {
-        match self.line(&cx.env).map(|line| application::take(&line, cx)) {
+        self.answer(self.run(&cx.env), cx)
+    }
+
+    fn answer(&self, printed: Result<String, String>, cx: &Context) -> Answer {
+        let taken = printed.and_then(|printed| {
+            // `runtime.exs` and the compiler may print too.
+            let line = printed.lines().rfind(|line| application::is_line(line));
+            let line = line.ok_or("the application printed none")?;
+            Ok(application::take(line, cx))
+        });
+
+        match taken {
             Ok(Ok(warnings)) => Answer::Read(warnings),
             Ok(Err(mistake)) => Answer::Refused(mistake),
-            Err(why) => Answer::Unread(Unread {
-                what: format!("did not read config :trunkline, topologies: {why}"),
+            Err(why) => Answer::Unread(Unread::Failed {
+                why,
                 command: self.shown(&cx.env),
             }),
         }
     }
 
-    fn line(&self, env: &Env) -> Result<String, String> {
+    fn run(&self, env: &Env) -> Result<String, String> {
         let mut command;
-        match self {
+        let limit = match self {
             Self::Release(script) => {
                 command = Command::new(script);
                 command.arg("eval");
+                RELEASE_LIMIT
             }
             Self::Project(mix) => {
                 command = Command::new(mix);
                 command.args(["run", "--no-start", "-e"]);
                 command.envs(env.get(MIX_ENV).map(|name| ("MIX_ENV", name)));
+                PROJECT_LIMIT
             }
-        }
+        };
         command.arg("Trunkline.Topologies.print()");
-        // A stack trace or a crash dump would show secrets, such as the argument of `Node.set_cookie/1`.
-        command.stderr(Stdio::null());
+        // A crash dump would hold secrets.
         command.envs([(ASKED, "true"), ("ERL_CRASH_DUMP_SECONDS", "0")]);
-        let output = command.output();
-        let output = output.map_err(|error| format!("cannot run the application: {error}"))?;
-        if !output.status.success() {
-            let status = output.status;
-            return Err(format!("evaluating the configuration failed ({status})"));
-        }
-        // `runtime.exs` and the compiler may print too.
-        let printed = String::from_utf8_lossy(&output.stdout);
-        let line = printed.lines().rfind(|line| application::is_line(line));
-        let line = line.ok_or("the application printed none")?;
-        Ok(line.to_owned())
+
+        printed::by(&mut command, limit, &self.shown(env))
+            .map_err(|error| format!("evaluating the configuration failed ({error})"))
     }
 
     /// A command for the user that evaluates the configuration in the same way.
-    fn shown(&self, env: &Env) -> String {
+    pub(crate) fn shown(&self, env: &Env) -> String {
         match self {
             Self::Release(script) => format!("{ASKED}=true {} eval :ok", script.display()),
             Self::Project(_) => {
@@ -146,28 +166,56 @@ impl Application {
 
 impl Unread {
     /// The usual fix.
-    pub(crate) const CURE: &str =
-        "that command shows the error; set the variables that runtime.exs needs";
+    pub(crate) const fn cure(&self) -> &'static str {
+        match self {
+            Self::Failed { .. } => {
+                "that command shows the error; set the variables that runtime.exs needs"
+            }
+            Self::Child => {
+                "the child checks them when it starts; then trunkline status shows its peers"
+            }
+        }
+    }
 
     /// The message, with the exit code of a failed operation.
     pub(crate) fn failure(&self, cure: &str) -> Failure {
-        Failure::operation(&self.what, &self.command, cure)
+        match self {
+            Self::Failed { why, command } => {
+                let what = format!("did not read config :trunkline, topologies: {why}");
+                Failure::operation(what, command, cure)
+            }
+            Self::Child => {
+                let what = "the topologies are options of the child {Trunkline, ...}, which this command can't see";
+                Failure::operation(what, child::SETTING, cure)
+            }
+        }
     }
 }
 
-/// The script that the package's step has named in `env.sh` of the release in `root`.
-fn script_of(root: &Path, env: &Env) -> Option<PathBuf> {
+/// The folder of the version that the release in `root` starts.
+pub(super) fn version_folder(root: &Path, env: &Env) -> Option<PathBuf> {
     let releases = root.join("releases");
     let versions = fs::read_to_string(releases.join("start_erl.data")).ok()?;
     let version = env.text("RELEASE_VSN");
     let version = version.or_else(|| versions.split_whitespace().nth(1))?;
-    let env_sh = fs::read(releases.join(version).join("env.sh")).ok()?;
+    Some(releases.join(version))
+}
+
+/// The script that the package's step has named in `env.sh` of the release in `root`.
+fn script_of(root: &Path, env: &Env) -> Option<PathBuf> {
+    let env_sh = fs::read(version_folder(root, env)?.join("env.sh")).ok()?;
     let start = format!("export {SCRIPT}=\"$RELEASE_ROOT/");
     let env_sh = String::from_utf8_lossy(&env_sh);
     let mut lines = env_sh.lines();
     let script = lines.find_map(|line| line.strip_prefix(&start)?.strip_suffix('"'))?;
     Some(root.join(script))
 }
+
+/// A config provider may wait for a remote store of secrets.
+const RELEASE_LIMIT: Duration = Duration::from_secs(5 * 60);
+
+/// Mix may compile the project and its dependencies first.
+const PROJECT_LIMIT: Duration = Duration::from_secs(60 * 60);
 
 /// The variable with the name that `env` gave the node although the release's topologies were unknown.
 pub(crate) const NAMED_WITHOUT: &str = "TRUNKLINE_NAMED_WITHOUT_TOPOLOGIES";
@@ -179,7 +227,7 @@ const SCRIPT: &str = "TRUNKLINE_ASK_RELEASE";
 const MIX: &str = "TRUNKLINE_ASK_MIX";
 
 /// The variable with the environment of `mix trunkline`, such as `dev`.
-const MIX_ENV: &str = "TRUNKLINE_MIX_ENV";
+pub(super) const MIX_ENV: &str = "TRUNKLINE_MIX_ENV";
 
 /// The variable that is set while the application runs for [`Application::ask`].
 const ASKED: &str = "TRUNKLINE_ASKED";

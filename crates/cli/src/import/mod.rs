@@ -3,6 +3,7 @@
 pub(crate) mod application;
 pub(crate) mod asking;
 mod cacerts;
+mod child;
 mod data;
 mod ecto;
 mod elixir;
@@ -14,6 +15,7 @@ mod node;
 mod original;
 mod other_files;
 mod postgrex;
+mod printed;
 mod text;
 mod topology;
 mod variables;

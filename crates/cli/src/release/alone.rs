@@ -1,6 +1,7 @@
 //! A release that wants no cluster keeps its own name when nothing names its node, or a platform gives it an unusable name.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
+use std::fs;
 
 use trunkline_agent::Identity;
 use trunkline_agent::identity::name;
@@ -9,6 +10,7 @@ use trunkline_discovery::platform::{Env, Platform, PlatformError, detect, is_own
 use super::args::{NameArgs, NoName};
 use super::wish::Wish;
 use crate::context::Context;
+use crate::import::asking::Application;
 
 /// Whether the release will start without distribution.
 pub(crate) fn is_undistributed(env: &Env) -> bool {
@@ -37,7 +39,7 @@ pub(crate) fn name(
             error.place(),
             error.cure()
         ),
-        (_, None) => log(wish, &own),
+        (_, None) => log(wish, &own, &cx.env),
     }
     Some(own)
 }
@@ -71,9 +73,35 @@ pub(super) fn instead_of(
             own.node,
             named.node
         ),
-        _ => log(wish, &own),
+        _ => log(wish, &own, &cx.env),
     }
     Some(own)
+}
+
+/// The variable that tells the package's agent that `named` is the release's own name.
+pub(crate) fn marker(named: &Identity, env: &Env) -> Option<(&'static str, OsString)> {
+    (named.source == SOURCE && has_package(env)).then(|| (MARKER, named.node.as_str().into()))
+}
+
+/// Whether `node` has the name of [`marker`]. A later line of `env.sh` may have set another one.
+pub(crate) fn is_marked(node: &str, env: &Env) -> bool {
+    env.text(MARKER) == Some(node)
+}
+
+/// For the package's agent: warns if the running node has no topology either.
+pub(crate) fn warn_if_unconfigured(node: &str, cx: &Context) {
+    if is_marked(node, &cx.env) && Wish::of(&cx.env, cx) == Some(Wish::Unconfigured) {
+        warn_of_no_topology(node);
+    }
+}
+
+/// Whether the release whose `env.sh` calls this command has the Elixir package.
+fn has_package(env: &Env) -> bool {
+    let root = env.path("RELEASE_ROOT");
+    let lib = root.and_then(|root| fs::read_dir(root.join("lib")).ok());
+    let mut applications = lib.into_iter().flatten().flatten();
+    Application::of_env_sh(env).is_some()
+        || applications.any(|it| it.file_name().to_string_lossy().starts_with("trunkline-"))
 }
 
 /// What the user wants, and the name that the release's script would give the node.
@@ -88,7 +116,7 @@ fn without_trunkline(release: &OsStr, cx: &Context) -> Option<(Wish, Identity)> 
     // With `RELEASE_DISTRIBUTION=name` on a host without a domain, OTP can't add the host.
     let on_loopback = || format!("{}@127.0.0.1", release.to_str()?).parse().ok();
     let node = name::given(None, &env).unwrap_or_else(|_| on_loopback())?;
-    let source = "the release's name and this host's".to_owned();
+    let source = SOURCE.to_owned();
     Some((wish, Identity { node, source }))
 }
 
@@ -102,13 +130,23 @@ fn is_lasting(error: &PlatformError, env: &Env) -> bool {
     }
 }
 
-fn log(wish: Wish, Identity { node, .. }: &Identity) {
+fn log(wish: Wish, Identity { node, .. }: &Identity, env: &Env) {
     match wish {
         Wish::Off => tracing::info!("every topology is off: starting alone as {node}"),
-        Wish::Unconfigured => tracing::warn!(
-            "no topology is configured: starting as {node}, without peers on other hosts · no trunkline.toml with a topology · \
-             for a cluster, write one or set DNS_CLUSTER_QUERY"
-        ),
+        // A child or a config provider may still bring topologies. Only the node's agent can tell.
+        Wish::Unconfigured if has_package(env) => {}
+        Wish::Unconfigured => warn_of_no_topology(node.as_str()),
         _ => tracing::info!("no topology looks for other hosts: starting as {node}"),
     }
 }
+
+fn warn_of_no_topology(node: &str) {
+    tracing::warn!(
+        "no topology is configured: starting as {node}, without peers on other hosts · no trunkline.toml with a topology · \
+         for a cluster, write one or set DNS_CLUSTER_QUERY"
+    );
+}
+
+const SOURCE: &str = "the release's name and this host's";
+
+const MARKER: &str = "TRUNKLINE_NAMED_ALONE";

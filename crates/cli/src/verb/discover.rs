@@ -40,9 +40,13 @@ pub(crate) struct Args {
 const OWN_NAME_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
-    if let Some(unread) = asking::use_topologies(cx)? {
-        unread.failure(Unread::CURE).warn();
+    match asking::use_topologies(cx)? {
+        // The node never uses the environment's topology, so its peers would mislead.
+        Some(child @ Unread::Child) => return Err(child.failure(child.cure())),
+        Some(unread) => unread.failure(unread.cure()).warn(),
+        None => {}
     }
+
     let config = cx.agent_config(&cx.env)?;
     let topologies = config.build(&build_cx(&cx.env)?)?;
     block_on(async {

@@ -16,9 +16,8 @@ use futures_util::FutureExt as _;
 use serde::Serialize;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc;
-use toml::toml;
 use trunkline::ClusterEvent;
-use trunkline_agent::config::{Fallback, MAX_FILE, Mode};
+use trunkline_agent::config::{MAX_FILE, Mode};
 use trunkline_agent::identity::build_cx;
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_agent::socket::{Folders, LocalAgent};
@@ -32,10 +31,12 @@ use super::run::listen;
 use crate::console::failure::Failure;
 use crate::console::{output, stderr};
 use crate::context::Context;
-use crate::import::{application, asking};
+use crate::import::application;
+use crate::import::asking::{self, Application};
 use crate::open_files;
 use crate::reach::cookies;
 use crate::reach::node_arg;
+use crate::release::alone;
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -102,7 +103,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 tokio::select! {
                     biased;
                     _ = terminate.recv() => break,
-                    Some(event) = events.recv() => report(event, args),
+                    Some(event) = events.recv() => report(event, args, cx),
                     () = &mut first_round => stderr::write_answer(Message::FirstRoundEnded.line()),
                     request = requests.recv() => match request {
                         Some(()) => stderr::write_answer(Message::Status(agent.status().into()).line()),
@@ -129,6 +130,7 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
     if let Some(line) = topologies {
         application::take(line, cx)?.iter().for_each(Failure::warn);
     }
+    alone::warn_if_unconfigured(&args.node, cx);
     let has_topologies = cx.fallback().is_some();
     if (args.without_step || args.topologies) && !has_topologies {
         narrow_default(cx)?;
@@ -138,7 +140,8 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
         let what = "mode = \"member\" is for trunkline run: here the release is the node";
         return Err(Failure::usage(what, "[node]", "remove the key"));
     }
-    if has_topologies && !config.has_written_topology() {
+    // A child's topologies never name the node.
+    if has_topologies && !config.has_written_topology() && cx.env.get(CHILD).is_none() {
         refuse_blind_name(&identity, &config, cx)?;
     }
     let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
@@ -161,12 +164,16 @@ fn refuse_blind_name(
     if topologies.iter().all(|topology| topology.off.is_some()) {
         return Ok(());
     }
+
+    let mut cure = "set RELEASE_NODE to the name that the peers look for".to_owned();
+    let release = Application::of_env_sh(&cx.env);
+    cure.extend(release.map(|it| format!("; {} shows the error", it.shown(&cx.env))));
     Err(Failure::usage(
         format!(
             "{node} was named without its topologies, because evaluating runtime.exs failed before the start"
         ),
         "config :trunkline, topologies:",
-        "set RELEASE_NODE to the name that the peers look for",
+        cure,
     ))
 }
 
@@ -187,8 +194,7 @@ fn narrow_default(cx: &Context) -> Result<(), Failure> {
     if let StrategyChoice::Fly | StrategyChoice::Dns { .. } = default_strategy(&cx.env).choice {
         return Ok(());
     }
-    let off = toml! { none = { strategy = "local_epmd", enabled = false } };
-    cx.fall_back_on(Fallback::new(off, "nothing else is configured")?);
+    cx.fall_back_on_nothing()?;
     if let (Some(file), None) = (cx.config_file()?, cx.file_with_topologies()) {
         tracing::warn!(
             "no topology is configured, so the agent looks for no peers · {} · write one, or set DNS_CLUSTER_QUERY",
@@ -234,10 +240,15 @@ fn read_requests() -> Result<mpsc::Receiver<()>, Failure> {
     }
 }
 
-fn report(event: ClusterEvent, args: &Args) {
-    if args.without_step {
-        suggest_step(&event);
+fn report(event: ClusterEvent, args: &Args, cx: &Context) {
+    static ONCE: Once = Once::new();
+    if let ClusterEvent::Engine(Event::CannotConnect { reason, .. }) = &event
+        && let Reason::NameForm { ours, .. } = reason
+        && *ours == NameForm::Short
+    {
+        ONCE.call_once(|| explain_short_name(args, cx));
     }
+
     let message = match event {
         ClusterEvent::Engine(Event::Connected { peer }) => Message::Connected {
             node: peer.to_string(),
@@ -257,23 +268,25 @@ fn report(event: ClusterEvent, args: &Args) {
 }
 
 /// Mix gives a release a short name by default, and most topologies list long ones.
-fn suggest_step(event: &ClusterEvent) {
-    static ONCE: Once = Once::new();
-    if let ClusterEvent::Engine(Event::CannotConnect { reason, .. }) = event
-        && matches!(
-            reason,
-            Reason::NameForm {
-                ours: NameForm::Short,
-                ..
-            }
-        )
-    {
-        ONCE.call_once(|| {
-            tracing::warn!(
-                "this node has a short name, and its peers have long ones · mix.exs · add the release step &Trunkline.release/1, \
-                 or set RELEASE_DISTRIBUTION=name and RELEASE_NODE"
-            );
-        });
+fn explain_short_name(args: &Args, cx: &Context) {
+    let node = &args.node;
+    let is_applications = args.topologies && cx.file_with_topologies().is_none();
+    // The step wouldn't see a child's topologies either.
+    let step_cannot_name = match args.without_step {
+        true => cx.env.get(CHILD).is_some(),
+        false => alone::is_marked(node, &cx.env),
+    };
+
+    if is_applications && step_cannot_name {
+        tracing::error!(
+            "the topologies look for long names, but were not visible before the start, and this node has the short name {node} · \
+             config :trunkline, topologies: · set RELEASE_NODE to the name that the peers look for, and RELEASE_DISTRIBUTION=name"
+        );
+    } else if args.without_step {
+        tracing::warn!(
+            "this node has a short name, and its peers have long ones · mix.exs · add the release step &Trunkline.release/1, \
+             or set RELEASE_DISTRIBUTION=name and RELEASE_NODE"
+        );
     }
 }
 
@@ -286,6 +299,9 @@ impl Message {
 
 /// The package sets this variable for `config :trunkline, topologies: []`. Unlike a flag, it doesn't stop an older binary.
 const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
+
+/// The package sets this variable when a child in the supervision tree has given the topologies.
+const CHILD: &str = "TRUNKLINE_CHILD";
 
 /// [`Agent::shutdown`] takes at most two seconds.
 const STOP_LIMIT: Duration = Duration::from_millis(2500);

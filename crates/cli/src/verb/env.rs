@@ -15,7 +15,7 @@ use trunkline_proto::{Cookie, NodeName};
 use crate::console::failure::Failure;
 use crate::console::output;
 use crate::context::Context;
-use crate::import::asking::{self, Answer, Application};
+use crate::import::asking::{self, Answer, Application, Unread};
 use crate::reach::cookies;
 use crate::release::{
     Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image, is_running,
@@ -111,7 +111,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     if asking::is_being_asked(&cx.env) {
         return Ok(Vec::new());
     }
-    let lacks_topologies = ask_release(args, cx)?;
+    let unread = ask_release(args, cx)?;
     let mut agents = agents_of_release(&cx.env).await;
     let has_agents = !agents.is_empty();
     // With several nodes of one release the user has to name one.
@@ -136,6 +136,10 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         Err(error) => {
             let release = cx.env.get("RELEASE_NAME");
             let alone = release.and_then(|it| alone::name(it, &error, &args.naming, cx));
+            // The node won't start, so nothing else shows that `runtime.exs` fails.
+            if let (None, Some(unread)) = (&alone, &unread) {
+                unread.failure(unread.cure()).warn();
+            }
             alone.ok_or_else(|| cx.mistake().unwrap_or(error.failure))?
         }
     };
@@ -174,30 +178,30 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     if let Some(env) = &with_flags {
         exports.keep_erl_flags(env);
     }
-    if lacks_topologies {
+    if starts {
+        exports.always.extend(alone::marker(&named, &cx.env));
+    }
+    if unread.is_some() {
         let name = named.node.as_str().into();
         exports.always.push((asking::NAMED_WITHOUT, name));
     }
     format.render(&exports)
 }
 
-/// Gives `cx` the topologies of the calling release, if the name depends on them. Returns whether they are needed and unknown.
+/// Gives `cx` the topologies of the calling release, if the name depends on them. Returns why they are unknown, if they are needed.
 ///
 /// `runtime.exs` may work only in a node with a name, and may have no topology at all. So the node's agent decides whether the boot goes on.
-fn ask_release(args: &Args, cx: &Context) -> Result<bool, Failure> {
+fn ask_release(args: &Args, cx: &Context) -> Result<Option<Unread>, Failure> {
     let Some(release) = release_to_ask(args, cx).filter(|_| args.needs_name(&cx.env)) else {
-        return Ok(false);
+        return Ok(None);
     };
     match release.ask(cx) {
         // The agent logs the warnings.
-        Answer::Read(_) => Ok(false),
+        Answer::Read(_) => Ok(None),
         Answer::Refused(mistake) => Err(mistake),
-        Answer::Unread(_) if cx.name_options(None)?.config.is_some() => Ok(false),
-        Answer::Unread(unread) => {
-            let cure = "the node is named without them; that command shows the error, and with RELEASE_NODE it isn't run";
-            unread.failure(cure).warn();
-            Ok(true)
-        }
+        Answer::Unread(_) if cx.name_options(None)?.config.is_some() => Ok(None),
+        // No warning: an error of `runtime.exs` that also stops the start must be the first line.
+        Answer::Unread(unread) => Ok(Some(unread)),
     }
 }
 

@@ -96,14 +96,18 @@ fn ask_application(args: &Args, is_local: bool, cx: &Context) -> Result<Option<F
     let Some(unread) = asking::use_topologies(cx)? else {
         return Ok(None);
     };
+    let cure = match unread {
+        Unread::Child => "name a file with the same topologies in --config",
+        Unread::Failed { .. } => unread.cure(),
+    };
     if !args.apply {
-        return Ok(Some(unread.failure(Unread::CURE)));
+        return Ok(Some(unread.failure(cure)));
     }
     let other = match is_local {
         true => ", or give --no-discovery --allow NETWORK",
         false => "",
     };
-    let cure = format!("the firewall is unchanged; {}{other}", Unread::CURE);
+    let cure = format!("the firewall is unchanged; {cure}{other}");
     Err(unread.failure(&cure))
 }
 

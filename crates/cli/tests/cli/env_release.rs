@@ -343,8 +343,8 @@ fn topologies_of_the_application_name_the_node_or_stop_the_start() {
 fn release_that_cannot_be_asked_is_named_without_its_topologies() {
     let seen = Release::new("").env_with_eval("start", "echo hush >&2; exit 3", &[]);
     assert_starts_as(&seen, "hello@");
-    assert!(seen.contains(&format!("warning: {UNREAD}")), "{seen}");
-    assert!(!seen.contains("hush"), "{seen}");
+    // The start shows the true error.
+    assert!(!seen.contains("stderr") && !seen.contains("hush"), "{seen}");
     let marker = "export TRUNKLINE_NAMED_WITHOUT_TOPOLOGIES='hello@";
     assert!(seen.contains(marker), "{seen}");
 
@@ -372,6 +372,63 @@ fn commands_that_find_no_agent_get_the_name_of_the_start() {
         assert!(seen.starts_with("exit 0\nstderr: "), "{seen}");
         assert!(seen.contains(warning), "{seen}");
     }
+}
+
+#[test]
+fn background_job_of_env_sh_does_not_hold_the_start() {
+    let release = Release::new("");
+    // The job ends when the test removes the release.
+    let job = r#"while [ -e "$0" ]; do /bin/sleep 1; done &"#;
+    let good = print_topology("{node_basename, shop}");
+    for (eval, name) in [(good.as_str(), "shop@"), ("exit 3", "hello@")] {
+        let seen = release.env_with_eval("start", &format!("{job}\n{eval}"), &[]);
+        assert_starts_as(&seen, name);
+    }
+}
+
+#[test]
+fn release_with_the_package_leaves_the_warning_of_no_topology_to_its_agent() {
+    let release = Release::new("");
+    fs::create_dir_all(release.path("lib/trunkline-0.1.0")).unwrap();
+    let seen = release.env("start", &[]);
+    assert!(seen.contains("TRUNKLINE_NAMED_ALONE='hello@"), "{seen}");
+    assert!(!seen.contains("stderr"), "{seen}");
+}
+
+#[test]
+fn check_and_discover_say_that_a_child_has_the_topologies() {
+    const SETTING: &str = "config :trunkline, start: :child";
+    let with_child = |config| {
+        let release = Release::new(config);
+        let text = "%% coding: utf-8\n[{shop,[{a,#{b => fun m:f/1}},{c,<<\"é\"/utf8>>}]},\n {trunkline,[{start,child}]}].\n";
+        fs::write(release.path("releases/0.1.0/sys.config"), text).unwrap();
+        release
+    };
+
+    let in_runtime_exs = format!("echo {SETTING}; {}", print_topology("{node_basename, a}"));
+    for (release, eval) in [
+        (with_child(""), "exit 3"),
+        (Release::new(""), &in_runtime_exs),
+    ] {
+        for (verb, start) in [
+            ("config check --strict", "exit 0\nstdout: not checked: "),
+            ("config check --json", "exit 0"),
+            ("discover", "exit 1\nstderr: "),
+        ] {
+            let seen = release.own_with_eval(verb, eval);
+            assert!(seen.starts_with(start) && seen.contains(SETTING), "{seen}");
+            assert!(
+                !seen.contains("local_epmd") && !seen.contains("(dns)"),
+                "{seen}"
+            );
+        }
+    }
+
+    // The file is still checked, and its topologies take precedence.
+    let seen = with_child("nodee = 1").own_with_eval("config check", "exit 3");
+    assert!(seen.starts_with("exit 2"), "{seen}");
+    let seen = with_child(DNS).own_with_eval("config check", "exit 3");
+    assert!(seen.contains("topology web (dns)"), "{seen}");
 }
 
 #[test]

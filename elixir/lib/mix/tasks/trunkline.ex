@@ -15,7 +15,7 @@ defmodule Mix.Tasks.Trunkline do
 
   use Mix.Task
 
-  alias Trunkline.{Binary, Topologies}
+  alias Trunkline.{Binary, Launch, Topologies}
 
   @impl true
   def run(args) do
@@ -33,7 +33,8 @@ defmodule Mix.Tasks.Trunkline do
   defp project do
     runtime = Path.join(Path.dirname(Mix.Project.config()[:config_path]), "runtime.exs")
     mix = if Topologies.possible?(runtime), do: System.find_executable("mix") || "mix"
-    [{"TRUNKLINE_MIX_ENV", to_string(Mix.env())}, {"TRUNKLINE_ASK_MIX", mix}]
+    child = if Launch.by_child?(), do: "true"
+    [{"TRUNKLINE_MIX_ENV", to_string(Mix.env())}, {"TRUNKLINE_ASK_MIX", mix}, {"TRUNKLINE_MIX_CHILD", child}]
   end
 
   defp config do

@@ -38,18 +38,31 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             file
         }
     });
+
     // A file that the user names may be meant for another host or application.
     let answer = args.file.is_none().then(|| asking::ask(cx));
+    let is_childs = matches!(answer, Some(Answer::Unread(Unread::Child)))
+        && cx.file_with_topologies().is_none();
+    if is_childs {
+        cx.fall_back_on_nothing()?;
+    }
+
     let mut checked = check_with_fallback(named.zip(text.as_deref()), cx.fallback(), &cx.env);
+    checked.understood.take_if(|_| is_childs);
     let unread = answer.and_then(|answer| add(answer, &mut checked));
     let unread = unread.filter(|_| cx.file_with_topologies().is_none());
     let warned = args.strict && !checked.warnings.is_empty();
     let ok = checked.mistakes.is_empty() && !warned;
-    // This warning is about the shell, not the configuration, so `--strict` doesn't count it.
-    let warning = unread.as_ref().map(|unread| unread.failure(Unread::CURE));
+    // This warning is no doubt about the configuration, so `--strict` doesn't count it.
+    let warning = unread.as_ref().map(|unread| unread.failure(unread.cure()));
     checked.warnings.extend(warning.map(finding));
+
     if args.output.json {
         output::json(&Report::new(named, ok, &checked))?;
+    } else if ok && is_childs {
+        let mut text = "not checked: the topologies of the child {Trunkline, ...}\n".to_owned();
+        text.extend(named.map(|file| format!("{}: no mistakes\n", file.display())));
+        output::text(&output::escaped_lines(text.lines()))?;
     } else if ok {
         let has_application = cx.fallback().is_some() && cx.file_with_topologies().is_none();
         let mut text = text_for_people(named, has_application, &checked, &cx.env);
@@ -60,6 +73,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         }
         output::text(&output::escaped_lines(text.lines()))?;
     }
+
     if let (Some(file), Some(text)) = (named, &text) {
         app_config::refuse(file, text)?;
     }
