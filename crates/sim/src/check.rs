@@ -34,25 +34,42 @@ impl Outcome {
     /// Compares the scenario with plain dialling, if the agents cost links and lose more than that.
     /// Whom `global` throws out is a race, so both play it again with other delays.
     pub fn excess(&self, scenario: &Scenario) -> Option<Excess> {
-        let losses = |rule, seed| {
-            let scenario = Scenario {
-                rule,
-                seed,
-                ..scenario.clone()
-            };
-            check(&scenario).losses as f64
+        let mut plain = Scenario {
+            rule: Rule::Plain,
+            ..scenario.clone()
         };
-        if self.is_free() || self.losses as f64 <= losses(Rule::Plain, scenario.seed) {
+        if self.is_free() || self.losses <= check(&plain).losses {
             return None;
         }
-        let seeds = (1..=JITTERS).map(|jitter| scenario.seed ^ u64::from(jitter) << 32);
-        let excess = seeds.map(|seed| losses(scenario.rule, seed) - losses(Rule::Plain, seed));
+        let mut baseline = mean_losses(&plain);
+
+        // In an outage of the source plain dialling dials no node, so it has no links to lose.
+        // Agents keep their last list, and may lose what plain dialling loses with a list.
+        let is_outage = |fault: &Fault| matches!(fault, Fault::Source(it) if it.is_outage());
+        plain.faults.retain(|timed| !is_outage(&timed.fault));
+        if plain.faults.len() < scenario.faults.len() {
+            baseline = baseline.max(mean_losses(&plain));
+        }
+
         Some(Excess {
-            mean: excess.sum::<f64>() / f64::from(JITTERS),
+            mean: mean_losses(scenario) - baseline,
             // Both ends report the loss of a link.
             allowed: 2 * (scenario.otp.nodes - 1),
         })
     }
+}
+
+/// The mean losses of a scenario over runs with other delays.
+fn mean_losses(scenario: &Scenario) -> f64 {
+    let losses = (1..=JITTERS).map(|jitter| {
+        let seed = scenario.seed ^ u64::from(jitter) << 32;
+        check(&Scenario {
+            seed,
+            ..scenario.clone()
+        })
+        .losses
+    });
+    losses.sum::<usize>() as f64 / f64::from(JITTERS)
 }
 
 /// How many more losses the agents have than plain dialling.

@@ -55,7 +55,9 @@ impl Departures {
     pub(crate) fn pause(&mut self) {
         (self.is_paused, self.distrusted_until) = (true, Instant::ZERO);
         for node in self.nodes.values_mut() {
-            *node = Listed::default();
+            // `missing` stays: a link that ends during the pause has not stayed up.
+            node.misses = 0;
+            node.departed = None;
         }
     }
 

@@ -7,6 +7,7 @@
 //! | `check` | plays a scenario, and says which rules were broken |
 //! | `trouble` | makes a common fault from a seed, for the yardstick |
 //! | `yardstick`, `meter` | plays it with agents and with plain dialling, and compares the figures |
+//! | `known` | the misses that a run expects, each with its reason |
 //! | `fault`, `source` | the faults, as values, and the kinds of source |
 //! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
 //! | `agent`, `modelled_io` | one agent: the real engine and the real `Joiner`, with modelled I/O |
@@ -20,6 +21,7 @@ mod chance;
 mod check;
 mod departures;
 mod fault;
+mod known;
 mod meter;
 mod modelled_io;
 mod names;
@@ -37,6 +39,7 @@ mod yardstick;
 
 pub use check::{Excess, Outcome, WHOLE, check, trace};
 pub use fault::{Cluster, Fault, TimedFault};
+pub use known::{KNOWN, Known, Subject, Verdict};
 pub use meter::Figures;
 pub use scenario::Scenario;
 pub use source::{Answers, Source};

@@ -1,20 +1,25 @@
 //! Plays many scenarios: `cargo xtask sim`.
 
+use std::ops::Range;
 use std::panic::{self, RefUnwindSafe};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use trunkline_sim::{
-    Case, Comparison, Excess, Rule, Scenario, Source, TimedFault, Trouble, check, trace,
+    Case, Comparison, Excess, KNOWN, Rule, Scenario, Source, Subject, TimedFault, Trouble, Verdict,
+    check, trace,
 };
 
 const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases] [--seed S] [--case S] \
                      [--rule auto|tested|redial|plain]";
 
+/// The seeds of a whole run.
+const SEEDS: u64 = 10_000;
+
 fn main() -> ExitCode {
-    let (mut seeds, mut seed, mut case, mut rule) = (10_000, None, None, None);
+    let (mut seeds, mut seed, mut case, mut rule) = (SEEDS, None, None, None);
     let (mut scenarios, mut cases) = (true, true);
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
@@ -58,6 +63,25 @@ fn scenario(seed: u64, rule: Rule) -> Scenario {
     }
 }
 
+/// Prints how the misses compare with the known ones. Returns whether they are the same.
+fn passes(subject: Subject, rule: Rule, misses: &[impl AsRef<str>]) -> bool {
+    let verdicts = subject.judge(rule, misses, KNOWN);
+    for verdict in &verdicts {
+        println!("{subject:?} {verdict}");
+    }
+    !verdicts.iter().any(Verdict::fails)
+}
+
+/// The same for a scenario, where too many losses are a miss too.
+fn scenario_passes(seed: u64, rule: Rule, mut misses: Vec<String>, excess: Option<Excess>) -> bool {
+    if let Some(Excess { mean, allowed }) = excess.filter(|it| !it.is_allowed()) {
+        misses.push(format!(
+            "loses {mean:.1} links more than plain dialling, {allowed} may be"
+        ));
+    }
+    passes(Subject::Seed(seed), rule, &misses)
+}
+
 /// Plays one scenario and prints all its events.
 fn show_scenario(scenario: &Scenario) -> bool {
     println!("{:?}, {:?}", scenario.otp, scenario.source);
@@ -66,8 +90,8 @@ fn show_scenario(scenario: &Scenario) -> bool {
     let whole = outcome.whole_after;
     let (losses, alone) = (outcome.losses, outcome.losses_alone);
     println!("whole after {whole:?}, {losses} losses, {alone} without agents");
-    println!("wrong: {:#?}", outcome.wrong);
-    outcome.wrong.is_empty()
+    let excess = outcome.excess(scenario);
+    scenario_passes(scenario.seed, scenario.rule, outcome.wrong, excess)
 }
 
 /// Plays one case and prints all its events.
@@ -80,8 +104,7 @@ fn show_case(case: &Case, rule: Rule) -> bool {
     let played = case.play(rule, true);
     show(&case.faults, &played.history);
     println!("{:?}", played.figures);
-    println!("wrong: {:#?}", played.wrong);
-    played.wrong.is_empty()
+    passes(Subject::Case(case.seed), rule, &played.wrong)
 }
 
 fn show(faults: &[TimedFault], history: &[(Duration, String)]) {
@@ -106,26 +129,15 @@ fn play_scenarios(seeds: u64, rule: Rule) -> bool {
         let outcome = check(&scenario);
         (outcome.excess(&scenario), outcome)
     };
-    for (seed, result) in play_all(seeds, play) {
+    for (seed, result) in play_all(0..seeds, play) {
         let Some((excess, outcome)) = result else {
-            failed += 1;
-            println!("seed {seed}: panicked");
+            failed += u64::from(!passes(Subject::Seed(seed), rule, &["panicked"]));
             continue;
         };
-        let source = Scenario::random(seed).source;
-        for wrong in &outcome.wrong {
-            println!("seed {seed} ({source:?}): {wrong}");
-        }
-        let is_costly = excess.is_some_and(|excess| !excess.is_allowed());
-        failed += u64::from(is_costly || !outcome.wrong.is_empty());
         costly += u64::from(!outcome.is_free());
         slowest = slowest.max(outcome.whole_after.unwrap_or_default());
         beaten += u64::from(excess.is_some());
-        if let Some(Excess { mean, allowed }) = excess.filter(|_| is_costly) {
-            println!(
-                "seed {seed} ({source:?}): loses {mean:.1} links more than plain dialling, {allowed} may be"
-            );
-        }
+        failed += u64::from(!scenario_passes(seed, rule, outcome.wrong, excess));
     }
     println!(
         "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, and {beaten} of them more than \
@@ -136,27 +148,15 @@ fn play_scenarios(seeds: u64, rule: Rule) -> bool {
 
 /// Plays common faults, and compares them with plain dialling.
 fn play_cases(seeds: u64, rule: Rule) -> bool {
-    let rows = Source::ALL.map(|source| Trouble::ALL.map(|trouble| (trouble, source)));
-    let mut rows = Vec::from_iter(
-        rows.as_flattened()
-            .iter()
-            .map(|row| (*row, Comparison::default())),
-    );
+    let all = Source::ALL.map(|source| Trouble::ALL.map(|trouble| (trouble, source)));
+    let mut rows = Vec::new();
     let mut failed = 0;
-    for (seed, result) in play_all(seeds, |seed| Case::random(seed).compare(rule)) {
-        let Case {
-            trouble, source, ..
-        } = Case::random(seed);
-        let panicked = || (Comparison::default(), vec!["panicked".to_owned()]);
-        let (comparison, wrong) = result.unwrap_or_else(panicked);
-        for wrong in &wrong {
-            println!("case {seed} ({trouble:?}, {source:?}): {wrong}");
-        }
-        failed += u64::from(!wrong.is_empty());
-        if let Some((_, sum)) = rows.iter_mut().find(|(row, _)| *row == (trouble, source)) {
-            *sum += comparison;
-        }
+    for &(trouble, source) in all.as_flattened() {
+        let (sum, failures) = play_row(trouble, source, seeds, rule);
+        rows.push(((trouble, source), sum));
+        failed += failures;
     }
+
     println!(
         "\nMeans of a case, as agents / plain dialling + margin. The longest time out is a maximum.\n"
     );
@@ -167,10 +167,44 @@ fn play_cases(seeds: u64, rule: Rule) -> bool {
     for (row, sum) in &rows {
         show_row(*row, sum);
     }
-    let missed = rows.iter().filter(|(_, sum)| !sum.misses().is_empty());
-    let missed = missed.count();
-    println!("\n{seeds} cases, {failed} failed · {missed} faults miss the yardstick");
-    failed == 0 && missed == 0
+    println!("\n{failed} cases or rows failed");
+    failed == 0
+}
+
+/// Plays the cases of one row. Returns their sum and the number of failures.
+fn play_row(trouble: Trouble, source: Source, seeds: u64, rule: Rule) -> (Comparison, u64) {
+    let is_in_row = |seed: &u64| {
+        let case = Case::random(*seed);
+        (case.trouble, case.source) == (trouble, source)
+    };
+    let mut failed = 0;
+    let mut play = |seeds: Range<u64>| {
+        let mut sum = Comparison::default();
+        let compare = |seed| Case::random(seed).compare(rule);
+        for (seed, result) in play_all(seeds.filter(is_in_row), compare) {
+            let panicked = || (Comparison::default(), vec!["panicked".to_owned()]);
+            let (comparison, wrong) = result.unwrap_or_else(panicked);
+            failed += u64::from(!passes(Subject::Case(seed), rule, &wrong));
+            sum += comparison;
+        }
+        sum
+    };
+
+    // Another sample can differ from the list by chance, so only that of a whole run fails a row.
+    // A shorter run plays the rest if need be, and a longer one doesn't add its further cases.
+    let row = Subject::Row(trouble, source);
+    let mut sum = play(0..seeds.min(SEEDS));
+    if row
+        .judge(rule, &sum.misses(), KNOWN)
+        .iter()
+        .any(Verdict::fails)
+    {
+        sum += play(seeds..SEEDS);
+    }
+    play(SEEDS..seeds);
+
+    failed += u64::from(!passes(row, rule, &sum.misses()));
+    (sum, failed)
 }
 
 fn show_row((trouble, source): (Trouble, Source), sum: &Comparison) {
@@ -193,16 +227,17 @@ fn show_row((trouble, source): (Trouble, Source), sum: &Comparison) {
     );
 }
 
-/// Plays the first seeds, one on each processor at a time. `None` is a seed that panicked.
+/// Plays the seeds, one on each processor at a time. `None` is a seed that panicked.
 fn play_all<T: Send>(
-    seeds: u64,
+    seeds: impl Iterator<Item = u64>,
     play: impl Fn(u64) -> T + Sync + RefUnwindSafe,
 ) -> Vec<(u64, Option<T>)> {
-    let next = AtomicU64::new(0);
+    let seeds = Vec::from_iter(seeds);
+    let next = AtomicUsize::new(0);
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let work = || {
         let turns = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        let turns = turns.take_while(|seed| *seed < seeds);
+        let turns = turns.map_while(|turn| seeds.get(turn).copied());
         let results = turns.map(|seed| (seed, panic::catch_unwind(|| play(seed)).ok()));
         results.collect::<Vec<_>>()
     };

@@ -63,6 +63,15 @@ pub enum Answers {
 const LATENCY: Duration = Duration::from_millis(100);
 
 impl Answers {
+    /// Whether answers fail or are empty, so that an agent keeps its last list.
+    pub(crate) fn is_outage(&self) -> bool {
+        match self {
+            Self::Error | Self::Empty => true,
+            Self::Flapping(other) => other.is_outage(),
+            Self::All | Self::Without(_) | Self::WithDead | Self::Late(_) => false,
+        }
+    }
+
     /// The answer to one agent's question number `question`, and how long it takes. `fleet` says
     /// for each node whether a correct answer lists it.
     pub(crate) fn answer(

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod invariants;
+mod known;
 mod recordings;
 mod scenarios;
 mod yardstick;

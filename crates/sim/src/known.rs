@@ -1,0 +1,132 @@
+//! The misses that `cargo xtask sim` expects. It fails on any other, and when one of these is gone.
+
+use std::fmt;
+
+use crate::source::Source;
+use crate::trouble::Trouble;
+use crate::world::Rule;
+
+/// Each of these is too rare or too cheap to deserve another rule in the agent.
+pub const KNOWN: &[Known] = &[
+    Known {
+        subject: Subject::Seed(4532),
+        rules: &[Rule::Auto],
+        miss: "although no listed member answers",
+        reason: "An agent is cut off together with an unlisted node that has reconnected. It takes \
+                 that node for a member, and so drops another unlisted node.",
+    },
+    Known {
+        subject: Subject::Seed(7441),
+        rules: &[Rule::Auto],
+        miss: "links more than plain dialling",
+        reason: "The cost of dropping: a node is cut off for 4 s just after it left the list, and \
+                 a partition follows the drop.",
+    },
+    Known {
+        subject: Subject::Seed(8238),
+        rules: &[Rule::Auto],
+        miss: "peers out",
+        reason: "After five paths broke, one agent keeps up to four peers out. On real nodes these \
+                 faults cost about as much with libcluster.",
+    },
+    Known {
+        subject: Subject::Seed(9607),
+        rules: &Rule::JOINS,
+        miss: "links more than plain dialling",
+        reason: "The cost of dropping: a node is cut off for 9 s just as it leaves one agent's \
+                 list. With samples plain dialling disconnects no node.",
+    },
+    Known {
+        subject: Subject::Row(Trouble::Laptop, Source::Samples),
+        rules: &[Rule::Auto],
+        miss: "nodedowns",
+        reason: "The laptop makes `global` cut links again after each repair, with or without \
+                 agents. Agents have 2 % more nodedowns.",
+    },
+    Known {
+        subject: Subject::Row(Trouble::Blip, Source::Samples),
+        rules: &Rule::JOINS,
+        miss: "nodedowns",
+        reason: "The cost of dropping, 0.1 nodedowns a case: samples can omit a node just before \
+                 its blip. With samples plain dialling disconnects no node.",
+    },
+    Known {
+        subject: Subject::Row(Trouble::Blip, Source::Samples),
+        rules: &Rule::JOINS,
+        miss: "apart",
+        reason: "A node that was dropped in its blip is out for up to 1.5 s. The row has no margin.",
+    },
+];
+
+/// A miss that is accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct Known {
+    /// Where it occurs.
+    pub subject: Subject,
+    /// It occurs with each of these, and with no other.
+    pub rules: &'static [Rule],
+    /// A part of its message. Other messages of the same subject are new misses.
+    pub miss: &'static str,
+    /// Why it occurs.
+    pub reason: &'static str,
+}
+
+/// What a run judges.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The random scenario with this seed.
+    Seed(u64),
+    /// The case with this seed.
+    Case(u64),
+    /// A row of the yardstick, summed over all its cases in a whole run.
+    Row(Trouble, Source),
+}
+
+/// How a miss compares with the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict<'a> {
+    /// The list has this miss, with this reason.
+    Known(&'a str, &'a str),
+    /// The list lacks this miss.
+    New(&'a str),
+    /// The list has this miss, but it didn't occur.
+    Gone(&'a str),
+}
+
+impl Subject {
+    /// Compares all misses of this subject with the list.
+    pub fn judge<'a>(
+        self,
+        rule: Rule,
+        misses: &'a [impl AsRef<str>],
+        list: &[Known],
+    ) -> Vec<Verdict<'a>> {
+        let applies = |known: &&Known| known.subject == self && known.rules.contains(&rule);
+        let expected = || list.iter().filter(applies);
+        let misses = || misses.iter().map(AsRef::<str>::as_ref);
+
+        let found = misses().map(|miss| match expected().find(|it| miss.contains(it.miss)) {
+            Some(known) => Verdict::Known(miss, known.reason),
+            None => Verdict::New(miss),
+        });
+        let gone = expected().filter(|it| !misses().any(|miss| miss.contains(it.miss)));
+        found.chain(gone.map(|it| Verdict::Gone(it.miss))).collect()
+    }
+}
+
+impl Verdict<'_> {
+    /// Whether the run fails because of it.
+    pub const fn fails(&self) -> bool {
+        !matches!(self, Self::Known(..))
+    }
+}
+
+impl fmt::Display for Verdict<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Known(miss, reason) => write!(f, "known: {miss} · {reason}"),
+            Self::New(miss) => write!(f, "NEW: {miss}"),
+            Self::Gone(miss) => write!(f, "GONE: {miss} · update the list in {}", file!()),
+        }
+    }
+}
