@@ -23,6 +23,10 @@ const SIDE_BY_SIDE: usize = 16;
 /// visible.
 const GREETINGS: Duration = Duration::from_secs(1);
 
+/// A hidden node is greeted again after this time. A visible one may have got its name and its
+/// fixed port between two requests.
+const HIDDEN: Duration = Duration::from_secs(60);
+
 /// Selects names by the part before the `@`.
 #[derive(Clone)]
 pub(crate) struct Wanted(Arc<dyn Fn(&str) -> bool + Send + Sync>);
@@ -52,13 +56,20 @@ pub(crate) struct Question {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     pub(crate) name: Registered,
-    /// Kept so that no node is greeted twice. `None` if the node did not say.
+    /// Kept so that no visible node is greeted twice. `None` if the node did not say.
     hidden: Option<bool>,
+    /// When the node was greeted.
+    at: Instant,
 }
 
 impl Known {
     pub(crate) fn is_hidden(&self) -> bool {
         self.hidden == Some(true)
+    }
+
+    fn is_valid(&self) -> bool {
+        self.hidden
+            .is_some_and(|hidden| !hidden || self.at.elapsed() < HIDDEN)
     }
 }
 
@@ -96,9 +107,15 @@ impl Asker {
         });
         let deadline = Instant::now() + GREETINGS;
         let known = stream::iter(peers).map(|(name, node)| async move {
+            let known = question.before.iter().find(|known| known.name == name);
+            if let Some(known) = known.filter(|known| known.is_valid()) {
+                return known.clone();
+            }
+
+            let at = Instant::now();
             let asked = self.is_hidden(ip, &name, &node, question);
             let hidden = timeout_at(deadline, asked).await.unwrap_or_default();
-            Known { name, hidden }
+            Known { name, hidden, at }
         });
         Ok(known.buffered(SIDE_BY_SIDE).collect().await)
     }
@@ -125,12 +142,7 @@ impl Asker {
         if me.alive() == node.alive() && me.canonical() == node.canonical() {
             return Some(false);
         }
-        // A node that restarts has another port.
-        let known = question.before.iter().find(|known| known.name == *name);
-        match known.and_then(|known| known.hidden) {
-            Some(hidden) => Some(hidden),
-            None => self.mapper.is_hidden(me, node, ip, name.port).await,
-        }
+        self.mapper.is_hidden(me, node, ip, name.port).await
     }
 }
 

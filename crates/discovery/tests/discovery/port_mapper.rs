@@ -233,3 +233,15 @@ async fn endless_list_is_an_error() {
         learned.notes
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn hidden_node_is_greeted_again_after_a_minute() {
+    let (hosts, learner) = learner();
+    hosts.list("10.0.0.2", &["-hidden"]);
+    for (secs, is_greeted) in [(0, true), (59, false), (1, true), (1, false)] {
+        tokio::time::sleep(Duration::from_secs(secs)).await;
+        learn(&learner, &["10.0.0.2"]).await;
+        let asked = hosts.asked();
+        assert_eq!(asked.contains(&"10.0.0.2/hidden".into()), is_greeted);
+    }
+}
