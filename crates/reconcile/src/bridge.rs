@@ -5,13 +5,12 @@
 
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use trunkline_proto::{Creation, NodeName, Reason};
+use trunkline_proto::{NodeName, Reason};
 
 use crate::evidence::TopologyId;
-use crate::{Action, Dial, Engine, Event};
+use crate::{Engine, Event};
 
 /// How to make such a node reachable.
 pub const FIX: &str = "name that node after its host's address (RELEASE_NODE), \
@@ -70,45 +69,6 @@ impl Engine {
         let (_, listed) = self.published_listings(name).next()?;
         let actual = name.clone();
         Some((listed.clone(), Reason::NameMismatch { actual }))
-    }
-
-    /// Probes the published ports, because only they show that the node got another name.
-    pub(crate) fn look_at_published_ports(&mut self, name: &NodeName) {
-        let targets = self.published_listings(name).filter_map(|(id, listed)| {
-            let info = &self.topologies.get(id)?.members.get(listed)?.info;
-            Some(Dial {
-                node: listed.clone(),
-                address: info.address.or_else(|| listed.ip()),
-                port: info.port,
-            })
-        });
-        let looks: Vec<_> = targets.map(|target| Action::Look { target }).collect();
-        self.actions.extend(looks);
-    }
-
-    /// Uses the listed name again, unless the node there still has its bridge address.
-    pub(crate) fn published_ports_probed(
-        &mut self,
-        listed: &NodeName,
-        found: &Result<Creation, Reason>,
-    ) {
-        let has_changed = |id: &&TopologyId| {
-            self.name_of(id, listed).is_some_and(|name| {
-                let is_same =
-                    matches!(found, Err(Reason::NameMismatch { actual }) if *actual == name);
-                !is_same && self.published_listings(&name).any(|(_, it)| it == listed)
-            })
-        };
-        let changed: Vec<_> = self
-            .topologies
-            .keys()
-            .filter(has_changed)
-            .cloned()
-            .collect();
-        for id in changed {
-            self.rename(&id, listed, listed);
-            self.settle(listed);
-        }
     }
 
     /// The node at `listed` has our own name. The first container of every host gets the same bridge

@@ -22,7 +22,8 @@ pub struct Config {
     /// Default 5 s, the interval at which libcluster and dns_cluster dial.
     pub backoff_max: Duration,
     /// Wait after the first failure with a cause that only a person can fix. Doubles up to
-    /// `lasting_backoff_max`. Default 1 min.
+    /// `lasting_backoff_max`. Default 1 min. A failed TLS handshake and a wrong name are retried
+    /// after `backoff_max` at most.
     pub lasting_backoff_min: Duration,
     /// Default 10 min.
     pub lasting_backoff_max: Duration,

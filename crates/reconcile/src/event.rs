@@ -289,6 +289,10 @@ impl fmt::Display for Event {
                 let (text, fix) = (bridge::text(peer, actual), bridge::FIX);
                 write!(f, "cannot connect (name_mismatch): {text} · {peer} · {fix}")
             }
+            Self::CannotConnect { peer, reason: reason @ Reason::NameMismatch { actual } } => write!(
+                f,
+                "cannot connect (name_mismatch): {reason} · {peer} · if you mean that node, list it as {actual}; otherwise correct the address in DNS or in the list"
+            ),
             Self::CannotConnect { peer, reason } => {
                 write!(
                     f,

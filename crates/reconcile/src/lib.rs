@@ -64,6 +64,7 @@ extern crate std;
 
 mod action;
 mod alarm;
+mod alias;
 mod arrival;
 pub mod backoff;
 #[doc(hidden)]

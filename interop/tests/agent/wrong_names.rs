@@ -133,6 +133,37 @@ fn listed_node_with_our_own_name_stays_a_peer_and_our_other_address_does_not() -
 }
 
 #[test]
+fn stale_addresses_merge_no_clusters_and_keep_no_node_out() -> Result<()> {
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?, lab.host(3)?, lab.host(4)?];
+    let names = [
+        "app@10.20.0.1",
+        "app@web-2.prod",
+        "app@web-3.prod",
+        "app@web-22.staging",
+    ];
+    let file = format!("/etc/netns/{}/hosts", hosts[0].namespace());
+    let fixed = std::fs::read_to_string(&file)? + "\n10.20.0.4 web-22.staging\n";
+    let resolve = |lines: &str| std::fs::write(&file, format!("{fixed}{lines}\n"));
+
+    // One name leads to another cluster with the same cookie, and one to our own node.
+    resolve("10.20.0.4 web-2.prod\n10.20.0.1 web-3.prod")?;
+    let start = |(host, name)| node(host, name, &["-connect_all", "false"]);
+    let nodes: Vec<_> = hosts.iter().zip(names).map(start).collect::<Result<_>>()?;
+    let (place, agent) = serve(&hosts[0], names[0], &names[..3])?;
+    until_logged(&agent, "list it as app@web-22.staging", names[1]);
+    until_says(&place, &["status"], "0 of 1 peers connected");
+
+    resolve("10.20.0.2 web-2.prod\n10.20.0.3 web-3.prod")?;
+    until_logged(&agent, "INFO connected", names[1]);
+    until_logged(&agent, "INFO connected", names[2]);
+    assert_eq!(nodes[3].eval("nodes()")?, "[]");
+    assert_eq!(agent.count("WARN", names[2]), 0, "{}", agent.output());
+    assert_eq!(nodes[0].output().matches("REPORT").count(), 0);
+    Ok(())
+}
+
+#[test]
 fn long_name_without_a_dot_is_reported() -> Result<()> {
     const FIX: &str = "a long name needs a dot";
     let lab = Lab::new()?;

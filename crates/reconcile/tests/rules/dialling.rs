@@ -297,3 +297,20 @@ fn living_peers_do_not_wait_behind_silent_ones_that_sort_before_them() {
     let mean = waves.iter().sum::<u64>() as f64 / waves.len() as f64;
     assert!((2.0..4.0).contains(&mean), "in wave {mean} on average");
 }
+
+#[test]
+fn failed_tls_handshake_is_retried_every_five_seconds_and_reported_once() {
+    let mut world = World::fleet(2);
+    let expired = Reason::TlsFailed {
+        fault: trunkline_proto::TlsFault::TheirExpired,
+        detail: String::new(),
+    };
+    world.set(2, Behaviour::Fails(expired));
+    world.run(600);
+    assert_eq!(world.dials(2), Vec::from_iter((0..=600).step_by(5)));
+    assert_eq!(world.count(Event::is_warning), 1);
+
+    world.set(2, Behaviour::Lives);
+    world.run(5);
+    assert!(world.links.contains(&node(2)));
+}

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use trunkline_proto::{Reason, Step};
-use trunkline_reconcile::evidence::{Kind, TopologyId};
+use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_reconcile::evidence::{Kind, Peer, TopologyId};
 use trunkline_reconcile::{Action, HealthRule, TopologyRules};
 
 use crate::world::{Behaviour, World, node, refused};
@@ -82,6 +82,33 @@ fn happen(world: &mut World, what: Incident) {
     }
 }
 
+/// Our own node for 1, a peer up to 5, and a node of another cluster above that.
+fn named(i: u8) -> NodeName {
+    match i {
+        1 => node(1),
+        2..=5 => format!("app@web-{i}.prod").parse().unwrap(),
+        _ => format!("app@web-{i}.staging").parse().unwrap(),
+    }
+}
+
+/// From now on a dial of `name` reaches the node [`named`] `to`, or none for 0.
+fn lead(world: &mut World, name: NodeName, to: u8) {
+    let behaviour = match named(to) {
+        _ if to == 0 => Behaviour::Fails(Reason::Timeout { step: Step::Port }),
+        actual if actual == name => Behaviour::Lives,
+        actual => Behaviour::Fails(Reason::NameMismatch { actual }),
+    };
+    world.peers.insert(name, behaviour);
+}
+
+fn restart(world: &mut World, i: u8) {
+    if world.links.remove(&named(i)) {
+        world
+            .engine
+            .link_down(world.at(), &named(i), "connection_closed");
+    }
+}
+
 proptest! {
     // A failing case prints its seed, and is stored beside this file.
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
@@ -118,6 +145,60 @@ proptest! {
         prop_assert!(world.said.is_empty(), "{:?}", world.said);
         let is_look = |action: &Action| matches!(action, Action::Audit | Action::Check { .. });
         prop_assert!(world.wanted.iter().all(|(_, action)| is_look(action)));
+    }
+
+    #[test]
+    fn stale_and_reused_addresses_keep_no_listed_node_out(
+        by_address in any::<bool>(),
+        is_fixed in any::<bool>(),
+        moves in prop::collection::vec((2_u8..6, 0_u8..8, 0_u8..8, 2_u8..8, 0_u64..90), 1..20),
+    ) {
+        let mut world = World::fleet(1);
+        let listed = if by_address { node } else { named };
+        world.list_peers("api", (1..6).map(listed).map(Peer::named));
+        (6..8).for_each(|i| lead(&mut world, named(i), i));
+        for (i, at_address, at_host_name, restarted, secs) in moves {
+            lead(&mut world, node(i), at_address);
+            lead(&mut world, named(i), at_host_name);
+            restart(&mut world, restarted);
+            world.run(secs);
+            if is_fixed {
+                world.answers.clear();
+            }
+        }
+
+        for i in 2..6 {
+            lead(&mut world, node(i), i);
+            lead(&mut world, named(i), i);
+        }
+        world.run(75);
+        let status = world.engine.status(world.at());
+        prop_assert!((2..6).all(|i| world.links.contains(&named(i))), "{:#?}", status);
+        prop_assert_eq!((status.connected(), status.peers.len()), (4, 4));
+
+        world.clear_events();
+        world.run(600);
+        prop_assert!(world.said.is_empty(), "{:?}", world.said);
+    }
+
+    #[test]
+    fn dns_that_is_stale_for_under_a_minute_merges_no_clusters(
+        deploys in prop::collection::vec((prop::array::uniform4(0_u8..8), 0_u64..60), 1..6),
+    ) {
+        let mut world = World::fleet(1);
+        world.list_peers("api", (1..6).map(named).map(Peer::named));
+        (6..8).for_each(|i| lead(&mut world, named(i), i));
+        for (stale, secs) in deploys {
+            for (i, to) in (2..6).zip(stale) {
+                lead(&mut world, named(i), to);
+                restart(&mut world, i);
+            }
+            world.run(secs);
+
+            (2..6).for_each(|i| lead(&mut world, named(i), i));
+            world.run(5);
+            prop_assert_eq!(&world.links, &(2..6).map(named).collect::<BTreeSet<_>>());
+        }
     }
 
     #[test]
