@@ -83,6 +83,7 @@ async fn service_without_ready_pods_names_the_option_that_publishes_them() {
     for options in topologies("db", &server) {
         let said = line(&first(&options, &cx).await);
         assert!(said.contains("NXDOMAIN"), "{said}");
+        assert!(said.contains("min_nodes"), "{said}");
         assert!(said.contains("publishNotReadyAddresses"), "{said}");
     }
 }

@@ -93,7 +93,8 @@ fn without_ready_pods(error: DiscoverError) -> DiscoverError {
         DiscoverError::Dns { why, .. } if is_unknown(why) => DiscoverError::NotReady {
             what: error.to_string(),
             cure: "check the spelling of the name; a headless Service lists only ready pods: \
-                   if they wait for the cluster, set publishNotReadyAddresses: true in it"
+                   if they wait for the cluster, as with min_nodes above 1, \
+                   set publishNotReadyAddresses: true in it"
                 .into(),
         },
         _ => error,
