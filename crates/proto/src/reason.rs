@@ -144,28 +144,64 @@ impl Reason {
 
     /// Whether [`Reason::duplicate_name`] made it.
     pub const fn is_duplicate_name(&self) -> bool {
-        let Self::BadName { detail } = self else {
-            return false;
-        };
-        // `starts_with` is not `const`.
-        let (mut text, mut prefix) = (detail.as_bytes(), DUPLICATE.as_bytes());
-        while let ([one, text_rest @ ..], [other, prefix_rest @ ..]) = (text, prefix) {
-            if *one != *other {
-                return false;
+        matches!(self, Self::BadName { detail } if starts_with(detail.as_bytes(), DUPLICATE.as_bytes()))
+    }
+
+    /// The peer answers, but our node stays without any link because of `cause`.
+    pub fn kept_out(cause: impl fmt::Display) -> Self {
+        let detail = format!("{KEPT_OUT}{cause}");
+        Self::DiffersFromHere { detail }
+    }
+
+    const fn is_kept_out(&self) -> bool {
+        self.differs_by(KEPT_OUT)
+    }
+
+    /// This reason, for a peer that other nodes reach. A refused connection then doesn't mean that
+    /// the peer is down.
+    #[must_use]
+    pub fn on_broken_path(self) -> Self {
+        match self {
+            Self::EpmdUnreachable { refused: true, .. }
+            | Self::PortUnreachable { refused: true, .. } => {
+                let detail = format!("{BROKEN_PATH}{self}");
+                Self::DiffersFromHere { detail }
             }
-            (text, prefix) = (text_rest, prefix_rest);
+            _ => self,
         }
-        prefix.is_empty()
+    }
+
+    const fn is_broken_path(&self) -> bool {
+        self.differs_by(BROKEN_PATH)
+    }
+
+    const fn differs_by(&self, prefix: &str) -> bool {
+        matches!(self, Self::DiffersFromHere { detail } if starts_with(detail.as_bytes(), prefix.as_bytes()))
     }
 }
 
+/// The one of slices is not `const`.
+const fn starts_with(mut text: &[u8], mut prefix: &[u8]) -> bool {
+    while let ([one, text_rest @ ..], [other, prefix_rest @ ..]) = (text, prefix) {
+        if *one != *other {
+            return false;
+        }
+        (text, prefix) = (text_rest, prefix_rest);
+    }
+    prefix.is_empty()
+}
+
 const DUPLICATE: &str = "two nodes have the name ";
+const KEPT_OUT: &str = "this node is alone, gets no broadcasts and runs its own singletons: ";
+const BROKEN_PATH: &str = "the path to that node is broken: ";
 
 impl Reason {
     /// The stable code, as in `ping --json`.
     pub const fn code(&self) -> &'static str {
         match self {
             _ if self.is_duplicate_name() => "duplicate_name",
+            _ if self.is_kept_out() => "kept_out",
+            _ if self.is_broken_path() => "broken_path",
             Self::BadName { .. } => "bad_name",
             Self::NameForm { .. } => "name_form",
             Self::Unresolved { .. } => "unresolved",
@@ -216,6 +252,12 @@ impl Reason {
         match self {
             _ if self.is_duplicate_name() => {
                 "give each node a name of its own, such as NAME@ADDRESS with its host's address (RELEASE_NODE)"
+            }
+            _ if self.is_kept_out() => {
+                "repair that pair's connection, and this node joins by itself; trunkline status names the fix"
+            }
+            _ if self.is_broken_path() => {
+                "open the distribution port and EPMD's (4369) between these hosts"
             }
             Self::BadName { .. } => "write it as name@host",
             Self::NameForm {
@@ -331,6 +373,7 @@ impl fmt::Display for Reason {
             Self::CookieMismatch => f.write_str("the cookies differ"),
             Self::Timeout { step } => write!(f, "no answer in time ({step})"),
             Self::Closed { step } => write!(f, "the other end closed the connection ({step})"),
+            Self::DiffersFromHere { detail } if self.is_kept_out() || self.is_broken_path() => f.write_str(detail),
             Self::DiffersFromHere { detail } => {
                 write!(
                     f,

@@ -119,8 +119,16 @@ impl Mesh {
     /// # Errors
     /// When a node does not answer.
     pub fn applications_dial(&self) -> Result<()> {
+        self.applications_dial_every(5000)
+    }
+
+    /// The same at another interval.
+    ///
+    /// # Errors
+    /// When a node does not answer.
+    pub fn applications_dial_every(&self, millis: u32) -> Result<()> {
         let names: Vec<String> = self.living().map(|n| format!("'{}'", name(n))).collect();
-        let call = format!("recorder:dial([{}])", names.join(", "));
+        let call = format!("recorder:dial([{}], {millis})", names.join(", "));
         self.living()
             .try_for_each(|n| self.machine(n).eval(&call).map(drop))
     }

@@ -70,6 +70,27 @@ fn two_broken_paths_without_a_common_end_are_named_without_gaps() {
     });
 }
 
+/// As beside a `global` singleton, each lost link is back before a round can test a path.
+#[test]
+fn broken_path_is_named_while_the_application_undoes_each_cut() {
+    const PATHS: &[(u8, u8)] = &[(2, 3)];
+    let mut trial = Trial::new(&Fault {
+        name: "broken-path-application-dials-at-once",
+        lasts: Duration::ZERO,
+        begin: |mesh| {
+            mesh.applications_dial_every(100)?;
+            mesh.cut(PATHS)?;
+            mesh.notice(PATHS)
+        },
+        ..known("broken-path")
+    });
+    trial.setup.nodes = 3;
+    finish(&trial, |mesh| {
+        until("the path is named", mesh, || are_named(mesh, PATHS));
+        Ok(())
+    });
+}
+
 #[test]
 fn tested_arrivals_join_the_largest_mesh_while_the_first_host_is_out() {
     let outcome = first_host_out(Player::Tested);
@@ -125,6 +146,8 @@ fn arrival_with_a_broken_path(player: Player) -> (Outcome, bool) {
             now if now == events => Ok(()),
             now => Err(format!("{:?}\n{}", &now[events.len()..], mesh.report())),
         });
+        let warnings = || mesh.log().matches("(kept_out): this node is alone").count();
+        until("the lone node warns", mesh, || warnings() > 0);
         Ok(events.iter().any(|it| it.kind == Kind::Up(4)))
     })
 }

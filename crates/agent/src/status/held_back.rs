@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use trunkline_proto::NodeName;
-use trunkline_reconcile::healing::Hold;
+use trunkline_reconcile::healing::{Hold, Path};
 
 use super::{AgentStatus, PeerStatus, ReasonStatus};
 
@@ -67,7 +67,23 @@ impl AgentStatus {
                 peer.reason = Some(hold.into());
             }
         }
+        self.blame_broken_paths();
         self
+    }
+
+    /// A peer at the end of our node's broken path runs, so starting it is no fix.
+    fn blame_broken_paths(&mut self) {
+        let me = &self.node.name;
+        for peer in self.topologies.iter_mut().flat_map(|it| &mut it.peers) {
+            let mut pairs = self.broken_paths.iter();
+            if let Some(why) = &mut peer.reason
+                && matches!(why.code.as_str(), "epmd_unreachable" | "port_unreachable")
+                && pairs.any(|pair| pair.contains(me) && pair.contains(&peer.node))
+                && let (Ok(one), Ok(other)) = (me.parse(), peer.node.parse())
+            {
+                why.cure = Hold::Broken(Path::new(one, other)).fix().into();
+            }
+        }
     }
 }
 
@@ -75,7 +91,7 @@ impl AgentStatus {
 #[allow(deprecated, reason = "older agents still report these holds")]
 mod tests {
     use serde_json::json;
-    use trunkline_reconcile::healing::{Path, Refusal};
+    use trunkline_reconcile::healing::Refusal;
 
     use super::*;
 

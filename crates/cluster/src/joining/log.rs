@@ -1,6 +1,6 @@
 //! The log lines of joins, in the form `what · where · what to do`.
 
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
 
 use super::unresolved::Unresolved;
@@ -41,6 +41,9 @@ pub(super) fn event(
                 Hold::Queued(_) | Hold::Silent(_) | Hold::Larger(_) => MemberEvent::Note(line),
                 _ => MemberEvent::Alert(line),
             }
+        }
+        HealingEvent::Alone(peer, hold) => {
+            MemberEvent::KeptOut(peer, Reason::kept_out(unresolved.explain(&hold)))
         }
         _ => return None,
     })

@@ -171,6 +171,9 @@ pub enum MemberEvent {
     Alert(String),
     /// The cause of an alert has ended.
     AlertOver(String),
+    /// The member has no link, although this peer answers.
+    #[doc(hidden)]
+    KeptOut(NodeName, Reason),
     /// The member or a peer says what it is about to do.
     #[doc(hidden)]
     Notice(Notice),

@@ -26,6 +26,9 @@ pub(super) struct Findings {
     refused: BTreeMap<Path, Refusal>,
     /// The paths that were broken when our mesh last changed, and when each is forgotten.
     unsettled: BTreeMap<Path, Instant>,
+    /// The paths that failed a test outside the rounds, and when each is forgotten. They are only
+    /// reported.
+    observed: BTreeMap<Path, Instant>,
     /// The paths that an event has called broken.
     reported: BTreeSet<Path>,
     /// The causes that [`HealingEvent::HeldBack`] has reported.
@@ -54,6 +57,7 @@ impl Findings {
             failed: BTreeMap::new(),
             refused: BTreeMap::new(),
             unsettled: BTreeMap::new(),
+            observed: BTreeMap::new(),
             reported: BTreeSet::new(),
             said: BTreeSet::new(),
             early: Some(BTreeSet::new()),
@@ -134,6 +138,37 @@ impl Findings {
         self.broken.iter().chain(self.unsettled())
     }
 
+    /// The known paths and the observed ones. A path may come more than once.
+    pub(super) fn shown(&self) -> impl Iterator<Item = &Path> {
+        self.known().chain(self.observed())
+    }
+
+    pub(super) fn observed(&self) -> impl Iterator<Item = &Path> {
+        self.observed.keys()
+    }
+
+    pub(super) fn observe_broken(&mut self, path: Path, until: Instant) {
+        self.observed.insert(path.clone(), until);
+        self.report_broken([path]);
+    }
+
+    pub(super) fn observe_linked(&mut self, paths: impl Iterator<Item = Path>) {
+        let over = paths.filter(|it| self.observed.remove(it).is_some());
+        let over = over.filter(|it| !self.broken.contains(it)).collect();
+        self.report_repaired(over);
+    }
+
+    /// Drops these observed paths without a report.
+    pub(super) fn forget_observed(&mut self, is_over: impl Fn(&Path, Instant) -> bool) {
+        self.observed.retain(|path, until| {
+            let is_over = is_over(path, *until);
+            if is_over && !self.broken.contains(path) && !self.unsettled.contains_key(path) {
+                self.reported.remove(path);
+            }
+            !is_over
+        });
+    }
+
     pub(super) fn unsettled(&self) -> impl Iterator<Item = &Path> {
         self.unsettled.keys()
     }
@@ -154,7 +189,9 @@ impl Findings {
         self.unsettled.retain(|path, until| {
             let is_over = is_over(path, *until);
             if is_over && !self.broken.contains(path) {
-                self.reported.remove(path);
+                if !self.observed.contains_key(path) {
+                    self.reported.remove(path);
+                }
                 self.said.retain(|hold| hold.path() != Some(path));
             }
             !is_over
@@ -162,7 +199,8 @@ impl Findings {
     }
 
     pub(super) fn next_settled(&self) -> Option<Instant> {
-        self.unsettled.values().copied().min()
+        let ends = self.unsettled.values().chain(self.observed.values());
+        ends.copied().min()
     }
 
     /// The known paths that keep these meshes apart.
@@ -284,6 +322,7 @@ impl Findings {
             self.broken.remove(path);
             self.found.remove(path);
             self.failed.remove(path);
+            self.observed.remove(path);
             if self.unsettled.remove(path).is_some() {
                 self.said.retain(|hold| hold.path() != Some(path));
             }
@@ -291,12 +330,13 @@ impl Findings {
         self.report_repaired(paths);
     }
 
-    /// Drops these paths without a report. An unsettled one stays known.
+    /// Drops these paths without a report. An unsettled or observed one stays reported.
     pub(super) fn forget(&mut self, is_over: impl Fn(&Path) -> bool) {
         self.broken.retain(|path| !is_over(path));
         self.found.retain(|path| !is_over(path));
-        self.reported
-            .retain(|path| !is_over(path) || self.unsettled.contains_key(path));
+        self.reported.retain(|path| {
+            !is_over(path) || self.unsettled.contains_key(path) || self.observed.contains_key(path)
+        });
     }
 
     pub(super) fn link_up(&mut self, peer: &NodeName, wanted: bool) {
@@ -350,6 +390,7 @@ impl Findings {
     }
 
     fn report_repaired(&mut self, mut paths: Vec<Path>) {
+        paths.retain(|path| !self.observed.contains_key(path));
         paths.retain(|path| !self.unsettled.contains_key(path) && self.reported.remove(path));
         if !paths.is_empty() {
             self.events.push_back(HealingEvent::Mended(paths));

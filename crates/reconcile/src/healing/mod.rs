@@ -202,6 +202,7 @@ impl Healing {
         let removed: Vec<_> = before.filter(|node| self.listing.lacks(node)).collect();
         let is_gone = |path: &Path| removed.iter().any(|node| path.has(node));
         self.findings.settle(|path, _| is_gone(path));
+        self.findings.forget_observed(|path, _| is_gone(path));
         self.findings.forget(is_gone);
     }
 

@@ -48,10 +48,27 @@ impl Healing {
         self.findings.settle(|path, _| path.has(peer));
     }
 
-    /// Forgets the unsettled paths whose time is over.
+    /// Forgets the unsettled and observed paths whose time is over.
     pub(super) fn settle_old_paths(&mut self) {
         let now = self.now;
         self.findings.settle(|_, until| until <= now);
+        self.findings.forget_observed(|_, until| until <= now);
+    }
+
+    /// Reports a broken path until then, without any effect on joins.
+    pub(super) fn observe_broken(&mut self, path: Path, until: Instant) {
+        self.findings.observe_broken(path, until);
+    }
+
+    /// Ends that report for the paths to a peer that is gone.
+    pub(super) fn observe_gone(&mut self, peer: &NodeName) {
+        self.findings.forget_observed(|path, _| path.has(peer));
+    }
+
+    /// Ends that report for the paths from `node` to its links.
+    pub(super) fn observe_links(&mut self, node: &NodeName, links: &BTreeSet<NodeName>) {
+        let paths = links.iter().map(|to| Path::new(node.clone(), to.clone()));
+        self.findings.observe_linked(paths);
     }
 
     /// `node` has these links, so their paths work.

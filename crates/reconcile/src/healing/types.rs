@@ -218,4 +218,7 @@ pub enum HealingEvent {
     Refused(NodeName),
     /// A join is held back for another cause than [`HealingEvent::Broken`].
     HeldBack(Hold),
+    /// Our node has had no link for a while. This peer answers, but its join is held back.
+    #[doc(hidden)]
+    Alone(NodeName, Hold),
 }

@@ -81,6 +81,19 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
         "the agents cannot connect app@10.20.0.1 - app@10.20.0.3",
     );
 
+    // `global` decides which end stays out.
+    let (lone, event) = wait::until("the lone node's hook runs", PATIENCE, || {
+        hosts.iter().zip(&agents).find_map(|lone| {
+            let batches = fs::read_to_string(lone.0.dir().join("events")).ok()?;
+            let is_alone = |text: &str| text.contains("(kept_out): this node is alone");
+            let batch: serde_json::Value = batches.lines().find(|it| is_alone(it))?.parse().ok()?;
+            let mut events = batch["events"].as_array()?.iter();
+            Some((lone, events.find(|it| is_alone(&it.to_string()))?.clone()))
+        })
+    });
+    assert_eq!(event["kind"], "alarm");
+    until_status(lone.0, lone.1, "refuses the connection · open the");
+
     hosts[0].open_firewall()?;
     hosts[2].open_firewall()?;
     let kind = wait::until("the hook runs", PATIENCE, || {

@@ -309,6 +309,7 @@ impl Driver {
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
+            MemberEvent::KeptOut(peer, reason) => self.kept_out(peer, reason),
             link => match &mut self.attaching {
                 // One more read covers all of them.
                 Some(attaching)
@@ -339,6 +340,7 @@ impl Driver {
             | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
             | MemberEvent::ListingWanted
+            | MemberEvent::KeptOut(..)
             | MemberEvent::Alert(_)
             | MemberEvent::AlertOver(_) => {}
         }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
@@ -54,7 +55,20 @@ impl Driver {
         events.into_iter().for_each(|event| self.say(event));
     }
 
-    fn say(&mut self, event: Event) {
+    /// Reports that the member is alone, as the kind of event that hooks and telemetry both get.
+    pub(super) fn kept_out(&mut self, peer: NodeName, reason: Reason) {
+        self.say(Event::CannotConnect { peer, reason });
+    }
+
+    fn say(&mut self, mut event: Event) {
+        // The engine knows no paths, and would advise to start a peer that runs.
+        if let Event::CannotConnect { peer, reason } = &mut event {
+            let path = Path::new(self.shared.engine().me().clone(), peer.clone());
+            if self.work.member().broken_paths().contains(&path) {
+                *reason = reason.clone().on_broken_path();
+            }
+        }
+
         let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);
         let Some(event) = self.images.report(event, is_linked) else {
             return;

@@ -35,6 +35,11 @@ impl Dials {
         waits || self.dialling.as_ref() == Some(peer)
     }
 
+    /// Whether a link to this peer has ended lately.
+    pub(super) fn was_lost(&self, now: Instant, peer: &NodeName) -> bool {
+        self.lost.get(peer).is_some_and(|until| *until > now)
+    }
+
     pub(super) fn link_down(&mut self, now: Instant, peer: &NodeName) {
         self.lost.retain(|_, until| *until > now);
         self.lost.insert(peer.clone(), later(now, REMEMBERED));
@@ -72,10 +77,7 @@ impl Joiner {
     fn has_failed(&self, peer: &NodeName) -> bool {
         let (healing, dials) = (&self.healing, &self.dials);
         let mut paths = healing.findings.known();
-        dials
-            .lost
-            .get(peer)
-            .is_some_and(|until| *until > healing.now)
+        dials.was_lost(healing.now, peer)
             || dials.failed.contains_key(peer)
             || paths.any(|path| path.has(peer) || path.has(&healing.me))
     }

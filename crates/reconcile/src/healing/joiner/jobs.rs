@@ -21,13 +21,18 @@ pub(super) struct Jobs {
 struct Entry {
     job: Job,
     runs: bool,
-    /// No round waits for it: it tests visitors, is a claim that was released meanwhile, or an outdated look.
+    /// No round waits for it: it only serves a report, or is a released claim or an outdated look.
     is_aside: bool,
 }
 
 impl Jobs {
     pub(super) fn add(&mut self, job: Job) {
         self.insert(job, false);
+    }
+
+    /// Adds a job whose result is only reported.
+    pub(super) fn add_aside(&mut self, job: Job) {
+        self.insert(job, true);
     }
 
     fn insert(&mut self, job: Job, is_aside: bool) {
@@ -96,7 +101,7 @@ impl Joiner {
         for (from, to) in healing.take_visitors() {
             if !to.is_empty() {
                 let (via, to) = (from.clone(), to.into_iter().collect());
-                jobs.insert(Job::Ask(Ask::Test { via, from, to }), true);
+                jobs.add_aside(Job::Ask(Ask::Test { via, from, to }));
             }
         }
         let (mut tests, mut claims) = (0..TESTERS, 0..1);
@@ -126,6 +131,14 @@ impl Joiner {
         }
         match (job, outcome) {
             (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
+            (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(reached))
+                if is_aside && self.relinks.awaits(&from, &to) =>
+            {
+                self.suspect_tested(&from, reached.as_ref());
+            }
+            (Job::Links(node), Outcome::Reached(Some(links))) if is_aside => {
+                self.compare_links(&node, &links);
+            }
             (Job::Links(node), Outcome::Reached(Some(links))) => healing.links_read(&node, &links),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
                 self.visitors_tested(&from, &to, &reached);

@@ -9,10 +9,14 @@
 //! | `knocks` | B: only a node that libcluster would disconnect is dropped |
 //! | `jobs` | the order and number of the requests to nodes |
 //! | `unsettled` | a broken path is reported without gaps |
+//! | `relinks` | it is reported also when the application undoes each cut |
+//! | `alone` | a node that is kept out says so |
 
+mod alone;
 mod dial_queue;
 mod jobs;
 mod knocks;
+mod relinks;
 mod unsettled;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,9 +26,11 @@ use trunkline_proto::{Instant, NodeName, Reason, Step};
 
 use super::times::{REMEMBERED, later};
 use super::{Ask, Claims, Healing, HealingEvent, Listing, Path, View};
+use alone::Alone;
 use dial_queue::Dials;
 use jobs::Jobs;
 use knocks::Knocks;
+use relinks::Relinks;
 
 /// When a peer is tested before it is dialled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -137,6 +143,8 @@ pub struct Joiner {
     dials: Dials,
     knocks: Knocks,
     jobs: Jobs,
+    relinks: Relinks,
+    alone: Alone,
     /// During an audit: the peers whose link has changed since it began.
     changed: Option<BTreeSet<NodeName>>,
     /// The peers that the agent has connected to, to call them.
@@ -162,6 +170,8 @@ impl Joiner {
             dials: Dials::default(),
             knocks: Knocks::default(),
             jobs: Jobs::default(),
+            relinks: Relinks::default(),
+            alone: Alone::No,
             changed: None,
             called: BTreeSet::new(),
             visitors: BTreeMap::new(),
@@ -184,6 +194,7 @@ impl Joiner {
             Input::GiveUp(peer) => {
                 self.answer(&peer, Err(CLOSED));
                 self.healing.settle_paths_of(&peer);
+                self.healing.observe_gone(&peer);
             }
             Input::Ended(peer) => self.ended(&peer),
             Input::Unanswered(_) if self.mode == Mode::Direct => {}
@@ -206,6 +217,8 @@ impl Joiner {
         self.dial_overdue();
         self.knock();
         self.check_unsettled();
+        self.check_relinked();
+        self.check_alone();
         self.start_jobs();
         self.hang_up();
         self.visitors.retain(|_, until| *until > now);
@@ -224,6 +237,8 @@ impl Joiner {
             self.next_deadline(),
             self.knocks.next(),
             self.next_unsettled(),
+            self.relinks.next(),
+            self.next_alone(),
             self.visitors.values().copied().min(),
         ];
         times.into_iter().flatten().min()
@@ -241,7 +256,7 @@ impl Joiner {
 
     /// All paths that are known to be broken, those to visitors included.
     pub fn broken(&self) -> BTreeSet<Path> {
-        let paths = self.healing.findings.known().chain(self.visitors.keys());
+        let paths = self.healing.findings.shown().chain(self.visitors.keys());
         paths.cloned().collect()
     }
 
@@ -259,6 +274,7 @@ impl Joiner {
     fn up(&mut self, peer: &NodeName) {
         if !self.healing.links.contains(peer) {
             self.unsettle();
+            self.note_link(peer);
             self.healing.link_up(self.healing.now, peer);
             self.visitors
                 .remove(&Path::new(self.healing.me.clone(), peer.clone()));
@@ -269,6 +285,7 @@ impl Joiner {
     fn down(&mut self, peer: &NodeName) {
         if self.healing.links.contains(peer) {
             self.note_cut();
+            self.note_loss(peer);
             self.healing.link_down(self.healing.now, peer);
             self.dials.link_down(self.healing.now, peer);
             self.jobs.outdate_look(peer);

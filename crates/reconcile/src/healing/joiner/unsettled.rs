@@ -43,6 +43,10 @@ impl Joiner {
     /// can tell us that, and with two broken paths they see it only between their dials.
     pub(super) fn note_silence(&mut self, peer: &NodeName) {
         let own = Path::new(self.healing.me.clone(), peer.clone());
+        if !self.healing.findings.shown().any(|path| *path == own) {
+            self.healing.observe_gone(peer);
+        }
+
         let known = BTreeSet::from_iter(self.healing.findings.known());
         if !known.contains(&own) {
             self.healing.settle_paths_of(peer);
@@ -62,6 +66,12 @@ impl Joiner {
         let is_linked = |end| healing.links.contains(end);
         for (end, _) in ends.filter(|(one, other)| is_linked(*one) && is_linked(*other)) {
             self.jobs.add(Job::Links(end.clone()));
+            self.next_settling = later(now, SETTLING);
+        }
+
+        let ends = healing.findings.observed().map(Path::ends);
+        for (end, _) in ends.filter(|(one, other)| is_linked(*one) && is_linked(*other)) {
+            self.jobs.add_aside(Job::Links(end.clone()));
             self.next_settling = later(now, SETTLING);
         }
     }

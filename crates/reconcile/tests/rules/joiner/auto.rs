@@ -181,3 +181,100 @@ fn path_is_forgotten_within_a_minute_of_its_last_failure() {
     agent.run(48_000);
     assert_eq!(agent.joiner.broken(), [].into());
 }
+
+fn warnings_of_being_alone(agent: &Agent) -> Vec<u64> {
+    agent.when(|output| matches!(output, Output::Event(HealingEvent::Alone(..))))
+}
+
+#[test]
+fn only_the_node_that_is_out_warns_and_only_once_after_ten_seconds() {
+    let mut agent = Agent::auto(&[1], |job| look(job, &[1, 2]).or_else(|| test(job, 2)));
+    for _ in 0..3 {
+        agent.tell(Input::Down(node(1)));
+        agent.greet(&[1]);
+        agent.run(60_000);
+        agent.tell(Input::Up(node(1)));
+    }
+    let warnings = warnings_of_being_alone(&agent);
+    assert!(matches!(warnings[..], [10_000..12_000]), "{warnings:?}");
+
+    let mut member = after_cut(&[1]);
+    member.run(60_000);
+    assert_eq!(warnings_of_being_alone(&member), []);
+}
+
+/// Node 1 has these links. Every path works but `broken`, and the node `silent` reports no test.
+fn relinked(links: &'static [u8], broken: Path, silent: Option<u8>) -> Box<Script> {
+    Box::new(move |job| match job {
+        Job::Links(_) => Some(Outcome::Reached(Some(nodes(links)))),
+        Job::Ask(Ask::Test { from, to, .. }) => {
+            let works = |to: &&NodeName| Path::new(from.clone(), (*to).clone()) != broken;
+            let reached = to.iter().filter(works).cloned().collect();
+            let reports = silent.map(node).as_ref() != Some(from);
+            Some(Outcome::Reached(reports.then_some(reached)))
+        }
+        _ => None,
+    })
+}
+
+/// `global` cuts the link to node 1, and the application dials it again at once.
+fn undo_cut(agent: &mut Agent) {
+    agent.tell(Input::Down(node(1)));
+    agent.tell(Input::Up(node(1)));
+    agent.run(7000);
+}
+
+#[test]
+fn path_is_reported_while_the_application_undoes_each_cut() {
+    let cases: [(&[u8], &[u8], _); 2] = [(&[1, 6], &[5], path(1, 6)), (&[1], &[5, 6], path(5, 6))];
+    for (ours, theirs, broken) in cases {
+        let mut agent = Agent::auto(ours, relinked(theirs, broken.clone(), None));
+        for _ in 0..30 {
+            undo_cut(&mut agent);
+            assert_eq!(agent.joiner.broken(), [broken.clone()].into());
+        }
+        assert_eq!(agent.when(|it| matches!(it, Output::Event(_))).len(), 1);
+
+        // The report is no evidence, so a first dial stays untested.
+        agent.greet(&[2]);
+        assert_eq!(agent.dials(2), [agent.millis]);
+
+        agent.answer = relinked(&[5, 6], broken, None);
+        agent.tell(Input::Up(node(6)));
+        agent.run(1000);
+        assert_eq!((agent.joiner.broken(), repairs(&agent)), ([].into(), 1));
+    }
+}
+
+#[test]
+fn path_stays_reported_while_cuts_interrupt_its_tests_and_a_minute_longer() {
+    let mut agent = Agent::auto(&[1, 6], relinked(&[5], path(1, 6), None));
+    for _ in 0..30 {
+        undo_cut(&mut agent);
+        agent.answer = relinked(&[5], path(1, 6), Some(6));
+        assert_eq!(agent.joiner.broken(), [path(1, 6)].into());
+    }
+    agent.run(60_000);
+    assert_eq!(agent.joiner.broken(), [].into());
+}
+
+#[test]
+fn missing_link_is_no_broken_path_when_its_test_passes_or_an_end_is_silent() {
+    for (broken, silent) in [(path(2, 3), None), (path(1, 6), Some(6))] {
+        let mut agent = Agent::auto(&[1, 6], relinked(&[5], broken, silent));
+        undo_cut(&mut agent);
+        assert_eq!(agent.joiner.broken(), [].into());
+    }
+}
+
+#[test]
+fn refused_connection_on_a_broken_path_does_not_advise_to_start_the_node() {
+    let addr = "10.0.0.1:4369".parse().unwrap();
+    let reason = Reason::EpmdUnreachable {
+        addr,
+        refused: true,
+    }
+    .on_broken_path();
+    assert_eq!(reason.code(), "broken_path");
+    assert!(reason.cure().starts_with("open the"), "{reason:?}");
+}

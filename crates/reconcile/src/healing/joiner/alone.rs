@@ -1,0 +1,47 @@
+//! Reports once that evidence keeps our node out of the cluster.
+
+use trunkline_proto::Instant;
+
+use super::{Joiner, Output};
+use crate::healing::HealingEvent;
+use crate::healing::times::{ALONE, later};
+
+/// The warning that our node has no link because of a broken path.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Alone {
+    No,
+    Due(Instant),
+    Reported,
+}
+
+impl Joiner {
+    pub(super) fn check_alone(&mut self) {
+        let healing = &self.healing;
+        let has_links = !healing.links.is_empty();
+        let has_fault = healing.findings.shown().next().is_some();
+
+        self.alone = match self.alone {
+            // A link that the application makes across the fault doesn't last.
+            Alone::Reported if has_fault || !has_links => return,
+            _ if has_links || !has_fault => Alone::No,
+            Alone::No => Alone::Due(later(healing.now, ALONE)),
+            due => due,
+        };
+
+        // Without a hold no peer answers, and the engine reports that.
+        if matches!(self.alone, Alone::Due(at) if at <= healing.now)
+            && let Some((peer, hold)) = healing.holds.iter().find(|(_, it)| it.is_evidence())
+        {
+            let event = HealingEvent::Alone(peer.clone(), hold.clone());
+            self.outputs.push_back(Output::Event(event));
+            self.alone = Alone::Reported;
+        }
+    }
+
+    pub(super) fn next_alone(&self) -> Option<Instant> {
+        match self.alone {
+            Alone::Due(at) if at > self.healing.now => Some(at),
+            _ => None,
+        }
+    }
+}
