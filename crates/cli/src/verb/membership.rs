@@ -1,10 +1,13 @@
 //! `trunkline leave`, `drain` and `join`: take a node out of its cluster, and back in.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use serde::Serialize;
 use trunkline::MemberError;
 use trunkline::attached::membership;
+use trunkline_node::Node;
+use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;
 
 use crate::console::failure::Failure;
@@ -12,6 +15,9 @@ use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::reach::peer::{Peer, PeerArgs};
 use crate::runtime::block_on;
+
+/// `leave` watches this long at most for links that come back. `--timeout` doesn't include that.
+const WATCH: Duration = Duration::from_millis(1500);
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -37,6 +43,9 @@ struct Out<'a> {
     membership: &'static str,
     /// The visible nodes that it was connected to before.
     peers: Vec<&'a str>,
+    /// The visible nodes that it is connected to although it has left.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    still_connected: Vec<String>,
 }
 
 pub(crate) fn leave(args: &LeaveArgs, cx: &Context) -> Result<ExitCode, Failure> {
@@ -63,6 +72,7 @@ async fn order(
         MemberError::Detached => Failure::operation("the connection was lost", node, "try again"),
         why => Failure::operation(why.to_string(), node, cure),
     };
+
     let ordering = async {
         if to == Membership::Left && !force {
             let checked = membership::check_databases(&me.node, &peer.node).await;
@@ -76,22 +86,36 @@ async fn order(
         let what = "no answer in time, the command may have been carried out in part";
         Failure::operation(what, node, "repeat it with a longer --timeout")
     };
-    let peers = tokio::time::timeout(peer.timeout, ordering)
-        .await
-        .map_err(late)?;
+    let limit = match to {
+        Membership::Left => peer.timeout.saturating_add(WATCH),
+        _ => peer.timeout,
+    };
+    let peers = tokio::time::timeout(limit, ordering).await.map_err(late)?;
     let peers = match peers {
         Ok(peers) => peers,
         Err(failure) => return Err(peer.needs_beam(&me.node).await.unwrap_or(failure)),
     };
+
+    let still_connected = match to {
+        Membership::Left => links(&me.node, &peer).await?,
+        _ => Vec::new(),
+    };
+
     if args.output.json {
         output::json(&Out {
             node,
             membership: to.as_str(),
             peers: peers.iter().map(|peer| peer.as_str()).collect(),
+            still_connected,
         })?;
         return output::done();
     }
     let done = match to {
+        Membership::Left if !still_connected.is_empty() => &format!(
+            "has left, but a message or a dial connected it again · {} · repeat trunkline leave. \
+             If the link comes back, stop the code that uses it",
+            still_connected.join(", ")
+        ),
         Membership::Left => "has left · no agent dials it until trunkline join",
         Membership::Draining => {
             "is draining: it keeps its links, dials no peer and is not ready · trunkline join undoes that"
@@ -100,4 +124,19 @@ async fn order(
     };
     output::text(&format!("{node} {done}\n"))?;
     output::done()
+}
+
+/// The visible nodes that a node is connected to after it has left, sorted.
+async fn links(caller: &Node, peer: &Peer) -> Result<Vec<String>, Failure> {
+    let answer = caller.erpc(&peer.node, "erlang", "nodes", vec![], peer.timeout);
+    let answer = answer.await.map_err(|why| {
+        let what = format!("it has left, but didn't say whether a link remains: {why}");
+        Failure::operation(what, peer.node.as_str(), "try again")
+    })?;
+
+    let nodes = answer.as_list().unwrap_or_default().iter();
+    let nodes = nodes.filter_map(|it| it.as_atom()?.as_str().parse::<NodeName>().ok());
+    let mut names = Vec::from_iter(nodes.map(|it| it.as_str().to_owned()));
+    names.sort();
+    Ok(names)
 }

@@ -36,8 +36,8 @@ const CHECK_LIMIT: Duration = Duration::from_secs(2);
 
 /// Stores `membership` in the BEAM node `node`, which `caller` is connected to, and tells its agent
 /// and those of its peers.
-/// [`Membership::Left`] also ends the node's visible links. Returns the visible nodes that it was
-/// connected to.
+/// [`Membership::Left`] also ends the node's visible links, up to three times in 1.5 s if they
+/// come back. Returns the visible nodes that it was connected to.
 ///
 /// # Errors
 /// When the node doesn't answer, or can't leave. The same call can be repeated.

@@ -151,34 +151,43 @@ fn the_others_keep_their_link_when_a_node_leaves() -> Result<()> {
     Ok(())
 }
 
-/// `global` would dial again if the link ended during its exchange of names.
+/// `global` dials again if a link ends during its exchange of names. That is a race, so a process
+/// dials in its place.
 #[test]
-fn leave_waits_until_global_has_taken_in_a_new_link() -> Result<()> {
+fn leave_ends_a_link_three_times_and_names_one_that_remains() -> Result<()> {
     let epmd = Epmd::start()?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    let (a, b) = (
-        Otp::start(&epmd, NAMES[0], COOKIE, &[])?,
-        Otp::start(&epmd, NAMES[1], COOKIE, &[])?,
-    );
-    // Both have one name, so an exchange leaves a trace: it calls the function that resolves the clash.
-    for node in [&a, &b] {
-        node.eval(
-            "Resolve = fun(_, Kept, _) -> persistent_term:put(resolved, true), Kept end,
-             yes = global:register_name(clash, spawn(timer, sleep, [infinity]), Resolve)",
-        )?;
-    }
-    // The exchange begins only after the notice that the node leaves.
-    b.eval(
-        "ok = sys:suspend(global_name_server),
-         Resume = fun() -> receive _ -> timer:sleep(100), sys:resume(global_name_server) end end,
-         register(trunkline_agent, spawn(Resume)),
-         true = net_kernel:connect_node('a@127.0.0.1')",
-    )?;
-    let said = desk.say(&["leave", a.name(), "--timeout", "120s"])?;
-    assert_eq!(said.code, 0, "{said:?}");
-    let resolved = "persistent_term:get(resolved, false)";
-    assert!(a.eval(resolved)? == "true" || b.eval(resolved)? == "true");
+    let args = ["-kernel", "connect_all", "false"];
+    let a = Otp::start(&epmd, NAMES[0], COOKIE, &args)?;
+    let _b = Otp::start(&epmd, NAMES[1], COOKIE, &args)?;
+
+    let leave = |redials: usize, flags: &[&str]| -> Result<String> {
+        a.eval(&format!(
+            "Dial = fun Again() -> net_kernel:connect_node('b@127.0.0.1') orelse Again() end,
+             Dial(),
+             Test = self(),
+             spawn(fun() ->
+                 Test ! net_kernel:monitor_nodes(true),
+                 [receive {{nodedown, _}} -> Dial() end || _ <- lists:seq(1, {redials})]
+             end),
+             receive ok -> ok end"
+        ))?;
+        let said = desk.say(&[&["leave", a.name(), "--timeout", "120s"], flags].concat())?;
+        ensure!(said.code == 0, "{said:?}");
+        Ok(said.out)
+    };
+
+    let out = leave(2, &[])?;
+    assert!(out.contains("has left · no agent dials it"), "{out}");
     assert_eq!(a.eval("nodes()")?, "[]");
+
+    let out = leave(3, &[])?;
+    assert!(out.contains("connected it again · b@127.0.0.1 ·"), "{out}");
+    let out = leave(3, &["--json"])?;
+    assert!(
+        out.contains(r#""still_connected":["b@127.0.0.1"]"#),
+        "{out}"
+    );
     Ok(())
 }
 
