@@ -7,6 +7,7 @@ mod attached;
 mod certificates_and_mnesia;
 mod crowd_of_dead;
 mod dead_hosts;
+mod dials_after_drop;
 mod exec_names;
 mod exec_stop;
 mod one_node;

@@ -15,6 +15,7 @@
 //!
 //! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes in `native.rs`.
 //! Only `disconnect.erl` lies in `beam/`, which also runs it outside of joins.
+//! `undial.erl` is for a BEAM only.
 
 mod greeting;
 mod log;
