@@ -1,5 +1,7 @@
 //! A release without the step that has `{Trunkline, …}` in its tree, and its wait for `global`.
 
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
@@ -16,10 +18,14 @@ use crate::release_without_step::{Release, mix, project};
 fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let lab = Lab::new()?;
     let project = project(lab.dir())?;
+    let config = "import Config\nconfig :trunkline, start: :child\n";
+    fs::write(project.join("config/config.exs"), config)?;
     run(mix(Command::new("mix"), &project).arg("release"))?;
     let root = project.join("_build/prod/rel/app");
     let release = Release { lab: &lab, root };
 
+    check_names_the_child(&project, &release)?;
+    short_name_asks_for_release_node(&release)?;
     joins_and_waits_for_global(&release)?;
     boots_beside_a_peer_without_connect_all(&release)?;
     ignore_overrules_the_variables(&release)?;
@@ -28,6 +34,32 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let host = lab.host(7)?;
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
+    Ok(())
+}
+
+fn check_names_the_child(project: &Path, release: &Release<'_>) -> Result<()> {
+    let mut of_mix = mix(Command::new("mix"), project);
+    of_mix.arg("trunkline");
+    let binary = format!("lib/trunkline-{}/priv/trunkline", env!("CARGO_PKG_VERSION"));
+    for mut command in [of_mix, Command::new(release.root.join(binary))] {
+        let said = run(command.args(["config", "check"]))?;
+        assert!(said.contains("not checked: the topologies"), "{said}");
+        assert!(!said.contains("no mistakes"), "{said}");
+    }
+    Ok(())
+}
+
+fn short_name_asks_for_release_node(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(20)?;
+    let vars = [
+        (CHILDREN, &*child_that_lists(&host)),
+        ("RELEASE_NODE", ""),
+        ("RELEASE_DISTRIBUTION", ""),
+    ];
+    let node = release.start(&host, &vars)?;
+    line(&node, "the child {Trunkline, ...} · set RELEASE_NODE");
+    line(&node, "init: peers []");
+    assert!(!node.output().contains("release step"), "{}", node.output());
     Ok(())
 }
 

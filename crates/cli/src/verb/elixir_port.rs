@@ -242,11 +242,14 @@ fn read_requests() -> Result<mpsc::Receiver<()>, Failure> {
 
 fn report(event: ClusterEvent, args: &Args, cx: &Context) {
     static ONCE: Once = Once::new();
-    if let ClusterEvent::Engine(Event::CannotConnect { reason, .. }) = &event
-        && let Reason::NameForm { ours, .. } = reason
-        && *ours == NameForm::Short
-    {
-        ONCE.call_once(|| explain_short_name(args, cx));
+    match &event {
+        // The node's name suits its cluster, so a peer with a long one is the odd one.
+        ClusterEvent::Engine(Event::Connected { .. }) => ONCE.call_once(|| {}),
+        ClusterEvent::Engine(Event::CannotConnect {
+            reason: Reason::NameForm { ours, .. },
+            ..
+        }) if *ours == NameForm::Short => ONCE.call_once(|| explain_short_name(args, cx)),
+        _ => {}
     }
 
     let message = match event {
