@@ -12,6 +12,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Seed(4532),
         rules: &[Rule::Auto],
         miss: "although no listed member answers",
+        ceiling: None,
         reason: "An agent is cut off together with an unlisted node that has reconnected. It takes \
                  that node for a member, and so drops another unlisted node.",
     },
@@ -19,6 +20,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Seed(7441),
         rules: &[Rule::Auto],
         miss: "links more than plain dialling",
+        ceiling: Some(20.0),
         reason: "The cost of dropping: a node is cut off for 4 s just after it left the list, and \
                  a partition follows the drop.",
     },
@@ -26,6 +28,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Seed(8238),
         rules: &[Rule::Auto],
         miss: "peers out",
+        ceiling: Some(4.0),
         reason: "After five paths broke, one agent keeps up to four peers out. On real nodes these \
                  faults cost about as much with libcluster.",
     },
@@ -33,6 +36,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Seed(9607),
         rules: &Rule::JOINS,
         miss: "links more than plain dialling",
+        ceiling: Some(6.0),
         reason: "The cost of dropping: a node is cut off for 9 s just as it leaves one agent's \
                  list. With samples plain dialling disconnects no node.",
     },
@@ -40,6 +44,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Row(Trouble::Laptop, Source::Samples),
         rules: &[Rule::Auto],
         miss: "nodedowns",
+        ceiling: None,
         reason: "The laptop makes `global` cut links again after each repair, with or without \
                  agents. Agents have 2 % more nodedowns.",
     },
@@ -47,6 +52,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Row(Trouble::Blip, Source::Samples),
         rules: &Rule::JOINS,
         miss: "nodedowns",
+        ceiling: None,
         reason: "The cost of dropping, 0.1 nodedowns a case: samples can omit a node just before \
                  its blip. With samples plain dialling disconnects no node.",
     },
@@ -54,6 +60,7 @@ pub const KNOWN: &[Known] = &[
         subject: Subject::Row(Trouble::Blip, Source::Samples),
         rules: &Rule::JOINS,
         miss: "apart",
+        ceiling: None,
         reason: "A node that was dropped in its blip is out for up to 1.5 s. The row has no margin.",
     },
 ];
@@ -67,8 +74,21 @@ pub struct Known {
     pub rules: &'static [Rule],
     /// A part of its message. Other messages of the same subject are new misses.
     pub miss: &'static str,
+    /// The limit for the figure just before that part, if the message has one.
+    pub ceiling: Option<f64>,
     /// Why it occurs.
     pub reason: &'static str,
+}
+
+impl Known {
+    fn covers(&self, miss: &str) -> bool {
+        let Some((before, _)) = miss.split_once(self.miss) else {
+            return false;
+        };
+        let word = before.split_whitespace().next_back().unwrap_or_default();
+        self.ceiling
+            .is_none_or(|ceiling| word.parse::<f64>().is_ok_and(|it| it <= ceiling))
+    }
 }
 
 /// What a run judges.
@@ -105,7 +125,7 @@ impl Subject {
         let expected = || list.iter().filter(applies);
         let misses = || misses.iter().map(AsRef::<str>::as_ref);
 
-        let found = misses().map(|miss| match expected().find(|it| miss.contains(it.miss)) {
+        let found = misses().map(|miss| match expected().find(|it| it.covers(miss)) {
             Some(known) => Verdict::Known(miss, known.reason),
             None => Verdict::New(miss),
         });

@@ -10,6 +10,7 @@ const LIST: &[Known] = &[Known {
     subject: SEED,
     rules: &[Rule::Auto],
     miss: "peers out",
+    ceiling: Some(2.0),
     reason: "rare",
 }];
 
@@ -61,4 +62,13 @@ fn new_miss_fails_the_run() {
 #[test]
 fn partial_run_passes_without_the_known_seeds() {
     run("--seeds 2 --only scenarios", 0);
+}
+
+#[test]
+fn miss_above_its_ceiling_is_new() {
+    let worse = "keeps 3 peers out";
+    assert_eq!(
+        SEED.judge(Rule::Auto, &[worse], LIST),
+        [Verdict::New(worse)]
+    );
 }
