@@ -227,8 +227,8 @@ impl Reason {
         }
     }
 
-    /// Whether only a person can fix it. For these reasons the wait between retries grows to
-    /// minutes.
+    /// Whether only a person can fix it. The wait between retries then grows to minutes, except
+    /// after a failed TLS handshake or a name mismatch.
     pub const fn is_lasting(&self) -> bool {
         matches!(
             self,
