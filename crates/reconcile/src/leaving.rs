@@ -92,6 +92,11 @@ impl Engine {
         });
     }
 
+    /// Whether an [`Action::Leave`] is still wanted. If not, it can be ended without a result.
+    pub fn is_leaving(&self, topology: &TopologyId) -> bool {
+        self.topologies.get(topology).is_some_and(|it| it.leaving)
+    }
+
     /// The result of an [`Action::Leave`]. If it failed, another one follows.
     pub fn leave_result(
         &mut self,

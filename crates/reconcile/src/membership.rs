@@ -1,8 +1,14 @@
 //! An operator takes our own node out of the cluster, and back in.
 
+use core::time::Duration;
+
 use trunkline_proto::{Instant, NodeName};
 
+use crate::timer::Timer;
 use crate::{Engine, Event};
+
+/// `leave` ends a link that comes back within this time: it waits 0.5 s, and flushes for up to 2 s.
+const NEXT_DISCONNECT: Duration = Duration::from_secs(3);
 
 /// What an operator last ordered for a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -42,17 +48,25 @@ impl Engine {
             return;
         }
         self.membership = membership;
+        self.timers.cancel(&Timer::LinkAfterLeave);
         self.settle_all();
         let node = self.me.clone();
         self.say(Event::Membership { node, membership });
     }
 
     /// Reports a new link to a listed peer. After our node has left, only the first one is reported:
-    /// `global` makes the others.
+    /// `global` makes the others. That report waits, because `leave` may still end the link.
     pub(crate) fn say_connected(&mut self, peer: NodeName) {
         if self.membership != Membership::Left {
             self.say(Event::Connected { peer });
         } else if self.connected_peers().len() == 1 {
+            let at = self.after(NEXT_DISCONNECT);
+            self.timers.set(Timer::LinkAfterLeave, at);
+        }
+    }
+
+    pub(crate) fn report_link_after_leave(&mut self) {
+        if let Some(peer) = self.connected_peers().into_iter().next() {
             self.say(Event::ConnectedAfterLeave { peer });
         }
     }

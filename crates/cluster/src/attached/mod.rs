@@ -256,7 +256,8 @@ impl Member for Attached {
         async move {
             let beam = self.session()?.beam;
             databases::release(&beam, &beam.name).await?;
-            beam.global_disconnect().await
+            // The driver drops this future when the node is listed again.
+            beam.global_disconnect(|| std::future::ready(false)).await
         }
         .boxed()
     }

@@ -63,9 +63,15 @@ pub async fn set(
     beam.ask("erlang", "send", order).await?;
     tell(&beam, &Notice::new(node, membership.into()), &links).await;
     if membership == Membership::Left {
-        beam.global_disconnect().await?;
+        beam.global_disconnect(|| is_back(caller, node)).await?;
     }
     Ok(links)
+}
+
+/// Whether a later order has replaced the order to leave.
+async fn is_back(caller: &Node, node: &NodeName) -> bool {
+    let stored = read(caller, node, ANSWER_LIMIT).await;
+    stored.is_some_and(|it| it != Membership::Left)
 }
 
 /// The arguments of `erlang:send/2` on `node` that pass an order to its agent. A message to

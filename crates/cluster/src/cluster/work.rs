@@ -26,6 +26,8 @@ pub(crate) struct Work {
     gates: HashMap<NodeName, Arc<Mutex<()>>>,
     /// A running attempt ends when its sender is dropped.
     attempts: HashMap<NodeName, oneshot::Sender<()>>,
+    /// A running leave ends in the same way.
+    leaves: HashMap<TopologyId, oneshot::Sender<()>>,
 }
 
 /// The result of an action, for the engine.
@@ -65,6 +67,7 @@ impl Work {
             resolver,
             gates: HashMap::new(),
             attempts: HashMap::new(),
+            leaves: HashMap::new(),
         }
     }
 
@@ -74,6 +77,11 @@ impl Work {
             Some(check) => self.checks.insert(topology, Arc::new(check)),
             None => self.checks.remove(&topology),
         };
+    }
+
+    /// Ends each leave that is no longer wanted, because it would cut the node's new links.
+    pub(crate) fn retain_leaves(&mut self, is_wanted: impl Fn(&TopologyId) -> bool) {
+        self.leaves.retain(|topology, _| is_wanted(topology));
     }
 
     /// The action as a future. It always returns a value, even after a panic, because the engine
@@ -116,8 +124,14 @@ impl Work {
             Action::GiveUp { .. } => async { Done::Nothing }.boxed(),
             Action::Leave { topology } => {
                 let lost = Done::Leave(topology.clone(), Err("the task was aborted".into()));
+                let (wanted, revoked) = oneshot::channel();
+                self.leaves.insert(topology.clone(), wanted);
                 let work = async move {
-                    let left = member.leave().await;
+                    let left = tokio::select! {
+                        biased;
+                        _ = revoked => return Done::Nothing,
+                        left = member.leave() => left,
+                    };
                     Done::Leave(topology, left.map_err(|why| why.to_string()))
                 };
                 caught(work, lost)

@@ -33,3 +33,26 @@ fn links_after_a_leave_are_reported_once() {
         1
     );
 }
+
+#[test]
+fn link_after_a_leave_is_not_reported_if_it_ends_or_the_node_joins() {
+    for joins in [false, true] {
+        let mut world = World::fleet(2);
+        world.run(21);
+        world.engine.set_membership(world.at(), Membership::Left);
+        world.cut(2);
+        world.dial_in(2);
+        world.run(1);
+
+        if joins {
+            world.engine.set_membership(world.at(), Membership::Joined);
+        } else {
+            world.cut(2);
+        }
+        world.run(600);
+        assert_eq!(
+            world.count(|e| matches!(e, Event::ConnectedAfterLeave { .. })),
+            0
+        );
+    }
+}

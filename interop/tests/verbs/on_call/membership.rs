@@ -188,6 +188,54 @@ fn leave_ends_a_link_three_times_and_names_one_that_remains() -> Result<()> {
         out.contains(r#""still_connected":["b@127.0.0.1"]"#),
         "{out}"
     );
+
+    // This stores what `join` stores, between two disconnects.
+    a.eval(
+        "Caller = self(),
+         spawn(fun() ->
+             Caller ! net_kernel:monitor_nodes(true),
+             receive {nodedown, _} -> application:set_env(trunkline, membership, joined) end
+         end),
+         receive ok -> ok end",
+    )?;
+    leave(1, &[])?;
+    wait::until("the new link stays", PATIENCE, || {
+        a.eval("nodes()").ok()?.find(NAMES[1])
+    });
+    Ok(())
+}
+
+#[test]
+fn nodes_that_leave_together_just_after_a_join_stay_out() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let names = [NAMES[0], NAMES[1], NAMES[2], "d@127.0.0.1"];
+    let nodes = names
+        .iter()
+        .map(|name| Otp::start(&epmd, name, COOKIE, &[]));
+    let nodes = nodes.collect::<Result<Vec<_>>>()?;
+    let join = format!("[net_kernel:connect_node(list_to_atom(N)) || N <- {names:?}]");
+
+    for (round, count) in [1, 2, 2].into_iter().enumerate() {
+        for node in nodes.iter().rev() {
+            node.eval(&join)?;
+        }
+
+        let mut commands = Vec::new();
+        for &name in &names[..count] {
+            let log = format!("{round}-{name}.log");
+            commands.push(desk.start(&["leave", name, "--timeout", "120s"], &log)?);
+        }
+        for mut command in commands {
+            command.wait(PATIENCE);
+            let out = command.output();
+            assert!(out.contains("has left"), "{out}");
+        }
+
+        for node in &nodes[..count] {
+            assert_eq!(node.eval("nodes()")?, "[]", "round {round}");
+        }
+    }
     Ok(())
 }
 

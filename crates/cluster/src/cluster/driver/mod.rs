@@ -196,6 +196,7 @@ impl Driver {
         loop {
             let mut engine = self.shared.engine();
             let (event, action) = (engine.poll_event(), engine.poll_action());
+            self.work.retain_leaves(|it| engine.is_leaving(it));
             drop(engine);
             if event.is_none() && action.is_none() {
                 let links = || self.shared.engine().linked_nodes();
