@@ -35,15 +35,18 @@ use std::process::ExitCode;
 use crate::console::failure::Failure;
 use crate::context::{Context, Globals};
 
-/// Makes the machines of a fleet one distributed-Erlang cluster, without a change to the
-/// application: they find each other, check each other, connect, stay connected, and say why when
-/// they can't.
+const AFTER_HELP: &str = "\
+Example, with the cookie in RELEASE_COOKIE:
+  trunkline doctor my_app@10.0.0.5 my_app@10.0.0.6
+
+Exit codes: 0 done, 1 the operation failed, 2 usage or configuration error.";
+
+/// Finds the nodes of your Elixir, Erlang or Gleam cluster, keeps them connected, and says why when
+/// it can't.
 #[derive(clap::Parser)]
 #[command(name = "trunkline", version, propagate_version = false)]
 #[command(disable_help_subcommand = true, arg_required_else_help = true)]
-#[command(
-    after_help = "Exit codes: 0 done, 1 the operation failed, 2 usage or configuration error."
-)]
+#[command(after_help = AFTER_HELP)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Verb,
@@ -51,66 +54,60 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
 }
 
-/// All verbs.
+/// All verbs, in the order of `docs/commands/README.md`.
 #[derive(clap::Subcommand)]
 #[command(defer = true)]
 pub(crate) enum Verb {
-    /// Make a strong cookie, or say what is wrong with the one that is used here
-    Cookie(cookie::Args),
-    /// Print what a release needs in its environment: eval "$(trunkline env)" in env.sh
-    Env(env::Args),
+    /// Check everything between here and the nodes, and say how to fix what is wrong
+    Doctor(doctor::Args),
     /// See it work: nodes on this host find each other, one is killed and comes back
     Demo(demo::Args),
-    /// One node of the demo
-    #[command(hide = true)]
-    DemoNode,
-    /// Query every topology once, and show peers, health and errors
-    Discover(discover::Args),
+    /// Name the node, start CMD in the environment that it needs, and run the agent beside it
+    Exec(exec::Args),
+    /// Run the agent in the foreground: discover, connect, keep connected
+    Run(run::Args),
+    /// Print what a release needs in its environment: eval "$(trunkline env)" in env.sh
+    Env(env::Args),
     /// Show which listed peers are connected to the node on this host, and why the others are not
     Status(status::Args),
-    /// Say whether a node can be reached with this cookie, and if not, why
-    Ping(ping::Args),
     /// Show who is connected to a node, or with --matrix who sees whom
     Nodes(nodes::Args),
     /// Show what happened in the cluster, with each cascade folded into its cause
     Events(events::Args),
+    /// Say whether a node can be reached with this cookie, and if not, why
+    Ping(ping::Args),
+    /// Watch the cluster live: members, links, memory, the fullest mailboxes
+    Top(top::Args),
+    /// Query every topology once, and show peers, health and errors
+    Discover(discover::Args),
     /// Evaluate an expression on a node, on several, or on all
     Rpc(rpc::Args),
-    /// Check everything between here and the nodes, and say how to fix what is wrong
-    Doctor(doctor::Args),
     /// Open an interactive shell on a node: IEx where it has Elixir, else Erlang's
     Remote(remote::Args),
     /// Start a local iex, erl or mix that reaches every member, also through one tunnel
     Connect(connect::Args),
-    /// Watch the cluster live: members, links, memory, the fullest mailboxes
-    Top(top::Args),
-    /// Run the agent in the foreground: discover, connect, keep connected
-    Run(run::Args),
-    /// Name the node, start CMD in the environment that it needs, and run the agent beside it
-    Exec(exec::Args),
-    /// The agent that the package for Elixir starts
-    #[command(hide = true)]
-    ElixirPort(elixir_port::Args),
-    /// Reload the configuration of the agent on this host; all links stay
-    Reload(reload::Args),
     /// Block until a node is connected to enough peers: for scripts and readiness
     Wait(wait::Args),
-    /// Take a node out of its cluster gently; no agent dials it until `join`
-    Leave(membership::LeaveArgs),
     /// Before a deploy: a node keeps its links, dials no peer and is not ready, until `join`
     Drain(membership::Args),
+    /// Take a node out of its cluster gently; no agent dials it until `join`
+    Leave(membership::LeaveArgs),
     /// Make a node a member again, after `leave` or `drain`
     Join(membership::Args),
     /// Print a commented configuration, check one, or import one from libcluster or dns_cluster
     Config(config::Args),
-    /// Run a port mapper in place of OTP's epmd, or ask one
-    Epmd(epmd::Args),
+    /// Reload the configuration of the agent on this host; all links stay
+    Reload(reload::Args),
     /// List the built-in discovery strategies, or with NAME the options of one
     Strategies(strategies::Args),
+    /// Make a strong cookie, or say what is wrong with the one that is used here
+    Cookie(cookie::Args),
     /// Make and check the certificates for distribution over TLS
     Tls(tls::Args),
     /// Print or apply the rules that open the ports of the cluster to members only
     Firewall(firewall::Args),
+    /// Run a port mapper in place of OTP's epmd, or ask one
+    Epmd(epmd::Args),
     /// Print a shell completion script for trunkline's commands and flags
     Completions(completions::Args),
     /// Print the manual page, or write one page per command
@@ -119,6 +116,12 @@ pub(crate) enum Verb {
     Help(help::Args),
     /// Print the version
     Version,
+    /// One node of the demo
+    #[command(hide = true)]
+    DemoNode,
+    /// The agent that the package for Elixir starts
+    #[command(hide = true)]
+    ElixirPort(elixir_port::Args),
 }
 
 impl Verb {

@@ -55,6 +55,11 @@ fn summary_and_the_table_of_commands_name_every_command() {
             assert!(text.contains(&link), "docs/{list} lacks {link}");
         }
     }
+
+    let table = read(&root().join("docs/commands/README.md"));
+    let places = verbs.iter().map(|verb| table.find(&format!("[`{verb}`]")));
+    assert!(places.is_sorted(), "not in the table's order: {verbs:?}");
+    assert!(help.contains("\n  trunkline doctor my_app@"), "{help}");
 }
 
 /// Messages name a guide by its title, because the manual has no fixed address.
