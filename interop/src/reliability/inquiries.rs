@@ -10,7 +10,10 @@ impl Mesh {
     /// # Errors
     /// When the command can't be started.
     pub fn doctor(&self, n: u8) -> Result<String> {
-        let said = self.machine(n).place().say(&["doctor", "--timeout=2s"])?;
+        let said = self
+            .machine(n)
+            .place()
+            .say(&["doctor", "--all", "--timeout=2s"])?;
         Ok(said.out + &said.err)
     }
 

@@ -52,7 +52,9 @@ fn until_alarms(place: &Place, agent: &Agent, code: &str, texts: &[&str]) {
 
 /// The lines of `doctor` about the cluster that have this check.
 fn doctor(desk: &Place, check: &str) -> Result<Vec<String>> {
-    let out = desk.say(&["doctor", &name(1), "--timeout", "60s"])?.out;
+    let out = desk
+        .say(&["doctor", "--all", &name(1), "--timeout", "60s"])?
+        .out;
     println!("{out}");
     let cluster = out.lines().skip_while(|line| *line != "cluster");
     let lines = cluster.filter(|line| line.split_whitespace().nth(1) == Some(check));

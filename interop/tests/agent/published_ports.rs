@@ -42,7 +42,7 @@ fn bridge_address_is_named_and_dead_peers_are_counted() -> Result<()> {
     until(&agent, || {
         agent.codes("app@10.20.0.3") == ["duplicate_name"]
     });
-    for args in [&["status"][..], &["doctor"], &["ping", LISTED]] {
+    for args in [&["status"][..], &["doctor", "--all"], &["ping", LISTED]] {
         let said = place.say(args)?.out;
         assert!(said.contains(CAUSE) || args[0] == "ping", "{said}");
         assert!(said.contains(FIX) && !said.contains("4369 (ERL"), "{said}");

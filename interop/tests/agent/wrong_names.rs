@@ -84,7 +84,7 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
     wait::until("the second loss", PATIENCE, || {
         (agent.count("wait_pending", "") >= 2).then_some(())
     });
-    let said = until_says(&place, &["doctor", web.name()], TWICE);
+    let said = until_says(&place, &["doctor", "--all", web.name()], TWICE);
     assert_eq!(said.matches("two nodes have").count(), 1, "{said}");
 
     drop(second);
@@ -93,7 +93,7 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
 
     // One node at two addresses, as `doctor` meets it.
     add_host(&here, "203.0.113.2 both.test")?;
-    let said = place.say(&["doctor", web.name()])?.out;
+    let said = place.say(&["doctor", "--all", web.name()])?.out;
     assert!(
         said.contains("both@both.test") && !said.contains("two nodes"),
         "{said}"
@@ -122,7 +122,7 @@ fn listed_node_with_our_own_name_stays_a_peer_and_our_other_address_does_not() -
         until_logged(&agent, TWICE, "(duplicate_name)");
         let said = until_says(&place, &["status"], "0 of 1 peers connected");
         assert!(said.contains(listed) && said.contains(TWICE), "{said}");
-        until_says(&place, &["doctor"], TWICE);
+        until_says(&place, &["doctor", "--all"], TWICE);
         assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
 
         drop(twin);
@@ -181,7 +181,7 @@ fn long_name_without_a_dot_is_reported() -> Result<()> {
     ]);
     let _erl = host.start(erl, "erl.log")?;
     let place = Place::new(&host, "app@host-1", COOKIE);
-    until_says(&place, &["doctor"], FIX);
+    until_says(&place, &["doctor", "--all"], FIX);
     let (_, agent) = serve(&host, "app@host-1", &["app@host-2"])?;
     until_logged(&agent, "(name_form)", FIX);
     Ok(())
@@ -199,7 +199,7 @@ fn short_names_that_are_listed_by_address_are_reported() -> Result<()> {
     // Only the first `doctor` has an agent.
     for place in [place, Place::new(&there, "app@host-2", COOKIE)] {
         place.list(&["app@10.20.0.1"])?;
-        let said = until_says(&place, &["doctor"], CAUSE);
+        let said = until_says(&place, &["doctor", "--all"], CAUSE);
         assert!(
             !said.contains("with -sname") && !said.contains("no dot"),
             "{said}"
@@ -217,7 +217,7 @@ fn ipv6_flag_with_ipv4_names_is_reported() -> Result<()> {
     let place = Place::new(&host, own.name(), COOKIE);
     until_says(
         &place,
-        &["doctor"],
+        &["doctor", "--all"],
         "is named after an IPv4 address, but dials only IPv6",
     );
     let (_, agent) = serve(&host, own.name(), &["app@10.20.0.2"])?;

@@ -216,7 +216,7 @@ impl Site {
 impl Server {
     /// Waits until `trunkline doctor` exits with `code` and prints all `texts`.
     fn doctor_says(&self, code: i32, texts: &[&str]) {
-        let doctor = || self.systemd.sh("trunkline doctor --timeout 20s");
+        let doctor = || self.systemd.sh("trunkline doctor --all --timeout 20s");
         let said = wait::within(PATIENCE, || {
             let said = doctor().ok().filter(|said| said.code == code)?;
             texts

@@ -75,7 +75,7 @@ fn run_connects_two_iex_sessions_and_verbs_take_their_short_names() -> Result<()
         );
     }
     assert!(
-        desk.say(&["doctor", "b", SLOW])?
+        desk.say(&["doctor", "--all", "b", SLOW])?
             .out
             .contains(&format!("\nb@{host}\n"))
     );

@@ -105,7 +105,7 @@ fn top_shows_it_up(desk: &Desk, entry: &str) -> Result<()> {
 }
 
 fn doctor_passes(desk: &Desk, entry: &str) -> Result<()> {
-    let said = desk.say(&["doctor", entry, SLOW])?;
+    let said = desk.say(&["doctor", "--all", entry, SLOW])?;
     let members = said.out.lines().filter(|line| line.contains(" members   "));
     assert_eq!(
         Vec::from_iter(members.map(str::trim)),
@@ -168,7 +168,7 @@ fn hidden_node_has_no_missing_link(desk: &Desk, epmd: &Epmd, runtime: &Runtime) 
     let hidden = runtime.block_on(builder.hidden().start())?;
     runtime.block_on(hidden.connect(&A.parse()?))?;
 
-    let said = desk.say(&["doctor", HIDDEN, SLOW])?;
+    let said = desk.say(&["doctor", "--all", HIDDEN, SLOW])?;
     assert!(said.code == 0 && said.out.contains("✓ paths"), "{said:?}");
     assert!(
         said.out.contains(&format!("✓ members   {A}, {B}")),
@@ -229,7 +229,7 @@ fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result
         said.code == 1 && said.err.contains("the node cannot evaluate code"),
         "{said:?}"
     );
-    let said = desk.say(&["doctor", BARE, SLOW])?;
+    let said = desk.say(&["doctor", "--all", BARE, SLOW])?;
     assert!(
         said.out.contains("! members   cannot evaluate Erlang"),
         "{said:?}"
@@ -249,6 +249,10 @@ fn silence_is_a_failure(desk: &Desk) -> Result<()> {
         found.with_context(|| format!("{words:?} lacks {wanted:?}: {last:?}"))
     };
     until(&["top", A], 0, &format!("{RUST}  silent"))?;
-    until(&["doctor", A], 1, &format!("no answer from {RUST}"))?;
+    until(
+        &["doctor", "--all", A],
+        1,
+        &format!("no answer from {RUST}"),
+    )?;
     until(&["rpc", A, "--all", "node()"], 1, &format!(" · {RUST} · "))
 }

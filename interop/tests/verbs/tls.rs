@@ -366,7 +366,10 @@ fn agents_cookie_comes_before_a_stray_file(desk: &Desk, own: &str, peer: &str) -
         (&["ping", own][..], "pong ("),
         (&["ping", peer], "pong ("),
         (&["rpc", peer, "node()"], peer),
-        (&["doctor", peer], "it accepts the one in RELEASE_COOKIE"),
+        (
+            &["doctor", "--all", peer],
+            "it accepts the one in RELEASE_COOKIE",
+        ),
         (&["tls", "check", peer], "connected to"),
         (&["cookie", "check"], "as the agent of"),
     ] {

@@ -84,6 +84,16 @@ impl Check {
 }
 
 impl Finding {
+    /// The mark and the check, padded so that the texts after them align.
+    pub(crate) fn label(&self) -> String {
+        let mark = match self.status {
+            Status::Ok => '✓',
+            Status::Warning => '!',
+            Status::Failed => '✗',
+        };
+        format!("{mark} {:9}", self.check.0)
+    }
+
     /// Turns a failure into a warning.
     pub(crate) fn warning_if(mut self, is_tolerable: bool) -> Self {
         if is_tolerable && self.status == Status::Failed {

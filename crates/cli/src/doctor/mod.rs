@@ -16,6 +16,7 @@ mod member;
 mod process;
 pub(crate) mod report;
 mod route;
+pub(crate) mod summary;
 mod targets;
 mod wanted;
 mod way;

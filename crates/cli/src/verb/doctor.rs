@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::SystemTime;
 
+use rustix::termios::tcgetwinsize;
 use serde::Serialize;
 
 use crate::console::failure::Failure;
@@ -12,7 +13,7 @@ use crate::context::Context;
 use crate::cookie_change::CookieChange;
 use crate::doctor::finding::{Finding, Status};
 use crate::doctor::report::Report;
-use crate::doctor::{Request, examine};
+use crate::doctor::{Request, examine, summary};
 use crate::reach::peer::ConnectionArgs;
 use crate::runtime::block_on;
 
@@ -25,6 +26,9 @@ pub(crate) struct Args {
     nodes: Vec<String>,
     #[command(flatten)]
     connection: ConnectionArgs,
+    /// List every check, also when some fail or warn
+    #[arg(long)]
+    all: bool,
     /// Also send 64 KiB over each link, to find an MTU black hole. This can cost the link: one that
     /// drops large packets carries nothing afterwards, and the nodes close it after net_ticktime
     #[arg(long)]
@@ -33,7 +37,7 @@ pub(crate) struct Args {
     /// (OTP 27 or newer)
     #[arg(long)]
     senders: bool,
-    /// Also write the result to FILE, as text without secrets for a ticket
+    /// Also write every check to FILE, as text without secrets for a ticket
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
     #[command(flatten)]
@@ -76,11 +80,23 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let written = args.report.as_deref().map(|path| write(&report, path));
     if args.output.json {
         output::json(&json(&report))?;
+    } else if !args.all
+        && let Some(short) = summary::text(&report, width())
+    {
+        output::text(&short)?;
     } else {
         output::text(&text(&report))?;
     }
     written.transpose()?;
     Ok(ExitCode::from(u8::from(!report.is_ok())))
+}
+
+/// The columns of the terminal. A pipe, a file and a terminal without a size have no limit.
+fn width() -> usize {
+    match tcgetwinsize(std::io::stdout()) {
+        Ok(size) if size.ws_col > 0 => usize::from(size.ws_col),
+        _ => usize::MAX,
+    }
 }
 
 fn json(report: &Report) -> Out<'_> {
@@ -97,6 +113,7 @@ fn json(report: &Report) -> Out<'_> {
     }
 }
 
+/// Every check, by subject.
 fn text(report: &Report) -> String {
     let mut lines = Vec::new();
     for (subject, findings) in &report.findings {
@@ -110,12 +127,7 @@ fn text(report: &Report) -> String {
 }
 
 fn line(finding: &Finding) -> String {
-    let mark = match finding.status {
-        Status::Ok => '✓',
-        Status::Warning => '!',
-        Status::Failed => '✗',
-    };
-    let line = format!("  {mark} {:9} {}", finding.check.0, finding.text);
+    let line = format!("  {} {}", finding.label(), finding.text);
     match &finding.cure {
         Some(cure) => format!("{line} · {cure}"),
         None => line,

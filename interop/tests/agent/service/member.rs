@@ -33,7 +33,7 @@ fn agent_in_member_mode_is_a_visible_node() -> Result<()> {
         refused.code == 1 && refused.err.contains("--direct"),
         "{refused:?}"
     );
-    let checks = say(&["doctor", A, B])?.out;
+    let checks = say(&["doctor", "--all", A, B])?.out;
     assert!(
         checks.contains("only connections are checked: a@") && !checks.contains("✗ paths"),
         "{checks}"

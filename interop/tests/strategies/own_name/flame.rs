@@ -62,13 +62,14 @@ fn runner_and_its_parent_give_no_warning_and_are_not_kept_apart() {
         let mut vars = vec![("FLY_APP_NAME", "hello"), ("RELEASE_NODE", nodes[n].name())];
         vars.extend(variable);
         let verb = |verb| say(&mut trunkline(host, &[verb], &vars));
-        assert!(!verb("doctor").contains(APART), "{n} {config}");
+        let doctor = || say(&mut trunkline(host, &["doctor", "--all"], &vars));
+        assert!(!doctor().contains(APART), "{n} {config}");
         let agent = start(host, &["run"], &vars);
         until_polled_often(host);
         wait::until("status lacks no peer", PATIENCE, || {
             (!verb("status").contains("not connected")).then_some(())
         });
-        let said = [verb("status"), verb("doctor"), agent.output()].concat();
+        let said = [verb("status"), doctor(), agent.output()].concat();
         for wrong in [APART, ALARM, "not_registered"] {
             assert!(!said.contains(wrong), "{said}");
         }

@@ -34,7 +34,7 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     );
     let has_the_line = |said: &str| said.contains(&line) && !said.contains("not_registered");
     let doctor = || {
-        let said = verb("doctor");
+        let said = say(&mut trunkline(new, &["doctor", "--all"], &vars));
         assert!(has_the_line(&said) && !said.contains('✗'), "{said}");
     };
     // Without an agent it asks the machines itself.

@@ -45,7 +45,12 @@ impl Site {
         node_on(&self.server, Release::Otp25, alive, flags)
     }
 
+    /// Runs `doctor --all`.
     pub(crate) fn doctor(&self, args: &[&str]) -> Result<Said> {
+        self.plain_doctor(&[args, &["--all"]].concat())
+    }
+
+    pub(crate) fn plain_doctor(&self, args: &[&str]) -> Result<Said> {
         let mut command = self.desk.command(workspace::trunkline());
         command
             .arg("doctor")

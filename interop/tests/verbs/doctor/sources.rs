@@ -61,6 +61,16 @@ fn api_shows_scope_quota_and_empty_list() -> Result<()> {
     std::fs::write(&file, config)?;
     site.fails(&[], &["source/no_results"])?;
 
+    // The cause is on the first line, and the file still has every check.
+    let said = site.plain_doctor(&["--timeout", "60s", "--report", "report.txt"])?;
+    assert!(
+        said.code == 1 && said.out.starts_with("✗ source"),
+        "{said:?}"
+    );
+    assert_eq!(said.out.matches('✓').count(), 1, "{said:?}");
+    let report = std::fs::read_to_string(site.desk.dir().join("report.txt"))?;
+    assert!(report.contains("  ✓ epmd"), "{report}");
+
     api.put(Droplet::of(&site.server, "app"));
     api.use_quota(4900);
     site.finds(&[], &[], &["source/quota_low"])?

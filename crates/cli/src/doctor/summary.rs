@@ -1,0 +1,221 @@
+//! The short text of a report: the problems with their fixes, and one line for what has passed.
+
+use super::finding::{Finding, Status};
+use super::report::{Report, Subject};
+use crate::console::output::{counted, list, visible};
+
+/// The columns before a finding's text, for its mark and its check.
+const INDENT: usize = 12;
+
+/// A problem, and the nodes that have it. `finding` is that of the first node.
+struct Problem<'a> {
+    finding: &'a Finding,
+    pattern: String,
+    nodes: Vec<&'a str>,
+}
+
+/// The text in lines of at most `width` columns, or `None` if all checks have passed.
+pub(crate) fn text(report: &Report, width: usize) -> Option<String> {
+    let problems = problems(report);
+    if problems.is_empty() {
+        return None;
+    }
+
+    let mut out = String::new();
+    for Problem { finding, nodes, .. } in problems {
+        let what = match nodes.first() {
+            Some(node) if !names(&finding.text).any(|name| name == *node) => {
+                format!("{node}: {}", finding.text)
+            }
+            _ => finding.text.clone(),
+        };
+        out += &wrap(&finding.label(), &what, width);
+        if nodes.len() > 1 {
+            let others = list(nodes.iter().skip(1));
+            out += &wrap("", &format!("likewise: {others}"), width);
+        }
+        if let Some(cure) = &finding.cure {
+            out += &wrap("", &format!("fix: {cure}"), width);
+        }
+    }
+
+    // The cluster has such lines only during a change of the cookie. They tell its next step.
+    let cluster = report.findings.get(&Subject::Cluster).into_iter().flatten();
+    for finding in cluster.filter(|it| it.status == Status::Ok && it.check.0 == "cookie") {
+        out += &wrap(&finding.label(), &finding.text, width);
+    }
+
+    let passed = counted(report.count(Status::Ok), "check");
+    out += &wrap("✓ passed", &format!("{passed}, which --all lists"), width);
+    Some(out)
+}
+
+/// Failures before warnings, and within each, causes before their effects.
+fn problems(report: &Report) -> Vec<Problem<'_>> {
+    let mut found = Vec::new();
+    for (subject, findings) in &report.findings {
+        let bad = findings.iter().filter(|it| it.status != Status::Ok);
+        found.extend(bad.map(|finding| (subject, finding)));
+    }
+    found.sort_by_key(|&(subject, it)| (it.status != Status::Failed, rank(subject, it)));
+
+    let mut problems = Vec::<Problem<'_>>::new();
+    for (subject, finding) in found {
+        let node = match subject {
+            Subject::Node(node) => Some(node.as_str()),
+            _ => names(&finding.text).next(),
+        };
+        let pattern = pattern(finding, node);
+
+        // Two findings about one node are two problems, even if only their numbers differ.
+        let same = problems
+            .iter_mut()
+            .find(|it| it.pattern == pattern && node.is_none_or(|node| !it.nodes.contains(&node)));
+        match same {
+            Some(problem) => problem.nodes.extend(node),
+            None => problems.push(Problem {
+                finding,
+                pattern,
+                nodes: Vec::from_iter(node),
+            }),
+        }
+    }
+    problems
+}
+
+/// A finding can cause those of a higher rank. The last rank explains no other finding.
+fn rank(subject: &Subject, finding: &Finding) -> u8 {
+    match (subject, finding.check.0) {
+        _ if finding.code == Some("not_checked") => 5,
+        (_, "exposure" | "release") => 5,
+        (_, "paths" | "global" | "mailboxes" | "mnesia" | "alarm") => 4,
+        (Subject::Cluster, _) => 3,
+        (Subject::Node(_), _) => 2,
+        (Subject::Host, _) => 1,
+        (Subject::Sources, _) => 0,
+    }
+}
+
+/// What the same finding has in common on all nodes: all but the node's name, its host, and
+/// numbers such as its port.
+fn pattern(finding: &Finding, node: Option<&str>) -> String {
+    let cure = finding.cure.as_deref().unwrap_or_default();
+    let whole = format!("{} {} {cure}", finding.label(), finding.text);
+    let Some(node) = node else {
+        return whole;
+    };
+
+    let (alive, host) = node.split_once('@').unwrap_or((node, node));
+    let is_own = |word: &str| match word.contains('@') {
+        true => word == node,
+        false => word == alive || word == host || word.contains(|c: char| c.is_ascii_digit()),
+    };
+    Vec::from_iter(words(&whole).filter(|word| !is_own(word))).join(" ")
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split([' ', ',', ';', '[', ']', '(', ')', '\'', '"']);
+    words.map(|word| word.trim_end_matches(':'))
+}
+
+/// The node names in a text.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    words(text).filter(|word| word.contains('@'))
+}
+
+/// Puts `text` beside `label`. Lines break only at spaces, so that names and paths stay whole.
+fn wrap(label: &str, text: &str, width: usize) -> String {
+    let mut out = format!("{label:INDENT$}");
+    let mut column = INDENT;
+    for word in visible(text).split(' ') {
+        let length = word.chars().count();
+        if column > INDENT && column + length >= width {
+            out.push('\n');
+            out += &" ".repeat(INDENT);
+            column = INDENT;
+        } else if column > INDENT {
+            out.push(' ');
+            column += 1;
+        }
+        out += word;
+        column += length;
+    }
+    out + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::doctor::finding::Check;
+
+    #[test]
+    fn causes_come_first_and_a_change_of_the_cookie_stays() {
+        let mut report = Report::default();
+        report.add(Subject::Host, [Check("platform").ok("linux")]);
+        report.add(Subject::Cluster, [Check("cookie").ok("old: a@h")]);
+        assert_eq!(text(&report, 80), None);
+
+        let alone = Check("paths").warn("alone", "no peer", "name both");
+        let source = Check("source").warn("no_results", "no\nnodes", "add one");
+        report.add(Subject::Cluster, [alone]);
+        report.add(Subject::Sources, [source]);
+        assert_eq!(
+            Vec::from_iter(text(&report, usize::MAX).unwrap().lines()),
+            [
+                "! source    no\\nnodes",
+                "            fix: add one",
+                "! paths     no peer",
+                "            fix: name both",
+                "✓ cookie    old: a@h",
+                "✓ passed    2 checks, which --all lists",
+            ]
+        );
+    }
+
+    #[test]
+    fn one_fault_of_twenty_nodes_fits_on_a_screen() {
+        let mut report = Report::default();
+        for n in 10..30 {
+            let node = format!("app@10.0.0.{n}");
+            let port = Check("port").fail("p", format!("10.0.0.{n}:40{n} is silent"), "open it");
+            let peers = Check("peers").warn("m", format!("{node} lacks b@h"), "start it");
+            report.add(Subject::Node(node.parse().unwrap()), [port]);
+            report.add(Subject::Cluster, [peers]);
+        }
+
+        let out = text(&report, 80).unwrap();
+        assert!(out.starts_with("✗ port      app@10.0.0.10: 10.0.0.10:4010 is silent\n"));
+        assert_eq!(out.matches("likewise: app@10.0.0.11, ").count(), 2, "{out}");
+        assert!(out.lines().count() <= 24, "{out}");
+        assert!(out.lines().all(|line| line.chars().count() <= 80), "{out}");
+    }
+
+    #[test]
+    fn different_problems_stay_apart() {
+        let texts = [
+            "a@h lacks c@h1",
+            "b@h lacks c@h2",
+            "a@h has 1",
+            "a@h has 2",
+            "dns 1",
+            "dns 2",
+        ];
+        let mut report = Report::default();
+        report.add(
+            Subject::Cluster,
+            texts.map(|it| Check("peers").fail("m", it, "")),
+        );
+        assert_eq!(problems(&report).len(), texts.len());
+    }
+
+    #[test]
+    fn lines_break_at_the_width_and_never_in_a_word() {
+        assert_eq!(wrap("x", "ab cd", 17), "x           ab cd\n");
+        for width in [1, 16] {
+            assert_eq!(
+                wrap("x", "ab cd", width),
+                "x           ab\n            cd\n"
+            );
+        }
+    }
+}
