@@ -62,6 +62,8 @@ fn deploy_with_new_names_and_empty_disks_is_one_calm_entry() -> Result<()> {
     let said = place(2).say(&["events"])?;
     println!("{}", said.out);
     browser.until(badges, &json!(["left"]))?;
+    let is_calm = "return document.querySelector('#latest').hidden";
+    browser.until(is_calm, &json!(true))?;
     let bars = "return ['loss', 'left'].map(it => !!document.querySelector(`#lanes .${it} rect`))";
     browser.until(bars, &json!([false, true]))?;
     browser.shows("#unasked", "no records before ")?;

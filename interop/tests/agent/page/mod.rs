@@ -96,6 +96,7 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
 
     victim.signal(Signal::KILL);
     browser.shows("#events .loss + details summary", &name(c))?;
+    browser.shows("#latest", &name(c))?;
     browser.shows(&cell(a, "cannot reach", c), "")?;
     browser.shows("#graph .broken[d^=M]", "")?;
     browser.shows("#graph .bad", &name(c))?;
@@ -284,6 +285,18 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.until(rows, &json!(3))?;
     let refused = browser.run("document.body.innerHTML = '<b>'");
     assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
+
+    // What a browser's own bars leave of a screen of 1366 by 768.
+    let laptop = json!({ "width": 1366, "height": 625, "deviceScaleFactor": 1, "mobile": false });
+    browser.devtools("Emulation.setDeviceMetricsOverride", laptop)?;
+    let is_on_first_screen = "return document.querySelector('#latest')
+        .getBoundingClientRect().bottom + scrollY <= innerHeight";
+    for nodes in [3, 5, 20] {
+        browser.open(&format!("{PAGE}?nodes={nodes}&cookies&links&mailbox"))?;
+        browser.shows("#events", "heard nothing from")?;
+        browser.shows("#latest", "heard nothing from")?;
+        assert_eq!(browser.run(is_on_first_screen)?, true, "{nodes} nodes");
+    }
 
     browser.open(&format!("{PAGE}?nodes=5&draining&membership=draining"))?;
     browser.shows("#verdict", "4 of 4 nodes connected 2 draining")?;

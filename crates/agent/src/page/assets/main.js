@@ -7,7 +7,7 @@ import { combine } from "./model.js";
 import { drawNodes } from "./nodes.js";
 import { connect, signIn } from "./stream.js";
 import { drawSummary } from "./summary.js";
-import { drawTimeline, toggleIncident } from "./timeline.js";
+import { drawLatestIncident, drawTimeline, toggleIncident } from "./timeline.js";
 
 const MAX_ENTRIES = 50000;
 const ENTRIES_PER_PAGE = 50;
@@ -42,7 +42,8 @@ async function draw() {
       byId("cluster").hidden = false;
       const cluster = combine(status, mesh);
       const [summary, timeline] = [() => drawSummary(cluster, isLost), () => drawTimeline(entries, folded, shownEntries)];
-      for (const part of [summary, drawNodes, drawMatrix, drawGraph, timeline]) {
+      const latest = () => drawLatestIncident(folded);
+      for (const part of [summary, latest, drawNodes, drawMatrix, drawGraph, timeline]) {
         await idleFrame();
         if (status) part(cluster);
       }

@@ -1,7 +1,7 @@
 // The events of the last day: a histogram for each kind, and the list. An incident unfolds into its events.
 
 import { byId, count, html, show, svg } from "./dom.js";
-import { number } from "./figures.js";
+import { duration, number } from "./figures.js";
 
 const HOUR_MS = 3600000;
 const DAY_HOURS = 24;
@@ -20,6 +20,17 @@ const unfolded = new Set();
 export function toggleIncident(clicked) {
   const key = clicked.closest("summary")?.closest("li").dataset.key;
   if (key && !unfolded.delete(key)) unfolded.add(key);
+}
+
+// Only a warning counts, so that a later join or deploy doesn't hide what went wrong.
+export function drawLatestIncident(folded) {
+  const latest = folded?.incidents.findLast((it) => it.warning);
+  byId("latest").hidden = !latest;
+  if (!latest) return;
+
+  const age = Math.max(0, Date.now() - latest.at_ms);
+  show("latest-time", time(latest.at_ms), ` · ${duration(age)} ago`);
+  show("latest-text", latest.text);
 }
 
 // `folded` is the event `incidents`. Until it comes, the list shows this agent's own entries.
