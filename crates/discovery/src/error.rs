@@ -141,6 +141,17 @@ pub enum DiscoverError {
         /// What to do about the error.
         cure: String,
     },
+    /// A configured program has printed something else than nodes.
+    #[error("{program}: {why}")]
+    #[non_exhaustive]
+    ProgramOutput {
+        /// The program, as the configuration names it.
+        program: String,
+        /// What is wrong and where, without any of the output.
+        why: String,
+        /// The wrong part, which may hold a token.
+        secret_text: SecretText,
+    },
 }
 
 /// This phrase is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the server.
@@ -183,6 +194,9 @@ impl DiscoverError {
             Self::PortMapper { why, .. } => why.cure().into(),
             Self::Program { .. } => {
                 "run it by hand as the user of this agent; trunkline discover shows its last error line".into()
+            }
+            Self::ProgramOutput { .. } => {
+                "print each node as NAME@HOST or HOST; trunkline discover shows the text".into()
             }
             Self::Status { cure, .. }
             | Self::File { cure, .. }

@@ -91,8 +91,13 @@ fn result_of(looks: &[Look]) -> Result<ExitCode, Failure> {
     Err(Failure::operation(what + &more, source.to_string(), cure))
 }
 
-/// What failed, and what to do. A program's last error line may hold a token, so only this command's text has it, and no JSON.
+/// What failed, and what to do. A program's output may hold a token, so only this command's text has it, and no JSON.
 fn explained(error: &DiscoverError) -> (String, String) {
+    if let DiscoverError::ProgramOutput { secret_text, .. } = error {
+        let what = format!("{error}: {}", secret_text.expose());
+        return (what, "print each node as NAME@HOST or HOST".to_owned());
+    }
+
     let DiscoverError::Program { secret_line, .. } = error else {
         return (error.to_string(), error.cure());
     };

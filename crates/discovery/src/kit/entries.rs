@@ -77,14 +77,25 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<Entry>, String> {
         })?;
         return Ok(texts.into_iter().map(Entry::from).collect());
     }
-    let lines = text.split(['\n', '\r']).map(|line| {
-        let entry = line.split('#').next().unwrap_or_default();
-        entry.trim()
-    });
+    let lines = text.split(['\n', '\r']).map(without_comment);
     Ok(lines
         .filter(|entry| !entry.is_empty())
         .map(Entry::from)
         .collect())
+}
+
+/// Where [`read`] found the entry with this index and text: its line, or its place in a JSON list.
+pub(crate) fn place(bytes: &[u8], index: usize, entry: &str) -> String {
+    let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
+    let mut lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']);
+    match lines.position(|line| !entry.is_empty() && without_comment(line) == entry) {
+        Some(line) => format!("line {}", line + 1),
+        None => format!("entry {}", index + 1),
+    }
+}
+
+fn without_comment(line: &str) -> &str {
+    line.split('#').next().unwrap_or_default().trim()
 }
 
 /// What an API lists: nodes or hosts, and notes on those that are skipped.

@@ -6,14 +6,16 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
 use toml::Table;
+use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::Answer;
 
 use super::{Names, Place, Sources, Strategy};
 use crate::DiscoverError;
-use crate::config::{BuildCx, ConfigError, Millis};
+use crate::clip::clip;
+use crate::config::{BuildCx, ConfigError, Millis, SecretText};
 use crate::env::Env;
 use crate::kit::basename::Basenames;
-use crate::kit::entries::{self, MOST_BYTES};
+use crate::kit::entries::{self, Entry, MOST_BYTES};
 use crate::kit::options::{HOST_BASENAME, Options as _, POLLING_INTERVAL, options, takes};
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
@@ -86,7 +88,7 @@ impl Poll for Program {
     fn poll<'a>(&'a self, cx: &'a PollCx) -> BoxFuture<'a, Result<Answer, DiscoverError>> {
         Box::pin(async {
             let printed = self.run().await?;
-            let entries = entries::read(&printed).map_err(|why| self.unusable(why))?;
+            let entries = self.read(&printed)?;
             entries::answer(&self.name, entries, &self.basenames, cx).await
         })
     }
@@ -115,6 +117,30 @@ impl Program {
             ));
         }
         Ok(printed)
+    }
+
+    /// The entries in its output. An error quotes none of it, because it may hold a token.
+    fn read(&self, printed: &[u8]) -> Result<Vec<Entry>, DiscoverError> {
+        let wrong = |why: String, text: &str| DiscoverError::ProgramOutput {
+            program: self.name.clone(),
+            why,
+            secret_text: SecretText::new(clip(text)),
+        };
+
+        // The JSON parser's message follows the colon, and may quote a value.
+        let entries = entries::read(printed).map_err(|why| match why.split_once(": ") {
+            Some((what, detail)) => wrong(what.to_owned(), detail),
+            None => self.unusable(why),
+        })?;
+
+        for (index, Entry { text, .. }) in entries.iter().enumerate() {
+            let basename = if text.contains('@') { "" } else { "a@" };
+            if format!("{basename}{text}").parse::<NodeName>().is_err() {
+                let place = entries::place(printed, index, text);
+                return Err(wrong(format!("{place} is not a node name or host"), text));
+            }
+        }
+        Ok(entries)
     }
 
     fn unusable(&self, why: String) -> DiscoverError {

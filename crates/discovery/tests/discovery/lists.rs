@@ -71,6 +71,20 @@ async fn a_failed_program_is_named_without_its_error_output() {
 }
 
 #[tokio::test]
+async fn wrong_output_of_a_program_is_not_quoted() {
+    for (printed, expected) in [
+        (r"\r\n# web\r\n10.0.0.6\r\nBearer hush", "line 4 is not"),
+        ("app@@hush", "line 1 is not"),
+        (r#"["10.0.0.6", "Bearer hush"]"#, "entry 2 is not"),
+        (r#"["hush\\n"]"#, "it is not a JSON list"),
+    ] {
+        let options = format!("strategy = 'exec'\ncommand = ['printf', '{printed}']");
+        let said = line(&first(&options, ME).await);
+        assert!(said.contains(expected) && !said.contains("hush"), "{said}");
+    }
+}
+
+#[tokio::test]
 async fn a_program_gets_its_arguments_as_they_are() {
     let options = r#"
         strategy = "exec"
