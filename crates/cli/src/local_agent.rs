@@ -24,6 +24,15 @@ impl AgentArgs {
         };
         found.map_err(|error| failure(&error))
     }
+
+    /// As [`find`](Self::find), for a command that changes the agent.
+    pub(crate) async fn find_to_change(&self, cx: &Context) -> Result<LocalAgent, Failure> {
+        let agent = self.find(cx).await?;
+        if self.node.is_none() {
+            agents::warn_of_other_folder(&agent);
+        }
+        Ok(agent)
+    }
 }
 
 /// These verbs suggest other fixes than `nodes` and `ping`, which also work without an agent.

@@ -136,6 +136,17 @@ fn each_release_finds_its_own_agent(systemd: &Systemd) -> Result<()> {
     let next = "cp -r /opt/my_app /opt/next && /opt/next/bin/trunkline status --json";
     let said = systemd.sh(next)?;
     ensure!(said.out.contains("my_app@10.0.0.5"), "{said:?}");
+
+    // It may as well be staging beside production, so a change names the folder.
+    for (command, warns) in [
+        ("next/bin/trunkline join", true),
+        ("next/bin/trunkline join my_app@10.0.0.5", false),
+        ("my_app/bin/trunkline join", false),
+    ] {
+        let said = systemd.sh(&format!("/opt/{command}"))?;
+        let warning = "another folder than this command · /opt/my_app";
+        ensure!(said.err.contains(warning) == warns, "{command}: {said:?}");
+    }
     Ok(())
 }
 

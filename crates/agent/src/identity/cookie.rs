@@ -123,6 +123,28 @@ pub async fn find(
     Ok(None)
 }
 
+/// Follows the source of a cookie for which [`is_of_build`] holds.
+const SAME_AS_BUILD: &str = ", the same as this build's releases/COOKIE";
+
+/// Why a peer may refuse such a cookie.
+pub const CLEAN_BUILD: &str =
+    "a clean build makes a new cookie unless mix.exs or RELEASE_COOKIE sets it";
+
+/// Whether `found` is from `RELEASE_COOKIE` and equals the cookie of the release in `root`. The
+/// release's script exports that variable also when the user has never set it.
+pub fn is_of_build(found: &FoundCookie, root: Option<&Path>) -> bool {
+    // An agent reports its source as text.
+    found.source.to_string().starts_with("RELEASE_COOKIE")
+        && root
+            .and_then(|root| release::cookie(root).ok().flatten())
+            .is_some_and(|built| built.secret_cookie == found.secret_cookie)
+}
+
+/// What follows the source of a cookie in a text for people.
+pub const fn build_note(is_of_build: bool) -> &'static str {
+    if is_of_build { SAME_AS_BUILD } else { "" }
+}
+
 async fn ask(agent: &LocalAgent, note: &str) -> Option<FoundCookie> {
     let place = format!("{}{note}", agent.status.node.cookie_source);
     Some(at(agent.cookie().await.ok()?, CookieSource::Agent(place)))

@@ -3,12 +3,15 @@
 
 use std::sync::{PoisonError, RwLock};
 
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
-use trunkline::ReadCookie;
+use trunkline::{ClusterEvent, ReadCookie};
 use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, FoundCookie, file_cookie};
-use trunkline_proto::Cookie;
+use trunkline_proto::{Cookie, Reason};
+use trunkline_reconcile::Event;
 
+use super::cookie::{CLEAN_BUILD, build_note};
 use crate::configuration::{AgentConfig, ConfigError, NodeOptions};
 
 /// Where the new and the old cookie are.
@@ -66,8 +69,8 @@ pub(crate) struct NodeCookie {
 }
 
 impl NodeCookie {
-    pub(crate) fn new(found: FoundCookie) -> Self {
-        log_source(&found);
+    pub(crate) fn new(found: FoundCookie, is_of_build: bool) -> Self {
+        log_source(&found, is_of_build);
         Self {
             cookie: RwLock::new(found.secret_cookie.clone()),
             first: found,
@@ -168,7 +171,7 @@ impl ReadCookie for NodeCookie {
         tracing::info!("the cookie has changed, the new one is used from now on");
         let stored = self.read_file().unwrap_or_else(|| self.first.clone());
         if stored.secret_cookie == *cookie {
-            log_source(&stored);
+            log_source(&stored, false);
         } else {
             let source = &stored.source;
             tracing::warn!(
@@ -186,9 +189,25 @@ impl ReadCookie for NodeCookie {
     }
 }
 
+/// Logs the likely cause once, when a peer refuses the cookie that the build has made.
+pub(crate) async fn explain_refusal(mut events: UnboundedReceiver<ClusterEvent>) {
+    while let Some(event) = events.recv().await {
+        if let ClusterEvent::Engine(Event::CannotConnect {
+            peer,
+            reason: Reason::CookieMismatch,
+        }) = event
+        {
+            let note = build_note(true);
+            tracing::warn!("a peer refuses RELEASE_COOKIE{note} · {peer} · {CLEAN_BUILD}");
+            return;
+        }
+    }
+}
+
 /// Logs the source of the cookie and its weaknesses, never the cookie.
-fn log_source(found: &FoundCookie) {
-    tracing::info!("the cookie is the one in {}", found.source);
+fn log_source(found: &FoundCookie, is_of_build: bool) {
+    let note = build_note(is_of_build);
+    tracing::info!("the cookie is the one in {}{note}", found.source);
     for weakness in found.weaknesses() {
         let (source, cure) = (&found.source, weakness.cure());
         tracing::warn!("bad cookie: {weakness} · {source} · {cure}");
@@ -211,7 +230,7 @@ mod tests {
         let env = Env::from_iter([("HOME", dir.path())]).with_root(dir.path());
         let config = AgentConfig::load(Some(&file), &env).unwrap();
         let found = crate::identity::cookie(&env, None, &config.node).unwrap();
-        let cookie = NodeCookie::new(found.unwrap());
+        let cookie = NodeCookie::new(found.unwrap(), false);
         cookie.set_both(configured(&config, &env).unwrap());
         let [first, second] = ["first", "second"].map(|it| Cookie::new(it).unwrap());
         assert_eq!(cookie.all(), std::slice::from_ref(&first));

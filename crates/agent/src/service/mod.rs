@@ -110,7 +110,8 @@ impl Agent {
         let address = AdminAddress::new(&config, env, epmd_port, if_missing);
         let tcp = address.bind_now().await?;
         let cookie_source = cookie.source.to_string();
-        let cookie = Arc::new(NodeCookie::new(cookie));
+        let is_of_build = identity::cookie::is_of_build(&cookie, env.path("RELEASE_ROOT"));
+        let cookie = Arc::new(NodeCookie::new(cookie, is_of_build));
         cookie.set_both(both);
         log_start(&config, env, &identity, &topologies, tcp.as_ref());
 
@@ -169,6 +170,10 @@ impl Agent {
         servers.spawn(Arc::clone(&live).count_links(stop.clone()));
         let rounds = first_round::follow(Arc::clone(&status), cluster.events());
         servers.spawn(stop.clone().run_until_cancelled_owned(rounds).map(drop));
+        if is_of_build {
+            let refusal = rotation::explain_refusal(cluster.events());
+            servers.spawn(stop.clone().run_until_cancelled_owned(refusal).map(drop));
+        }
         if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
             servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }

@@ -1,8 +1,13 @@
 //! Chooses among the agents on this host.
 
+use std::path::Path;
+
+use trunkline_agent::identity::cookie;
 use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
+use trunkline_discovery::platform::FoundCookie;
 use trunkline_proto::NodeName;
 
+use crate::console::failure::Failure;
 use crate::context::{Context, own_release};
 
 /// The agent for a command without NODE: that of the release that has this program, else the only one.
@@ -25,6 +30,31 @@ pub(crate) async fn that_knows(node: &NodeName, cx: &Context) -> Option<LocalAge
         .or_else(|| all.iter().position(lists))
         .or_else(|| (all.len() == 1).then_some(0))?;
     Some(all.swap_remove(at))
+}
+
+/// Warns when [`own`] chose the agent of another folder, for a command that changes the node.
+/// That folder may hold the previous version, or production beside a stopped staging.
+pub(crate) fn warn_of_other_folder(agent: &LocalAgent) {
+    if let (Some(own), Some(other)) = (own_release(), &agent.status.node.release)
+        && !agent.serves_release(&own)
+    {
+        let what = format!("{} runs from another folder than this command", agent.node);
+        Failure::operation(what, other.as_str(), "pass NODE to choose the node").warn();
+    }
+}
+
+/// Whether `found` only repeats `releases/COOKIE` of the release at hand, else of the agent's.
+pub(crate) fn is_build_cookie(
+    found: &FoundCookie,
+    agent: Option<&LocalAgent>,
+    cx: &Context,
+) -> bool {
+    let own = own_release();
+    let served = agent
+        .and_then(|agent| agent.status.node.release.as_deref())
+        .map(Path::new);
+    let root = cx.env.path("RELEASE_ROOT").or(own.as_deref()).or(served);
+    cookie::is_of_build(found, root)
 }
 
 fn folders(cx: &Context) -> Folders {

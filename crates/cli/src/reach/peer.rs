@@ -61,6 +61,8 @@ pub(crate) struct Peer {
     /// The tunnel to its port. Other nodes are then reachable only through this one.
     pub(crate) via: Option<SocketAddr>,
     pub(crate) cookies: Option<CookiePair>,
+    /// Whether the cookie is from `RELEASE_COOKIE`, and the same as `releases/COOKIE`.
+    pub(crate) has_build_cookie: bool,
     pub(crate) timeout: Duration,
     pub(crate) epmd_port: u16,
     pub(crate) resolver: Arc<dyn Resolve>,
@@ -101,6 +103,9 @@ impl Peer {
             agent => Asker::Named(agent.as_ref()),
         };
         let cookies = cookies::find_pair(asker, &args.connection.cookies, cx).await?;
+        let has_build_cookie = cookies
+            .as_ref()
+            .is_some_and(|pair| agents::is_build_cookie(&pair.new, agent.as_ref(), cx));
         let epmd_port = epmd_port(cx, agent.as_ref())?;
         let tls = trunkline_agent::tls::tls(&cx.env, &options);
         let tls = match options.tls {
@@ -125,6 +130,7 @@ impl Peer {
             port,
             via,
             cookies,
+            has_build_cookie,
             timeout: args.connection.timeout,
             epmd_port,
             resolver,
@@ -132,6 +138,15 @@ impl Peer {
             agent,
             failed_dials: FailedDials::default(),
         })
+    }
+
+    /// As [`find`](Self::find), for a command that can change the node.
+    pub(crate) async fn find_to_change(args: &PeerArgs, cx: &Context) -> Result<Self, Failure> {
+        let peer = Self::find(args, cx).await?;
+        if let (None, Some(agent)) = (&args.node, &peer.agent) {
+            agents::warn_of_other_folder(agent);
+        }
+        Ok(peer)
     }
 
     /// Its name, and where to dial.

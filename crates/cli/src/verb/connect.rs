@@ -44,7 +44,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let erl = erl_of(&program, &cx.env)?;
     block_on(async {
         let mut signals = Signals::listen()?;
-        let peer = Peer::find(&args.peer, cx).await?;
+        let peer = Peer::find_to_change(&args.peer, cx).await?;
         let folder = Folder::create(&cx.env)?;
         let (mut session, control, env) = tokio::select! {
             prepared = prepare(&peer, &program, &erl, &folder, &cx.env) => prepared?,

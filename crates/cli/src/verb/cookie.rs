@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use trunkline_agent::identity::cookie::Asker;
+use trunkline_agent::identity::cookie::{Asker, build_note};
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 
 use crate::console::failure::Failure;
@@ -49,6 +49,9 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
 struct Report {
     /// The variable or the file with the cookie.
     source: String,
+    /// Follows the source in the text.
+    #[serde(skip)]
+    note: &'static str,
     /// The worst comes first.
     weaknesses: Vec<Fault>,
     /// Hosts with the same cookie print the same fingerprint. Null for a weak cookie.
@@ -69,10 +72,13 @@ struct Fault {
 fn check(args: &CheckArgs, cx: &Context) -> Result<ExitCode, Failure> {
     let found = async {
         let agent = agents::own(cx).await.ok();
-        cookies::find_pair(Asker::Check(agent.as_ref()), &args.files, cx).await
+        let found = cookies::find_pair(Asker::Check(agent.as_ref()), &args.files, cx).await;
+        found.map(|found| (found, agent))
     };
-    let found = runtime::block_on(found)?.ok_or_else(cookies::none)?;
+    let (found, agent) = runtime::block_on(found)?;
+    let found = found.ok_or_else(cookies::none)?;
     let report = Report {
+        note: build_note(agents::is_build_cookie(&found.new, agent.as_ref(), cx)),
         old: found.old.as_ref().map(|old| Box::new(Report::new(old))),
         ..Report::new(&found.new)
     };
@@ -102,6 +108,7 @@ impl Report {
             source: found.source.to_string(),
             weaknesses: found.weaknesses().into_iter().map(fault).collect(),
             fingerprint: fingerprint(&found.secret_cookie),
+            note: "",
             old: None,
         }
     }
@@ -114,7 +121,7 @@ impl Report {
     }
 
     fn lines(&self, which: &str) -> String {
-        let mut text = format!("the {which} in {}\n", self.source);
+        let mut text = format!("the {which} in {}{}\n", self.source, self.note);
         for fault in &self.weaknesses {
             writeln!(text, "  {} · {}", fault.text, fault.cure).ok();
         }

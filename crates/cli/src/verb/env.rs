@@ -291,7 +291,8 @@ async fn find_cookie(
     // The agent has logged these lines itself.
     if !matches!(found.source, CookieSource::Agent(_)) {
         let source = &found.source;
-        tracing::info!("the cookie is the one in {source}");
+        let note = cookie::build_note(cookie::is_of_build(&found, cx.env.path("RELEASE_ROOT")));
+        tracing::info!("the cookie is the one in {source}{note}");
         // Only weaknesses that make two equal cookies differ between hosts.
         for weakness in found.weaknesses() {
             if !weakness.is_guessable() && !matches!(weakness, Weakness::FileMode { .. }) {

@@ -66,7 +66,7 @@ async fn order(
     force: bool,
     cx: &Context,
 ) -> Result<ExitCode, Failure> {
-    let peer = Peer::find(&args.peer, cx).await?;
+    let peer = Peer::find_to_change(&args.peer, cx).await?;
     let (me, node) = (peer.open().await?, peer.node.as_str());
     let failed = |why: MemberError, cure: &str| match why {
         MemberError::Detached => Failure::operation("the connection was lost", node, "try again"),

@@ -20,7 +20,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
-        let agent = args.agent.find(cx).await?;
+        let agent = args.agent.find_to_change(cx).await?;
         let lost = |error: std::io::Error| {
             let what = format!("the agent did not report the result: {error}");
             Failure::operation(what, agent.node.to_string(), "look at its log")

@@ -31,6 +31,26 @@ fn generated_cookies_are_strong() {
 }
 
 #[test]
+fn variable_that_repeats_the_cookie_of_the_build_is_named() {
+    let root = tempfile::tempdir().unwrap();
+    fs::create_dir(root.path().join("releases")).unwrap();
+    for (built, args, is_named) in [
+        (GOOD, "cookie check", true),
+        (GOOD, "cookie check --json", false),
+        ("another", "cookie check", false),
+    ] {
+        fs::write(root.path().join("releases/COOKIE"), built).unwrap();
+        let text = stdout(
+            trunkline(args)
+                .env("RELEASE_COOKIE", GOOD)
+                .env("RELEASE_ROOT", root.path()),
+        );
+        let note = "RELEASE_COOKIE, the same as this build's releases/COOKIE";
+        assert_eq!(text.contains(note), is_named, "{text}");
+    }
+}
+
+#[test]
 fn strong_cookie_has_a_fingerprint() {
     assert_snapshot!(seen(trunkline("cookie check").env("RELEASE_COOKIE", GOOD)), @r"
     exit 0

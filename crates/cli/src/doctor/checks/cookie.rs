@@ -1,5 +1,6 @@
 //! Whether a node accepts the cookie of this host.
 
+use trunkline_agent::identity::cookie::{CLEAN_BUILD, build_note};
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_node::Node;
 use trunkline_proto::{Cookie, Reason};
@@ -52,6 +53,7 @@ pub(crate) async fn check(
     };
     let old = cookies.old.as_ref().map(|old| shown("old one", old));
     let new = shown(if old.is_some() { "new one" } else { "one" }, &cookies.new);
+    let new = new + build_note(peer.has_build_cookie);
     let connect = async |name| peer.connect(name, cookies).await;
     let (me, finding) = match peer.under_free_name(connect).await {
         Ok(me) => {
@@ -59,10 +61,13 @@ pub(crate) async fn check(
             (Some(me), COOKIE.ok(format!("it accepts {accepted}")))
         }
         Err(why @ Reason::CookieMismatch) => {
-            let cure = format!(
+            let mut cure = format!(
                 "{}; trunkline cookie check on its host shows its fingerprint",
                 why.cure()
             );
+            if peer.has_build_cookie {
+                cure = format!("{cure}; {CLEAN_BUILD}");
+            }
             let text = match old {
                 Some(old) => format!("it refuses both {new}, and {old}"),
                 None => format!("it refuses {new}"),

@@ -42,7 +42,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
-        let peer = Peer::find(&args.peer, cx).await?;
+        let peer = Peer::find_to_change(&args.peer, cx).await?;
         let cookies = peer.cookies()?;
         // The name stays reserved while the shell runs, so other commands don't try it.
         let ended = peer.under_free_name(async |name| {

@@ -180,7 +180,7 @@ impl Args {
 
     /// The nodes in the order in which they are shown.
     async fn peers(&self, nodes: &[String], cx: &Context) -> Result<Vec<Peer>, Failure> {
-        let find = async |node: Option<&str>| Peer::find(&self.peer_args(node), cx).await;
+        let find = async |node: Option<&str>| Peer::find_to_change(&self.peer_args(node), cx).await;
         let mut peers = Vec::new();
         match nodes {
             [] => peers.push(find(None).await?),
