@@ -92,6 +92,23 @@ fn peer_that_dies_fails_no_health_check_in_the_log() {
 }
 
 #[test]
+fn second_node_has_40_seconds_to_pass_its_check() {
+    for before in [&[1][..], &[]] {
+        let mut world = checked(1, 1);
+        world.list("api", before.iter().copied());
+        world.run(60);
+
+        world.list("api", 1..=2);
+        let reports = |world: &World| world.count(|e| matches!(e, Event::Unhealthy { .. }));
+        world.run(35);
+        assert_eq!(world.state(2), Some(PeerState::Checking));
+        assert_eq!(reports(&world), 0);
+        world.run(20);
+        assert_eq!(reports(&world), 1);
+    }
+}
+
+#[test]
 fn peer_that_is_added_later_has_40_seconds_to_pass_its_check() {
     let mut world = checked(1, 1);
     world.healthy.extend([node(2), node(3)]);
