@@ -14,6 +14,8 @@ mod held;
 mod lines;
 mod plans;
 mod telling;
+#[cfg(test)]
+mod tests;
 
 pub use ends::{End, LATE, is_closed};
 pub(crate) use held::Held;

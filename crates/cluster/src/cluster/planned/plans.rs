@@ -21,6 +21,10 @@ const WARM_UP: Duration = Duration::from_secs(60);
 /// counts as unfinished without it.
 const SLOW_STOP: Duration = Duration::from_secs(2);
 
+/// Up to OTP 27 a node accepts links for a second after its applications have stopped, and may send
+/// no notice over them. So the notice of a disconnect also covers links that end within this time.
+const LINGER: Duration = Duration::from_secs(3);
+
 /// At most this many peers are remembered. The ends of further ones are warnings.
 const MAX_PEERS: usize = 1024;
 
@@ -38,6 +42,8 @@ pub(crate) struct Plans {
     peers: BTreeMap<NodeName, Plan>,
     /// Nodes that came back, and the end of their [`WARM_UP`].
     back: BTreeMap<NodeName, Instant>,
+    /// Peers that disconnected themselves during a stop, and the end of their [`LINGER`].
+    lingering: BTreeMap<NodeName, Instant>,
     ends: Ends,
     /// The listed peers that were connected in this run of our node, and have not failed since.
     met: BTreeSet<NodeName>,
@@ -100,6 +106,7 @@ impl Plans {
             is_signalled: false,
             peers: BTreeMap::new(),
             back: BTreeMap::new(),
+            lingering: BTreeMap::new(),
             ends: Ends::default(),
             met: BTreeSet::new(),
             exit: None,
@@ -311,6 +318,7 @@ impl Plans {
         if *word == Word::Stopping {
             self.hear_progress(from, *detail);
         }
+        self.track_lingering(notice);
         for (peer, left) in away {
             if !links.contains(peer) && *peer != self.me && !self.peers.contains_key(peer) {
                 let until = Instant::now() + AWAY_LIMIT.min(*left);
@@ -339,8 +347,34 @@ impl Plans {
         }
     }
 
+    fn track_lingering(&mut self, notice: &Notice) {
+        self.lingering.retain(|_, until| is_ahead(*until));
+
+        match (notice.word, notice.detail) {
+            (Word::Stopping, Some(Detail::Disconnected)) if self.lingering.len() < MAX_PEERS => {
+                let until = Instant::now() + LINGER;
+                self.lingering.insert(notice.from.clone(), until);
+            }
+            (Word::Exited, Some(Detail::Exit(exit))) if exit.is_success() => {}
+            (Word::Stopping | Word::Unwatched, _) => {}
+            // The node runs again, or has failed.
+            _ => {
+                self.lingering.remove(&notice.from);
+            }
+        }
+    }
+
+    /// A new link counts as the peer's return. If it ends within [`LINGER`], the stop was not over.
+    fn resume_stop(&mut self, peer: &NodeName) {
+        let lingers = self.lingering.get(peer).copied().is_some_and(is_ahead);
+        if lingers && !self.peers.contains_key(peer) {
+            self.insert(peer, Word::Stopping, Place::Linked, Some(limit()));
+        }
+    }
+
     /// The member reports the end of a link.
     pub(crate) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        self.resume_stop(peer);
         let end = self.peers.get(peer).and_then(Plan::end);
         self.link_ended(peer, why);
         let end = end.filter(|_| self.peers.contains_key(peer));
@@ -385,7 +419,10 @@ impl Plans {
         }
         match event {
             Event::Connected { peer } => self.link_began(peer),
-            Event::Lost { peer, why } => self.link_ended(peer, why),
+            Event::Lost { peer, why } => {
+                self.resume_stop(peer);
+                self.link_ended(peer, why);
+            }
             Event::CannotConnect { peer, reason } => match self.peers.get(peer) {
                 _ if *reason == Reason::Left => self.insert(peer, Word::Left, Place::Away, None),
                 // The node is back, and something else is wrong.
