@@ -280,7 +280,13 @@ impl Reason {
             Self::EpmdUnreachable { .. } => {
                 "check whether that host is up; if it is, open TCP port 4369 (ERL_EPMD_PORT) in the firewall"
             }
-            Self::NotRegistered { .. } => "start the node, or correct the part before the @",
+            Self::NotRegistered { registered, .. } if registered.is_empty() => {
+                "start the node, or correct the part before the @"
+            }
+            // A host with another release looks the same as one whose node has crashed.
+            Self::NotRegistered { .. } => {
+                "start the node, or correct the part before the @; if that host runs another release, give each release a DNS name or selector of its own; if a version is in the name, wait until the deploy has ended"
+            }
             Self::PortUnreachable { refused: true, .. } => {
                 "the node is gone or listens on another interface: restart it"
             }
@@ -439,6 +445,23 @@ mod tests {
     use alloc::string::ToString;
 
     use super::*;
+
+    #[test]
+    fn fix_names_another_release_only_when_the_host_has_another_node() {
+        let fix = |registered: &str| {
+            let reason = Reason::NotRegistered {
+                alive: "app-3f2a1c9".into(),
+                registered: registered.into(),
+            };
+            reason.cure()
+        };
+        assert_eq!(fix(""), "start the node, or correct the part before the @");
+
+        // Users' alerts match the beginning.
+        let added = fix("app-b71e04d").strip_prefix(fix("")).unwrap();
+        assert!(added.contains("another release"), "{added}");
+        assert!(added.contains("until the deploy has ended"), "{added}");
+    }
 
     #[test]
     fn duplicate_name_is_told_from_other_bad_names() {
