@@ -60,7 +60,7 @@ impl Engine {
             return;
         }
         let (expected, misses) = (self.config.expected_size, self.config.removal_misses);
-        let known = topology.sources.values().any(|s| s.answered.is_some());
+        let known = topology.is_known();
         let few = (topology.listed() < expected).then_some(Alarm::TooFew { expected });
         let mut home = None;
         let alarm = if !known || topology.left {

@@ -82,6 +82,36 @@ fn empty_answer_raises_an_alarm_and_removes_no_node() {
 }
 
 #[test]
+fn first_empty_answer_waits_for_the_source_that_has_only_failed() {
+    for (listed, alarms) in [(vec![1, 2], 0), (vec![], 1)] {
+        let mut world = World::new();
+        for source in ["a", "aaaa"] {
+            world.source("web", source, Kind::Sampling);
+            world.fail(source, "NXDOMAIN");
+        }
+        world.run(10);
+        world.list("aaaa", []);
+        world.run(10);
+        assert_eq!(world.count(is_alarm(Alarm::Empty)), 0);
+
+        world.list("a", listed);
+        world.run(10);
+        assert_eq!(world.count(is_alarm(Alarm::Empty)), alarms);
+    }
+}
+
+#[test]
+fn list_that_becomes_empty_raises_an_alarm_beside_a_failing_source() {
+    let mut world = World::fleet(3);
+    world.source("web", "aaaa", Kind::Sampling);
+    world.fail("aaaa", "SERVFAIL");
+    world.run(10);
+    world.list("api", []);
+    world.run(10);
+    assert_eq!(world.count(is_alarm(Alarm::Empty)), 1);
+}
+
+#[test]
 fn answer_without_our_node_raises_an_alarm() {
     let mut world = World::fleet(3);
     world.list("api", 2..=3);
