@@ -15,7 +15,7 @@ use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Millis, SecretText};
 use crate::env::Env;
 use crate::kit::basename::Basenames;
-use crate::kit::entries::{self, Entry, MOST_BYTES};
+use crate::kit::entries::{self, Entry, Listed, MOST_BYTES};
 use crate::kit::options::{HOST_BASENAME, Options as _, POLLING_INTERVAL, options, takes};
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
@@ -88,8 +88,10 @@ impl Poll for Program {
     fn poll<'a>(&'a self, cx: &'a PollCx) -> BoxFuture<'a, Result<Answer, DiscoverError>> {
         Box::pin(async {
             let printed = self.run().await?;
-            let entries = self.read(&printed)?;
-            entries::answer(&self.name, entries, &self.basenames, cx).await
+            let (entries, notes) = self.read(&printed)?;
+            let mut answer = entries::answer(&self.name, entries, &self.basenames, cx).await?;
+            answer.notes.extend(notes);
+            Ok(answer)
         })
     }
 }
@@ -119,8 +121,8 @@ impl Program {
         Ok(printed)
     }
 
-    /// The entries in its output. An error quotes none of it, because it may hold a token.
-    fn read(&self, printed: &[u8]) -> Result<Vec<Entry>, DiscoverError> {
+    /// The entries in its output. Errors and notes quote none of it, because it may hold a token.
+    fn read(&self, printed: &[u8]) -> Result<Listed, DiscoverError> {
         let wrong = |why: String, text: &str| DiscoverError::ProgramOutput {
             program: self.name.clone(),
             why,
@@ -128,19 +130,38 @@ impl Program {
         };
 
         // The JSON parser's message follows the colon, and may quote a value.
-        let entries = entries::read(printed).map_err(|why| match why.split_once(": ") {
+        let mut entries = entries::read(printed).map_err(|why| match why.split_once(": ") {
             Some((what, detail)) => wrong(what.to_owned(), detail),
             None => self.unusable(why),
         })?;
 
-        for (index, Entry { text, .. }) in entries.iter().enumerate() {
-            let basename = if text.contains('@') { "" } else { "a@" };
-            if format!("{basename}{text}").parse::<NodeName>().is_err() {
-                let place = entries::place(printed, index, text);
-                return Err(wrong(format!("{place} is not a node name or host"), text));
+        let is_host = |entry: &Entry| !entry.text.contains('@');
+        let is_valid = |entry: &Entry| {
+            let basename = if is_host(entry) { "a@" } else { "" };
+            format!("{basename}{}", entry.text)
+                .parse::<NodeName>()
+                .is_ok()
+        };
+        let fault = |index: usize, entry: &Entry| {
+            let place = entries::place(printed, index, &entry.text);
+            format!("{place} is not a node name or host")
+        };
+
+        // Learned names are a sample, so a wrong host is like one that doesn't answer.
+        let skips_hosts = matches!(self.basenames, Basenames::Learn(_))
+            && entries.iter().any(|it| is_host(it) && is_valid(it));
+        let mut notes = Vec::new();
+        for (index, entry) in entries.iter().enumerate().filter(|(_, it)| !is_valid(it)) {
+            if !(skips_hosts && is_host(entry)) {
+                return Err(wrong(fault(index, entry), &entry.text));
+            }
+            if notes.is_empty() {
+                notes.push(format!("{}: {}", self.name, fault(index, entry)));
             }
         }
-        Ok(entries)
+
+        entries.retain(is_valid);
+        Ok((entries, notes))
     }
 
     fn unusable(&self, why: String) -> DiscoverError {

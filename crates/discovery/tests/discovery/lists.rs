@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use crate::support::http_server::{HttpServer, ok};
-use crate::support::{build, first, line, start};
+use crate::support::{build, first, hosts, line, start};
 use serde_json::json;
 use trunkline_discovery::Report;
 
@@ -81,6 +81,24 @@ async fn wrong_output_of_a_program_is_not_quoted() {
         let options = format!("strategy = 'exec'\ncommand = ['printf', '{printed}']");
         let said = line(&first(&options, ME).await);
         assert!(said.contains(expected) && !said.contains("hush"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn wrong_host_of_a_program_is_skipped_when_names_are_learned() {
+    hosts().list("10.0.0.6", &["web"]);
+    let options = |printed: &str| {
+        format!("strategy = 'exec'\nnode_basename = 'learn'\ncommand = ['printf', '{printed}']")
+    };
+    let fault = "printf: line 1 is not a node name or host";
+
+    let report = first(&options(r"Bearer hush\n10.0.0.6"), ME).await;
+    assert_eq!(nodes(&report), ["web@10.0.0.6"]);
+    assert_eq!(report.answer.unwrap().notes, [fault]);
+
+    for printed in ["Bearer hush", r"app@@hush\n10.0.0.6"] {
+        let said = line(&first(&options(printed), ME).await);
+        assert!(said.starts_with(fault) && !said.contains("hush"), "{said}");
     }
 }
 
