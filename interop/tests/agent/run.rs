@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release, free_port};
 use trunkline_interop::process::Process;
-use trunkline_interop::verb::Desk;
+use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
 
 const COOKIE: &str = "verbs-0123456789-abcdefghij";
@@ -116,6 +116,35 @@ fn two_nodes_become_one_cluster() -> Result<()> {
             "{log}"
         );
     }
+    Ok(())
+}
+
+#[test]
+fn refused_cookie_of_the_build_is_explained() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let _a = node(&epmd, NODES[0])?;
+    let _b = Otp::start(&epmd, NODES[1], "another-build-0123456789", &[])?;
+    let (desk, _) = desk(&epmd, NODES[0])?;
+    std::fs::create_dir(desk.dir().join("releases"))?;
+    std::fs::write(desk.dir().join("releases/COOKIE"), COOKIE)?;
+    let in_release = |args: &[&str]| {
+        let mut command = desk.command(args);
+        command.env("RELEASE_ROOT", desk.dir());
+        command
+    };
+    let note = ", the same as this build's releases/COOKIE";
+    let hint = "a clean build makes a new cookie";
+
+    let said = Said::of(&mut in_release(&["doctor", NODES[1]]))?;
+    let text = said.out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains(note) && text.contains(hint), "{said:?}");
+
+    let agent = Process::start(in_release(&["run"]), desk.dir().join("run.log"))?;
+    let hinted = wait::within(PATIENCE, || agent.output().contains(hint).then_some(()));
+    let log = agent.output();
+    assert!(hinted.is_some(), "{log}");
+    let source = format!("the cookie is the one in RELEASE_COOKIE{note}");
+    assert!(log.contains(&source) && !log.contains(COOKIE), "{log}");
     Ok(())
 }
 

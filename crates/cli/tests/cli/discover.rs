@@ -29,6 +29,24 @@ fn discover(text: &str) -> String {
 const LIST: &str = "[topologies.list]\nstrategy = 'epmd'\nhosts = ['b@10.0.0.2', 'a@10.0.0.1']\n";
 
 #[test]
+fn wrong_line_of_a_program_is_shown_except_in_json() {
+    let text = "[topologies.own]\nstrategy = 'exec'\ncommand = ['printenv', 'PRINTED']\n";
+    for (args, is_shown) in [("discover", true), ("discover --json", false)] {
+        let (_dir, mut command) = with_config(text, args);
+        command.env("PRINTED", "a@127.0.0.1\nBearer stray");
+        let output = command.output().unwrap();
+        let said = if is_shown {
+            output.stderr
+        } else {
+            output.stdout
+        };
+        let said = String::from_utf8(said).unwrap();
+        assert!(said.contains("line 2 is not a node name or host"), "{said}");
+        assert_eq!(said.contains("Bearer stray"), is_shown, "{said}");
+    }
+}
+
+#[test]
 fn topology_that_is_off_shows_the_reason() {
     let text = "[topologies.a]\nstrategy = 'dns'\nquery = { env = 'DNS_CLUSTER_QUERY' }\n\
                 [topologies.b]\nstrategy = 'digitalocean'\nenabled = false\n";
