@@ -204,7 +204,8 @@ fn link_that_stays_saturated_or_carries_nothing_raises_an_alarm() -> Result<()> 
     // The link is idle, so only its ticks can show this.
     pair.other.firewall(&["ip saddr 10.20.0.1 drop"])?;
     let stalled = format!("the link to {B} carries nothing");
-    pair.until_status(&["alarms:\n  link_stalled  for ", &stalled]);
+    let headline = format!("1 of 1 peers connected, but the link to {B} is stalled\n");
+    pair.until_status(&[&headline, "alarms:\n  link_stalled  for ", &stalled]);
     assert!(pair.has_metric("link_stalled", 1));
     pair.a.eval(&format!("erlang:disconnect_node('{B}')"))?;
     pair.until_logged("INFO alarm over (link_stalled): it lasted ");

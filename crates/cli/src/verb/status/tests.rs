@@ -204,6 +204,26 @@ fn silent_node_is_not_reported_as_connected() {
 }
 
 #[test]
+fn headline_has_the_stalled_links_of_connected_peers() {
+    let peers = [
+        peer("b@h", "connected", json!({})),
+        peer("c@h", "connected", json!({})),
+        peer("d@h", "waiting", json!({})),
+    ];
+    for (b, c, end) in [
+        ("good", "unknown", ""),
+        ("lossy", "stalled", ", but the link to c@h is stalled"),
+        ("stalled", "stalled", ", but 2 links are stalled"),
+    ] {
+        // The last reading is older than the loss of d@h.
+        let links = json!({"b@h": {"state": b}, "c@h": {"state": c}, "d@h": {"state": "stalled"}});
+        let said = with_health(&peers, json!({"links": links}));
+        let headline = format!("app@10.0.0.5: 2 of 3 peers connected{end}\n");
+        assert!(said.starts_with(&headline), "{said}");
+    }
+}
+
+#[test]
 fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
     let connected = |node| peer(node, "connected", json!({"connected_ms": 4000}));
     let closed = json!({"reason": {"code": "closed", "text": "closed"}});

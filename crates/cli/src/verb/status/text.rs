@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use trunkline::health::LinkState;
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus, duration};
 
@@ -29,8 +30,7 @@ pub(super) fn text(
             peers.entry(peer.node.as_str()).or_insert(peer);
         }
     }
-    let connected = peers.values().filter(|peer| is_connected(peer)).count();
-    let mut out = head(status, health, (connected, peers.len()), syntax);
+    let mut out = head(status, health, &peers, syntax);
     let (mut draining, others): (Vec<_>, Vec<_>) = peers
         .into_values()
         .partition(|peer| is_draining(peer, health));
@@ -98,11 +98,11 @@ pub(super) fn text(
 fn head(
     status: &AgentStatus,
     health: &Health,
-    (connected, listed): (usize, usize),
+    peers: &BTreeMap<&str, &PeerStatus>,
     syntax: SyntaxFlag,
 ) -> String {
     let node = &status.node;
-    let says = match (&node.reason, node.attached, listed) {
+    let says = match (&node.reason, node.attached, peers.len()) {
         (Some(why), false, _) => {
             let what = format!(
                 "the agent is not attached to it ({}): {}",
@@ -112,7 +112,7 @@ fn head(
         }
         (None, false, _) => "the agent is not attached to it yet".to_owned(),
         (_, true, 0) => "no peers are listed".to_owned(),
-        (_, true, _) => format!("{connected} of {listed} peers connected"),
+        (_, true, _) => peers_connected(peers, health, syntax),
     };
     let says = health.silent_ms.map_or(says, |ms| {
         let time = duration(ms);
@@ -127,6 +127,29 @@ fn head(
         "{}\n",
         visible(&format!("{}: {says}", syntax.node(&node.name)))
     )
+}
+
+/// OTP keeps the link to a dead host until its tick, so the count alone would look healthy.
+fn peers_connected(
+    peers: &BTreeMap<&str, &PeerStatus>,
+    health: &Health,
+    syntax: SyntaxFlag,
+) -> String {
+    let connected = || peers.values().copied().filter(|peer| is_connected(peer));
+    let count = format!("{} of {} peers connected", connected().count(), peers.len());
+
+    let stalled = Vec::from_iter(connected().filter(|peer| {
+        let link = health.links.get(&peer.node);
+        link.is_some_and(|link| link.state == LinkState::Stalled)
+    }));
+    match stalled.as_slice() {
+        [] => count,
+        [peer] => format!(
+            "{count}, but the link to {} is stalled",
+            syntax.node(&peer.node)
+        ),
+        many => format!("{count}, but {} links are stalled", many.len()),
+    }
 }
 
 fn alarm(alarm: &ActiveAlarm) -> (String, String) {
