@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use trunkline_interop::otp::Release::Otp25;
 use trunkline_interop::reliability::{Fault, Source, Trial, name};
+use trunkline_interop::wait;
 
-use crate::trials::{SOON, finish, known, links_ended_by_the_tick, trial};
+use crate::trials::{
+    SOON, finish, known, links_ended_by_the_tick, links_ended_by_the_tick_with, trial,
+};
 
 /// Each agent gets one or two answers in this time. A departure takes three.
 const FLAP: Duration = Duration::from_secs(7);
@@ -40,7 +43,15 @@ fn dead_host_is_dropped_before_the_tick_after_a_readiness_flap_under_dns() {
         },
         ..known("dead-hosts")
     });
-    assert_eq!(links_ended_by_the_tick(&trial), 0);
+
+    let dead = name(4);
+    let warning =
+        format!("WARN connection lost: disconnect · {dead} · dropped: it has left the list");
+    let by_tick = links_ended_by_the_tick_with(&trial, |mesh| {
+        let found = wait::within(SOON, || mesh.log().find(&warning));
+        assert!(found.is_some(), "{}", mesh.log());
+    });
+    assert_eq!(by_tick, 0);
 }
 
 #[test]

@@ -32,10 +32,16 @@ pub(crate) fn finish<T>(trial: &Trial, look: impl FnOnce(&Mesh) -> Result<T>) ->
 
 /// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep their own links.
 pub(crate) fn links_ended_by_the_tick(trial: &Trial) -> usize {
+    links_ended_by_the_tick_with(trial, |_| {})
+}
+
+/// The same, and calls `check` when the survivors' mesh is whole.
+pub(crate) fn links_ended_by_the_tick_with(trial: &Trial, check: impl FnOnce(&Mesh)) -> usize {
     let (outcome, events) = finish(trial, |mesh| {
         mesh.until_whole(trial.patience);
         // Shown if the test fails.
         println!("{:?}\n{}", mesh.events(), mesh.report());
+        check(mesh);
         Ok(mesh.events())
     });
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");

@@ -56,13 +56,6 @@ pub(super) fn visitor(node: &NodeName, visitor: &NodeName, me: &NodeName) -> Mem
     ))
 }
 
-/// `trunkline events` finds this line by its words up to "the list", also in the records of other agents.
-pub(super) fn dropped(node: &NodeName, me: &NodeName) -> MemberEvent {
-    MemberEvent::Note(format!(
-        "disconnected {node}: it has left the list, and neither it nor its host answers any member · {me}"
-    ))
-}
-
 /// At most this many paths are named. The status has all of them.
 const SHOWN: usize = 4;
 

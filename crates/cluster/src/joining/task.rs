@@ -109,7 +109,7 @@ impl JoinTask {
             Output::HangUp(peer) => return self.steps.disconnect(&peer),
             Output::Event(event) => log::event(event, me, &lock(&self.steps.unresolved)),
             Output::Visitor(node, visitor) => Some(log::visitor(&node, &visitor, me)),
-            Output::Dropped(node) => Some(log::dropped(&node, me)),
+            Output::Dropped(node) => Some(MemberEvent::Dropped(node)),
         };
         // If the driver is gone, it has dropped us too, and the line is not needed.
         line.map(|line| self.events.send(line));

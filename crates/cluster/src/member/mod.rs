@@ -174,6 +174,9 @@ pub enum MemberEvent {
     /// The member has no link, although this peer answers.
     #[doc(hidden)]
     KeptOut(NodeName, Reason),
+    /// The member is about to end its link to this dead peer, which has left the list.
+    #[doc(hidden)]
+    Dropped(NodeName),
     /// The member or a peer says what it is about to do.
     #[doc(hidden)]
     Notice(Notice),

@@ -9,6 +9,7 @@ use trunkline::{ClusterEvent, MemberEvent};
 use trunkline_proto::{Reason, Step};
 use trunkline_reconcile::Membership;
 
+use crate::logs::Logs;
 use crate::pretend::{Stage, name, until};
 
 const ALL: [&str; 3] = ["me@h", "a@h", "b@h"];
@@ -89,6 +90,34 @@ async fn peer_that_comes_back_is_never_a_warning_and_its_next_crash_is() {
     scene.goes("a@h", "connection_closed");
     let warnings = scene.warnings(60, &ALL).await;
     assert_eq!(warnings, ["connection lost:", "cannot connect"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
+    let cause = "it has left the list, and neither it nor its host answers any member";
+    let lost = "connection lost: disconnect · a@h";
+    for (dropped, seconds_before, expected) in [
+        ("a@h", 0, format!("{lost} · dropped: {cause}")),
+        ("a@h", 60, lost.to_owned()),
+        ("b@h", 0, lost.to_owned()),
+    ] {
+        let logs = Logs::start();
+        let mut scene = Scene::whole().await;
+        scene.stage.tell(MemberEvent::Dropped(name(dropped)));
+        sleep(Duration::from_secs(seconds_before)).await;
+        scene.goes("a@h", "disconnect");
+
+        let line = logs.wait_for(lost).await;
+        assert!(line.contains("WARN") && line.ends_with(&expected), "{line}");
+
+        // Hooks, telemetry and the records are made from these events.
+        let events = std::iter::from_fn(|| scene.events.try_recv().ok());
+        let said = Vec::from_iter(events.map(|event| event.to_string()));
+        let note = format!("disconnected {dropped}: {cause} · me@h");
+        assert!(said.contains(&note), "{said:?}");
+        assert!(said.contains(&lost.to_owned()), "{said:?}");
+        scene.stage.cluster.shutdown().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

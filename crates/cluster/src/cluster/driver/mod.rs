@@ -311,6 +311,7 @@ impl Driver {
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
             MemberEvent::KeptOut(peer, reason) => self.kept_out(peer, reason),
+            MemberEvent::Dropped(peer) => self.dropped(peer),
             link => match &mut self.attaching {
                 // One more read covers all of them.
                 Some(attaching)
@@ -342,6 +343,7 @@ impl Driver {
             | MemberEvent::Note(_)
             | MemberEvent::ListingWanted
             | MemberEvent::KeptOut(..)
+            | MemberEvent::Dropped(_)
             | MemberEvent::Alert(_)
             | MemberEvent::AlertOver(_) => {}
         }

@@ -8,7 +8,7 @@ use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
-use crate::cluster::event::ClusterEvent;
+use crate::cluster::event::{ClusterEvent, WHY_DROPPED};
 use crate::cluster::work::Done;
 use crate::member::MemberEvent;
 use crate::member::notice::{AWAY_LIMIT, Detail, Notice};
@@ -58,6 +58,14 @@ impl Driver {
     /// Reports that the member is alone, as the kind of event that hooks and telemetry both get.
     pub(super) fn kept_out(&mut self, peer: NodeName, reason: Reason) {
         self.say(Event::CannotConnect { peer, reason });
+    }
+
+    /// Reports that the member drops a dead peer. `trunkline events` finds the note by its words.
+    pub(super) fn dropped(&mut self, peer: NodeName) {
+        let me = self.shared.engine().me().clone();
+        let note = format!("disconnected {peer}: {WHY_DROPPED} · {me}");
+        self.shared.say(&ClusterEvent::Note(note));
+        self.link_lines.note_drop(peer);
     }
 
     fn say(&mut self, mut event: Event) {

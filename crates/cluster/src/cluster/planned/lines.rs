@@ -1,25 +1,43 @@
 //! Logs the ends and returns of links. The warning for a closed link waits for a late notice. The
 //! engine and the subscribers get each event at once.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use tokio::time::Instant;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Event;
 
 use super::Plans;
 use super::ends::{LATE, is_closed};
-use crate::cluster::event::ClusterEvent;
+use crate::cluster::event::{ClusterEvent, WHY_DROPPED};
 
-/// The lines that wait, oldest first.
+/// A drop explains a loss for this time. It needs an end, because the disconnect can fail, and the
+/// engine reports no loss that it expects.
+const DROP_EXPLAINS: Duration = Duration::from_secs(30);
+
 #[derive(Default)]
-pub(crate) struct LinkLines(Vec<Line>);
+pub(crate) struct LinkLines {
+    /// The lines that wait, oldest first.
+    waiting: Vec<Line>,
+    /// When the member dropped each peer whose loss has no line yet.
+    drops: BTreeMap<NodeName, Instant>,
+}
 
 struct Line {
     peer: NodeName,
     event: ClusterEvent,
     due: Instant,
+    is_drop: bool,
 }
 
 impl LinkLines {
+    /// The member is about to drop `peer`. OTP's reason for that loss is only `disconnect`.
+    pub(crate) fn note_drop(&mut self, peer: NodeName) {
+        self.drops.retain(|_, at| at.elapsed() < DROP_EXPLAINS);
+        self.drops.insert(peer, Instant::now());
+    }
+
     /// Takes the event if it is the end or the start of a link. [`log`](Self::log) writes its line.
     pub(crate) fn take(&mut self, event: &ClusterEvent) -> bool {
         let (peer, waits) = match event {
@@ -27,31 +45,34 @@ impl LinkLines {
             ClusterEvent::Engine(Event::Connected { peer }) => (peer, false),
             _ => return false,
         };
+
         let now = Instant::now();
-        self.0.push(Line {
+        let dropped = self.drops.remove(peer).filter(|_| event.is_warning());
+        self.waiting.push(Line {
             peer: peer.clone(),
             event: event.clone(),
             due: if waits { now + LATE } else { now },
+            is_drop: dropped.is_some_and(|at| at.elapsed() < DROP_EXPLAINS),
         });
         true
     }
 
     /// When the first line has waited long enough.
     pub(crate) fn due(&self) -> Option<Instant> {
-        self.0.first().map(|line| line.due)
+        self.waiting.first().map(|line| line.due)
     }
 
     /// Writes the lines that are due or explained. Those about one peer keep their order.
     pub(crate) fn log(&mut self, plans: &Plans) {
         let now = Instant::now();
-        for line in std::mem::take(&mut self.0) {
-            let is_behind = self.0.iter().any(|it| it.peer == line.peer);
+        for line in std::mem::take(&mut self.waiting) {
+            let is_behind = self.waiting.iter().any(|it| it.peer == line.peer);
             let cause = plans.cause_of_end(&line.peer);
             match cause.filter(|_| line.event.is_warning()) {
-                _ if is_behind => self.0.push(line),
+                _ if is_behind => self.waiting.push(line),
                 Some(cause) => tracing::info!("{} · planned: {cause}", line.event),
-                None if line.due <= now => line.event.log(&line.event),
-                None => self.0.push(line),
+                None if line.due <= now => line.log(),
+                None => self.waiting.push(line),
             }
         }
     }
@@ -59,6 +80,17 @@ impl LinkLines {
 
 impl Drop for LinkLines {
     fn drop(&mut self) {
-        self.0.iter().for_each(|line| line.event.log(&line.event));
+        self.waiting.iter().for_each(Line::log);
+    }
+}
+
+impl Line {
+    fn log(&self) {
+        let event = &self.event;
+        if self.is_drop {
+            tracing::warn!("{event} · dropped: {WHY_DROPPED}");
+        } else {
+            event.log(event);
+        }
     }
 }
