@@ -38,7 +38,7 @@ pub fn is_published(listed: &NodeName, actual: &NodeName) -> bool {
 
 /// The default networks of Docker and Podman. Docker's later ones, 172.31.0.0/16 and 192.168.0.0/16,
 /// are left out: the default VPC of AWS and most LANs use them.
-const fn is_bridge(ip: IpAddr) -> bool {
+pub const fn is_bridge(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => matches!(ip.octets(), [172, 17..=30, ..] | [10, 88 | 89, ..]),
         IpAddr::V6(_) => false,

@@ -91,7 +91,12 @@ fn missing_host_of_libcluster_is_named_with_its_cause() -> Result<()> {
 fn peers_are_looked_up_with_the_nodes_name_server() -> Result<()> {
     let site = Site::new()?;
     let mut dns = NameServer::start(&site.lab.host(53)?, 0)?;
-    let records = [1, 53].map(|n| Record::address("app.internal", [10, 20, 0, n]));
+    let records = [
+        ("app.internal", 1),
+        ("app.internal", 53),
+        ("one.internal", 53),
+    ];
+    let records = records.map(|(name, n)| Record::address(name, [10, 20, 0, n]));
     dns.serve("internal", records.into())?;
     site.server
         .resolve_with(&[dns.host().private().into()], &[])?;
@@ -102,14 +107,18 @@ fn peers_are_looked_up_with_the_nodes_name_server() -> Result<()> {
     libcluster(&node, "DNSPoll", &poll("typo.internal"))?;
     site.fails(&app, &["peers/no_results"])?
         .says("peers", "typo.internal");
+    libcluster(&node, "DNSPoll", &poll("one.internal"))?;
+    site.fails(&app, &["peers/epmd_unreachable"])?
+        .says("peers", "load balancer");
     let service = r#"{service, <<"app.internal">>}, {application_name, <<"app">>}"#;
     for (strategy, config) in [
         ("DNSPoll", &*poll("app.internal")),
         ("Kubernetes.DNS", service),
     ] {
         libcluster(&node, strategy, config)?;
-        site.fails(&app, &["peers/epmd_unreachable"])?
-            .says("peers", "to app@10.20.0.53,");
+        let found = site.fails(&app, &["peers/epmd_unreachable"])?;
+        found.says("peers", "to app@10.20.0.53,");
+        assert!(!found.lines_of("peers").contains("load balancer"));
     }
 
     // The options of this strategy name no peer.
@@ -238,6 +247,32 @@ fn lone_node_is_told_what_its_topology_lacks() -> Result<()> {
     site.fails(&app, &["peers/epmd_unreachable"])?
         .says("peers", "finds no node on 10.20.0.2")
         .says("peers", "open TCP port 4369");
+    Ok(())
+}
+
+#[test]
+fn lone_node_is_told_what_is_switched_off() -> Result<()> {
+    let mut site = Site::new()?;
+    site.env = vec![("KUBERNETES_SERVICE_HOST", site.desk.private().to_string())];
+    let node = site.node("app", "")?;
+    let alone = || site.finds(&[node.name()], &[], &["paths/alone"]);
+
+    load(&node, &["-module('Elixir.DNSCluster')."])?;
+    alone()?
+        .says(
+            "paths",
+            "DNSCluster is off, and DNS_CLUSTER_QUERY is not set",
+        )
+        .says("source", "none is guessed beside dns_cluster");
+
+    run(&node, "register('Elixir.Trunkline.Application', self())")?;
+    node.eval("application:set_env(trunkline, start, child)")?;
+    alone()?
+        .says("paths", "no child {Trunkline, ...} has started")
+        .says("source", "none is guessed beside the package");
+
+    node.eval("application:unset_env(trunkline, start), code:delete('Elixir.DNSCluster')")?;
+    alone()?.says("paths", "config :trunkline has no topology");
     Ok(())
 }
 

@@ -13,7 +13,12 @@ use crate::doctor::site::{COOKIE, PATIENCE, Site};
 fn dns_answers_are_shown_and_listed_peers_are_dialled() -> Result<()> {
     let mut site = Site::new()?;
     let mut dns = NameServer::start(&site.lab.host(53)?, 0)?;
-    let records = [1, 53].map(|n| Record::address("app.internal", [10, 20, 0, n]));
+    let records = [
+        ("app.internal", 1),
+        ("app.internal", 53),
+        ("one.internal", 53),
+    ];
+    let records = records.map(|(name, n)| Record::address(name, [10, 20, 0, n]));
     dns.serve("internal", records.into())?;
     site.desk
         .resolve_with(&[dns.host().private().into()], &[])?;
@@ -35,6 +40,9 @@ fn dns_answers_are_shown_and_listed_peers_are_dialled() -> Result<()> {
     ];
     site.fails(&[], &["epmd/epmd_unreachable"])?
         .says("name", "listed by a source: app@10.20.0.53");
+    site.env[1].1 = "one.internal".into();
+    site.fails(&[], &["epmd/epmd_unreachable"])?
+        .says("epmd", "load balancer");
     dns.fail("internal")?;
     // A and AAAA are a source each.
     site.fails(&[], &["source/source_failed"; 2])?

@@ -2,6 +2,8 @@
 
 mod alarms;
 pub(super) mod all;
+mod alone;
+mod balancer;
 mod certificates;
 mod clock;
 pub(super) mod cookie;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
+use super::alone::{self, Cause};
 use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
@@ -25,10 +26,16 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     {
         return Vec::new();
     }
-    judge(cluster, exam.targets.is_one_cluster)
+    judge(cluster, exam.targets.is_one_cluster, |node| {
+        alone::cause(node, exam)
+    })
 }
 
-fn judge(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
+fn judge(
+    cluster: &Cluster,
+    is_one_cluster: bool,
+    why_alone: impl Fn(&NodeName) -> Option<Cause>,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut partitions = Vec::new();
     for answers in cluster.partitions() {
@@ -96,13 +103,21 @@ fn judge(cluster: &Cluster, is_one_cluster: bool) -> Vec<Finding> {
     // A Rust node that only calls others is hidden on purpose.
     let is_client = cluster.members.values().any(Member::is_hidden_rust);
     if findings.is_empty() && cluster.members.len() == 1 && !is_client {
-        let cure = "if it should have one, name both: trunkline doctor NODE PEER";
-        findings.push(PATHS.warn("alone", "the node has no peer", cure));
+        findings.push(of_lone_node(cluster.members.keys().find_map(why_alone)));
     }
     PATHS.or_ok(
         findings,
         "all members that answer are connected with each other",
     )
+}
+
+fn of_lone_node(cause: Option<Cause>) -> Finding {
+    let (why, fix) = match cause {
+        Some(Cause { text, fix }) => (format!(": {text}"), fix),
+        None => (String::new(), "name both: trunkline doctor NODE PEER"),
+    };
+    let text = format!("the node has no peer{why}");
+    PATHS.warn("alone", text, format!("if it should have one, {fix}"))
 }
 
 /// The partitions in which only Rust nodes have answered.
@@ -176,7 +191,7 @@ mod tests {
                 .members
                 .insert("a@h".parse().unwrap(), Member::of_rust(0, &[]));
             cluster.members.insert("b@h".parse().unwrap(), apart);
-            Vec::from_iter(judge(&cluster, true).iter().map(|it| it.code))
+            Vec::from_iter(judge(&cluster, true, |_| None).iter().map(|it| it.code))
         };
         assert_eq!(codes(false), [Some("partitioned")]);
         assert_eq!(codes(true), [None]);

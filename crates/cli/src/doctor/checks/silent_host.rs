@@ -5,6 +5,7 @@ use trunkline_agent::health::Health;
 use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
 
+use super::balancer;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
@@ -25,7 +26,7 @@ pub(super) fn explained_routes(exam: &Examination) -> Vec<(NodeName, Finding)> {
     findings
 }
 
-/// Rewrites a finding about a port that doesn't answer, if the links to `node` show more.
+/// Rewrites a finding about a port that doesn't answer, if links or lists show more about `node`.
 pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) {
     let (agents, survey) = (&exam.agents, &exam.survey);
     let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
@@ -33,6 +34,8 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
         && let Some(evidence) = of_survey(node, survey).or_else(by_agent)
     {
         evidence.rewrite(finding);
+    } else {
+        balancer::explain(node, finding, exam);
     }
 }
 

@@ -44,6 +44,8 @@ pub(crate) struct Sources {
     pub(crate) apart: BTreeSet<String>,
     /// All listed nodes, also those that are connected, kept apart or stopped on purpose.
     pub(crate) all: BTreeSet<NodeName>,
+    /// Each peer that is the whole list of a topology that asks the DNS.
+    pub(crate) sole_answers: BTreeSet<NodeName>,
 }
 
 /// The findings on each source, and one for all listed nodes whose machines run another image.
@@ -195,6 +197,10 @@ impl Sources {
                 listed.len(),
             ));
         }
+        if asks_dns(topology.strategy) && listed.len() == 1 {
+            let peers = listed.keys().filter(|node| Some(*node) != me);
+            self.sole_answers.extend(peers.cloned());
+        }
         self.listed.extend(listed);
     }
 
@@ -260,6 +266,13 @@ impl Sources {
         let peers = topology.peers.iter();
         self.all
             .extend(peers.filter_map(|peer| peer.node.parse::<NodeName>().ok()));
+        if let [peer] = &topology.peers[..]
+            && asks_dns(&topology.strategy)
+            && !topology.lists_self
+        {
+            self.sole_answers.extend(peer.node.parse::<NodeName>().ok());
+        }
+
         for source in &topology.sources {
             let id = &source.id;
             if let Some(error) = &source.error {
@@ -298,6 +311,10 @@ impl Sources {
             ));
         }
     }
+}
+
+fn asks_dns(strategy: &str) -> bool {
+    matches!(strategy, "dns" | "kubernetes_dns")
 }
 
 /// The check and the code for a reason that depends on the name or the flags of the node that dials.

@@ -104,10 +104,30 @@
     %% An agent has taken over from libcluster, and the old key does no harm.
     HasAgent = lists:any(fun(Node) -> lists:member(Text(Node), [Prefix ++ Text(node()) || Prefix <- ["rem-trunkline-", "trunkline-"]]) end, nodes(hidden)),
     Idle = try [Text(Topology) || not HasAgent, not lists:keymember(libcluster, 1, Answers), {Topology, _} <- Configured] catch _:_ -> [] end,
+
+    %% With `query: :ignore`, neither DNSCluster nor our child leaves a process to ask. A release
+    %% also loads a dependency that it no longer uses, so any other way to find peers comes first.
+    HasOtherWay = Answers =/= [] orelse Idle =/= [] orelse HasAgent
+        orelse is_pid(whereis('Elixir.Trunkline.Agent')) orelse os:getenv("TRUNKLINE_EXEC", "") =/= "",
+    Package = is_pid(whereis('Elixir.Trunkline.Application')) andalso maps:from_list(application:get_all_env(trunkline)),
+    Off = case {Package, erlang:module_loaded('Elixir.DNSCluster'), os:getenv("DNS_CLUSTER_QUERY", "")} of
+        _ when HasOtherWay -> none;
+        {#{agent := false}, _, _} -> disabled;
+        %% With topologies the package lacks only its binary, and has logged that.
+        {#{start := child}, _, _} ->
+            case map_size(persistent_term:get('Elixir.Trunkline.Topologies', #{})) of 0 -> child; _ -> none end;
+        {#{topologies := Written}, _, _} when Written =/= [], Written =/= nil -> none;
+        {_, true, ""} -> no_query;
+        {_, true, _} -> unused_query;
+        {#{}, _, ""} -> no_topology;
+        _ -> none
+    end,
+    Unused = [dns_cluster || Off =:= no_query] ++ ["the package trunkline" || Off =:= child orelse Off =:= no_topology],
     #{
-        libraries => lists:usort([Library || {Library, _} <- Answers] ++ [libcluster || Idle =/= []]),
+        libraries => lists:usort([Library || {Library, _} <- Answers] ++ [libcluster || Idle =/= []] ++ Unused),
         lists => Found,
         idle => Idle,
+        off => Off,
         connected => nodes(connected),
         known => lists:sublist(nodes(known) -- [nonode@nohost, node() | nodes(connected)], 100),
         is_long => init:get_argument(name) =/= error,

@@ -42,17 +42,33 @@ pub(super) fn libraries(asked: &Asked) -> BTreeSet<&str> {
 pub(super) struct Wanted {
     pub(super) node: NodeName,
     pub(super) form: NameForm,
-    /// `libcluster` and `dns_cluster`, as far as it uses them. A library may have no list.
+    /// `libcluster`, `dns_cluster` and our package, as far as it uses them. A library may have no list.
     libraries: Vec<String>,
     pub(super) lists: Vec<List>,
     /// The topologies in `config :libcluster`, if no `Cluster.Supervisor` was found.
     pub(super) idle: Vec<String>,
+    pub(super) off: Option<Off>,
     /// Its visible and hidden connections.
     pub(super) connected: BTreeSet<NodeName>,
     /// The other nodes that it knows of. Those whose dial has failed are among them.
     pub(super) known: BTreeSet<NodeName>,
     /// The addresses of its host.
     addresses: BTreeSet<IpAddr>,
+}
+
+/// Why a node that has dns_cluster or our package looks for no peers.
+#[derive(Clone, Copy)]
+pub(super) enum Off {
+    /// `DNSCluster` has no process, and `DNS_CLUSTER_QUERY` is not set.
+    NoQuery,
+    /// `DNSCluster` has no process, although that variable is set.
+    UnusedQuery,
+    /// The package waits for a child with a query or a topology.
+    Child,
+    /// The package has `agent: false`.
+    Disabled,
+    /// The package has no topology, and has started no agent.
+    NoTopology,
 }
 
 /// One topology of libcluster, one host of its `.hosts.erlang`, or one query of dns_cluster.
@@ -128,6 +144,14 @@ impl Wanted {
         *peer == self.node || (peer.alive() == self.node.alive() && addresses.iter().any(is_own))
     }
 
+    /// Whether `peer` is on another host, and the whole answer to one of the DNS queries.
+    pub(super) fn is_sole_answer(&self, peer: &NodeName) -> bool {
+        let queries = self.lists.iter().filter(|it| it.query.is_some());
+        let mut answers = queries.filter_map(|it| it.nodes.as_ref());
+        answers.any(|nodes| nodes.len() == 1 && nodes.contains(peer))
+            && peer.ip().is_none_or(|ip| !self.addresses.contains(&ip))
+    }
+
     pub(super) fn read(node: &NodeName, answer: &Term) -> Option<Self> {
         let map = answer.as_map()?;
         let get = |key| map.get_atom(key);
@@ -142,12 +166,24 @@ impl Wanted {
             },
             libraries: texts("libraries")?,
             idle: texts("idle")?,
+            off: get("off").and_then(off),
             lists: get("lists")?.as_list()?.iter().filter_map(list).collect(),
             connected: node_names(get("connected")?),
             known: member_names(get("known")?),
             addresses: addresses.filter_map(parsed).collect(),
         })
     }
+}
+
+fn off(term: &Term) -> Option<Off> {
+    Some(match term.as_atom()?.as_str() {
+        "no_query" => Off::NoQuery,
+        "unused_query" => Off::UnusedQuery,
+        "child" => Off::Child,
+        "disabled" => Off::Disabled,
+        "no_topology" => Off::NoTopology,
+        _ => return None,
+    })
 }
 
 fn list(term: &Term) -> Option<List> {
