@@ -86,6 +86,9 @@ fn problems(report: &Report) -> Vec<Problem<'_>> {
 /// A finding can cause those of a higher rank. The last rank explains no other finding.
 fn rank(subject: &Subject, finding: &Finding) -> u8 {
     match (subject, finding.check.0) {
+        _ if matches!(finding.code, Some("weak_cookie" | "quota_low")) => 5,
+        // A list that has not come may be why the node has no peer.
+        (_, "source" | "peers") if finding.code == Some("not_checked") => 3,
         _ if finding.code == Some("not_checked") => 5,
         (_, "exposure" | "release") => 5,
         (_, "paths" | "global" | "mailboxes" | "mnesia" | "alarm") => 4,
@@ -170,6 +173,22 @@ mod tests {
                 "✓ passed    2 checks, which --all lists",
             ]
         );
+    }
+
+    #[test]
+    fn only_a_possible_cause_comes_before_a_missing_peer() {
+        for (subject, check, code, first) in [
+            (Subject::Sources, "source", "not_checked", "source"),
+            (Subject::Cluster, "peers", "not_checked", "peers"),
+            (Subject::Cluster, "links", "not_checked", "paths"),
+            (Subject::Sources, "source", "quota_low", "paths"),
+            (Subject::Host, "cookie", "weak_cookie", "paths"),
+        ] {
+            let mut report = Report::default();
+            report.add(Subject::Cluster, [Check("paths").warn("alone", "", "")]);
+            report.add(subject, [Check(check).warn(code, "", "")]);
+            assert_eq!(problems(&report)[0].finding.check.0, first, "{code}");
+        }
     }
 
     #[test]
