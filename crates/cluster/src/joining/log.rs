@@ -6,6 +6,7 @@ use trunkline_reconcile::healing::{HealingEvent, Hold, Path};
 use super::unresolved::Unresolved;
 use crate::member::MemberEvent;
 
+/// `trunkline events` finds the lines about paths by their words, also in stored records.
 pub(super) fn event(
     event: HealingEvent,
     me: &NodeName,

@@ -11,7 +11,7 @@ use super::{All, Draft, SKEW, Seen, silence, stops, words};
 use crate::events::record::{CLOSED, DISCONNECT, Kind};
 
 /// `global` gives up on a node after OTP's `net_setuptime` of 7 s for each of two steps.
-const GUEST: u64 = 15_000;
+pub(super) const GUEST: u64 = 15_000;
 /// How long an incident waits for its links to come back, before it counts as settled.
 const PATIENCE: u64 = 6000;
 
@@ -112,7 +112,7 @@ pub(super) fn outcome<'a: 'b, 'b>(
 }
 
 /// Whether all of them look like the work of `global`.
-fn are_cuts(losses: &[&Loss<'_>]) -> bool {
+pub(super) fn are_cuts(losses: &[&Loss<'_>]) -> bool {
     let is_cut = |it: &&Loss<'_>| it.is_disconnect() || it.is_closed_by_peer();
     losses.iter().all(is_cut) && losses.iter().any(|it| it.is_disconnect())
 }

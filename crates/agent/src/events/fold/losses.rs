@@ -17,6 +17,7 @@ const DEFAULT_TICK: u64 = 60_000;
 const MAX_TICK: u64 = 24 * 3_600_000;
 
 /// The end of one link.
+#[derive(Clone)]
 pub(super) struct Loss<'a> {
     /// The record of the end that noticed it first.
     pub(super) first: Seen<'a>,

@@ -6,6 +6,7 @@
 //! | `outages` | the same for a node that went silent and came back restarted |
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
+//! | `paths` | takes out the groups that fell because two nodes can't connect |
 //! | `absence` | whether and when a node came back |
 //! | `stops` | what is known of how a node stopped or exited |
 //! | `silence` | the same, where links timed out |
@@ -17,6 +18,7 @@ mod absence;
 mod causes;
 mod losses;
 mod outages;
+mod paths;
 mod removals;
 mod rest;
 mod routine;
@@ -209,8 +211,9 @@ pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) ->
     let mut losses = losses::losses(seen);
     let mut drafts = removals::take(&mut losses, all);
     drafts.extend(outages::take(&mut losses, all));
-    let bursts = losses::bursts(losses).into_iter();
-    drafts.extend(bursts.flat_map(|it| causes::explain(it, all)));
+    let mut bursts = losses::bursts(losses);
+    drafts.extend(paths::take(&mut bursts, all));
+    drafts.extend(bursts.into_iter().flat_map(|it| causes::explain(it, all)));
     for rule in [rest::pauses, rest::joins, rest::lines] {
         let mut is_used = vec![false; seen.len()];
         for used in drafts

@@ -162,15 +162,23 @@ fn describe_lines(draft: &mut Draft<'_>) {
     let texts = BTreeSet::from_iter(draft.core.iter().map(|it| &*it.record.text));
     let agents = if nodes.len() == 1 { "agent" } else { "agents" };
     let (first, nodes) = (draft.core[0], words::nodes(nodes));
+    let text = with_subject(&first.record.text);
     draft.text = match (first.record.event, texts.len() - 1) {
         (Kind::AgentStarted, _) => format!("the {agents} of {nodes} started"),
         (Kind::AgentStopped, _) => format!("the {agents} of {nodes} stopped"),
-        (_, 0) => format!("{nodes}: {}", first.record.text),
-        (_, more) => format!(
-            "{}: {} (and {more} more like it)",
-            first.node, first.record.text
-        ),
+        (_, 0) => format!("{nodes}: {text}"),
+        (_, more) => format!("{}: {text} (and {more} more like it)", first.node),
     };
+}
+
+/// Names the peer before a line that begins with a verb. The reporter would seem to be its subject.
+fn with_subject(line: &str) -> String {
+    let verbs = ["calls itself ", "fails its ", "passes its "];
+    let place = line.split(" · ").nth(1);
+    match place.and_then(|place| place.split(' ').next()) {
+        Some(peer) if verbs.iter().any(|verb| line.starts_with(verb)) => format!("{peer} {line}"),
+        _ => line.to_owned(),
+    }
 }
 
 /// Folds planned stops that follow each other, if the nodes came back or others took their place. `drafts` are in order.

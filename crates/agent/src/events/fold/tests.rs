@@ -2,6 +2,7 @@
 
 mod deploys;
 mod outages;
+mod paths;
 mod removals;
 mod stops;
 
@@ -453,6 +454,18 @@ fn lines_of_one_kind_are_counted() {
         "0 a agent_started; 5 b agent_started; 9 a note waiting",
         &["the agents of a and b started"],
     );
+}
+
+#[test]
+fn line_about_a_peer_begins_with_the_listed_node() {
+    for line in [
+        "calls itself c (name_mismatch), using that name · b",
+        "fails its health check: refused · b (web) · an existing link stays",
+        "passes its health check again · b (web)",
+    ] {
+        let record = format!("0 a log {}", line.replace(' ', "+"));
+        check(&record, &[&format!("a: b {line}")]);
+    }
 }
 
 #[test]

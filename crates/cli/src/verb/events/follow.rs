@@ -73,7 +73,10 @@ impl Printed {
         let before = std::mem::take(&mut self.0);
         let mut news = Vec::new();
         for incident in incidents {
-            let printed = incident.keys.iter().find_map(|key| before.get(key));
+            // A path may be found after its cuts were printed, and then has no other line.
+            let mut earlier = incident.keys.iter().filter_map(|key| before.get(key));
+            let printed =
+                earlier.find(|it| incident.cause != "broken_path" || it.0 == incident.cause);
             if printed.is_none() && incident.settled_ms > now_ms {
                 continue;
             }
@@ -130,6 +133,15 @@ mod tests {
             last_ms: 1000,
             settled_ms: 7000,
             keys: keys.to_vec(),
+        }
+    }
+
+    #[test]
+    fn path_that_is_found_late_is_printed_once() {
+        let mut printed = Printed::default();
+        for (cause, lines) in [("closed", 1), ("broken_path", 1), ("broken_path", 0)] {
+            let news = printed.news(vec![incident(cause, &[1], None)], 7000);
+            assert_eq!(news.len(), lines);
         }
     }
 

@@ -1,0 +1,191 @@
+//! Finds the links that `global` cut because two nodes can't connect, as at a join.
+//!
+//! The node that is cut off can't be asked, so to its peers it seems to have crashed. Only the
+//! agents' lines in the log name the cause. Released agents use the same words.
+
+use std::collections::BTreeMap;
+
+use super::absence::AFTERMATH;
+use super::causes::{self, GUEST, are_cuts, bare_draft, outcome};
+use super::losses::{CASCADE, Loss};
+use super::{All, Draft, SKEW, Seen, words};
+use crate::events::record::Kind;
+
+/// What follows the pairs in the line about broken paths.
+const BROKEN: &str = " can't connect, so the nodes can't all be in one cluster";
+/// The same for repaired paths.
+const REPAIRED: &str = " can connect again";
+/// How the lines about the effects of a broken path begin.
+const EFFECTS: [&str; 3] = [
+    "cannot connect (kept_out)",
+    "a join is held back: the name of ",
+    "this node was connected although ",
+];
+/// The agents report a path within this time after its cuts, or after its repair.
+const REPORTED: u64 = 15_000;
+/// Cuts that are further apart are separate incidents. An agent forgets a path after this time.
+const REPEATED: u64 = 60_000;
+
+/// The ends of a path, in order.
+type Pair<'a> = [&'a str; 2];
+
+#[derive(Default)]
+struct Fault<'a> {
+    /// Each broken path, with the first line that reports it.
+    paths: BTreeMap<Pair<'a>, Seen<'a>>,
+    losses: Vec<Loss<'a>>,
+}
+
+/// Takes the bursts that broken paths explain out of `bursts`, and returns their incidents.
+pub(super) fn take<'a>(bursts: &mut Vec<Vec<Loss<'a>>>, all: All<'a>) -> Vec<Draft<'a>> {
+    let mut faults: Vec<Fault<'a>> = Vec::new();
+    for burst in bursts.iter_mut() {
+        let at = burst.first().map_or(0, Loss::at);
+        let open = faults.pop_if(|fault| fault.lasts_until(at, all));
+        let mut fault = open.unwrap_or_default();
+        fault.take(burst, at, all);
+        if !fault.losses.is_empty() {
+            faults.push(fault);
+        }
+    }
+
+    bursts.retain(|burst| !burst.is_empty());
+    faults.iter().map(|fault| fault.explain(all)).collect()
+}
+
+impl<'a> Fault<'a> {
+    fn last_cut(&self) -> u64 {
+        self.losses.last().map_or(0, Loss::at)
+    }
+
+    fn lasts_until(&self, at: u64, all: All<'a>) -> bool {
+        at <= self.last_cut() + REPEATED && self.repaired(at, all).is_none()
+    }
+
+    /// When the last of its paths worked again, if that was by `until`.
+    fn repaired(&self, until: u64, all: All<'a>) -> Option<u64> {
+        self.paths.keys().try_fold(0, |latest: u64, path| {
+            let repair = all.during(self.last_cut()..=until).find(|seen| {
+                let is_linked = seen.is(Kind::LinkUp) && pair(seen.node, seen.peer()) == *path;
+                is_linked || pairs(*seen, REPAIRED).contains(path)
+            })?;
+            Some(latest.max(repair.at))
+        })
+    }
+
+    /// Takes all losses of `burst`, which began `at`, if a broken path is their cause.
+    fn take(&mut self, burst: &mut Vec<Loss<'a>>, at: u64, all: All<'a>) {
+        let mut paths = self.paths.clone();
+        for line in all.around(SKEW, at, REPORTED) {
+            for path in pairs(line, BROKEN) {
+                paths.entry(path).or_insert(line);
+            }
+        }
+        // A path whose own link is among the losses worked until then.
+        paths.retain(|[one, other], _| {
+            burst.iter().any(|it| it.has(one) || it.has(other))
+                && !burst.iter().any(|it| it.has(one) && it.has(other))
+        });
+        if paths.is_empty() {
+            return;
+        }
+
+        // A new report shows that both ends outlived the loss. Any other node may have crashed.
+        let is_reported = |node: &str| {
+            let mut reports = paths.iter();
+            reports.any(|(path, line)| path.contains(&node) && at <= line.at + SKEW)
+        };
+        let is_cut = |loss: &Loss<'_>| {
+            let is_alive = loss.back().is_some() || loss.nodes().into_iter().any(is_reported);
+            loss.is_disconnect() || loss.is_closed_by_peer() && is_alive
+        };
+        // A known path costs links again only when a node dials, as an application may.
+        let follows = |loss: &Loss<'_>| {
+            loss.nodes().into_iter().any(is_reported) || at <= loss.since() + GUEST
+        };
+        if burst.iter().all(is_cut) && burst.iter().any(follows) && lacks_cause(burst, all) {
+            self.paths.extend(paths);
+            self.losses.append(burst);
+        }
+    }
+
+    fn explain(&self, all: All<'a>) -> Draft<'a> {
+        let first = self.paths.first_key_value();
+        let ([one, other], line) = first.expect("only a path takes losses");
+        let more = match self.paths.len() - 1 {
+            0 => String::new(),
+            1 => ", and 1 more pair".to_owned(),
+            more => format!(", and {more} more pairs"),
+        };
+        let links = words::links(self.losses.len(), "");
+        let fell = match are_cuts(&Vec::from_iter(&self.losses)) {
+            true => format!("`global` cut {links}"),
+            false => format!("{links} fell"),
+        };
+        let text = format!("{one} and {other}{more} can't connect, so {fell}");
+        let mut draft = bare_draft("broken_path", text, &self.losses, all);
+        // Repeated cuts must not keep `--follow` waiting.
+        draft.settled = line.at + CASCADE;
+
+        // Links that an application has dialled again don't make the cluster whole.
+        let ending = outcome(&mut draft.whole_at, draft.at, self.losses.iter());
+        let horizon = draft.whole_at.unwrap_or_else(|| self.last_cut()) + AFTERMATH;
+        let repaired = self.repaired(horizon, all);
+        if repaired.is_none() && draft.whole_at.is_some() {
+            draft.whole_at = None;
+            draft.text += "; no repair is recorded";
+        } else {
+            draft.text += &ending;
+        }
+        if let Some(fix) = line.record.text.splitn(3, " · ").nth(2) {
+            draft.text += &format!(" · {fix}");
+        }
+
+        // A warning well after the repair is news.
+        let end = repaired.unwrap_or(horizon);
+        let near = all.during(draft.at.saturating_sub(GUEST)..=end + REPORTED);
+        let near = near.filter(|seen| !seen.record.warning || seen.at <= end + CASCADE);
+        draft.explained.extend(near.filter(|it| self.explains(*it)));
+        draft
+    }
+
+    fn explains(&self, seen: Seen<'a>) -> bool {
+        let has = |path: &Pair<'a>| self.paths.contains_key(path);
+        if !seen.is(Kind::Log) {
+            return seen.is(Kind::LinkUp) && has(&pair(seen.node, seen.peer()));
+        }
+
+        let mut parts = seen.record.text.split(" · ");
+        let what = parts.next().unwrap_or_default();
+        // A failed dial has a `peer` only if its reason passes by itself.
+        if !seen.peer().is_empty() || what.starts_with("cannot connect (broken_path)") {
+            parts.next().is_some_and(|peer| has(&pair(seen.node, peer)))
+        } else if EFFECTS.iter().any(|start| what.starts_with(start)) {
+            let is_named = |node: &&str| what.split(' ').any(|word| word == *node);
+            self.paths.keys().any(|path| path.iter().all(is_named))
+        } else {
+            let named = [pairs(seen, BROKEN), pairs(seen, REPAIRED)].concat();
+            !named.is_empty() && named.iter().all(has)
+        }
+    }
+}
+
+/// Whether the other rules can only say what OTP saw. A crash, a stop or a time-out says more.
+fn lacks_cause<'a>(burst: &[Loss<'a>], all: All<'a>) -> bool {
+    let mut drafts = causes::explain(burst.to_vec(), all).into_iter();
+    drafts.all(|draft| matches!(draft.cause, "closed" | "disconnect" | "broken"))
+}
+
+/// The paths that a line of the log names before `verdict`.
+fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
+    let parts = line.record.text.split_once(verdict);
+    let Some((list, _)) = parts.filter(|_| line.is(Kind::Log)) else {
+        return Vec::new();
+    };
+    let ends = list.split(", ").filter_map(|it| it.split_once(" and "));
+    ends.map(|(one, other)| pair(one, other)).collect()
+}
+
+fn pair<'a>(one: &'a str, other: &'a str) -> Pair<'a> {
+    [one.min(other), one.max(other)]
+}
