@@ -15,7 +15,7 @@ use super::{Healing, Hold, Path, Phase};
 impl Healing {
     /// Tests the best mesh that is open to ours. If there is none, tests broken paths again.
     pub(super) fn choose(&mut self, mine: &Side, others: &[Side]) -> Phase {
-        self.findings.update(mine, others, &self.views);
+        self.findings.update(mine, others, &self.views, self.now);
         // Larger meshes that ours can't join, each with a path that prevents it.
         let mut barred: Vec<(&Side, Path)> = Vec::new();
         let (mut chosen, mut retests, mut acts) = (None, Vec::new(), false);

@@ -265,7 +265,7 @@ impl Healing {
             let path = Path::new(from.clone(), to.clone());
             let is_linked = linked.map(|linked| linked.contains(&to));
             if is_linked == Some(true) {
-                self.findings.repaired([path]);
+                self.findings.repaired([path], now);
                 continue;
             }
             next.clear();

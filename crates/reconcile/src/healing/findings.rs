@@ -7,7 +7,7 @@ use core::time::Duration;
 use trunkline_proto::{Instant, NodeName};
 
 use super::round::Side;
-use super::times::{REDIAL, REMEMBERED, REPORTED_AFTER, later};
+use super::times::{OUTDATED, REDIAL, REMEMBERED, REPORTED_AFTER, later};
 use super::{HealingEvent, Hold, Path, Refusal, View};
 
 /// What our agent and others found.
@@ -31,6 +31,8 @@ pub(super) struct Findings {
     observed: BTreeMap<Path, Instant>,
     /// The paths that an event has called broken.
     reported: BTreeSet<Path>,
+    /// The reported paths that our agent then saw work, and until when others may not know that.
+    mended: BTreeMap<Path, Instant>,
     /// The causes that [`HealingEvent::HeldBack`] has reported.
     said: BTreeSet<Hold>,
     /// Peers that connected although our node has a broken path to another member. `None` once
@@ -59,6 +61,7 @@ impl Findings {
             unsettled: BTreeMap::new(),
             observed: BTreeMap::new(),
             reported: BTreeSet::new(),
+            mended: BTreeMap::new(),
             said: BTreeSet::new(),
             early: Some(BTreeSet::new()),
             events: VecDeque::new(),
@@ -71,6 +74,7 @@ impl Findings {
         mine: &Side,
         others: &[Side],
         views: &BTreeMap<NodeName, View>,
+        now: Instant,
     ) {
         let crosses = |path: &Path| others.iter().any(|other| mine.crosses(other, path));
         self.found.retain(crosses);
@@ -102,17 +106,17 @@ impl Findings {
         self.report_repaired(over);
         let me = self.me.clone();
         let is_ours = |path: &Path| crosses(path) || path.has(&me);
-        self.report_broken(tested.into_iter().filter(is_ours));
+        self.report_current(tested.into_iter().filter(is_ours).collect(), now);
     }
 
     /// No peer waits. Only paths of our own node can be broken, which other agents tell us.
-    pub(super) fn adopt_own<'a>(&mut self, views: impl Iterator<Item = &'a View>) {
+    pub(super) fn adopt_own<'a>(&mut self, views: impl Iterator<Item = &'a View>, now: Instant) {
         let paths = views.flat_map(|view| &view.mesh.broken);
         let own: BTreeSet<_> = paths.filter(|it| it.has(&self.me)).cloned().collect();
         let me = self.me.clone();
         self.forget(|path| path.has(&me) && !own.contains(path));
         self.broken.extend(own.iter().cloned());
-        self.report_broken(own);
+        self.report_current(own, now);
     }
 
     /// All peers that answer are connected, so no path between other nodes is broken.
@@ -232,7 +236,7 @@ impl Findings {
     }
 
     /// Takes the results of tests. Returns whether one differs from the last.
-    pub(super) fn tested(&mut self, results: &[(&Path, Option<bool>)]) -> bool {
+    pub(super) fn tested(&mut self, results: &[(&Path, Option<bool>)], now: Instant) -> bool {
         let before = self.found.clone();
         for (path, works) in results {
             match works {
@@ -251,8 +255,10 @@ impl Findings {
         let passed = results.iter().filter(|(path, works)| {
             *works == Some(true) && self.unsettled.contains_key(path) && !self.is_refused(path)
         });
-        self.repaired(Vec::from_iter(passed.map(|(path, _)| (*path).clone())));
-        self.repaired(before.difference(&self.found).cloned().collect::<Vec<_>>());
+        let passed = Vec::from_iter(passed.map(|(path, _)| (*path).clone()));
+        self.repaired(passed, now);
+        let over = Vec::from_iter(before.difference(&self.found).cloned());
+        self.repaired(over, now);
         self.found != before
     }
 
@@ -316,9 +322,12 @@ impl Findings {
     }
 
     /// These paths work.
-    pub(super) fn repaired(&mut self, paths: impl IntoIterator<Item = Path>) {
+    pub(super) fn repaired(&mut self, paths: impl IntoIterator<Item = Path>, now: Instant) {
         let paths: Vec<_> = paths.into_iter().collect();
         for path in &paths {
+            if self.reported.contains(path) {
+                self.mended.insert(path.clone(), later(now, OUTDATED));
+            }
             self.broken.remove(path);
             self.found.remove(path);
             self.failed.remove(path);
@@ -339,8 +348,8 @@ impl Findings {
         });
     }
 
-    pub(super) fn link_up(&mut self, peer: &NodeName, wanted: bool) {
-        self.repaired([Path::new(self.me.clone(), peer.clone())]);
+    pub(super) fn link_up(&mut self, peer: &NodeName, wanted: bool, now: Instant) {
+        self.repaired([Path::new(self.me.clone(), peer.clone())], now);
         if wanted
             && self.own_broken().is_some()
             && let Some(early) = &mut self.early
@@ -377,6 +386,14 @@ impl Findings {
     fn own_broken(&self) -> Option<&Path> {
         let mut paths = self.broken.intersection(&self.reported);
         paths.find(|path| path.has(&self.me))
+    }
+
+    /// Reports the broken paths of a round. Other agents publish a path until their next test, so
+    /// just after its repair only our own test counts.
+    fn report_current(&mut self, mut paths: BTreeSet<Path>, now: Instant) {
+        self.mended.retain(|_, until| *until > now);
+        paths.retain(|path| self.found.contains(path) || !self.mended.contains_key(path));
+        self.report_broken(paths);
     }
 
     fn report_broken(&mut self, paths: impl IntoIterator<Item = Path>) {

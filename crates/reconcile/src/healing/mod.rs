@@ -171,7 +171,7 @@ impl Healing {
         }
         self.links.insert(peer.clone());
         let wanted = self.stop_waiting(peer);
-        self.findings.link_up(peer, wanted);
+        self.findings.link_up(peer, wanted, now);
         if self.claims.is_none() {
             // Another agent is at work, and no later step would notice that our mesh has changed.
             self.waiting.values_mut().for_each(|it| it.since = now);

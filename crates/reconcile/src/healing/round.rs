@@ -185,7 +185,7 @@ impl Healing {
             }
         }
         if self.waiting.is_empty() {
-            self.findings.adopt_own(self.views.values());
+            self.findings.adopt_own(self.views.values(), self.now);
             return self.rest();
         }
         // Reads of earlier rounds may be unanswered too.

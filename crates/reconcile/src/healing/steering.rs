@@ -74,6 +74,6 @@ impl Healing {
     /// `node` has these links, so their paths work.
     pub(super) fn links_read(&mut self, node: &NodeName, links: &BTreeSet<NodeName>) {
         let paths = links.iter().map(|to| Path::new(node.clone(), to.clone()));
-        self.findings.repaired(paths);
+        self.findings.repaired(paths, self.now);
     }
 }

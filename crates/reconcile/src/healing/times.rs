@@ -53,6 +53,8 @@ pub(super) const UNSETTLED: Duration = ms(50_000);
 pub(super) const SETTLING: Duration = ms(500);
 /// A cause other than a broken path is reported when a peer has waited this long.
 pub(super) const REPORTED_AFTER: Duration = ms(2500);
+/// Other agents may still publish a path for this time after its repair, until their next test.
+pub(super) const OUTDATED: Duration = ms(10_000);
 /// `global` has this time to link a peer that is back with all members. A test fits into the rest
 /// of the 7 s after which OTP gives up a dial, and `global` cuts links again.
 pub(super) const RELINKED: Duration = ms(1000);

@@ -151,7 +151,7 @@ impl Healing {
     pub(super) fn after_tests(&mut self, mut trial: Trial) -> Phase {
         let sides = trial.sides.take();
         let results: Vec<_> = trial.paths.iter().map(|it| (it, trial.works(it))).collect();
-        let is_news = self.findings.tested(&results);
+        let is_news = self.findings.tested(&results, self.now);
         self.retest = later(self.now, self.jitter.spread(RETRY));
         match sides {
             Some(sides) if results.iter().all(|(_, works)| *works == Some(true)) => {

@@ -278,3 +278,64 @@ fn refused_connection_on_a_broken_path_does_not_advise_to_start_the_node() {
     assert_eq!(reason.code(), "broken_path");
     assert!(reason.cure().starts_with("open the"), "{reason:?}");
 }
+
+/// Every look says that another agent found our path to node 2 broken. Tests fail at `broken`.
+fn published(broken: u8) -> Box<Script> {
+    Box::new(move |job| {
+        let mut outcome = look(job, &[1, 2]).or_else(|| test(job, broken))?;
+        if let Outcome::Looked(Ok(Some(view))) = &mut outcome {
+            view.mesh.broken.insert(path(2, 5));
+        }
+        Some(outcome)
+    })
+}
+
+fn warnings_and_repairs(agent: &Agent) -> (usize, usize) {
+    let warnings = agent.when(|it| matches!(it, Output::Event(HealingEvent::Broken(_))));
+    (warnings.len(), repairs(agent))
+}
+
+#[test]
+fn repair_is_reported_once_while_a_peer_still_publishes_the_path() {
+    let mut agent = Agent::auto(&[1], published(2));
+    agent.tell(Input::Down(node(1)));
+    agent.greet(&[1]);
+    agent.run(30_000);
+    assert_eq!(warnings_and_repairs(&agent), (1, 0));
+
+    agent.answer = published(9);
+    agent.run(5000);
+    assert_eq!(warnings_and_repairs(&agent), (1, 1));
+
+    agent.tell(Input::Links(nodes(&[1, 2])));
+    assert_eq!(warnings_and_repairs(&agent), (1, 1));
+}
+
+/// Our agent has heard of the broken path from another one, and then its link came up.
+fn after_repair() -> Agent {
+    let mut agent = Agent::auto(&[], published(2));
+    agent.tell(Input::Unanswered(node(2)));
+    agent.tell(Input::Up(node(2)));
+    assert_eq!(warnings_and_repairs(&agent), (1, 1));
+    agent
+}
+
+#[test]
+fn published_path_is_reported_again_ten_seconds_after_its_repair() {
+    for (wait, warnings) in [(9000, 1), (10_000, 2)] {
+        let mut agent = after_repair();
+        agent.tell(Input::Down(node(2)));
+        agent.run(wait);
+        agent.tell(Input::Unanswered(node(2)));
+        assert_eq!(warnings_and_repairs(&agent), (warnings, 1), "{wait}");
+    }
+}
+
+#[test]
+fn own_failed_test_is_reported_right_after_a_repair() {
+    let mut agent = after_repair();
+    agent.tell(Input::Down(node(2)));
+    agent.greet(&[2]);
+    agent.run(3000);
+    assert_eq!(warnings_and_repairs(&agent), (2, 1));
+}
