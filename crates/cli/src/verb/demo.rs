@@ -31,9 +31,12 @@ pub(crate) struct Args {
     /// How many nodes
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u8).range(2..=50))]
     nodes: u8,
-    /// End as soon as the mesh is whole
+    /// Exit after the first step, as soon as the mesh is whole
     #[arg(long)]
     once: bool,
+    /// Exit after the last step, without waiting for Ctrl-C
+    #[arg(long, conflicts_with = "once")]
+    exit: bool,
     #[command(flatten)]
     output: JsonFlag,
 }
@@ -62,12 +65,15 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
     let log_level = cx.log_level().unwrap_or("error").to_owned();
     block_on(async {
         let mut demo = Demo::set_up(&args, log_level).await?;
-        let shown = demo.show(args.once);
+        let shown = demo.show(&args);
+
+        // Ctrl-C counts as success only for a demo that has no other end.
         let interrupted = tokio::signal::ctrl_c();
         let result = tokio::select! {
             result = shown => result,
-            _ = interrupted, if !args.once => Ok(()),
+            _ = interrupted, if !args.once && !args.exit => Ok(()),
         };
+
         demo.fleet.end().await;
         result.map(|()| ExitCode::SUCCESS)
     })
@@ -101,7 +107,7 @@ impl Demo {
         })
     }
 
-    async fn show(&mut self, once: bool) -> Result<(), Failure> {
+    async fn show(&mut self, args: &Args) -> Result<(), Failure> {
         self.say(&format!(
             "starting {} nodes as processes, with a random cookie. They look up {QUERY} at {}, \
              and ask EPMD on port {}",
@@ -115,19 +121,25 @@ impl Demo {
         self.until("the mesh is whole", |demo| demo.mesh.is_whole())
             .await?;
         self.milestone("mesh")?;
-        if once {
+        if args.once {
             return self.print(NEXT_STEP);
         }
+
         let last = self.names.len() - 1;
         self.kill(last).await?;
         // JSON has no event for this step.
         if !self.json {
             self.start_with_wrong_cookie(last).await?;
         }
+
         self.fleet.start(last).await?;
         self.until("the mesh is whole again", |demo| demo.mesh.is_whole())
             .await?;
         self.milestone("returned")?;
+        if args.exit {
+            return self.print(NEXT_STEP);
+        }
+
         self.print(&format!("The nodes run until Ctrl-C.\n\n{NEXT_STEP}"))?;
         loop {
             self.step().await?;

@@ -62,19 +62,25 @@ fn demo_with_once_ends_when_all_nodes_are_connected() {
 }
 
 #[test]
-fn demo_explains_a_wrong_cookie_once_and_ends_with_the_next_step() {
-    let mut demo = trunkline(&["demo"])
+fn demo_with_exit_explains_a_wrong_cookie_once_and_ends_with_the_next_step() {
+    let mut demo = trunkline(&["demo", "--exit"])
         .stdout(Stdio::piped())
         .spawn()
         .expect("it starts");
     let stdout = BufReader::new(demo.stdout.take().expect("a pipe"));
-    // The demo exits when one of its steps takes too long.
-    let lines = stdout.lines().map_while(Result::ok);
-    let lines = Vec::from_iter(lines.take_while(|line| !line.contains("trunkline doctor")));
-    demo.kill().expect("it runs");
-    demo.wait().expect("it ends");
 
+    // The demo exits when one of its steps takes too long, so only a wait for Ctrl-C could hang.
+    let mut lines = Vec::new();
+    for line in stdout.lines().map_while(Result::ok) {
+        if line.contains("Ctrl-C") {
+            demo.kill().expect("it runs");
+        }
+        lines.push(line);
+    }
+    let status = demo.wait().expect("it ends");
     let text = lines.join("\n");
+    assert!(status.success(), "{status}: {text}");
+
     let reason = Reason::CookieMismatch;
     let why_not = format!("cannot connect (cookie_mismatch): {reason} · demo");
     assert_eq!(text.matches("cannot connect").count(), 1, "{text}");
@@ -174,6 +180,10 @@ fn wrong_usage_exits_with_2() {
         .output()
         .expect("it starts");
     assert_eq!(one.status.code(), Some(2));
+    let both = trunkline(&["demo", "--once", "--exit"])
+        .output()
+        .expect("it starts");
+    assert_eq!(both.status.code(), Some(2));
     let help = trunkline(&["--help"]).output().expect("it starts");
     assert!(!String::from_utf8_lossy(&help.stdout).contains("demo-node"));
 }
