@@ -1,4 +1,4 @@
-//! The tables of `docs/performance.md`. The text around them is written by hand.
+//! The tables of `docs/performance.md`. The text around them is not generated.
 
 use std::fs;
 

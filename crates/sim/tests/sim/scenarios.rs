@@ -82,7 +82,7 @@ fn redialling_agents_tear_a_mesh_with_one_broken_pair_again_and_again() {
     assert!(outcome.losses > 3 * outcome.losses_alone);
 }
 
-/// Rule 2 has the nodes dial across both paths again and again.
+/// At most one node is kept out, so the nodes dial across both paths again and again.
 #[test]
 fn two_lasting_broken_paths_are_reported_without_gaps() {
     let pairs = [(0, 1), (2, 3)];
