@@ -17,13 +17,15 @@ use trunkline_interop::reliability::{
 use trunkline_interop::workspace;
 
 const USAGE: &str = "\
-usage: cargo xtask reliability [jobs=N] [table=NAME] [--try [SETTING…]] [FAULT…]
+usage: cargo xtask reliability [jobs=N] [table=NAME] [libraries=FOLDER] [--try [SETTING…]] [FAULT…]
   Runs these faults, or all, with agents and with the models of both libraries. TRUNKLINE_BINARY names another agent.
   jobs=…    how many trials run side by side, 14 without it; cold starts run last, one at a time
-  table=…   only the faults of this table: days, joins, outages, fleet, tested, partial-mesh (connect_all false) or cold-starts
+  table=…   only the faults of this table: application, days, joins, outages, fleet, tested, partial-mesh (connect_all false) or cold-starts
+  libraries=…  a folder with the checkouts libcluster (3.5.0) and dns_cluster (0.2.0). The table application runs
+            these in place of the models; without them it runs only the package, and keeps the other columns
   --try     prints the figures and writes nothing. It allows these settings:
   player=…  only agents, tested or direct (agents with that value of joins), libcluster or dns_cluster
-  runs=…    how many runs give the medians; without it 3 for days and joins, and 1 for the others
+  runs=…    how many runs give the medians; without it 3 for application, days and joins, and 1 for the others
   otp=…     25, 27 or 29; 25 without it
   nodes=…   how many hosts, for the faults of fleet, partial-mesh and cold-starts
   tick=…    their net_ticktime
@@ -56,6 +58,7 @@ struct Wanted {
     faults: Vec<&'static str>,
     table: Option<Table>,
     jobs: Option<NonZeroUsize>,
+    libraries: Option<PathBuf>,
     only_print: bool,
     settings: Settings,
 }
@@ -91,6 +94,9 @@ impl Wanted {
                 Some(("jobs", value)) => wanted.jobs = Some(value.parse().ok()?),
                 Some(("table", name)) => {
                     wanted.table = Some(Table::ALL.into_iter().find(|it| it.name() == name)?);
+                }
+                Some(("libraries", folder)) => {
+                    wanted.libraries = Some(path::absolute(folder).ok()?)
                 }
                 Some(("player", name)) => {
                     settings.player = Some(Player::ALL.into_iter().find(|it| it.name() == name)?);
@@ -162,6 +168,7 @@ impl Wanted {
         let runs = self.settings.runs.map_or(fault.runs, usize::from);
         let players = match &self.settings.player {
             Some(only) => std::slice::from_ref(only),
+            None if fault.application && self.libraries.is_none() => &[Player::Agents],
             None => table.players(),
         };
         let trials = players.iter().map(|player| {
@@ -180,6 +187,7 @@ impl Wanted {
         trial.run = run;
         let setup = &mut trial.setup;
         setup.player = player;
+        setup.libraries.clone_from(&self.libraries);
         setup.connect_all = table != Table::PartialMesh;
         setup.release = self.settings.release.unwrap_or(setup.release);
         setup.tick = self.settings.tick.unwrap_or(setup.tick);

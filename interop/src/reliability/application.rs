@@ -1,15 +1,24 @@
-//! What the applications on the nodes of a [`Mesh`] do: load, Mnesia, `global` locks and dials.
+//! What the applications on the nodes of a [`Mesh`] do: their start, load, Mnesia, `global` locks and dials.
 
 use std::net::{Ipv4Addr, UdpSocket};
+use std::ops::Range;
+use std::thread;
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
+use super::application_faults::SINGLETON;
+use super::impact::{Impact, singletons};
 use super::machine::name;
 use super::mesh::Mesh;
-use super::record::Kind;
+use super::record::{Event, Kind};
+use crate::wait;
 
 /// Where `recorder:hog/1` and `recorder:crowd/1` wait for their datagrams.
 const LOAD_PORT: u16 = 7000;
+
+/// Longer than OTP takes to notice a dead host, which blocks `global`.
+const PATIENCE: Duration = Duration::from_secs(120);
 
 impl Mesh {
     /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and runs no process of normal priority.
@@ -131,6 +140,50 @@ impl Mesh {
         let call = format!("recorder:dial([{}], {millis})", names.join(", "));
         self.living()
             .try_for_each(|n| self.machine(n).eval(&call).map(drop))
+    }
+
+    /// Boots all hosts with `small_app.erl`, so that [`SINGLETON`] has the singleton.
+    pub(super) fn start_applications(&mut self) -> Result<()> {
+        self.start_hosts(&[SINGLETON])?;
+        self.await_application(SINGLETON)?;
+
+        let others = Vec::from_iter(SINGLETON + 1..=self.size());
+        self.start_hosts(&others)?;
+        others.iter().try_for_each(|n| self.await_application(*n))?;
+
+        // Of two singletons, `global` keeps that on the node with the lower name.
+        self.await_events("a second singleton stays", |events| {
+            singletons(events) == [SINGLETON].into()
+        })
+    }
+
+    /// Waits until `small_app.erl` has started on this host.
+    pub(super) fn await_application(&self, n: u8) -> Result<()> {
+        self.await_events("an application does not start", |events| {
+            events.iter().any(|it| it.on == n && it.kind == Kind::Name)
+        })
+    }
+
+    /// Waits until a singleton runs. A dial to a dead host can delay that beyond a whole mesh.
+    pub(super) fn await_singleton(&self) -> Result<()> {
+        self.await_events("no singleton starts", |events| {
+            !singletons(events).is_empty()
+        })
+    }
+
+    /// What `small_app.erl` has felt in this time.
+    pub(super) fn impact(&self, window: &Range<u64>) -> Impact {
+        let received = self.machines.iter().map(|(n, it)| (*n, it.broadcasts()));
+        Impact::of(&self.events(), &self.breaks, &received.collect(), window)
+    }
+
+    fn await_events(&self, failure: &str, holds: impl Fn(&[Event]) -> bool) -> Result<()> {
+        let held = wait::within(PATIENCE, || {
+            // Reading the records takes processor time from the nodes.
+            thread::sleep(Duration::from_millis(200));
+            holds(&self.events()).then_some(())
+        });
+        held.with_context(|| format!("{failure}:\n{}", self.report()))
     }
 
     fn signal_load(&self, n: u8) -> Result<()> {

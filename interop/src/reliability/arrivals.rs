@@ -46,6 +46,10 @@ impl Mesh {
     pub fn boot(&mut self, n: u8) -> Result<()> {
         self.prepare(n)?;
         self.start_hosts(&[n])?;
+        if self.setup.application {
+            return self.await_application(n);
+        }
+
         self.note(n, Kind::Waits);
         let machine = self.machine(n);
         if self.setup.player.is_library() {

@@ -11,15 +11,14 @@ use super::trial::Outcome;
 /// A cell without a figure.
 pub(super) const UNMEASURED: &str = "–";
 
-/// One figure of a cell.
+/// One figure of a cell in the application's table.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Figure {
-    Wrongful,
-    Apart,
-    /// The time until that which the fault awaits.
-    Wait,
-    /// The time of a cold start.
-    Whole,
+    SecondStarts,
+    WithTwo,
+    WithNone,
+    Lost,
+    Start,
 }
 
 /// The cells of a row, from the runs of each player; `None` when a player has no run. The first player is the agents. A library is
@@ -28,7 +27,8 @@ pub fn cells(fault: &'static Fault, runs: &[(Player, Vec<Outcome>)]) -> Option<V
     let (_, agents) = runs.first()?;
     let cell = |(player, outcomes): &(Player, Vec<Outcome>)| {
         let text = text(fault, &medians(outcomes)?);
-        if !player.is_library() {
+        // The margins are those of links, and say nothing about an application.
+        if !player.is_library() || fault.application {
             return Some(text);
         }
         Some(match Comparison::of(fault, agents, outcomes)?.worst() {
@@ -42,21 +42,30 @@ pub fn cells(fault: &'static Fault, runs: &[(Player, Vec<Outcome>)]) -> Option<V
 
 impl Figure {
     /// This figure as the cell shows it; `None` when the cell has none.
-    pub(super) fn read<'a>(self, fault: &Fault, cell: &'a str) -> Option<&'a str> {
-        let mut parts = cell.trim_matches(['*', '†', '‡', ' ']).split("; ");
-        let mut counts = parts.next()?.split(" / ");
-        let mut after = |label| parts.find_map(|part| part.strip_prefix(label)?.strip_prefix(' '));
-        match self {
-            Self::Wrongful => counts.next().filter(|count| *count != UNMEASURED),
-            Self::Apart => counts.nth(1),
-            Self::Wait => after(label(fault.awaited)),
-            Self::Whole => after("whole"),
-        }
+    pub(super) fn read(self, cell: &str) -> Option<&str> {
+        let label = match self {
+            Self::SecondStarts => "second starts ",
+            Self::WithTwo => "two ",
+            Self::WithNone => "none ",
+            Self::Lost => "lost ",
+            Self::Start => "start ",
+        };
+        let figure = cell.split("; ").find_map(|part| part.strip_prefix(label))?;
+        figure.split(" of ").next()
     }
 }
 
 fn text(fault: &Fault, outcome: &Outcome) -> String {
-    let mut parts = vec![if fault.cold_start {
+    let mut parts = vec![if let Some(impact) = outcome.impact {
+        format!(
+            "second starts {}; two {} s; none {} s; lost {} of {}",
+            impact.second_starts,
+            seconds(impact.with_two),
+            seconds(impact.with_none),
+            impact.lost,
+            impact.due
+        )
+    } else if fault.cold_start {
         outcome.wrongful.to_string()
     } else {
         format!("{} / {}", outcome.wrongful, seconds(outcome.apart))
@@ -97,7 +106,7 @@ fn seconds(time: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fault;
+    use super::super::{Impact, fault};
     use super::*;
 
     fn row(name: &str, outcomes: [Outcome; 3]) -> Vec<String> {
@@ -159,19 +168,26 @@ mod tests {
     }
 
     #[test]
-    fn figures_are_read_back_without_marks() {
-        let read = |cell| {
-            [Figure::Wrongful, Figure::Apart, Figure::Wait, Figure::Whole]
-                .map(|figure| figure.read(fault("arrival").unwrap(), cell))
-        };
+    fn figures_of_the_application_are_read_back() {
+        use Figure::{Lost, SecondStarts, Start, WithNone, WithTwo};
+        let impact = Some(Impact {
+            second_starts: 1,
+            with_two: Duration::from_secs(2),
+            with_none: Duration::from_secs(3),
+            due: 90,
+            lost: 4,
+        });
+        let outcomes = [9000, 5000, 0].map(|millis| Outcome {
+            impact,
+            ..after(millis)
+        });
+        let cells = row("app-boot-beside-dead", outcomes);
+
+        let read = |cell| [SecondStarts, WithTwo, WithNone, Lost, Start].map(|it| it.read(cell));
         assert_eq!(
-            read("**4 / 10.2; names not in 3.0 s ‡**"),
-            [Some("4"), Some("10.2"), Some("not in 3.0 s"), None]
+            read(&cells[1]),
+            ["1", "2.0 s", "3.0 s", "4", "5.0 s"].map(Some)
         );
-        assert_eq!(
-            read("0; whole 6.0 s †"),
-            [Some("0"), None, None, Some("6.0 s")]
-        );
-        assert_eq!(read(UNMEASURED), [None; 4]);
+        assert_eq!(read(UNMEASURED), [None; 5]);
     }
 }

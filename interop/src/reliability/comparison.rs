@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::faults::Fault;
 use super::figures::Wait;
+use super::impact::Impact;
 use super::lists::POLLING_INTERVAL;
 use super::trial::Outcome;
 
@@ -143,11 +144,24 @@ pub(super) fn medians(runs: &[Outcome]) -> Option<Outcome> {
         lines: median(runs, |run| run.lines)?,
         requests: median(runs, |run| run.requests)?,
         lost_while_forming: median(runs, |run| run.lost_while_forming)?,
+        impact: median_impact(runs),
+    })
+}
+
+fn median_impact(runs: &[Outcome]) -> Option<Impact> {
+    let runs = Vec::from_iter(runs.iter().filter_map(|run| run.impact));
+    let (lost, due) = median(&runs, |run| (run.lost, run.due))?;
+    Some(Impact {
+        second_starts: median(&runs, |run| run.second_starts)?,
+        with_two: median(&runs, |run| run.with_two)?,
+        with_none: median(&runs, |run| run.with_none)?,
+        due,
+        lost,
     })
 }
 
 /// The greater of the two middle values when their number is even.
-fn median<T: Ord>(runs: &[Outcome], figure: impl Fn(&Outcome) -> T) -> Option<T> {
+fn median<R, T: Ord>(runs: &[R], figure: impl Fn(&R) -> T) -> Option<T> {
     let mut values: Vec<T> = runs.iter().map(figure).collect();
     values.sort();
     values.into_iter().nth(runs.len() / 2)

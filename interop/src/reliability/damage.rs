@@ -22,6 +22,18 @@ impl Mesh {
         Ok(())
     }
 
+    /// Answers every TCP packet between two hosts with a reset.
+    pub(super) fn refuse(&mut self, one: u8, other: u8) -> Result<()> {
+        self.breaks(one, Some(other));
+        for (from, to) in [(one, other), (other, one)] {
+            // The other firewall's resets must pass, or the path would only drop packets.
+            let source = self.machine(from).host.private();
+            let rule = format!("ip saddr {source} tcp flags & rst == 0 reject with tcp reset");
+            self.machine(to).host.firewall(&[&rule])?;
+        }
+        Ok(())
+    }
+
     /// Drops every packet between this host and all others until [`Mesh::repair`]. That must come well within `net_ticktime`, so each
     /// link that is lost counts as wrongful.
     ///

@@ -11,7 +11,7 @@ use super::joins::JOIN;
 use super::lists::Source;
 use super::mesh::Mesh;
 
-const DAY: Fault = Fault {
+pub(super) const DAY: Fault = Fault {
     source: Source::Dns,
     ..JOIN
 };
@@ -47,7 +47,7 @@ pub const DAYS: &[Fault] = &[
     },
     Fault {
         name: "dead-host-dns",
-        what: "A host loses its power and leaves DNS.",
+        what: "A host is deleted: it closes no connection, and leaves DNS at once.",
         margin: Margin::Path,
         awaited: Awaited::Lock,
         begin: |mesh| mesh.lose_host(2),
@@ -57,7 +57,7 @@ pub const DAYS: &[Fault] = &[
 ];
 
 /// As Kubernetes does with a surge of one pod: when a new pod is ready, an old one begins to end and the next new one starts.
-fn rolling_deploy(mesh: &mut Mesh) -> Result<()> {
+pub(super) fn rolling_deploy(mesh: &mut Mesh) -> Result<()> {
     let size = mesh.size();
     for old in 1..=size {
         let new = size + old;

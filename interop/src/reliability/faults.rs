@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::application_faults::APPLICATION;
 use super::cold_starts::COLD_STARTS;
 use super::comparison::Margin;
 use super::days::DAYS;
@@ -24,6 +25,8 @@ pub struct Fault {
     pub nodes: u8,
     /// All nodes run on one host, and their start is the fault: `begin` and `end` aren't called.
     pub cold_start: bool,
+    /// The nodes run `small_app.erl`, with the real package or library.
+    pub application: bool,
     /// Their `net_ticktime` in seconds.
     pub tick: u32,
     /// The host that runs a Rust member in place of a BEAM node.
@@ -61,7 +64,7 @@ pub enum Awaited {
 
 /// Every fault, in the order of the docs.
 pub fn all_faults() -> impl Iterator<Item = &'static Fault> {
-    [DAYS, JOINS, OUTAGES, FAULTS, COLD_STARTS]
+    [APPLICATION, DAYS, JOINS, OUTAGES, FAULTS, COLD_STARTS]
         .into_iter()
         .flatten()
 }
@@ -77,6 +80,7 @@ const NODES: Fault = Fault {
     what: "",
     nodes: 8,
     cold_start: false,
+    application: false,
     tick: 8,
     rust_member: None,
     source: Source::Fixed,

@@ -15,6 +15,7 @@ pub(super) const JOIN: Fault = Fault {
     what: "",
     nodes: 3,
     cold_start: false,
+    application: false,
     tick: 60,
     rust_member: None,
     source: Source::File,

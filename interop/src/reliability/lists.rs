@@ -145,7 +145,8 @@ impl Mesh {
                 self.lab.dir().join("ca.pem")
             ),
             Source::Dns => format!(
-                "strategy = \"dns\"\nquery = \"list-{n}.internal\"\nnameservers = [\"10.20.0.{DNS_HOST}\"]"
+                "strategy = \"dns\"\nquery = {:?}\nnameservers = [\"10.20.0.{DNS_HOST}\"]",
+                query(n)
             ),
         }
     }
@@ -157,7 +158,7 @@ impl Mesh {
         };
         self.api.set(self.listed().map(droplet).collect());
         let records = self.machines.values().flat_map(|reader| {
-            let name = format!("list-{}.internal", reader.n);
+            let name = query(reader.n);
             let listed = self.listed_for(reader);
             listed.map(move |it| Record::address(name.clone(), it.host.private()))
         });
@@ -198,6 +199,11 @@ impl Mesh {
     fn listed(&self) -> impl Iterator<Item = &Machine> {
         self.machines.values().filter(|machine| machine.listed)
     }
+}
+
+/// The DNS name of this host's list.
+pub(super) fn query(n: u8) -> String {
+    format!("list-{n}.internal")
 }
 
 fn tag(machine: &Machine) -> &'static str {

@@ -1,13 +1,15 @@
 //! One host of the laboratory: a small BEAM with its recorder and an agent beside it, or a Rust member.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
 
-use super::lists::Source;
-use super::record::{self, Event};
+use super::libraries;
+use super::lists::{Source, query};
+use super::record::{self, Broadcast, Event};
 use super::rust_member::RustMember;
 use super::setup::{Player, Setup};
 use crate::agent::{Agent, Place};
@@ -42,6 +44,9 @@ const SMALL: &[&str] = &[
 
 /// Where the recorder writes, in the machine's folder.
 const EVENTS: &str = "events";
+
+/// Where `small_app.erl` lists the broadcasts that it has received.
+const BROADCASTS: &str = "broadcasts";
 
 /// Where every agent of this host writes.
 const LOG: &str = "agent.log";
@@ -94,7 +99,7 @@ pub fn name(host: u8) -> String {
 pub(super) fn compiled_modules() -> Result<PathBuf> {
     let folder = workspace::target().join("interop/reliability-modules");
     let source = |module| workspace::root().join(format!("interop/fixtures/erlang/{module}.erl"));
-    let sources = ["recorder", "plain_dialling"].map(source);
+    let sources = ["recorder", "plain_dialling", "small_app", "telemetry"].map(source);
     let stamp: String = sources.iter().map(|file| read_lossy(file)).collect();
     workspace::once(&folder.join("sources"), &stamp, || {
         let mut erlc = Command::new("erlc");
@@ -148,8 +153,22 @@ impl Machine {
         args.extend(self.flags);
         args.extend(self.tls.iter().map(String::as_str));
         args.extend(["-pa", &modules, "-run", "recorder", "start", &events]);
+
+        let library = setup.application.then(|| libraries::compiled(setup));
+        let library = library.transpose()?.map(|it| it.display().to_string());
+        if let Some(folder) = &library {
+            args.extend(["-env", "ERL_LIBS", folder]);
+        }
+
         let start = if at_once { Otp::at_once_on } else { Otp::on };
-        self.node = Some(start(&self.host, setup.release, &self.name, COOKIE, &args)?);
+        let mut node = start(&self.host, setup.release, &self.name, COOKIE, &args)?;
+        if setup.application {
+            let library = libraries::name(setup.player);
+            let log = self.dir.join(LOG);
+            node = node.with_elixir()?;
+            node.eval(&format!("small_app:load({library}, {log:?})"))?;
+        }
+        self.node = Some(node);
         Ok(())
     }
 
@@ -158,6 +177,13 @@ impl Machine {
         if matches!(self.role, Role::Passive | Role::Visitor) {
             return Ok(());
         }
+        if setup.application {
+            let library = libraries::name(setup.player);
+            let file = self.dir.join(BROADCASTS);
+            let call = format!("small_app:start({library}, {:?}, {file:?})", query(self.n));
+            return self.eval(&call).map(drop);
+        }
+
         let list = self.list_file();
         match (setup.player, &self.rust_member) {
             (Player::Libcluster | Player::DnsCluster, Some(member)) => {
@@ -243,6 +269,12 @@ impl Machine {
     pub(super) fn events(&self) -> Vec<Event> {
         let text = read_lossy(&self.dir.join(EVENTS));
         record::parse(self.n, &text)
+    }
+
+    /// The broadcasts that its application has sent or received.
+    pub(super) fn broadcasts(&self) -> BTreeSet<Broadcast> {
+        let text = read_lossy(&self.dir.join(BROADCASTS));
+        text.lines().filter_map(Broadcast::parse).collect()
     }
 
     /// All that its agents wrote.

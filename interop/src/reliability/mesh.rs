@@ -55,7 +55,11 @@ impl Mesh {
     /// When a program is missing or does not start, or the mesh does not become whole.
     pub fn start(setup: Setup) -> Result<Self> {
         let mut mesh = Self::new(setup)?;
-        mesh.power_on()?;
+        if mesh.setup.application {
+            mesh.start_applications()?;
+        } else {
+            mesh.power_on()?;
+        }
         let whole = mesh.until_whole(PATIENCE);
         whole.with_context(|| format!("the nodes don't find each other:\n{}", mesh.report()))?;
         Ok(mesh)
@@ -212,6 +216,9 @@ impl Mesh {
             Some(first) if self.setup.one_host => first.host.clone(),
             _ => self.lab.host(n)?,
         };
+        if let Some(server) = self.name_server.as_ref().filter(|_| self.setup.application) {
+            host.resolve_with(&[server.host().private().into()], &[])?;
+        }
         let mut machine = Machine::new(n, host, role, &self.setup)?;
         if let Some(certificates) = &self.certificates {
             let name = n.to_string();

@@ -4,8 +4,11 @@
 //! [`Player`], applies one fault and gives an [`Outcome`]. A [`Comparison`] holds the outcomes of the agents and a library against each other.
 //! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for each fault. What happens to every cluster
 //! goes to `days.rs`, a fault around a join to `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to `faults.rs`.
+//!
+//! The faults of [`APPLICATION`] run the real package and the real libraries, and add an [`Impact`].
 
 mod application;
+mod application_faults;
 mod arrivals;
 mod cell;
 mod cold_starts;
@@ -14,8 +17,10 @@ mod damage;
 mod days;
 mod faults;
 mod figures;
+mod impact;
 mod inquiries;
 mod joins;
+mod libraries;
 mod lists;
 mod machine;
 mod mesh;
@@ -28,12 +33,14 @@ mod summary;
 mod table;
 mod trial;
 
+pub use application_faults::APPLICATION;
 pub use cell::cells;
 pub use cold_starts::COLD_STARTS;
 pub use comparison::{Comparison, Margin, Verdict};
 pub use days::DAYS;
 pub use faults::{Awaited, FAULTS, Fault, all_faults, fault};
 pub use figures::Wait;
+pub use impact::Impact;
 pub use joins::JOINS;
 pub use lists::Source;
 pub use machine::name;

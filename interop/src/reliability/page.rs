@@ -12,12 +12,15 @@ const SUMMARY: &str = "summary";
 const END: &str = "<!-- end -->";
 
 /// The page with these cells of the players in a row of this table. The short table follows.
+/// With fewer cells than players, the last columns stay as they are.
 ///
 /// # Errors
 /// When the page has lost the markers of a table.
 pub fn write_row(page: &str, table: Table, fault: &Fault, cells: &[String]) -> Result<String> {
     let (before, old, after) = parts(page, table.name())?;
-    let new = row(table, fault, cells);
+    let kept = stored(old, table, fault).into_iter().skip(cells.len());
+    let cells = Vec::from_iter(cells.iter().cloned().chain(kept));
+    let new = row(table, fault, &cells);
     refresh(&format!("{before}{new}{old}{after}"))
 }
 
@@ -33,7 +36,7 @@ pub fn refresh(page: &str) -> Result<String> {
         let rows = rows.map(|fault| row(table, fault, &stored(old, table, fault)));
         let mut titles = vec!["fault"];
         titles.extend(table.describes().then_some("what happens"));
-        titles.extend(table.players().iter().map(|player| player.name()));
+        titles.extend(table.players().iter().map(|player| table.title(*player)));
         page = format!(
             "{before}{}{}{after}",
             head(&titles),
@@ -53,11 +56,11 @@ pub fn row(table: Table, fault: &Fault, cells: &[String]) -> String {
 }
 
 fn short_table(page: &str) -> Result<String> {
+    let (_, full, _) = parts(page, Table::Application.name())?;
     let mut text = head(summary::HEAD);
     for line in summary::LINES {
         let fault = fault(line.fault).with_context(|| format!("no fault {}", line.fault))?;
-        let (_, full, _) = parts(page, line.table.name())?;
-        let cells = line.cells(fault, &stored(full, line.table, fault));
+        let cells = line.cells(&stored(full, Table::Application, fault));
         text.extend(["| ", &cells.join(" | "), " |\n"]);
     }
     Ok(text)
@@ -95,7 +98,7 @@ fn parts<'a>(page: &'a str, name: &str) -> Result<(&'a str, &'a str, &'a str)> {
 mod tests {
     use std::time::Duration;
 
-    use super::super::{Outcome, Wait, cells};
+    use super::super::{Impact, Outcome, Wait, cells};
     use super::*;
 
     fn page() -> String {
@@ -107,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn row_replaces_that_of_the_same_fault_and_table_and_reaches_the_short_table() {
+    fn row_replaces_that_of_the_same_fault_and_table() {
         let mut page = page();
         for (table, cells) in [
             (Table::Fleet, ["1 / 1.0", "2 / 2.0", "3 / 3.0"]),
@@ -121,7 +124,6 @@ mod tests {
                 .filter(|line| line.contains("| `broken-path` |")),
         );
         let ends = [
-            "| 12 | **9** | 100 | `broken-path` |",
             "| 12 / 5.0 | **9 / 6.0 ‡** | 100 / 7.0 |",
             "| 0 / 8.0 | 0 / 8.1 | 0 / 8.2 |",
         ];
@@ -132,9 +134,22 @@ mod tests {
     }
 
     #[test]
+    fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
+        let name = "app-host-deleted";
+        let cells = ["none 1.0 s", "none 2.0 s", "none 30.0 s"];
+        let page = write(&page(), Table::Application, name, cells);
+
+        let package = ["none 9.0 s".to_owned()];
+        let page = write_row(&page, Table::Application, fault(name).unwrap(), &package).unwrap();
+        assert!(page.contains("| none 9.0 s | none 2.0 s | none 30.0 s |"));
+        assert!(page.contains("| 9.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
+    }
+
+    #[test]
     fn whole_run_leaves_no_cell_without_a_figure() {
         let outcome = Outcome {
             name: Some(Wait::Seen(Duration::ZERO)),
+            impact: Some(Impact::default()),
             ..Outcome::default()
         };
         let names = Table::ALL.map(Table::name).into_iter().chain([SUMMARY]);

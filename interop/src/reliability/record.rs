@@ -13,7 +13,7 @@ pub struct Event {
     pub kind: Kind,
 }
 
-/// What happens on a host. The laboratory writes the last three.
+/// What happens on a host. The laboratory writes the last two, and most waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Its own node has started.
@@ -24,6 +24,8 @@ pub enum Kind {
     Down(u8, String),
     /// Its node sees a `global` name for the first time, gets a lock, or starts its application.
     Name,
+    /// The singleton starts or ends on its node.
+    Singleton(bool),
     /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start of its application.
     Waits,
     /// Its node begins or ceases to live and respond.
@@ -47,12 +49,29 @@ pub struct Break {
 
 impl Break {
     /// Whether it broke a link between `a` and `b` that lived from `up` to `down`.
-    fn ended(&self, a: u8, b: u8, up: u64, down: u64) -> bool {
+    pub(super) fn ended(&self, a: u8, b: u8, up: u64, down: u64) -> bool {
         let hit = match self.other {
             None => a == self.one || b == self.one,
             Some(other) => (a, b) == (self.one, other) || (b, a) == (self.one, other),
         };
         hit && self.from <= down && self.until.is_none_or(|until| until >= up)
+    }
+}
+
+/// A broadcast of `small_app.erl`: when it was sent, and by which host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Broadcast {
+    pub(super) at: u64,
+    pub(super) from: u8,
+}
+
+impl Broadcast {
+    pub(super) fn parse(line: &str) -> Option<Self> {
+        let (at, node) = line.split_once(' ')?;
+        Some(Self {
+            at: at.parse().ok()?,
+            from: host(node)?,
+        })
     }
 }
 
@@ -66,7 +85,9 @@ fn event(on: u8, line: &str) -> Option<Event> {
     let at = words.next()?.parse().ok()?;
     let kind = match words.next()? {
         "start" => Kind::Start,
+        "waits" => Kind::Waits,
         "name" => Kind::Name,
+        "singleton" => Kind::Singleton(words.next()?.parse().ok()?),
         "up" => Kind::Up(host(words.next()?)?),
         "down" => Kind::Down(host(words.next()?)?, words.next()?.to_owned()),
         _ => return None,

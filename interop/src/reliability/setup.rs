@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::lists::Source;
 use crate::otp::Release;
 
-/// What connects the nodes.
+/// What connects the nodes. With [`Setup::application`] it is the real package or library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Player {
     /// An agent beside each node, with the default `joins = "auto"`. A Rust member has a topology.
@@ -62,6 +62,10 @@ pub struct Setup {
     pub connect_all: bool,
     /// What connects the nodes.
     pub player: Player,
+    /// The nodes run `small_app.erl`, with the real package or library.
+    pub application: bool,
+    /// The folder with the checkouts `libcluster` and `dns_cluster`.
+    pub libraries: Option<PathBuf>,
     /// Where the agents discover their peers.
     pub source: Source,
     /// The list of each first host lacks the second host.

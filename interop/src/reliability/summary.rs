@@ -1,13 +1,11 @@
-//! The short table at the top of `docs/reliability.md`. Each of its rows repeats one figure of a full table.
+//! The short table at the top of `docs/reliability.md`. It repeats figures of the application's table.
 
 use super::cell::{Figure, UNMEASURED};
-use super::faults::{Awaited, Fault};
-use super::table::Table;
 
 pub(super) const HEAD: &[&str] = &[
     "when",
     "figure",
-    "agents",
+    "package",
     "libcluster",
     "dns_cluster",
     "fault",
@@ -15,98 +13,83 @@ pub(super) const HEAD: &[&str] = &[
 
 /// One row of the short table.
 pub(super) struct Line {
-    pub(super) table: Table,
     pub(super) fault: &'static str,
     when: &'static str,
-    figure: Figure,
+    figures: &'static [Figure],
 }
 
 pub(super) const LINES: &[Line] = &[
     Line {
-        table: Table::Days,
-        fault: "rolling-deploy",
-        when: "A rolling deploy with readiness probes",
-        figure: Figure::Wrongful,
+        fault: "app-rolling-deploy",
+        when: "A rolling deploy of three pods",
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Line {
-        table: Table::Days,
-        fault: "boot-with-dead-hosts",
-        when: "A node boots while three listed hosts are dead",
-        figure: Figure::Wait,
-    },
-    Line {
-        table: Table::Days,
-        fault: "dns-outage",
+        fault: "app-dns-outage",
         when: "DNS fails for 30 s",
-        figure: Figure::Apart,
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Line {
-        table: Table::Days,
-        fault: "dead-host-dns",
-        when: "A host dies and leaves DNS",
-        figure: Figure::Wait,
+        fault: "app-path-refuses",
+        when: "The path between two hosts refuses connections for 2 min",
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Line {
-        table: Table::Joins,
-        fault: "arrival",
-        when: "A healthy node arrives",
-        figure: Figure::Wait,
+        fault: "app-path-drops",
+        when: "The path between two hosts drops packets for 2 min",
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Line {
-        table: Table::Outages,
-        fault: "dead-hosts",
-        when: "Two of five hosts die and leave a complete list",
-        figure: Figure::Wait,
+        fault: "app-host-deleted",
+        when: "The singleton's host is deleted",
+        figures: &[Figure::WithNone],
     },
     Line {
-        table: Table::Fleet,
-        fault: "empty-answers",
-        when: "The API lists none of eight nodes for a minute, at `net_ticktime` 8",
-        figure: Figure::Wrongful,
+        fault: "app-power-loss",
+        when: "The singleton's host loses its power and stays listed",
+        figures: &[Figure::WithNone],
     },
     Line {
-        table: Table::Fleet,
-        fault: "broken-path",
-        when: "Two of eight hosts can't reach each other for 25 s, at `net_ticktime` 8",
-        figure: Figure::Wrongful,
+        fault: "app-boot-beside-dead",
+        when: "A node boots beside a member that has just died",
+        figures: &[Figure::Start, Figure::WithTwo],
     },
     Line {
-        table: Table::Outages,
-        fault: "cut-off-and-unlisted",
-        when: "A host is cut off and unlisted for 15 s",
-        figure: Figure::Apart,
-    },
-    Line {
-        table: Table::ColdStarts,
-        fault: "cold-start-64",
-        when: "64 nodes start together on two cores",
-        figure: Figure::Whole,
+        fault: "app-drained-pod-vanishes",
+        when: "The singleton's pod drains and vanishes, and a new one boots",
+        figures: &[Figure::WithNone, Figure::WithTwo],
     },
 ];
 
 impl Line {
-    /// Its cells, from the players' cells in the full table. A library's figure is bold when it is better than that of the agents.
-    pub(super) fn cells(&self, fault: &Fault, full: &[String]) -> Vec<String> {
-        let figures = full.iter().map(|cell| self.figure.read(fault, cell));
-        let agents = figures.clone().next().flatten();
-        let mut cells = vec![self.when.to_owned(), self.label(fault).to_owned()];
-        cells.extend(figures.map(|figure| match (figure, agents) {
-            (Some(figure), Some(agents)) if size(figure) < size(agents) => format!("**{figure}**"),
-            _ => figure.unwrap_or(UNMEASURED).to_owned(),
-        }));
-        cells.push(format!("`{}`", fault.name));
+    /// Its cells, from the players' cells in the full table. The package's cell is the first.
+    pub(super) fn cells(&self, full: &[String]) -> Vec<String> {
+        let titles = Vec::from_iter(self.figures.iter().copied().map(title));
+        let mut cells = vec![self.when.to_owned(), titles.join(" / ")];
+        for cell in full {
+            let figures = self.figures.iter().map(|it| shown(*it, cell, &full[0]));
+            cells.push(Vec::from_iter(figures).join(" / "));
+        }
+        cells.push(format!("`{}`", self.fault));
         cells
     }
+}
 
-    const fn label(&self, fault: &Fault) -> &'static str {
-        match (self.figure, fault.awaited) {
-            (Figure::Wrongful, _) => "wrongful `nodedown`s",
-            (Figure::Apart, _) => "node-seconds apart",
-            (Figure::Wait, Awaited::Name) => "it sees `global` names after",
-            (Figure::Wait, Awaited::Lock) => "`global` grants a lock after",
-            (Figure::Wait, Awaited::Application) => "its application starts after",
-            (Figure::Whole, _) => "all are connected after",
-        }
+const fn title(figure: Figure) -> &'static str {
+    match figure {
+        Figure::SecondStarts => "second starts",
+        Figure::WithTwo => "time with two singletons",
+        Figure::WithNone => "time without a singleton",
+        Figure::Lost => "lost broadcasts",
+        Figure::Start => "time to start",
+    }
+}
+
+/// A library's figure is bold when it is better than that of the package.
+fn shown(figure: Figure, cell: &str, package: &str) -> String {
+    match (figure.read(cell), figure.read(package)) {
+        (Some(own), Some(package)) if size(own) < size(package) => format!("**{own}**"),
+        (own, _) => own.unwrap_or(UNMEASURED).to_owned(),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The full tables of `docs/reliability.md`: which faults and players each one has.
 
+use super::application_faults::APPLICATION;
 use super::cold_starts::COLD_STARTS;
 use super::days::DAYS;
 use super::faults::{FAULTS, Fault, all_faults};
@@ -23,6 +24,8 @@ const PARTIAL_MESH: &[&str] = &["broken-path", "halves", "frozen-host", "restart
 /// One table of the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Table {
+    /// [`APPLICATION`].
+    Application,
     /// [`DAYS`].
     Days,
     /// [`JOINS`].
@@ -41,7 +44,8 @@ pub enum Table {
 
 impl Table {
     /// Every table, in the order of the page.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
+        Self::Application,
         Self::Days,
         Self::Joins,
         Self::Outages,
@@ -54,6 +58,7 @@ impl Table {
     /// Its name on the command line and in the page's markers.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Application => "application",
             Self::Days => "days",
             Self::Joins => "joins",
             Self::Outages => "outages",
@@ -71,6 +76,7 @@ impl Table {
             faults.collect()
         };
         match self {
+            Self::Application => APPLICATION.iter().collect(),
             Self::Days => DAYS.iter().collect(),
             Self::Joins => JOINS.iter().collect(),
             Self::Outages => OUTAGES.iter().collect(),
@@ -86,6 +92,14 @@ impl Table {
         match self {
             Self::Tested => &[Player::Agents, Player::Tested],
             _ => &[Player::Agents, Player::Libcluster, Player::DnsCluster],
+        }
+    }
+
+    /// The title of a player's column.
+    pub(super) const fn title(self, player: Player) -> &'static str {
+        match (self, player) {
+            (Self::Application, Player::Agents) => "package",
+            _ => player.name(),
         }
     }
 

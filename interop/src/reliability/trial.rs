@@ -9,6 +9,7 @@ use anyhow::Result;
 use super::cold_starts;
 use super::faults::Fault;
 use super::figures::{Wait, apart_at, longest_wait, node_seconds_apart};
+use super::impact::Impact;
 use super::lists::POLLING_INTERVAL;
 use super::mesh::{Mesh, now};
 use super::record::{Event, Kind, wrongful};
@@ -57,6 +58,8 @@ pub struct Outcome {
     pub requests: usize,
     /// Links that nodes lost before the fault, while the fleet formed.
     pub lost_while_forming: usize,
+    /// What `small_app.erl` felt; `None` when it didn't run.
+    pub impact: Option<Impact>,
 }
 
 impl Trial {
@@ -71,6 +74,8 @@ impl Trial {
                 rust_member: fault.rust_member,
                 connect_all: true,
                 player: Player::Agents,
+                application: fault.application,
+                libraries: None,
                 source: fault.source,
                 omitted: fault.omitted.to_vec(),
                 tick: fault.tick,
@@ -113,6 +118,9 @@ impl Trial {
         let ended = now();
         (self.fault.end)(&mut mesh)?;
         let whole = mesh.until_whole(self.patience);
+        if self.setup.application {
+            mesh.await_singleton()?;
+        }
         let (events, over) = (mesh.events(), now());
         self.keep_logs(&mesh)?;
 
@@ -124,11 +132,12 @@ impl Trial {
         let starts = starts.filter(|event| mesh.machine(event.on).role.belongs());
         // A node that starts when the fault ends must be up before the mesh can be whole.
         let back = last_return(&events).max(ended);
+        let in_fault = &events[events.partition_point(|event| event.at < begun)..];
         let outcome = Outcome {
             wrongful: lost.len() - lost_while_forming,
             apart: node_seconds_apart(&events, begun..over),
             still_apart: apart_at(&events, ended),
-            name: longest_wait(&events, over),
+            name: longest_wait(in_fault, over),
             merged: mesh.merged(),
             partitioned: mesh.partitioned()?,
             starts: starts.count() as u32,
@@ -136,6 +145,7 @@ impl Trial {
             lines: mesh.log().lines().count() - lines,
             requests: mesh.api.count() - requests,
             lost_while_forming,
+            impact: self.setup.application.then(|| mesh.impact(&(begun..over))),
         };
         Ok((outcome, seen))
     }

@@ -38,8 +38,18 @@ fn deploy() -> Result<([Replica; 2], Service)> {
     service.list(&[1, 2])?;
     let old = [service.start(1)?, service.start(2)?];
     service.reports.until_whole(&old);
+    // Both old pods have claimed the singleton before a new one boots.
+    for pod in &old {
+        pod.seen_at_start();
+    }
+
     let new = [service.start(3)?, service.start(4)?];
     service.reports.until_whole(old.iter().chain(&new));
+    for pod in &new {
+        let seen = pod.seen_at_start();
+        let is_on = |n| seen.ends_with(&format!("singleton on app@10.20.0.{n}"));
+        assert!(is_on(1) || is_on(2), "a second singleton started: {seen}");
+    }
     drop(turn);
 
     service.reports.stay_quiet(READY_AFTER);

@@ -1,0 +1,83 @@
+//! The table of what an application feels. Three nodes under DNS run `small_app.erl`, with the real
+//! package or a real library.
+
+use std::time::Duration;
+
+use super::days::{DAY, rolling_deploy};
+use super::faults::{Awaited, Fault};
+use super::mesh::Mesh;
+
+/// The host that runs the singleton when a fault begins.
+pub(super) const SINGLETON: u8 = 1;
+
+const APP: Fault = Fault {
+    application: true,
+    awaited: Awaited::Application,
+    ..DAY
+};
+
+const PATH: Fault = Fault {
+    lasts: Duration::from_secs(120),
+    end: Mesh::repair,
+    ..APP
+};
+
+/// Faults under an application with a singleton and broadcasts.
+pub const APPLICATION: &[Fault] = &[
+    Fault {
+        name: "app-rolling-deploy",
+        what: "Three pods are replaced one by one. A pod is listed from 6 s after its start until 6 s before it is killed.",
+        begin: rolling_deploy,
+        ..APP
+    },
+    Fault {
+        name: "app-dns-outage",
+        what: "DNS answers SERVFAIL for 30 s.",
+        lasts: Duration::from_secs(30),
+        begin: Mesh::fail_dns,
+        end: Mesh::heal_dns,
+        ..APP
+    },
+    Fault {
+        name: "app-path-refuses",
+        what: "For two minutes a firewall resets all connections between the singleton's host and one other.",
+        begin: |mesh| mesh.refuse(SINGLETON, 2),
+        ..PATH
+    },
+    Fault {
+        name: "app-path-drops",
+        what: "The same path drops all packets. OTP notices that after about one of the two minutes.",
+        begin: |mesh| mesh.cut(&[(SINGLETON, 2)]),
+        ..PATH
+    },
+    Fault {
+        name: "app-host-deleted",
+        what: "The singleton's host is deleted: it closes no connection, and leaves DNS at once.",
+        begin: |mesh| mesh.lose_host(SINGLETON),
+        ..APP
+    },
+    Fault {
+        name: "app-power-loss",
+        what: "The singleton's host loses its power and stays listed.",
+        begin: |mesh| mesh.crash_host(SINGLETON),
+        ..APP
+    },
+    Fault {
+        name: "app-boot-beside-dead",
+        what: "A host without the singleton loses its power and stays listed. A new node boots at once.",
+        begin: |mesh| mesh.crash_host(2),
+        end: |mesh| mesh.boot(4),
+        ..APP
+    },
+    Fault {
+        name: "app-drained-pod-vanishes",
+        what: "The singleton's pod is unlisted for 30 s, and then vanishes without closing a connection. A new pod boots at once.",
+        lasts: Duration::from_secs(30),
+        begin: |mesh| mesh.set_listed(SINGLETON, false),
+        end: |mesh| {
+            mesh.crash_host(SINGLETON)?;
+            mesh.boot(4)
+        },
+        ..APP
+    },
+];

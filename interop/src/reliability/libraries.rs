@@ -1,0 +1,92 @@
+//! Compiles the real package, libcluster and `dns_cluster`, each into a folder for `ERL_LIBS`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::setup::{Player, Setup};
+use crate::process::{read_lossy, run};
+use crate::release::text_of;
+use crate::workspace;
+
+/// `DNSPoll` and the modules that it needs. The other strategies need further packages.
+const LIBCLUSTER: &[&str] = &[
+    "logger.ex",
+    "supervisor.ex",
+    "strategy/state.ex",
+    "strategy/strategy.ex",
+    "strategy/dns_poll.ex",
+];
+
+/// The name of the OTP application that connects this player's nodes.
+pub(super) const fn name(player: Player) -> &'static str {
+    if player.is_library() {
+        player.name()
+    } else {
+        "trunkline"
+    }
+}
+
+/// The value of `ERL_LIBS` for the nodes of a trial. Compiles the library if its source has changed.
+pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
+    let build = workspace::target().join("interop/reliability-libraries");
+    let build = build.join(name(setup.player));
+    match setup.player {
+        Player::Agents => compile_package(&build)?,
+        Player::Libcluster => compile_checkout(&build, setup, "3.5.0", LIBCLUSTER)?,
+        Player::DnsCluster => compile_checkout(&build, setup, "0.2.0", &["dns_cluster.ex"])?,
+        Player::Tested | Player::Direct => bail!("the package runs only with its defaults"),
+    }
+    Ok(build.join("lib"))
+}
+
+fn compile_package(build: &Path) -> Result<()> {
+    let source = workspace::root().join("elixir");
+    let binary = fs::canonicalize(workspace::trunkline())?;
+    let stamp = format!("{binary:?}{}", text_of(&source.join("lib"))?);
+
+    workspace::once(&build.with_extension("source"), &stamp, || {
+        if build.exists() {
+            fs::remove_dir_all(build)?;
+        }
+
+        // The package's own compiler would look for release files. The binary under test is linked
+        // in their place.
+        let mut mix = Command::new("mix");
+        mix.args(["do", "loadpaths,", "compile.elixir,", "compile.app"]);
+        mix.env("MIX_ENV", "prod").env("MIX_BUILD_PATH", build);
+        run(mix.current_dir(&source))?;
+
+        let folder = build.join("lib/trunkline/priv");
+        fs::create_dir(&folder)?;
+        Ok(std::os::unix::fs::symlink(
+            &binary,
+            folder.join("trunkline"),
+        )?)
+    })
+}
+
+fn compile_checkout(build: &Path, setup: &Setup, version: &str, files: &[&str]) -> Result<()> {
+    let name = name(setup.player);
+    let checkouts = setup.libraries.as_ref();
+    let checkout = checkouts
+        .context("this player needs libraries=FOLDER")?
+        .join(name);
+    ensure!(
+        read_lossy(&checkout.join("mix.exs")).contains(&format!("@version \"{version}\"")),
+        "{} is not a checkout of {name} {version}",
+        checkout.display()
+    );
+
+    let source = checkout.join("lib");
+    workspace::once(&build.with_extension("source"), &text_of(&source)?, || {
+        let modules = build.join("lib").join(name).join("ebin");
+        fs::create_dir_all(&modules)?;
+
+        let mut elixirc = Command::new("elixirc");
+        elixirc.arg("-o").arg(modules).args(files);
+        run(elixirc.current_dir(&source)).map(drop)
+    })
+}
