@@ -39,10 +39,7 @@ const DISCOVERY: Layers = Layers {
         "kit",
         "strategies",
     ],
-    exceptions: &[
-        // `config::references` re-exports `topology` and `with_sources` for other crates.
-        ("config", "strategies"),
-    ],
+    exceptions: &[],
     machines: &[],
 };
 

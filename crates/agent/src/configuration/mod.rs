@@ -307,7 +307,7 @@ impl TopologyOptions {
 
     /// Its keys with the values of their variables and files. Secrets stay as they are written.
     pub(crate) fn resolved(&self, env: &Env) -> Table {
-        options::references::with_sources("", &self.table, env).table
+        strategies::references::with_sources("", &self.table, env).table
     }
 
     /// Builds it. It sends nothing.

@@ -2,8 +2,9 @@
 
 use toml::{Table, Value};
 use trunkline_discovery::Env;
-use trunkline_discovery::config::references::{self, is_unresolved, resolve, with_sources};
+use trunkline_discovery::config::references::{self, is_unresolved, resolve};
 use trunkline_discovery::config::{ConfigError, Field, check_keys};
+use trunkline_discovery::strategies::references::with_sources;
 use trunkline_discovery::strategies::{self, COMMON};
 
 use super::{ADMIN_FIELDS, ENGINE_FIELDS, NODE_FIELDS, hooks};

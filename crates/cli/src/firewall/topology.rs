@@ -1,8 +1,7 @@
 //! The topology whose provider has the firewall.
 
 use toml::{Table, Value};
-use trunkline_discovery::config::references;
-use trunkline_discovery::strategies::{self, provider::ApiError};
+use trunkline_discovery::strategies::{self, provider::ApiError, references};
 
 use crate::console::failure::Failure;
 use crate::console::output::visible;

@@ -59,6 +59,8 @@ pub use digitalocean::LABELS as DROPLET_LABELS;
 pub use postgres::url as postgres_url;
 #[cfg(feature = "http-client")]
 pub use topology::provider;
+#[doc(hidden)]
+pub use topology::references;
 pub use topology::substitutes::{instead, renamed};
 pub use topology::{Topology, build};
 

@@ -2,8 +2,8 @@
 
 use toml::{Table, Value};
 use trunkline_discovery::Env;
-use trunkline_discovery::config::{BuildCx, Field, references};
-use trunkline_discovery::strategies::{self, COMMON, Names, Strategy, TABLE};
+use trunkline_discovery::config::{BuildCx, Field};
+use trunkline_discovery::strategies::{self, COMMON, Names, Strategy, TABLE, references};
 
 use crate::support::cx;
 

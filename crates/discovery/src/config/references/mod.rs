@@ -10,8 +10,6 @@ mod template;
 
 use toml::{Table, Value};
 
-pub use crate::strategies::topology::references::{topology, with_sources};
-
 use self::reference::Reference;
 use self::shape::Shape;
 use super::{ConfigError, Field};

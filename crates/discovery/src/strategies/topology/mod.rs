@@ -6,7 +6,7 @@
 mod names;
 #[cfg(feature = "http-client")]
 pub mod provider;
-pub(crate) mod references;
+pub mod references;
 pub(super) mod substitutes;
 
 use toml::{Table, Value};
