@@ -59,7 +59,9 @@ impl Engine {
         {
             return;
         }
-        let (expected, misses) = (self.config.expected_size, self.config.removal_misses);
+
+        let expected = self.config.expected_size;
+        let misses = self.config.removal_misses;
         let known = topology.is_known();
         let few = (topology.listed() < expected).then_some(Alarm::TooFew { expected });
         let mut home = None;
@@ -85,6 +87,7 @@ impl Engine {
         } else {
             few
         };
+
         self.say_alarm(id, alarm);
         if let Some(home) = home {
             self.say_foreign(id, home);
@@ -101,12 +104,14 @@ impl Engine {
         if topology.ever_held_self() {
             return wrong;
         }
+
         let others = self.topologies.iter().filter(|(other, _)| *other != id);
         let mut others: Vec<_> = others.filter(|(_, t)| !t.sources.is_empty()).collect();
         others.sort_by_key(|(_, t)| !t.own.is_listed());
         if let Some((home, _)) = others.iter().find(|(_, t)| t.ever_held_self()) {
             return MissingSelf::Foreign((*home).clone());
         }
+
         let misses = self.config.removal_misses;
         let decided =
             |t: &Topology| t.has_all_results() && t.lacks_self(misses) && !self.may_hold_self(t);
@@ -158,18 +163,21 @@ impl Engine {
             return;
         };
         topology.alarm = alarm;
+
         let timer = Timer::Alarm(id.clone());
         if let Some(at) = due.filter(|at| *at > self.now) {
             self.timers.set(timer, at);
             return;
         }
         self.timers.cancel(&timer);
+
         let before = core::mem::replace(&mut topology.said_alarm, alarm);
         let shrunk = |alarm| matches!(alarm, Some(Alarm::Shrunk { .. }));
         // The number of missing nodes may change with each answer.
         if before == alarm || shrunk(before) && shrunk(alarm) {
             return;
         }
+
         let topology = id.clone();
         self.say(match alarm {
             Some(alarm) => Event::Alarm { topology, alarm },

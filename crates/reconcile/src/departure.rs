@@ -17,15 +17,18 @@ const SKIPS: Duration = Duration::from_secs(2 * 60);
 impl Engine {
     /// A source's answer has this member. Call it before the member's presence is updated.
     pub(crate) fn returns(&mut self, id: &TopologyId, source: &SourceId, listed: &NodeName) {
-        let (grace, until) = (self.config.removal_grace, self.after(SKIPS));
+        let grace = self.config.removal_grace;
+        let until = self.after(SKIPS);
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
+
         let mut had_departed = self.departed.remove(listed);
         let Some(member) = topology.members.get(listed) else {
             return;
         };
         had_departed |= self.departed.remove(member.name());
+
         let seen = member.presence.0.get(source);
         let missed = seen
             .filter(|it| it.kind == Kind::Sampling)
@@ -46,6 +49,7 @@ impl Engine {
         let Some(name) = self.name_of(id, listed) else {
             return;
         };
+
         let listings = self
             .peers
             .get(&name)
@@ -62,6 +66,7 @@ impl Engine {
             let is_sure = sources.all(|source| source.skips_until <= self.now);
             Some(member.absent && !member.is_inherited && is_sure)
         };
+
         if self.links.contains_key(&name) && listings.filter_map(is_gone).all(|gone| gone) {
             self.departed.insert(name);
         }

@@ -209,6 +209,7 @@ impl Event {
         {
             return false;
         }
+
         matches!(
             self,
             Self::SourceFailed { .. }
@@ -286,7 +287,8 @@ impl fmt::Display for Event {
             Self::Connected { peer } => write!(f, "connected · {peer}"),
             Self::Lost { peer, why } => write!(f, "connection lost: {why} · {peer}"),
             Self::CannotConnect { peer, reason: Reason::NameMismatch { actual } } if bridge::may_be_published(peer, actual) => {
-                let (text, fix) = (bridge::text(peer, actual), bridge::FIX);
+                let text = bridge::text(peer, actual);
+                let fix = bridge::FIX;
                 write!(f, "cannot connect (name_mismatch): {text} · {peer} · {fix}")
             }
             Self::CannotConnect { peer, reason: reason @ Reason::NameMismatch { actual } } => write!(

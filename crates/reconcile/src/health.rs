@@ -34,10 +34,14 @@ impl Engine {
         let Some(rule) = known.rules.health else {
             return;
         };
+
         member.health.running = false;
         member.health.count(rule, verdict.is_ok());
-        let (streak, name) = (member.health.streak, member.name().clone());
+        let streak = member.health.streak;
+        let name = member.name().clone();
         self.say_health(topology, peer, &name, verdict);
+
+        // Every node checks every other, so checks that hold no dial back are made less often.
         let is_settled = self.is_beyond_gate(&name) && streak == 0;
         let interval = if is_settled {
             rule.interval.saturating_mul(SLOW_CHECKS)
@@ -66,7 +70,9 @@ impl Engine {
         let is_new = self.peers.get(name).is_some_and(|it| it.late && !it.ever);
         let starts = is_new && verdict.is_err() && self.deployment_has_time(name);
         let matters = stays || !self.is_beyond_gate(name) && !starts;
-        let (id, listed) = (topology.clone(), peer.clone());
+
+        let id = topology.clone();
+        let listed = peer.clone();
         let event = match (known.verdict, verdict) {
             (Verdict::Failing, Err(why)) if matters && !known.said => Event::Unhealthy {
                 topology: id,
@@ -79,6 +85,7 @@ impl Engine {
             },
             _ => return,
         };
+
         if let Some(member) = self.member_mut(topology, peer) {
             member.health.said = !known.said;
         }
@@ -140,6 +147,7 @@ impl Health {
             self.streak = 0;
             return;
         }
+
         self.streak = self.streak.saturating_add(1);
         if self.streak >= needed.max(1) {
             self.streak = 0;

@@ -108,11 +108,13 @@ impl Engine {
         else {
             return;
         };
+
         let differs = match found {
             Ok(creation) => listed != Some(*creation),
             Err(reason) => matches!(reason, Reason::NameMismatch { .. }),
         };
         let applies = self.needs_check(name) && !self.links.contains_key(name);
+
         match found {
             _ if check == Check::Replaced => return,
             _ if applies && differs => {

@@ -24,6 +24,7 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
+
         if topology.own.is_listed() {
             topology.stays = None;
             let leaving = core::mem::take(&mut topology.leaving);
@@ -37,6 +38,7 @@ impl Engine {
             }
             return;
         }
+
         let own = &topology.own;
         let overdue = own.any(Kind::Authoritative) && own.is_overdue(misses, self.now);
         let asked = topology.left || topology.leaving;
@@ -45,6 +47,7 @@ impl Engine {
         if !self.up || !overdue || asked || !believed {
             return;
         }
+
         let may = again.is_none_or(|at| at <= self.now && self.is_settled());
         // Our own node counts in the removal step like any other.
         if may && self.begin_step(id, 1) > 0 {
@@ -111,11 +114,13 @@ impl Engine {
         let Some(known) = known.filter(|known| known.leaving) else {
             return;
         };
+
         known.leaving = false;
         let Err(why) = result else {
             self.has_left(topology, true);
             return;
         };
+
         let stays = Stays {
             why: why.clone(),
             ask_at,
@@ -203,6 +208,7 @@ impl Engine {
             self.timers.set(Timer::Unlisted(name.clone()), at);
             return;
         }
+
         self.say_unlisted(name);
         let keep = self.config.on_removed == OnRemoved::Keep;
         let peer = self.peers.get_mut(name);
@@ -212,6 +218,7 @@ impl Engine {
         if !keep || !unlisted.authoritative || unlisted.asked {
             return;
         }
+
         (unlisted.asked, unlisted.asking) = (true, true);
         let leaver = name.clone();
         let mut among = self.connected_peers();

@@ -147,6 +147,7 @@ impl Engine {
         if !self.up || is_me || is_helper(name) || self.links.contains_key(name) {
             return;
         }
+
         self.unready(name);
         self.expire_check(name);
         self.cancel_note(name);
@@ -155,6 +156,7 @@ impl Engine {
         self.links.insert(name.clone(), self.now);
         self.timers.cancel(&Timer::Attempt(name.clone()));
         self.timers.cancel(&Timer::Look(name.clone()));
+
         let Some(peer) = self.peers.get_mut(name) else {
             self.relink_removed(name);
             return;
@@ -165,6 +167,7 @@ impl Engine {
         peer.incarnation.read = false;
         peer.ever = true;
         peer.greeted = true;
+
         if let Some(lost) = self.lost.remove(name) {
             self.retry_companions(lost);
         }
@@ -223,6 +226,7 @@ impl Engine {
         self.departed.remove(name);
         let parted = self.parting.remove(name) || self.membership == Membership::Left;
         let stable = self.now.saturating_since(since) >= self.config.stable_after;
+
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
@@ -235,12 +239,14 @@ impl Engine {
             self.lost_early(name);
         }
         self.remember_loss(name, stable);
+
         // The peer leaves because it is no longer listed, which was reported.
         let expected = self.is_unlisted(name) && !self.wants(name);
         if !parted && !expected {
             let peer = name.clone();
             self.say(Event::Lost { peer, why });
         }
+
         self.retire_unlisted(name);
         self.settle(name);
     }

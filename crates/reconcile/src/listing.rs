@@ -20,6 +20,7 @@ impl Engine {
         if !listing.keep {
             listing.departed.clone_from(&self.departed);
         }
+
         let members =
             topologies.flat_map(|it| it.members.values().map(|member| (it.doubted, member)));
         for (is_doubted, member) in members {

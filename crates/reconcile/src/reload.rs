@@ -21,6 +21,7 @@ impl Engine {
         let sooner = config.audit_interval < self.config.audit_interval;
         let before = self.config.on_removed;
         self.config = config;
+
         if self.config.on_removed != before {
             self.departed.clear();
             self.say_keep_all();
@@ -29,6 +30,7 @@ impl Engine {
             let at = self.after(self.config.audit_interval);
             self.timers.set(Timer::Audit, at);
         }
+
         let topologies: Vec<_> = self.topologies.keys().cloned().collect();
         for id in &topologies {
             self.judge(id);
@@ -53,10 +55,12 @@ impl Engine {
         let checked = rules.health != topology.rules.health;
         topology.rules = rules;
         topology.ask_anew(&kinds, grace_end);
+
         self.sources.retain(|_, of| of != id);
         for source in kinds.keys() {
             self.sources.insert(source.clone(), id.clone());
         }
+
         if kinds.is_empty() {
             self.let_all_go(id);
         }
@@ -89,10 +93,12 @@ impl Engine {
         let Some(name) = self.name_of(id, listed) else {
             return;
         };
+
         self.cancel_timers(id, listed);
         if let Some(topology) = self.topologies.get_mut(id) {
             topology.members.remove(listed);
         }
+
         if !self.drop_listing(id, listed, &name) {
             self.settle(&name);
             return;
@@ -101,6 +107,7 @@ impl Engine {
             self.discard(&name);
             return;
         }
+
         if let Some(peer) = self.peers.get_mut(&name) {
             // The operator made this change: it is not reported, and no agent asks the peer to
             // leave.
@@ -146,10 +153,12 @@ impl Topology {
             (id.clone(), source)
         };
         self.sources = kinds.iter().map(new).collect();
+
         // Our node must not leave because the operator changed the query.
         self.own = Presence::default();
         (self.without_self, self.own_due) = (0, None);
         self.foreign = false;
+
         for member in self.members.values_mut() {
             member.liveness = Liveness::Unknown;
             member.is_inherited = true;

@@ -37,6 +37,7 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
+
         for member in topology.members.values_mut() {
             let overdue = member.presence.is_overdue(misses, self.now);
             let linked = self.links.contains_key(member.name());
@@ -46,6 +47,7 @@ impl Engine {
                 ask.push(member.name().clone());
             }
         }
+
         if !ask.is_empty() {
             // The link may have ended since the last answer.
             self.say_listed(id, Vec::new(), Vec::new());
@@ -58,10 +60,12 @@ impl Engine {
 
     /// Removes as many nodes as this step allows. Returns how many must wait.
     fn remove_overdue(&mut self, id: &TopologyId) -> usize {
-        let (misses, now) = (self.config.removal_misses, self.now);
+        let misses = self.config.removal_misses;
+        let now = self.now;
         let Some(topology) = self.topologies.get(id) else {
             return 0;
         };
+
         // Once our node has left, it dials no peer, so no peer can be found dead.
         let believed = topology.left || self.believes(topology);
         let overdue = topology.members.iter().filter(|(_, member)| {
@@ -73,6 +77,7 @@ impl Engine {
             gone && member.presence.is_overdue(misses, now)
         });
         let overdue: Vec<_> = overdue.map(|(listed, _)| listed.clone()).collect();
+
         let allowed = self.begin_step(id, overdue.len());
         let (go, wait) = overdue.split_at(allowed.min(overdue.len()));
         go.iter().for_each(|listed| self.remove(id, listed));
@@ -87,6 +92,7 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return 0;
         };
+
         if topology.step.until.is_none_or(|until| until <= now) {
             topology.step = Step {
                 until: None,
@@ -94,6 +100,7 @@ impl Engine {
                 said: topology.step.said,
             };
         }
+
         let allowed = topology.step.left;
         if wanted > 0 {
             topology.step.until.get_or_insert(end);
@@ -108,6 +115,7 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
+
         let members = topology.members.values().map(|m| &m.presence);
         let presences = members.chain([&topology.own]);
         let graces = presences.filter_map(|p| p.grace_end().filter(|end| *end > now));
@@ -116,14 +124,18 @@ impl Engine {
         let beat = self.config.freeze.max(MIN_CHECK);
         let beat = Instant::at(now.since_start().saturating_add(beat));
         let next = graces.chain(step).min().map(|at| at.min(beat));
+
         let news = held > 0 && !topology.step.said;
         topology.step.said = held > 0;
-        let (missing, size) = (topology.missing(), topology.size());
+        let missing = topology.missing();
+        let size = topology.size();
+
         let timer = Timer::Removal(id.clone());
         match next {
             Some(at) => self.timers.set(timer, at),
             None => self.timers.cancel(&timer),
         }
+
         if news {
             let topology = id.clone();
             self.say(Event::Guarded {
@@ -150,16 +162,19 @@ impl Engine {
             return;
         };
         self.cancel_timers(id, listed);
+
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
         let removed = topology.members.remove(listed);
         let left = topology.left;
         let authoritative = removed.is_some_and(|m| m.presence.any(Kind::Authoritative));
+
         if !self.drop_listing(id, listed, &name) {
             self.settle(&name);
             return;
         }
+
         let unlisted = Unlisted {
             said: false,
             asked: false,

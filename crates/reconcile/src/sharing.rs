@@ -143,6 +143,7 @@ impl Sharing {
             }
             _ => {}
         }
+
         self.passed_over
             .retain(|node, until| *until > now && linked.contains(node));
         let others = || {
@@ -157,6 +158,8 @@ impl Sharing {
                 return Step::Read(node.clone());
             }
         }
+
+        // Each agent before ours gets its turn first, so that they don't all ask the API at once.
         let patience = self
             .step()
             .saturating_mul(before().count().try_into().unwrap_or(u32::MAX));
@@ -178,17 +181,20 @@ impl Sharing {
             self.due = self.due.map(|due| due.max(now));
             return;
         };
+
         let answered = match entry.answers.get(&self.question) {
             Some(Some(answered)) => answered,
             // That agent is responsible for asking the API, and has not done so yet.
             Some(None) => return,
             None => return self.pass_over(node, now.saturating_add(self.interval)),
         };
+
         let good_for = answered.good_for.min(MAX_GOOD_FOR);
         let late = answered.age.saturating_sub(good_for);
         if late > self.interval {
             return self.pass_over(node, now.saturating_add(self.interval));
         }
+
         let given = Instant::at(now.since_start().saturating_sub(answered.age));
         // Reading takes time, so the same answer can seem a little older or younger.
         let known = self.newest.map(|newest| newest.saturating_add(self.step()));

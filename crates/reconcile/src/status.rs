@@ -190,16 +190,19 @@ impl Engine {
         let listed = peer.listings.iter().map(|(_, listed)| listed);
         let names: BTreeSet<_> = listed.filter(|name| *name != node).cloned().collect();
         let topologies: BTreeSet<_> = peer.listings.iter().map(|(id, _)| id.clone()).collect();
-        let (dial, state) = (self.dial(node), self.state(node, peer));
+        let dial = self.dial(node);
+        let state = self.state(node, peer);
         let since = self.links.get(node);
         let retry = self.timers.get(&Timer::Attempt(node.clone()));
         let published = self.published(node).map(|(_, reason)| reason);
+
         let mut labels = Labels::new();
         let mut sources = BTreeSet::new();
         for member in self.members(peer) {
             labels.extend(member.info.labels.clone());
             sources.extend(member.presence.now().cloned());
         }
+
         PeerStatus {
             node: node.clone(),
             listed_as: names.into_iter().collect(),
@@ -237,6 +240,7 @@ impl Engine {
         if self.busy.contains(node) || self.ready.contains(&self.place(peer, node)) {
             return PeerState::Connecting;
         }
+
         let mut listings = peer.listings.iter();
         if !listings.any(|(id, listed)| self.gate(id, listed, node)) {
             PeerState::Checking

@@ -16,13 +16,18 @@ impl Healing {
     /// Tests the best mesh that is open to ours. If there is none, tests broken paths again.
     pub(super) fn choose(&mut self, mine: &Side, others: &[Side]) -> Phase {
         self.findings.update(mine, others, &self.views, self.now);
+
         // Larger meshes that ours can't join, each with a path that prevents it.
         let mut barred: Vec<(&Side, Path)> = Vec::new();
-        let (mut chosen, mut retests, mut acts) = (None, Vec::new(), false);
+        let mut chosen = None;
+        let mut retests = Vec::new();
+        let mut acts = false;
         for other in others {
             let known = self.findings.between(mine, other);
             let is_handed_over = self.is_handed_over(mine, other);
             let is_turn = !is_handed_over && self.is_our_turn(mine, other, others);
+
+            // A mesh that can still join a larger one is left to that one.
             let larger = barred.iter().find(|(larger, _)| {
                 larger.size() > other.size() && self.findings.between(other, larger).is_empty()
             });
@@ -37,9 +42,13 @@ impl Healing {
                 };
                 Hold::Queued(if is_turn { &self.me } else { smaller.leader() }.clone())
             });
+
+            // A member that is silent in one view and answers in another has a dead link. It gets
+            // the hold of the mesh in which it answers.
             let answers = |node: &&NodeName| others.iter().any(|side| side.nodes.contains(*node));
             let silent = other.silent.iter().filter(|node| !answers(node));
             self.hold(other.nodes.iter().chain(silent), &hold);
+
             acts |= is_turn;
             if is_handed_over {
                 self.findings.hand_over(mine, other);
@@ -48,19 +57,23 @@ impl Healing {
             } else if is_turn && obstacle.is_none() {
                 chosen = chosen.or(Some(other));
             }
+
             if let Some(path) = known.first().filter(|_| other.size() > mine.size()) {
                 barred.push((other, path.clone()));
             }
         }
+
         // With claims an outdated mesh is noticed before the dials, and its test may still give evidence.
         if self.calm > self.now && self.claims.is_none() {
             return Phase::AGAIN;
         }
+
         if let Some(other) = chosen {
             let visitors = |side: &Side, rest: &Side| (side.via.clone(), rest.visitors.clone());
             self.visitors = [visitors(mine, other), visitors(other, mine)].into();
             return self.test(Trial::of_join(mine, other));
         }
+
         let trial = Trial::of_paths(mine, &retests, &self.findings);
         match trial.filter(|_| self.retest <= self.now) {
             Some(trial) => self.test(trial),
@@ -105,7 +118,8 @@ impl Healing {
     fn is_our_turn(&self, mine: &Side, other: &Side, others: &[Side]) -> bool {
         let peers = other.nodes.iter().filter_map(|it| self.waiting.get(it));
         let waited = peers.map(|it| self.now.saturating_since(it.since)).max();
-        let (waited, place) = (waited.unwrap_or_default(), self.place(mine, other));
+        let waited = waited.unwrap_or_default();
+        let place = self.place(mine, other);
         if self.claims.is_some() {
             let is_theirs = other.size() < mine.size() && !other.agents.is_empty();
             return place == 0 && !is_theirs || waited >= TURN;

@@ -97,7 +97,9 @@ impl Healing {
     fn claim_both(&mut self, join: &Join) -> Step {
         let [mine, other] = &join.sides;
         for (side, rest) in [(mine, other), (other, mine)] {
-            let (via, at, nodes) = (side.via.clone(), side.leader().clone(), rest.nodes.clone());
+            let via = side.via.clone();
+            let at = side.leader().clone();
+            let nodes = rest.nodes.clone();
             self.claims
                 .get_or_insert_default()
                 .insert(at.clone(), via.clone());
@@ -134,6 +136,7 @@ impl Healing {
         let [mine, other] = &mut join.sides;
         let ours = answers.get(&mine.via)?.as_ref()?;
         let theirs = answers.get(&other.via)?.as_ref()?;
+
         // A single node needs no test against a waiting peer, which its agent has reached. But a new
         // leader must join alone: its queue would lack the claims of the joins beside it.
         let leader = other.agents.first().cloned();
@@ -144,6 +147,8 @@ impl Healing {
             let is_waiting = self.waiting.contains_key(node);
             is_single && follows(node) && is_waiting && self.findings.refusal(&path).is_none()
         };
+
+        // The test only holds for the members that the meshes had when they were read.
         let new = Vec::from_iter(theirs.nodes.iter().filter(|it| !other.has(it)));
         let is_same = mine.nodes.is_subset(&ours.nodes)
             && other.nodes.is_subset(&theirs.nodes)
@@ -152,11 +157,13 @@ impl Healing {
         if !is_same || self.calm > self.now {
             return None;
         }
+
         for node in new {
             other.nodes.insert(node.clone());
             join.trial.vias.insert(node.clone(), other.via.clone());
             join.trial.add(&self.me, node);
         }
+
         let is_foreign = |node: &&NodeName| !join.trial.has(node);
         let at_theirs = theirs.earlier.iter().flatten().filter(|it| !is_reached(it));
         let conflict = ours
@@ -170,6 +177,7 @@ impl Healing {
         if conflict.is_none() && batches == 0 {
             return Some(self.plan_dials(join));
         }
+
         if conflict.is_some() && join.patience <= self.now {
             return None;
         }
@@ -190,9 +198,11 @@ impl Healing {
     /// A driver without claims leaves a peer as soon as our node is linked to it. So our node dials
     /// before the others, which are then asked through it.
     fn plan_dials(&self, join: &mut Join) -> Step {
-        let (trial, [_, other]) = (&mut join.trial, &join.sides);
+        let trial = &mut join.trial;
+        let [_, other] = &join.sides;
         // The agent has reached that peer from our node's host.
         trial.add(&self.me, &other.via);
+
         let suspect = self.findings.suspect(&trial.paths);
         let mut groups = [const { Vec::new() }; 4];
         for path in &trial.paths {
@@ -204,6 +214,7 @@ impl Healing {
                 true => (lesser, greater),
                 false => (greater, lesser),
             };
+
             let [suspects, one_way, own, others] = &mut groups;
             let is_own = self.claims.is_none() && path.has(&self.me);
             let group = if suspect == Some(path) {
@@ -219,6 +230,7 @@ impl Healing {
             };
             group.push((from.clone(), to.clone()));
         }
+
         let next = groups.into_iter().filter(|it| !it.is_empty()).collect();
         let open = BTreeMap::new();
         Step::Dialling { open, next }
@@ -261,6 +273,7 @@ impl Healing {
         let Step::Dialling { open, next } = step else {
             return;
         };
+
         for to in open.remove(from).into_iter().flatten() {
             let path = Path::new(from.clone(), to.clone());
             let is_linked = linked.map(|linked| linked.contains(&to));
@@ -268,6 +281,7 @@ impl Healing {
                 self.findings.repaired([path], now);
                 continue;
             }
+
             next.clear();
             let (one, other) = path.ends();
             if let (Some(false), Some(one), Some(other)) =
@@ -278,6 +292,7 @@ impl Healing {
                 self.asks.push_back(Ask::CompareCookies { path, vias });
             }
         }
+
         self.advance();
     }
 

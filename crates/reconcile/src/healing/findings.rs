@@ -81,6 +81,7 @@ impl Findings {
         self.passed.retain(crosses);
         let refused = views.values().flat_map(|view| &view.refused);
         self.refused = refused.map(|(path, why)| (path.clone(), *why)).collect();
+
         let sides: Vec<_> = others.iter().chain([mine]).collect();
         let is_inside = |path: &Path| {
             let (one, other) = path.ends();
@@ -89,14 +90,17 @@ impl Findings {
                 .any(|side| side.nodes.contains(one) && side.nodes.contains(other))
         };
         let is_read = |node| sides.iter().any(|side| side.nodes.contains(node));
+
         let tested = views.values().flat_map(|view| &view.mesh.broken);
         let tested = tested.chain(&self.found).filter(|path| !is_inside(path));
         let tested: BTreeSet<_> = tested.cloned().collect();
+
         let dialled = self.refusals().map(|(path, _)| path);
         let dialled = dialled.chain(self.refused.keys());
         let dialled = dialled.filter(|it| is_read(it.ends().0) && is_read(it.ends().1));
         let dialled = dialled.filter(|path| !is_inside(path));
         self.broken = tested.iter().chain(dialled).cloned().collect();
+
         let over: Vec<_> = self
             .reported
             .iter()
@@ -104,6 +108,7 @@ impl Findings {
             .cloned()
             .collect();
         self.report_repaired(over);
+
         let me = self.me.clone();
         let is_ours = |path: &Path| crosses(path) || path.has(&me);
         self.report_current(tested.into_iter().filter(is_ours).collect(), now);
@@ -251,12 +256,14 @@ impl Findings {
                 None => {}
             }
         }
+
         // A pair whose dial fails passes its test.
         let passed = results.iter().filter(|(path, works)| {
             *works == Some(true) && self.unsettled.contains_key(path) && !self.is_refused(path)
         });
         let passed = Vec::from_iter(passed.map(|(path, _)| (*path).clone()));
         self.repaired(passed, now);
+
         let over = Vec::from_iter(before.difference(&self.found).cloned());
         self.repaired(over, now);
         self.found != before

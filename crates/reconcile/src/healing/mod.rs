@@ -125,7 +125,8 @@ impl Healing {
         if self.waiting.contains_key(peer) {
             return;
         }
-        let (since, held_until) = (now, Instant::ZERO);
+        let since = now;
+        let held_until = Instant::ZERO;
         self.waiting
             .insert(peer.clone(), Waiting { since, held_until });
         // A running round goes on, unless it only repeats tests.

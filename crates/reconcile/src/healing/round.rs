@@ -80,6 +80,7 @@ impl Healing {
         self.began = None;
         self.findings.expire(self.now);
         self.release();
+
         // While `global` cuts links, a mesh is outdated as soon as it is read. But a test must begin
         // before the deadline.
         let turn = self.everyones_turn();
@@ -89,9 +90,11 @@ impl Healing {
         if calm > self.now {
             return Phase::Idle(Some(calm));
         }
+
         if self.waiting.is_empty() {
             return self.rest();
         }
+
         // An agent that probably doesn't lead waits: most joins are over by then, and each look
         // asks every member.
         let listed = self.links.intersection(&self.listing.listed).next();
@@ -101,6 +104,7 @@ impl Healing {
             self.hold_others(&Hold::Queued(first.clone()));
             return Phase::Idle(Some(turn));
         }
+
         self.look_around()
     }
 
@@ -131,6 +135,7 @@ impl Healing {
         let unread = self.waiting.keys().filter(|it| self.is_unread(it));
         let next = unread.filter(|peer| !self.reading.contains(*peer));
         let room = SAMPLE.saturating_sub(self.reading.len());
+
         let is_late = self.everyones_turn().is_some_and(|at| at <= self.now);
         let is_whole = is_late && self.waiting.len() <= SAMPLE;
         next.take(if is_whole { room } else { BATCH.min(room) })
@@ -146,6 +151,7 @@ impl Healing {
         self.reading.remove(node);
         let is_silent = |peer| matches!(self.holds.get(peer), Some(Hold::Silent(it)) if it == node);
         let is_late = view.is_some() && self.waiting.keys().any(is_silent);
+
         match view {
             Some(view) => {
                 self.views.insert(node.clone(), view);
@@ -154,6 +160,7 @@ impl Healing {
                 self.stop_waiting(node);
             }
         }
+
         match &mut self.phase {
             Phase::Looking(open, _) => {
                 open.remove(node);
@@ -178,6 +185,7 @@ impl Healing {
             self.hold_others(&Hold::Silent(self.me.clone()));
             return self.pause(RETRY);
         };
+
         for node in mine.nodes.iter().chain(&mine.silent) {
             // The link may have ended since our mesh was read.
             if self.claims.is_none() || self.links.contains(node) {
@@ -188,12 +196,16 @@ impl Healing {
             self.findings.adopt_own(self.views.values(), self.now);
             return self.rest();
         }
+
         // Reads of earlier rounds may be unanswered too.
         let is_silent = |peer: &&NodeName| matches!(self.holds.get(*peer), Some(Hold::Silent(_)));
         slow.extend(self.reading.iter().filter(is_silent).cloned());
         for peer in &slow {
             self.hold([peer], &Hold::Silent(peer.clone()));
         }
+
+        // The peers of a cold start go to the queue: their tests would time out and look like
+        // broken paths.
         let others = self.others(&mine);
         let unread = self.waiting.keys().filter(|it| self.is_unread(it)).count();
         let is_crowd = unread >= CROWD && others.first().is_some_and(|it| it.size() < unread);
@@ -203,6 +215,7 @@ impl Healing {
             self.holds.clear();
             return self.rest();
         }
+
         let is_absent = |it: &&NodeName| self.is_unread(it) && !self.waiting.contains_key(*it);
         let absent = self.listing.listed.iter().filter(is_absent).count();
         let best = others.iter().find(|it| self.is_open(&mine, it));
@@ -212,10 +225,13 @@ impl Healing {
             best.size() >= mine.size()
                 && (unread.saturating_add(absent) < best.size() || is_sampled)
         });
+
         let next = self.next_batch();
         if !is_enough && !next.is_empty() {
             return self.look(next);
         }
+
+        // Listed peers that haven't greeted yet could be a larger mesh.
         let gathered = self
             .waiting
             .values()
@@ -224,6 +240,7 @@ impl Healing {
         if !is_enough && absent > 0 && gathered > Some(self.now) {
             return Phase::Idle(gathered);
         }
+
         self.hold_others(&Hold::Queued(mine.leader().clone()));
         self.choose(&mine, &others)
     }
@@ -235,6 +252,7 @@ impl Healing {
             it != via && *it != self.me && !mesh.agents.contains(it) && self.listing.lacks(it)
         };
         let (visitors, nodes) = mesh.nodes.difference(silent).cloned().partition(is_visitor);
+
         Some(Side {
             via: via.clone(),
             agents: mesh.agents.intersection(&nodes).cloned().collect(),
@@ -254,6 +272,7 @@ impl Healing {
         let vias = vias.filter(|via| !mine.nodes.contains(*via));
         let mut sides: Vec<_> = vias.filter_map(|via| self.side(via)).collect();
         sides.sort_by(|one, other| one.rank().cmp(&other.rank()));
+
         let mut others: Vec<Side> = Vec::new();
         for side in sides {
             if !others.iter().any(|better| better.nodes.contains(&side.via)) {

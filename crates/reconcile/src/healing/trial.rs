@@ -140,7 +140,8 @@ impl Healing {
             if let (Some([_, other]), Some(path)) =
                 (&trial.sides, trial.paths.iter().find(is_broken))
             {
-                let (peers, hold) = (other.nodes.clone(), Hold::Broken(path.clone()));
+                let peers = other.nodes.clone();
+                let hold = Hold::Broken(path.clone());
                 self.hold(&peers, &hold);
             }
             self.advance();

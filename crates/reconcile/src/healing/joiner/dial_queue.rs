@@ -59,6 +59,7 @@ impl Joiner {
                 .outputs
                 .push_back(Output::Answer(peer, Answer::Over(Ok(()))));
         }
+
         let is_tested = match self.mode {
             Mode::Auto => self.has_failed(&peer),
             Mode::Tested => true,
@@ -68,6 +69,7 @@ impl Joiner {
         if is_tested && self.dials.queued.len() < CROWD {
             self.healing.wanted(now, &peer);
         }
+
         self.dials
             .withheld
             .insert(peer, (now, later(now, DEADLINE)));
@@ -75,7 +77,8 @@ impl Joiner {
 
     /// Whether a link or a dial to this peer has failed, or a broken path ends at it or at our node.
     fn has_failed(&self, peer: &NodeName) -> bool {
-        let (healing, dials) = (&self.healing, &self.dials);
+        let healing = &self.healing;
+        let dials = &self.dials;
         let mut paths = healing.findings.known();
         dials.was_lost(healing.now, peer)
             || dials.failed.contains_key(peer)
@@ -93,6 +96,7 @@ impl Joiner {
         if result.is_err() && dials.has(peer) {
             self.healing.unwanted(self.healing.now, peer);
         }
+
         if dials.withheld.remove(peer).is_none() && !dials.queued.remove(peer) {
             return;
         }
@@ -128,6 +132,7 @@ impl Joiner {
         if self.mode != Mode::Auto || healing.links.iter().all(is_dead) {
             return;
         }
+
         let is_held = |peer| {
             healing
                 .waiting
@@ -138,6 +143,7 @@ impl Joiner {
             later(*greeted, DEADLINE_TESTING) <= healing.now && is_held(*peer)
         });
         let out = Vec::from_iter(out.map(|(peer, _)| peer.clone()));
+
         if out.len() > 1 {
             self.unsettle();
             for peer in &out {
@@ -149,7 +155,9 @@ impl Joiner {
     /// Queues the peers whose deadline has passed, and starts the next dial.
     pub(super) fn dial_overdue(&mut self) {
         self.keep_at_most_one_out();
-        let (healing, dials) = (&mut self.healing, &mut self.dials);
+
+        let healing = &mut self.healing;
+        let dials = &mut self.dials;
         let is_testing = healing.is_testing() || healing.is_joining();
         dials.withheld.retain(|peer, (greeted, due)| {
             if is_testing {
@@ -160,12 +168,14 @@ impl Joiner {
                 Some(waiting) if self.mode != Mode::Direct => waiting.held_until.max(*due),
                 _ => healing.now,
             };
+
             if *due <= healing.now {
                 healing.stop_waiting(peer);
                 dials.queued.insert(peer.clone());
             }
             *due > healing.now
         });
+
         // The first by name, so that nodes which start together gather around one.
         if dials.dialling.is_none()
             && let Some(next) = dials.queued.iter().min_by_key(|it| dials.failed.get(*it))

@@ -77,13 +77,15 @@ impl Jobs {
 
 impl Joiner {
     pub(super) fn start_jobs(&mut self) {
-        let (healing, jobs) = (&mut self.healing, &mut self.jobs);
+        let healing = &mut self.healing;
+        let jobs = &mut self.jobs;
         // A late answer would count for the next tests or dials.
         jobs.all.retain(|_, entry| match entry.job {
             Job::Ask(Ask::Test { .. }) => healing.is_testing() || entry.is_aside,
             Job::Ask(Ask::Dial { .. }) => healing.is_joining(),
             _ => true,
         });
+
         while let Some(ask) = healing.poll_ask() {
             match &ask {
                 Ask::Look { node } if *node != healing.me => {
@@ -98,13 +100,17 @@ impl Joiner {
             }
             jobs.add(Job::Ask(ask));
         }
+
         for (from, to) in healing.take_visitors() {
             if !to.is_empty() {
-                let (via, to) = (from.clone(), to.into_iter().collect());
+                let via = from.clone();
+                let to = to.into_iter().collect();
                 jobs.add_aside(Job::Ask(Ask::Test { via, from, to }));
             }
         }
-        let (mut tests, mut claims) = (0..TESTERS, 0..1);
+
+        let mut tests = 0..TESTERS;
+        let mut claims = 0..1;
         for (number, entry) in &mut jobs.all {
             let has_room = match entry.job {
                 Job::Ask(Ask::Test { .. }) => tests.next().is_some(),
@@ -122,13 +128,16 @@ impl Joiner {
         let Some(Entry { job, is_aside, .. }) = self.jobs.all.remove(&number) else {
             return;
         };
-        let (now, healing) = (self.healing.now, &mut self.healing);
+
+        let now = self.healing.now;
+        let healing = &mut self.healing;
         // A look may have connected after the agent hung up.
         if let Job::Ask(Ask::Look { node }) = &job
             && *node != healing.me
         {
             self.called.insert(node.clone());
         }
+
         match (job, outcome) {
             (Job::Knock { node, .. }, Outcome::Knocked(keeps)) => self.knocked(node, &keeps),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(reached))

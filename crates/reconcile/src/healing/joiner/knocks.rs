@@ -29,7 +29,8 @@ impl Knocks {
 
 impl Joiner {
     pub(super) fn note_departures(&mut self, listing: &Listing) {
-        let (now, knocks) = (self.healing.now, &mut self.knocks);
+        let now = self.healing.now;
+        let knocks = &mut self.knocks;
         if let Some(before) = knocks.departed.replace(listing.departed.clone()) {
             for node in listing.departed.difference(&before) {
                 knocks.due.insert(node.clone(), (now, later(now, KNOCKING)));
@@ -47,7 +48,8 @@ impl Joiner {
             if due <= now && now < end {
                 due = later(due, KNOCK);
                 let members = self.healing.links.iter().filter(|it| **it != node);
-                let (node, members) = (node.clone(), members.cloned().collect());
+                let node = node.clone();
+                let members = members.cloned().collect();
                 self.jobs.add(Job::Knock { node, members });
             }
             if due.max(now) >= end {
@@ -59,7 +61,8 @@ impl Joiner {
 
     /// `keeps` has each node that answered, and whether it reaches `node` or needs it.
     pub(super) fn knocked(&mut self, node: NodeName, keeps: &BTreeMap<NodeName, bool>) {
-        let (me, listing) = (&self.healing.me, &self.healing.listing);
+        let me = &self.healing.me;
+        let listing = &self.healing.listing;
         let is_dead = keeps.contains_key(me) && !keeps.values().any(|keeps| *keeps);
         // If no remaining member answers, our node may be the one that is cut off. `listed` can't
         // tell who remains, because it still has the nodes that a doubted answer lacks.

@@ -189,6 +189,7 @@ impl Joiner {
         if let (Input::Up(peer) | Input::Down(peer), Some(changed)) = (&input, &mut self.changed) {
             changed.insert(peer.clone());
         }
+
         match input {
             Input::Greeted(peer) => self.greeted(peer),
             Input::GiveUp(peer) => {
@@ -214,6 +215,7 @@ impl Joiner {
             Input::Done(number, outcome) => self.done(number, outcome),
             Input::Timeout => self.healing.handle_timeout(now),
         }
+
         self.dial_overdue();
         self.knock();
         self.check_unsettled();

@@ -58,7 +58,8 @@ impl Joiner {
     /// Forgets the old paths, and asks whether the ends of the others are linked.
     pub(super) fn check_unsettled(&mut self) {
         self.healing.settle_old_paths();
-        let (now, healing) = (self.healing.now, &self.healing);
+        let now = self.healing.now;
+        let healing = &self.healing;
         if self.next_settling > now {
             return;
         }
