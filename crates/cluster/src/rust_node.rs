@@ -43,6 +43,7 @@ impl RustNode {
             node: node.name().clone(),
         };
         events.send(attached).expect("the receiver is still here");
+
         let stop = CancellationToken::new();
         let mut member = Self {
             node,
@@ -52,12 +53,14 @@ impl RustNode {
             _stop: Arc::new(stop.clone().drop_guard()),
         };
         member.joining = member.start_joiner(&events, &stop);
+
         let links = member.node.monitor_nodes_of(NodeType::All);
         let agent = member.node.process();
         if member.joining.is_some() {
             // The name tells other agents that this node has one.
             agent.register(&atom!("trunkline_agent"));
         }
+
         let forward = forward(
             agent,
             links,
@@ -86,11 +89,15 @@ impl RustNode {
         if !self.is_visible() {
             return None;
         }
+
         let name = format!("rem-trunkline-{}", self.node.name()).parse().ok()?;
-        let (cookie, probing) = (self.probing.cookie.clone()?, self.probing.clone());
+        let cookie = self.probing.cookie.clone()?;
+        let probing = self.probing.clone();
         let native = Native::serve(self.node.clone(), probing.clone(), Arc::clone(&self.board));
         let (joining, requests) = Joining::channel();
-        let (board, events) = (Arc::clone(&self.board), events.clone());
+        let board = Arc::clone(&self.board);
+        let events = events.clone();
+
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             let hidden = match HiddenNodes::start(name, &cookie, &probing).await {
                 Ok(hidden) => hidden,
@@ -99,6 +106,7 @@ impl RustNode {
                     return board.set_joins(Joins::Direct);
                 }
             };
+
             let steps = Steps {
                 own: Own::Rust(native),
                 hidden,
@@ -116,6 +124,7 @@ impl RustNode {
         let Some(joining) = &self.joining else {
             return self.dial(target, None).await;
         };
+
         // A connection under the node's own name would be in the way of its link.
         let has_other_name = self.probing.me != *self.node.name();
         let (seen, kept) = match has_other_name && Greeter::should_connect(&self.board, proof) {
@@ -131,6 +140,7 @@ impl RustNode {
                 return Err(why).into();
             }
         };
+
         match joining.join(&self.probing, target, creation, kept).await {
             (Answer::Dial, turn) => self.dial(target, Some(turn)).await,
             (Answer::Over(result), _) => Attempt {
@@ -160,6 +170,7 @@ impl RustNode {
                 _ => {}
             }
         }
+
         let connected = self.node.connect(target).await;
         Attempt {
             creation: connected.as_ref().ok().map(|peer| peer.creation),
@@ -183,6 +194,7 @@ async fn forward(
             events.send(MemberEvent::Notice(notice)).ok();
         }
     };
+
     loop {
         let event = tokio::select! {
             biased;
@@ -193,12 +205,14 @@ async fn forward(
             }
         };
         let Some(event) = event else { return };
+
         // The notice of a peer that stops came before the end of its link.
         if matches!(event, NodeEvent::Down { .. }) {
             while let Ok(message) = agent.recv_timeout(Duration::ZERO).await {
                 pass_on(message);
             }
         }
+
         let (event, hidden) = match event {
             NodeEvent::Up { peer, hidden, .. } => (MemberEvent::LinkUp(peer), hidden),
             NodeEvent::Down {

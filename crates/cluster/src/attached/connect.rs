@@ -27,6 +27,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     if let Err(reason) = session.own.check_form(&target) {
         return Err(reason).into();
     }
+
     let target = Box::pin(session.own.locate(beam, target)).await;
     let joining = session.joining.as_ref();
     // Of two cookies, it isn't known yet which one the peer has.
@@ -48,6 +49,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     {
         seen.result = Err(reason);
     }
+
     let mut attempt = Attempt {
         result: Ok(()),
         creation: seen.creation,
@@ -71,6 +73,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         Some((Answer::Dial, _)) if session.board.is_tested() => proof = Proof::No,
         _ => {}
     }
+
     let mut probing = probing.clone();
     if seen.result.is_ok() {
         match Box::pin(admit(session, &target, is_visible)).await {
@@ -84,6 +87,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         }
     }
     let probing = &probing;
+
     let refused = match seen.result {
         Ok(()) if is_visible => {
             let checked = match &mut joined {
@@ -126,11 +130,13 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
             };
         }
     };
+
     let connected = beam.connect_node(&target.name).await;
     let refused = match refused {
         None if connected == Ok(false) => Box::pin(session.own.unresolved(beam, &target)).await,
         refused => refused,
     };
+
     attempt.result = match connected {
         Ok(true) => Ok(()),
         Ok(false) => match (refused, proof) {

@@ -78,17 +78,20 @@ pub(super) async fn check_listed(
         Some(address) => vec![address],
         None => addresses_of(&probing, &listed.name).await,
     };
+
     let own = &session.own.target;
     if actual.canonical() != own.name.canonical() {
         session.suspects.add(actual, addresses);
         return Ok(());
     }
+
     // A name is registered only once on a host.
     let is_here =
         |ip: &IpAddr| is_own_address(*ip) && listed.port.is_none_or(|it| Some(it) == own.port);
     if addresses.iter().any(is_here) {
         return Ok(());
     }
+
     let Some(&address) = addresses.first() else {
         return Ok(());
     };
@@ -121,6 +124,7 @@ pub(super) async fn watch(
             added.await;
         }
         sleep(SETTLE).await;
+
         known.retain(|_, it| it.misses.is_some() || it.at.elapsed() < REMEMBERED);
         let mut due = std::mem::take(&mut *lock(&session.suspects.due));
         for (name, checked) in known.iter().filter(|(_, it)| it.misses.is_some()) {
@@ -129,6 +133,7 @@ pub(super) async fn watch(
                 false => due.insert(name.clone(), BTreeSet::new()),
             };
         }
+
         for (name, addresses) in due {
             let (checked, event) = check(session, &name, addresses, known.remove(&name)).await;
             known.insert(name, checked);
@@ -150,6 +155,7 @@ async fn check(
     addresses.extend(before.into_iter().flat_map(|it| it.addresses));
     addresses.extend(session.beam.link_address(name).await);
     let found = find(&probing(session), name, &addresses).await;
+
     let (misses, event) = match (found, misses) {
         (Some(places), None) => {
             let why = Reason::duplicate_name(name, places);
@@ -164,6 +170,7 @@ async fn check(
         }
         (None, None) => (None, None),
     };
+
     let checked = Checked {
         addresses: found.map_or(addresses, BTreeSet::from),
         at: Instant::now(),

@@ -92,6 +92,7 @@ impl LinkChanges<'_> {
         let pid = process
             .spawn_link_at(self.target, module, function, args)
             .await?;
+
         loop {
             match process.recv().await {
                 Some(Message::Term(term)) if watcher::parse(&term) == Some(Seen::Watching) => {
@@ -132,6 +133,7 @@ impl LinkChanges<'_> {
                 }
                 Err(refused) => refused,
             };
+
             watcher = Ok(self.read(&refused).await);
             say(self.events, MemberEvent::LinksUnseen);
         }
@@ -152,6 +154,7 @@ impl LinkChanges<'_> {
                 }
                 message = process.recv() => message,
             };
+
             match message {
                 Some(Message::Term(term)) => self.forward(&term),
                 Some(Message::Exit { from, reason }) if from == pid => {

@@ -118,17 +118,20 @@ impl Attached {
             tls: config.tls.clone(),
             ..ProbeConfig::new(config.probe_name()?)
         };
+
         // Targets carry the port of peers, which the node may give as another than its own.
         let dialling = ProbeConfig {
             peer_port: None,
             ..probing.clone()
         };
         let nodes = HiddenNodes::start(config.agent_name()?, &config.cookie, &dialling).await?;
+
         let (events, received) = mpsc::unbounded_channel();
         let cookie = AgentCookie::new(config.cookie, cookie_source, nodes.clone(), events.clone());
         let cookie = Arc::new(cookie);
         let board = Arc::default();
         let stop = CancellationToken::new();
+
         let keeper = session::Keeper {
             nodes,
             target: trunkline_node::Target {
@@ -146,6 +149,7 @@ impl Attached {
             dials: Arc::new(Semaphore::new(config.max_connects.max(1))),
         };
         tokio::spawn(stop.clone().run_until_cancelled_owned(keeper.run()));
+
         let attached = Self {
             name: config.node,
             probing,

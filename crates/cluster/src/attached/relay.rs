@@ -26,31 +26,37 @@ const RETRY: Duration = Duration::from_millis(30);
 pub(super) async fn relay(probing: &ProbeConfig, notice: &Notice, peers: Vec<Dial>) {
     let attempt = |(position, peer): (u32, Dial)| async move {
         sleep(STAGGER * position).await;
-        let target = Target {
-            address: peer.node.ip().or(peer.address),
-            name: peer.node,
-            port: peer.port.or(probing.peer_port),
-        };
-        let mut was_refused = false;
-        loop {
-            match through(probing, notice, &target).await {
-                Err(Reason::AlreadyConnected | Reason::LostRace | Reason::Closed { .. }) => {
-                    sleep(RETRY).await;
-                }
-                // A peer that ends this handshake for our probe's seems to refuse the cookie.
-                // It logs each real refusal, so there is only one more try.
-                Err(Reason::CookieMismatch) if !was_refused => {
-                    was_refused = true;
-                    sleep(RETRY).await;
-                }
-                Ok(true) => return Ok(()),
-                _ => return Err(()),
-            }
-        }
+        try_peer(probing, notice, peer).await
     };
     let attempts = Vec::from_iter((0..).zip(peers).map(|it| attempt(it).boxed()));
     if !attempts.is_empty() {
         select_ok(attempts).await.ok();
+    }
+}
+
+/// Offers the notice to `peer`, and again while a probe of ours may be in the way.
+async fn try_peer(probing: &ProbeConfig, notice: &Notice, peer: Dial) -> Result<(), ()> {
+    let target = Target {
+        address: peer.node.ip().or(peer.address),
+        name: peer.node,
+        port: peer.port.or(probing.peer_port),
+    };
+
+    let mut was_refused = false;
+    loop {
+        match through(probing, notice, &target).await {
+            Err(Reason::AlreadyConnected | Reason::LostRace | Reason::Closed { .. }) => {
+                sleep(RETRY).await;
+            }
+            // A peer that ends this handshake for our probe's seems to refuse the cookie.
+            // It logs each real refusal, so there is only one more try.
+            Err(Reason::CookieMismatch) if !was_refused => {
+                was_refused = true;
+                sleep(RETRY).await;
+            }
+            Ok(true) => return Ok(()),
+            _ => return Err(()),
+        }
     }
 }
 

@@ -62,7 +62,8 @@ mod tests {
 
     #[test]
     fn cookie_is_retried_often_in_the_first_minute_of_each_incarnation() {
-        let (mut retries, start) = (Retries::new(), Instant::now());
+        let mut retries = Retries::new();
+        let start = Instant::now();
         let mut pause = |creation: Option<u32>, second| {
             let now = start + Duration::from_secs(second);
             let creation = creation.map(Creation);

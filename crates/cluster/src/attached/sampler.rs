@@ -54,6 +54,7 @@ impl Sample {
         else {
             return None;
         };
+
         Some(Self {
             links: node_names(links),
             memory: memory.as_u64(),

@@ -94,6 +94,7 @@ impl Keeper {
         let mut told: Option<Reason> = None;
         let mut retries = Retries::new();
         self.wait_for_start().await;
+
         loop {
             self.look_here().await;
             let reason = match self.cookie.attach(&self.target).await {
@@ -112,10 +113,12 @@ impl Keeper {
                 },
                 Err(reason) => reason,
             };
+
             let refused_cookie = reason == Reason::CookieMismatch;
             if self.is_respelt(&reason) || refused_cookie && self.cookie.follow_source() {
                 continue;
             }
+
             let lasting = reason.is_lasting();
             self.detached(&mut told, reason);
             if lasting {
@@ -157,6 +160,7 @@ impl Keeper {
             },
             ..self.probing.clone()
         };
+
         let mut said = false;
         while Instant::now() < end {
             self.look_here().await;
@@ -164,6 +168,7 @@ impl Keeper {
                 Err(reason) if is_absent(&reason) => {}
                 _ => return,
             }
+
             if !said {
                 let name = &self.target.name;
                 let text = format!("waiting for the node to start · {name}");
@@ -229,12 +234,14 @@ impl Keeper {
         let ended = Reason::Closed {
             step: Step::Connect,
         };
+
         let Ok(probing) = self.follow(&beam).await else {
             return ended;
         };
         let Ok(own) = OwnNode::read(&beam, self.target.clone()).await else {
             return ended;
         };
+
         let suspects = Arc::<Suspects>::default();
         let programs = match Programs::parsed_by(node, &beam.name).await {
             Ok(programs) => Some(programs),
@@ -249,11 +256,13 @@ impl Keeper {
                 None
             }
         };
+
         let two_cookies = Arc::new(TwoCookies::new(beam.clone(), Arc::clone(&self.cookie)));
         let Ok(joiner) = self.joiner(&beam, programs, &two_cookies).await else {
             return ended;
         };
         let (joiner, joining) = joiner.unzip();
+
         let changes = LinkChanges {
             node,
             target: &beam.name,
@@ -267,6 +276,7 @@ impl Keeper {
         if matches!(watcher, Err(Refused::Disconnected)) {
             return ended;
         }
+
         let session = Session {
             beam: beam.clone(),
             probing,
@@ -285,6 +295,7 @@ impl Keeper {
             },
         );
         self.note_old_name(node);
+
         let mut watching = pin!(changes.run(watcher));
         let reason = tokio::select! {
             reason = self.link_down(&mut links) => reason,
@@ -294,6 +305,7 @@ impl Keeper {
             never = Box::pin(duplicate_names::watch(&session, &self.events)) => match never {},
             never = join(joiner) => match never {},
         };
+
         // The notice of a planned stop may have arrived together with the end of the connection.
         unconstrained(watching).now_or_never();
         reason
@@ -322,6 +334,7 @@ impl Keeper {
         let Some(programs) = programs else {
             return Ok(None);
         };
+
         let steps = Steps {
             own: Own::Beam(beam.clone()),
             hidden: self.nodes.clone(),
@@ -332,8 +345,10 @@ impl Keeper {
         if !steps.is_whole().await? {
             return Ok(None);
         }
+
         let (joining, requests) = Joining::channel();
-        let (board, events) = (Arc::clone(&self.board), self.events.clone());
+        let board = Arc::clone(&self.board);
+        let events = self.events.clone();
         Ok(Some((
             JoinTask::new(steps, board, requests, events),
             joining,

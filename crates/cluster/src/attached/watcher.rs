@@ -89,12 +89,14 @@ fn expressions(agent: &Pid) -> Vec<Term> {
         atom("nodedown_reason"),
     ]);
     let subscribe = call("net_kernel", "monitor_nodes", [atom("true"), options]);
+
     // The name tells other agents that this node has one.
     let register = call(
         "erlang",
         "register",
         [atom(RECEIVER), call("erlang", "self", [])],
     );
+
     let forward = form(
         "named_fun",
         [
@@ -102,6 +104,7 @@ fn expressions(agent: &Pid) -> Vec<Term> {
             Term::list([clause([], [receive(), apply(variable("forward"))])]),
         ],
     );
+
     let body = [
         subscribe,
         form("catch", [register]),
@@ -115,6 +118,7 @@ fn expressions(agent: &Pid) -> Vec<Term> {
         start_timer(),
         apply(forward),
     ];
+
     let agent = Term::tuple([Term::atom("agent"), agent.clone().into()]);
     vec![Term::list(body), Term::list([agent])]
 }
@@ -124,15 +128,18 @@ fn receive() -> Term {
     let any = || variable("_");
     let exit = tuple([atom("EXIT"), any(), variable("reason")]);
     let end = call("erlang", "exit", [variable("reason")]);
+
     let down = tuple([atom("DOWN"), any(), any(), any(), any()]);
     let told = Term::list([clause([down.clone()], [tell(Word::Stopping)])]);
     let limit = form("integer", [millis(AWAY_LIMIT)]);
     let await_down = form("receive", [told, limit, Term::list([atom("ok")])]);
+
     let nodedown = form(
         "match",
         [tuple([atom("nodedown"), any(), any()]), variable("event")],
     );
     let tell_agent = if_stopping(to_agent(notice(Word::Stopping)));
+
     let clauses = Term::list([
         clause(
             [exit],
@@ -214,6 +221,7 @@ pub(super) fn parse(message: &Term) -> Option<Seen> {
     {
         return Some(Seen::Membership(membership::parse(order)));
     }
+
     let [event, node, info] = message.as_tuple()? else {
         return None;
     };

@@ -56,12 +56,14 @@ pub async fn set(
         let why = "it has left, and draining would make other agents dial it again: run trunkline join first";
         return Err(MemberError::Failed(why.to_owned()));
     }
+
     let links = beam.nodes("visible").await?;
     beam.set_env(KEY, Term::atom(membership.as_str())).await?;
     // The watcher forwards this before the ends of the links, so the agent doesn't repair them.
     let order = order_message(node, membership);
     beam.ask("erlang", "send", order).await?;
     tell(&beam, &Notice::new(node, membership.into()), &links).await;
+
     if membership == Membership::Left {
         beam.global_disconnect(|| is_back(caller, node)).await?;
     }

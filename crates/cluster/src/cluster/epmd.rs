@@ -52,6 +52,7 @@ impl PortMapper for Epmd {
     ) -> BoxFuture<'static, Option<bool>> {
         let probe_name = format!("rem-trunkline-probe-{}@{}", me.alive(), me.host());
         let target = Target::new(node.clone()).at(ip).on_port(port);
+
         async move {
             let config = ProbeConfig {
                 depth: Depth::Greeting,
@@ -66,6 +67,7 @@ impl PortMapper for Epmd {
                 }
                 other => other,
             };
+
             let greeting = result.ok()?.greeting?;
             Some(!greeting.flags.contains(Flags::PUBLISHED))
         }

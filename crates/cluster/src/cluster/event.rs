@@ -118,7 +118,8 @@ impl fmt::Display for ClusterEvent {
                 "not attached (already_connected): another agent serves that node · {node} · stop one of the two: a node can have only one agent"
             ),
             Self::Detached { node, reason } => {
-                let (code, cure) = (reason.code(), reason.cure());
+                let code = reason.code();
+                let cure = reason.cure();
                 write!(f, "not attached ({code}): {reason} · {node} · {cure}")
             }
             Self::CookieRefused { node, place } => write!(

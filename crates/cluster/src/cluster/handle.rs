@@ -94,6 +94,7 @@ impl Cluster {
         for topology in &config.topologies {
             enter(&mut engine, topology);
         }
+
         let stop = CancellationToken::new();
         let shared = Arc::new(Shared::new(me, engine, stop.clone()));
         let member: Arc<dyn Member> = Arc::new(member);
@@ -101,11 +102,13 @@ impl Cluster {
         let work = Work::new(member, &config.topologies, config.resolver);
         let (changes, changed) = mpsc::unbounded_channel();
         let driver = Driver::new(Arc::clone(&shared), work, events, changed);
+
         let (_resume, resumed) = oneshot::channel();
         let task = tokio::spawn(async move {
             resumed.await.ok();
             driver.run(config.topologies).await;
         });
+
         let cluster = Self {
             shared,
             member: there,

@@ -28,12 +28,14 @@ impl OtherImages {
         if other_image::is_placeholder(peer, reason, is_linked) {
             return None;
         }
+
         let Some(image) = other_image::find(peer, reason) else {
             return Some(ClusterEvent::Engine(event));
         };
         if self.0.iter().any(|known| known == image) {
             return None;
         }
+
         self.0.truncate(REMEMBERED - 1);
         self.0.push_front(image.to_owned());
         let host = peer.host();

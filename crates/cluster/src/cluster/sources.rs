@@ -52,7 +52,8 @@ impl Sources {
     pub(crate) fn start(&mut self, topology: Topology) {
         let sources = topology.sources.into_iter();
         let started = sources.map(|source| {
-            let (report, me) = (self.report.clone(), self.me.subscribe());
+            let report = self.report.clone();
+            let me = self.me.subscribe();
             let agents = Some(Arc::clone(&self.agents) as _);
             source.start_beside_node(report, me, self.runs.subscribe(), agents)
         });

@@ -90,11 +90,14 @@ impl Work {
         let member = Arc::clone(&self.member);
         match action {
             Action::Connect { target, proof } => {
-                let (gate, name) = (self.gate(&target.node), target.node.clone());
+                let gate = self.gate(&target.node);
+                let name = target.node.clone();
                 let lost = Done::Connect(name.clone(), gave_up().into());
+
                 let (wanted, given_up) = oneshot::channel();
                 self.attempts.retain(|_, wanted| !wanted.is_closed());
                 self.attempts.insert(name.clone(), wanted);
+
                 let attempt = async move {
                     let _one_at_a_time = gate.lock().await;
                     member.connect(target, proof).await
@@ -109,7 +112,8 @@ impl Work {
                 caught(work, lost)
             }
             Action::Look { target } => {
-                let (gate, name) = (self.gate(&target.node), target.node.clone());
+                let gate = self.gate(&target.node);
+                let name = target.node.clone();
                 let lost = Done::Look(name.clone(), gave_up().map(|()| Creation::ANY));
                 let work = async move {
                     let _one_at_a_time = gate.lock().await;
@@ -126,6 +130,7 @@ impl Work {
                 let lost = Done::Leave(topology.clone(), Err("the task was aborted".into()));
                 let (wanted, revoked) = oneshot::channel();
                 self.leaves.insert(topology.clone(), wanted);
+
                 let work = async move {
                     let left = tokio::select! {
                         biased;

@@ -71,6 +71,7 @@ impl Greeter {
             }
             return (probed.into(), None);
         };
+
         // As a probe does, it leaves a connection of the same name alone.
         let connecting = connect_with(probing, target, NodeBuilder::respect_existing);
         let kept = match Box::pin(connecting).await {
@@ -88,6 +89,7 @@ impl Greeter {
             Err(reason) if !is_after_greeting(&reason) => return (Seen::failed(reason), None),
             Ok(None) | Err(_) => None,
         };
+
         drop(slot);
         (greet(probing, target).await.into(), kept)
     }

@@ -59,6 +59,7 @@ impl Native {
             found: Mutex::new(Term::nil()),
             claims: Mutex::default(),
         });
+
         for function in FUNCTIONS {
             // A handler that held the node would keep it running.
             let weak = Arc::downgrade(&native);
@@ -100,10 +101,8 @@ impl Native {
             }
             ("relay", [at, module, function, args, limit]) => {
                 let (module, function) = (module.as_atom()?.as_str(), function.as_atom()?.as_str());
-                let (args, limit) = (
-                    args.as_list()?.to_vec(),
-                    Duration::from_millis(limit.as_u64()?),
-                );
+                let args = args.as_list()?.to_vec();
+                let limit = Duration::from_millis(limit.as_u64()?);
                 match self
                     .relay(&node(at)?, (module, function, args), limit)
                     .await
@@ -188,7 +187,8 @@ impl Native {
     }
 
     fn claim(&self, agent: &Term, nodes: &Term) -> Term {
-        let (mut claims, now) = (lock(&self.claims), Instant::now());
+        let mut claims = lock(&self.claims);
+        let now = Instant::now();
         claims.retain(|(.., until)| *until > now);
         let place = claims
             .iter()
@@ -212,6 +212,7 @@ impl Native {
                 .await
                 .unwrap_or_default(),
         };
+
         let port = self.probing.peer_port.unwrap_or(self.probing.epmd_port);
         let answers = async |ip| match timeout(CONNECT_LIMIT, TcpStream::connect((ip, port))).await
         {
@@ -222,6 +223,7 @@ impl Native {
             ),
             Err(_) => false,
         };
+
         let call = self.relay(peer, ("erlang", "node", vec![]), CONNECT_LIMIT);
         let (hosts, call) = tokio::join!(join_all(ips.into_iter().map(answers)), call);
         let is_silent = matches!(call, Err(RpcError::Disconnected | RpcError::Timeout));

@@ -85,6 +85,7 @@ impl Joining {
             depth: Depth::Greeting,
             ..probing.clone()
         };
+
         let (answer, answered) = oneshot::channel();
         self.turns.fetch_add(1, Ordering::Relaxed);
         let is_refused = matches!(kept, Some(Kept::CookieRefused));
@@ -100,6 +101,7 @@ impl Joining {
             kept: None,
         };
         self.requests.send(Request::Join(greeted, answer)).ok();
+
         let gone = async {
             if kept.is_some() {
                 sleep(KEPT_FOR).await;
@@ -115,6 +117,7 @@ impl Joining {
             answer = answered => answer.unwrap_or(Answer::Dial),
             result = gone => Answer::Over(result),
         };
+
         turn.kept = kept;
         (answer, turn)
     }
@@ -170,6 +173,7 @@ impl Turn<'_> {
             creation,
             asked,
         } = &self.greeted;
+
         let lately = || {
             lock(asked)
                 .take()
@@ -186,12 +190,14 @@ impl Turn<'_> {
             }
             check_peer(probing, target, Some(*creation)).await
         };
+
         let checked = match lately() {
             Some((_, Ok(caller))) if is_same(&caller) => return Ok(false),
             // The peer logs each refused handshake.
             Some((_, Err(reason @ (Reason::CookieMismatch | Reason::Left)))) => return Err(reason),
             _ => ask.await,
         };
+
         // An overloaded peer may answer the look, which has asked earlier, and not the check.
         match lately() {
             Some((_, Err(Reason::Left))) => Err(Reason::Left),

@@ -57,9 +57,11 @@ impl JoinTask {
 
     /// Runs until dropped.
     pub(crate) async fn run(mut self) -> Infallible {
-        let (mut listing, mut joins) = (self.board.watch_listing(), self.board.watch_joins());
+        let mut listing = self.board.watch_listing();
+        let mut joins = self.board.watch_joins();
         listing.mark_changed();
         joins.mark_changed();
+
         loop {
             self.publish();
             let due = self.joiner.poll_timeout();
@@ -87,6 +89,7 @@ impl JoinTask {
                 Some(_) = self.publishing.join_next() => continue,
                 () = timer => Input::Timeout,
             };
+
             self.joiner.handle(Instant::at(self.begun.elapsed()), input);
             while let Some(output) = self.joiner.poll_output() {
                 tracing::debug!(?output, "joining");
@@ -130,7 +133,8 @@ impl JoinTask {
     }
 
     fn publish(&mut self) {
-        let (healing, broken) = (self.joiner.healing(), self.joiner.broken());
+        let healing = self.joiner.healing();
+        let broken = self.joiner.broken();
         let mut unresolved = lock(&self.steps.unresolved);
         let refused = healing.refused();
         let failed: BTreeSet<_> = healing
@@ -139,6 +143,7 @@ impl JoinTask {
             .chain(refused.keys())
             .cloned()
             .collect();
+
         // The joiner may not know the result of a running job yet, and repeats a dial before it counts as failed.
         if self.jobs.is_empty() {
             let waits = |path: &Path| {
@@ -148,15 +153,18 @@ impl JoinTask {
             };
             unresolved.keep(|path| broken.contains(path) || failed.contains(path) || waits(path));
         }
+
         let holds = healing.held_back().iter();
         let holds = holds.map(|(peer, hold)| (peer.clone(), unresolved.explain(hold)));
         self.board.show(&broken, holds.collect());
+
         let broken = findings(&broken, &BTreeMap::new());
         let found = findings(healing.found(), &refused);
         let found = found.as_list().unwrap_or_default().iter().cloned();
         let terms = [broken, Term::list(found.chain(unresolved.entries(&failed)))];
         if self.publishing.is_empty() && self.published.as_ref() != Some(&terms) {
-            let (steps, [broken, found]) = (self.steps.clone(), terms.clone());
+            let steps = self.steps.clone();
+            let [broken, found] = terms.clone();
             self.published = Some(terms);
             self.publishing
                 .spawn(async move { steps.publish(broken, found).await });

@@ -25,6 +25,7 @@ pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
     if !whole.is_atom("true") {
         return None;
     }
+
     let mut view = View::default();
     view.mesh.nodes = node_names(nodes);
     view.silent.clone_from(&view.mesh.nodes);
@@ -35,6 +36,7 @@ pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
         let Some(node) = node.as_atom().and_then(|it| it.as_str().parse().ok()) else {
             continue;
         };
+
         view.silent.remove(&node);
         if found.is_atom("none") {
             continue;

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn failed_lookup_reaches_other_agents_and_ends_with_the_next_test() {
-        let (a, to) = (name("a@a.test"), [name("b@b.test"), name("c@10.0.0.3")]);
+        let a = name("a@a.test");
+        let to = [name("b@b.test"), name("c@10.0.0.3")];
         let [named, numbered] = to.clone().map(|peer| Path::new(a.clone(), peer));
         let failed = |node| Term::tuple([Term::atom("unresolved"), Term::atom(node)]);
         let mut ours = Unresolved::default();

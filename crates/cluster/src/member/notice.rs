@@ -173,6 +173,7 @@ impl Notice {
         if !tag.is_atom(TAG) {
             return None;
         }
+
         let away = away.as_list()?.iter().take(MAX_AWAY).filter_map(|item| {
             let [node, left] = item.as_tuple()? else {
                 return None;
@@ -180,6 +181,7 @@ impl Notice {
             let node = std::str::from_utf8(node.as_binary()?).ok()?.parse().ok()?;
             Some((node, Duration::from_millis(left.as_u64()?)))
         });
+
         Some(Self {
             from: from.as_atom()?.as_str().parse().ok()?,
             word: Word::ALL
@@ -193,7 +195,8 @@ impl Notice {
 
 /// Sends the notice from a Rust node to those of `peers` that it is visibly connected to.
 pub(crate) fn send_from(node: &Node, notice: &Notice, peers: &[NodeName]) {
-    let (sender, message) = (node.process(), notice.to_term());
+    let sender = node.process();
+    let message = notice.to_term();
     let receiver = Atom::new(RECEIVER).expect("the name is short");
     for peer in node.list().iter().filter(|peer| peers.contains(peer)) {
         sender.send((&receiver, peer), &message).now_or_never();
@@ -228,6 +231,7 @@ mod tests {
                 assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
             }
         }
+
         let node = || Term::atom("a@h");
         for other in [
             term!(hello),

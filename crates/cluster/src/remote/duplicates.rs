@@ -29,6 +29,7 @@ pub async fn find(
     if addresses.len() < 2 {
         return None;
     }
+
     let at = |ip| Target::new(name.clone()).at(ip);
     let mut first = None;
     for ip in addresses.into_iter().take(MAX_ADDRESSES) {
@@ -86,6 +87,7 @@ async fn process(probing: &ProbeConfig, target: &Target) -> Result<[Option<Term>
     let caller = caller.start().await.map_err(|_| CLOSED)?;
     let connected = caller.connect(target).await;
     connected.map_err(|error| error.into_reason())?;
+
     let ask = async |module, function| {
         match caller
             .erpc(&target.name, module, function, vec![], probing.timeout)

@@ -48,6 +48,7 @@ impl OwnName {
         if !matches!(result, Err(Reason::NotAllowed { here: false })) {
             return false;
         }
+
         let mut refusals = refusals();
         if self.old.is_none() {
             if refusals.len() >= MAX_REFUSALS {
@@ -57,10 +58,12 @@ impl OwnName {
             self.old = old_form(&self.pair.me);
             return self.old.is_some() && !std::mem::replace(&mut self.switched, true);
         }
+
         let is_recent = |at: &Instant| at.elapsed() < RETRY_NEW_NAME;
         if self.switched || refusals.get(&self.pair).is_some_and(is_recent) {
             return false;
         }
+
         refusals.remove(&self.pair);
         (self.old, self.switched) = (None, true);
         true

@@ -26,30 +26,45 @@ pub(super) async fn read_mesh(
     let nodes = caller.erpc(via, "erlang", "nodes", vec![], ANSWER_LIMIT);
     let mut nodes = node_names(&nodes.await.ok()?);
     nodes.insert(via.clone());
+
     let accepted = cookie.digest(challenge);
     let nodes = Vec::from_iter(nodes.into_iter().map(|node| (limit(&node), node)));
-    let members = nodes.into_iter().map(|(limit, node)| async move {
-        let route = Route::new(caller, via, limit).to(&node);
-        if let Some(told) = read(route, &node, challenge).await {
-            return (node, told);
-        }
-        let used = read(Route::new(caller, via, ANSWER_LIMIT), &node, challenge).await;
-        let cookies = match used {
-            Some(slow) if node == *via => slow,
-            _ => Cookies {
-                own: used.map_or(accepted, |it| it.own),
-                old: None,
-                is_told: false,
-            },
-        };
-        (node, cookies)
-    });
+    let members = nodes
+        .into_iter()
+        .map(|(limit, node)| read_member(caller, via, node, accepted, challenge, limit));
+
     Some(
         join_all(Vec::from_iter(members))
             .await
             .into_iter()
             .collect(),
     )
+}
+
+/// The cookies of `node`. If it is silent, `via` answers for it.
+async fn read_member(
+    caller: &Node,
+    via: &NodeName,
+    node: NodeName,
+    accepted: Digest,
+    challenge: u32,
+    limit: Duration,
+) -> (NodeName, Cookies) {
+    let route = Route::new(caller, via, limit).to(&node);
+    if let Some(told) = read(route, &node, challenge).await {
+        return (node, told);
+    }
+
+    let used = read(Route::new(caller, via, ANSWER_LIMIT), &node, challenge).await;
+    let cookies = match used {
+        Some(slow) if node == *via => slow,
+        _ => Cookies {
+            own: used.map_or(accepted, |it| it.own),
+            old: None,
+            is_told: false,
+        },
+    };
+    (node, cookies)
 }
 
 /// The cookie that the node at the end of `route` uses for `node`.
@@ -79,6 +94,7 @@ pub(super) async fn correct(
     if node.1.old.is_none() {
         return true;
     }
+
     let names = |is_with: bool| {
         let peers = peers.iter().filter(|it| gives_way(node, *it) == is_with);
         Term::list(peers.map(|(name, _)| node_atom(name)))
@@ -92,6 +108,7 @@ pub(super) async fn correct(
         ("Without", names(false)),
         ("Joining", joining),
     ];
+
     let route = Route::new(caller, via, ANSWER_LIMIT).to(node.0);
     let answer = TELL.run(route, &variables).await;
     answer.is_ok_and(|it| {

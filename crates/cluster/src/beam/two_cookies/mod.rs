@@ -134,14 +134,17 @@ impl TwoCookies {
         let Some([new, old]) = self.cookie.both() else {
             return Ok(None);
         };
+
         let mut state = self.state.lock().await;
         self.lend(&mut state, &old).await;
+
         let is_old = state.had_old_cookie(&peer.name);
         let order = if is_old { [&old, &new] } else { [&new, &old] };
         let (caller, cookie) = self.cookie.connect_with_either(peer, order).await?;
         if *cookie == old {
             state.by_old.insert(peer.name.clone(), caller.clone());
         }
+
         let is_fresh =
             |it: &mut Prepared| it.at.elapsed() < FRESH && it.is_old.contains_key(&peer.name);
         let prepared = match state.last.take_if(is_fresh) {
@@ -161,6 +164,7 @@ impl TwoCookies {
                 })?
             }
         };
+
         let creation = caller.connection(&peer.name).map(|it| it.creation);
         let obstacle = prepared.obstacle.as_ref();
         let obstacle = obstacle.map(|pair| state.reason(&peer.name, creation, pair));
@@ -183,7 +187,8 @@ impl TwoCookies {
         is_whole: bool,
         silent: &mut BTreeSet<NodeName>,
     ) -> Option<Prepared> {
-        let (me, challenge) = (&self.beam.name, rand::random());
+        let me = &self.beam.name;
+        let challenge = rand::random();
         let in_use = self.cookie.in_use();
         // Both ends of the join answer directly.
         let limit = |node: &NodeName| match node == me || node == peer || silent.contains(node) {
@@ -195,10 +200,12 @@ impl TwoCookies {
             read_mesh(caller, peer, cookie, challenge, &limit)
         );
         let (mut mine, mut theirs) = (mine?, theirs?);
+
         // A mesh may still have the link to the last run of a node.
         let (my_stale, their_stale) = (untold(&mine), untold(&theirs));
         theirs.retain(|name, it| it.is_told || !mine.contains_key(name) || name == peer);
         mine.retain(|name, it| it.is_told || !theirs.contains_key(name) || name == me);
+
         let old = old.digest(challenge);
         let is_old = BTreeMap::from_iter(
             theirs
@@ -208,6 +215,7 @@ impl TwoCookies {
         let obstacle = without_common_cookie([&mine, &theirs], &old);
         let obstacle = obstacle.filter(|_| is_whole);
         let obstacle = obstacle.map(|pair| pair.map(NodeName::clone));
+
         let mut missed = BTreeSet::new();
         // Only a part of the entries would let only a part of the links come up.
         if obstacle.is_none() {
@@ -226,6 +234,8 @@ impl TwoCookies {
                     .map(|it| it.0.clone()),
             );
         }
+
+        // A silent member holds up only one join, so that silence keeps no node out.
         let is_prepared = missed.is_subset(silent);
         if silent.len() > MAX_APART {
             silent.clear();
@@ -236,6 +246,7 @@ impl TwoCookies {
                 .into_iter()
                 .flatten(),
         );
+
         is_prepared.then(|| Prepared {
             at: Instant::now(),
             is_old,
@@ -248,11 +259,13 @@ impl TwoCookies {
         if state.lent.as_ref().is_some_and(|(lent, _)| lent == old) {
             return;
         }
+
         // The handshake takes each character as one byte.
         let text: String = old.expose().iter().copied().map(char::from).collect();
         let Ok(atom) = Atom::new(&text) else {
             return;
         };
+
         let process = self.beam.node.process();
         let variables = [("Agent", process.pid().into()), ("Old", atom.into())];
         let route = Route::new(&self.beam.node, &self.beam.name, ANSWER_LIMIT);
@@ -265,6 +278,7 @@ impl TwoCookies {
                 self.beam.name
             ))),
         }
+
         (state.lent, state.last) = (Some((old.clone(), process)), None);
     }
 
@@ -273,6 +287,7 @@ impl TwoCookies {
         let Some(mut both) = self.cookie.watch_both() else {
             return pending().await;
         };
+
         loop {
             let cookies = both.borrow_and_update().clone();
             let counting = async {
@@ -286,6 +301,7 @@ impl TwoCookies {
                     sleep(RECOUNT * u32::try_from(members / 8 + 1).unwrap_or(1)).await;
                 }
             };
+
             tokio::select! {
                 never = counting => return never,
                 Ok(()) = both.changed() => self.cookie.say(MemberEvent::CookieChanged),
@@ -295,13 +311,17 @@ impl TwoCookies {
 
     /// Reads who has which cookie, and corrects the own node's entries. Returns the number of members.
     async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
-        let (caller, me, challenge) = (&self.beam.node, &self.beam.name, rand::random());
+        let caller = &self.beam.node;
+        let me = &self.beam.name;
+        let challenge = rand::random();
         self.lend(&mut *self.state.lock().await, old).await;
+
         let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge, |_| {
             MEMBER_LIMIT
         })
         .await;
         let mut mesh = mesh.unwrap_or_default();
+
         let (new, old) = (new.digest(challenge), old.digest(challenge));
         let mut owners = CookieOwners::default();
         for (name, cookies) in mesh.iter().filter(|(name, _)| !is_helper(name)) {
@@ -313,6 +333,7 @@ impl TwoCookies {
             group.insert(name.clone());
         }
         *lock(&self.owners) = owners;
+
         let members = mesh.len();
         // Links that are older than this agent have no entries yet.
         mesh.retain(|_, it| it.is_told);
@@ -342,11 +363,13 @@ impl State {
         if self.apart.len() > MAX_APART {
             self.apart.clear();
         }
+
         let now = (creation, Instant::now());
         let known = self.apart.entry(peer.clone()).or_insert(now);
         if known.0 != creation {
             *known = now;
         }
+
         if known.1.elapsed() < ATTACHING {
             return Reason::Closed {
                 step: Step::Connect,

@@ -110,11 +110,13 @@ impl Driver {
             self.sources.start(topology);
         }
         self.shared.set_meters(self.sources.meters());
+
         let agents = Arc::clone(&self.agents);
         self.tasks.spawn(async move {
             agents.keep_written().await;
             Done::Nothing
         });
+
         loop {
             self.flush();
             match self.next().await {
@@ -131,6 +133,7 @@ impl Driver {
                 Input::Stop => break,
             }
         }
+
         let last_word = self.shared.plans().last_word();
         self.relay(last_word);
         tokio::join!(
@@ -168,6 +171,7 @@ impl Driver {
         let set = change.set.iter().map(|topology| topology.name.clone());
         let over: Vec<_> = set.chain(change.remove.iter().cloned()).collect();
         self.sources.end(&over).await;
+
         if let Some(config) = change.engine {
             self.tell(|engine, now| engine.set_config(now, config));
         }
@@ -176,14 +180,17 @@ impl Driver {
             self.work.set_check(id.clone(), None);
             self.tell(|engine, now| engine.remove_topology(now, &id));
         }
+
         for topology in change.set {
-            let (id, rules) = (change::id(&topology), change::rules(&topology));
+            let id = change::id(&topology);
+            let rules = change::rules(&topology);
             let sources = change::sources(&topology);
             self.work
                 .set_check(id.clone(), topology.health_check.clone());
             self.tell(|engine, now| engine.set_topology(now, &id, rules, &sources));
             self.sources.start(topology);
         }
+
         self.shared.set_meters(self.sources.meters());
         self.share_listing();
     }
@@ -193,11 +200,14 @@ impl Driver {
         self.bursts.log_ended();
         self.link_lines.log(&self.shared.plans());
         self.release_held();
+
         loop {
             let mut engine = self.shared.engine();
-            let (event, action) = (engine.poll_event(), engine.poll_action());
+            let event = engine.poll_event();
+            let action = engine.poll_action();
             self.work.retain_leaves(|it| engine.is_leaving(it));
             drop(engine);
+
             if event.is_none() && action.is_none() {
                 let links = || self.shared.engine().linked_nodes();
                 return self.telling.flush(&self.shared.plans(), links);
@@ -238,6 +248,7 @@ impl Driver {
                 None => std::future::pending().await,
             }
         };
+
         tokio::select! {
             biased;
             () = self.shared.stop.cancelled() => Input::Stop,
@@ -281,9 +292,11 @@ impl Driver {
                 if std::mem::take(&mut self.missed_epmd) {
                     self.sources.poke();
                 }
+
                 self.shared.set_detached(None);
                 self.shared.say(&ClusterEvent::Attached { node });
                 self.agents.attached();
+
                 self.time += 1;
                 self.attaching = Some(Attaching::default());
                 self.tasks.spawn(self.work.links(self.time));

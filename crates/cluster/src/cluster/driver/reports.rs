@@ -113,7 +113,8 @@ impl Driver {
     /// A node, our own or a peer, has said what it is about to do.
     pub(super) fn notice(&mut self, notice: &Notice) {
         let engine = self.shared.engine();
-        let (links, is_own) = (engine.linked_nodes(), notice.from == *engine.me());
+        let links = engine.linked_nodes();
+        let is_own = notice.from == *engine.me();
         drop(engine);
         self.shared.plans().hear(notice, &links);
         if is_own {
@@ -131,6 +132,7 @@ impl Driver {
         self.sources.node_runs(false);
         self.end_attaching();
         self.shared.set_detached(Some(reason));
+
         match self.presence {
             Presence::Attached if passes => {
                 self.presence = Presence::Awaited;
@@ -148,6 +150,7 @@ impl Driver {
             Presence::Awaited if passes => {}
             _ => self.is_away(event),
         }
+
         self.tell(Engine::me_down);
     }
 

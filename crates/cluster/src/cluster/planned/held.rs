@@ -70,16 +70,19 @@ impl Held {
         let before = self.events.len();
         self.events.retain(|held| !ends(&event, held));
         let was_held = self.events.len() < before;
+
         match event {
             Event::Connected { .. } => self.connected_at = Some(Instant::now()),
             Event::CannotConnect { .. } => self.failures = self.failures.saturating_add(1),
             Event::AlarmOver { .. } | Event::Healthy { .. } if was_held => return None,
             _ => {}
         }
+
         let may_wait = self.failures <= MAX_UNASKED;
         if !self.explains(&event, plans, may_wait, &LazyCell::new(status)) {
             return Some(event);
         }
+
         tracing::debug!("held back while a node goes on purpose: {event}");
         self.events.push(event);
         self.review_at

@@ -288,6 +288,7 @@ impl Plans {
             away,
             detail,
         } = notice;
+
         let known = self.peers.get(from).map(|plan| (plan.word, plan.place));
         let holds = self.has(from);
         match word {
@@ -315,10 +316,12 @@ impl Plans {
                 self.insert(from, *word, place, Some(limit()));
             }
         }
+
         if *word == Word::Stopping {
             self.hear_progress(from, *detail);
         }
         self.track_lingering(notice);
+
         for (peer, left) in away {
             if !links.contains(peer) && *peer != self.me && !self.peers.contains_key(peer) {
                 let until = Instant::now() + AWAY_LIMIT.min(*left);
@@ -417,6 +420,7 @@ impl Plans {
             }
             _ => {}
         }
+
         match event {
             Event::Connected { peer } => self.link_began(peer),
             Event::Lost { peer, why } => {

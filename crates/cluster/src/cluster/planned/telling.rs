@@ -118,7 +118,8 @@ impl Telling {
     /// Sends what waits, unless earlier notices are still on their way. `links` is called only if it
     /// is needed.
     pub(crate) fn flush(&mut self, plans: &Plans, links: impl FnOnce() -> BTreeSet<NodeName>) {
-        let (now, is_ordered) = (Instant::now(), plans.drains_or_has_left());
+        let now = Instant::now();
+        let is_ordered = plans.drains_or_has_left();
         // The end of an order is told at once.
         if self
             .repeat_at
@@ -130,19 +131,19 @@ impl Telling {
         if is_ordered {
             self.repeat_at.get_or_insert(now + REPEAT);
         }
+
         if !self.sending.is_empty() || self.to_greet.is_empty() && self.to_inform.is_empty() {
             return;
         }
-        let (greeted, informed) = (
-            std::mem::take(&mut self.to_greet),
-            std::mem::take(&mut self.to_inform),
-        );
+        let greeted = std::mem::take(&mut self.to_greet);
+        let informed = std::mem::take(&mut self.to_inform);
         let hello = [(plans.hello(), greeted)];
         let notices = hello.into_iter().chain(plans.news().zip(Some(informed)));
         let notices: Vec<_> = notices.filter(|(_, peers)| !peers.is_empty()).collect();
         if notices.is_empty() {
             return;
         }
+
         let member = Arc::clone(&self.member);
         self.sending.spawn(async move {
             for (notice, peers) in notices {

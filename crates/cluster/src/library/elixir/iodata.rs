@@ -37,6 +37,7 @@ fn flatten(iodata: &Term) -> Result<Bytes, ConvertError> {
             bytes.extend_from_slice(more);
             continue;
         }
+
         let elements = match term.view() {
             View::List(elements) => elements,
             View::Improper(elements, tail) => {

@@ -43,7 +43,8 @@ impl Node {
         topic: &str,
         message: impl Serialize,
     ) -> Result<(), Error> {
-        let (adapter, message) = (adapter(pubsub)?, encode(message)?);
+        let adapter = adapter(pubsub)?;
+        let message = encode(message)?;
         self.forward(&adapter, topic, message, PHOENIX_PUBSUB).await
     }
 
@@ -66,7 +67,8 @@ impl Node {
         event: &str,
         payload: impl Serialize,
     ) -> Result<(), Error> {
-        let (adapter, payload) = (adapter(pubsub)?, encode(payload)?);
+        let adapter = adapter(pubsub)?;
+        let payload = encode(payload)?;
         payload::check(topic, event, &payload).map_err(Error::Encode)?;
         let module = Term::atom("Elixir.Phoenix.Socket.Broadcast");
         let message = term!(#{__struct__ => (module), topic => (topic), event => (event), payload => (payload)});

@@ -263,6 +263,7 @@ impl Settings {
         let cookie = self
             .cookie
             .map_err(|why| Error::Invalid(format!("the cookie is not valid: {why}")))?;
+
         let mut probing = ProbeConfig {
             cookie: Some(cookie.clone()),
             epmd_port: self.epmd_port,
@@ -271,6 +272,7 @@ impl Settings {
             resolver: Arc::clone(&self.resolver),
             ..ProbeConfig::new(format!("rem-trunkline-probe-{name}").parse()?)
         };
+
         let addresses = self.addresses.unwrap_or_else(|| default_addresses(&name));
         let core = trunkline_node::Node::builder(name.clone()).cookie(cookie);
         let mut core = core.epmd_port(self.epmd_port).resolver(self.resolver);
@@ -303,6 +305,7 @@ impl Settings {
         if let Some(calls) = self.max_calls {
             core = core.max_calls(calls);
         }
+
         let port_mapper = PortMapper::new(self.epmd_port, &name);
         if !addresses.is_empty() {
             core = core.listen_range(addresses, self.ports);
@@ -310,6 +313,7 @@ impl Settings {
                 port_mapper.ensure().await;
             }
         }
+
         let core = core.start().await?;
         let options = Options {
             hidden: self.hidden,

@@ -29,9 +29,12 @@ impl Node {
         request: impl Serialize,
         limit: Duration,
     ) -> Result<R, Error> {
-        let (to, mut found, client): (To<'_>, _, _) = (to.into(), None, self.client());
+        let to: To<'_> = to.into();
+        let mut found = None;
+        let client = self.client();
         let dest = to.resolve(self, &mut found)?;
         let reply = client.call(dest.clone(), encode(request)?, limit).await;
+
         let reply = reply.map_err(|why| match why {
             CallError::NoProcess => Error::NoProcess(to.to_string()),
             CallError::NodeDown => self.send_error(SendError::NotConnected, &dest),
@@ -66,7 +69,8 @@ impl Node {
         to: impl Into<To<'a>>,
         message: impl Serialize,
     ) -> Result<(), Error> {
-        let (to, mut found): (To<'_>, _) = (to.into(), None);
+        let to: To<'_> = to.into();
+        let mut found = None;
         let dest = to.resolve(self, &mut found)?;
         let sent = self.client().send(dest.clone(), encode(message)?).await;
         sent.map_err(|why| self.send_error(why, &dest))
@@ -90,25 +94,34 @@ impl Node {
         let args = arguments(&encode(args)?)?;
         let arity = args.len();
         let value = self.core().erpc(node, module, function, args, limit).await;
-        decode(
-            &self.client(),
-            &value.map_err(|why| match why {
-                RpcError::Error { reason, stack } => Error::Exception { reason, stack },
-                RpcError::Throw(value) => Error::Throw(value),
-                RpcError::Exit(reason) => Error::Exit(reason),
-                RpcError::Timeout => {
-                    let name = exception::function_name(module, function);
-                    self.timeout(
-                        Some(node.clone()),
-                        format!("{name}/{arity} on {node}"),
-                        limit,
-                    )
-                }
-                RpcError::Disconnected => self.disconnected(node.clone()),
-                RpcError::Unsendable(why) => Error::Encode(why.to_string()),
-                other => Error::Refused(other.to_string()),
-            })?,
-        )
+
+        let explain = |why| self.rpc_error(why, node, (module, function, arity), limit);
+        decode(&self.client(), &value.map_err(explain)?)
+    }
+
+    fn rpc_error(
+        &self,
+        why: RpcError,
+        node: &NodeName,
+        (module, function, arity): (&str, &str, usize),
+        limit: Duration,
+    ) -> Error {
+        match why {
+            RpcError::Error { reason, stack } => Error::Exception { reason, stack },
+            RpcError::Throw(value) => Error::Throw(value),
+            RpcError::Exit(reason) => Error::Exit(reason),
+            RpcError::Timeout => {
+                let name = exception::function_name(module, function);
+                self.timeout(
+                    Some(node.clone()),
+                    format!("{name}/{arity} on {node}"),
+                    limit,
+                )
+            }
+            RpcError::Disconnected => self.disconnected(node.clone()),
+            RpcError::Unsendable(why) => Error::Encode(why.to_string()),
+            other => Error::Refused(other.to_string()),
+        }
     }
 
     /// The process that sends and calls for the node. A peer can end it through a link.

@@ -106,7 +106,8 @@ impl Node {
         A: DeserializeOwned,
         T: Serialize,
     {
-        let (arguments, run) = (Arguments::of::<A>(), Arc::new(run));
+        let arguments = Arguments::of::<A>();
+        let run = Arc::new(run);
         let queue = Arc::new(Queue::new(at_once, self.shared.options.drops_abandoned));
         let handler = move |args, process: Process, turn| {
             let run = Arc::clone(&run);
@@ -116,6 +117,7 @@ impl Node {
             };
             Ok(process.run_blocking(work).boxed())
         };
+
         self.add_export(
             module,
             function,
@@ -180,6 +182,7 @@ impl Node {
         let mut handlers = entry.upgrade().unwrap_or_default();
         Arc::make_mut(&mut handlers).insert(arity, (handler, queue));
         *entry = Arc::downgrade(&handlers);
+
         let queues = queues(&handlers);
         let export = Export {
             name: exception::function_name(module, function),
@@ -213,7 +216,8 @@ impl Export {
         if let Some((handler, _)) = self.handlers.get(&arity) {
             return Ok(Arc::clone(handler));
         }
-        let (name, bit) = (&self.name, 1 << arity.min(63));
+        let name = &self.name;
+        let bit = 1 << arity.min(63);
         if self.logged.fetch_or(bit, Relaxed) & bit == 0 {
             let exported: Vec<_> = self
                 .handlers
@@ -258,6 +262,7 @@ async fn call_server(args: Vec<Term>, process: Process) -> Outcome {
         .map(Dest::from)
         .or(name)
         .ok_or_else(badarg)?;
+
     let reason = match process
         .call(server, request, Duration::from_millis(millis))
         .await

@@ -47,6 +47,7 @@ fn name(env: &Env) -> Result<NodeName, String> {
                 .to_owned(),
         );
     }
+
     let text = env.get("RELEASE_NODE").unwrap_or_default();
     let text = text.to_string_lossy();
     // The script of a release passes the name without quotes, so the shell drops white space around it.
@@ -54,10 +55,12 @@ fn name(env: &Env) -> Result<NodeName, String> {
     if text.is_empty() {
         return Err(format!("RELEASE_NODE is not set · {NAME_FIX}"));
     }
+
     let invalid = |why| format!("RELEASE_NODE is not a node name: {why} · {NAME_FIX}");
     if text.contains('@') {
         return text.parse().map_err(invalid);
     }
+
     format!("{text}@host")
         .parse::<NodeName>()
         .map_err(invalid)?;
@@ -148,6 +151,7 @@ mod tests {
             ("RELEASE_COOKIE", b"", "is not set"),
             ("RELEASE_COOKIE", long.as_bytes(), "longer than 255"),
         ];
+
         for (variable, value, cause) in cases {
             let mut env = env(&[]);
             env.set(variable, OsStr::from_bytes(value));
@@ -157,6 +161,7 @@ mod tests {
             }
             assert!(!error.contains("hush"), "{error}");
         }
+
         for variable in ["RELEASE_NODE", "RELEASE_COOKIE"] {
             let mut env = env(&[]);
             env.remove(variable);

@@ -79,6 +79,7 @@ impl Node {
     ) -> Self {
         core.serve_calls();
         exports::export_server_call(&core);
+
         let shared = Arc::new(Shared {
             servers: Servers::new(&core),
             client: Mutex::new(calls::new_client(&core)),

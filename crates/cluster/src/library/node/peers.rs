@@ -88,6 +88,7 @@ impl Node {
         count: usize,
         limit: Duration,
     ) -> Result<Vec<NodeName>, Error> {
+        // Subscribes before the first read, so that no node connects unseen in between.
         let mut events = self.core().monitor_nodes_of(NodeType::All);
         let mut nodes = self.list();
         let wait = async {
@@ -96,6 +97,7 @@ impl Node {
             }
         };
         tokio::time::timeout(limit, wait).await.ok();
+
         if nodes.len() >= count {
             return Ok(nodes);
         }

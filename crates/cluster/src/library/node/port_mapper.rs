@@ -47,7 +47,9 @@ impl PortMapper {
     /// Makes sure that a port mapper answers until [`stop`](Self::stop). The present one may be
     /// part of another Rust program, so this node takes over when it ends.
     pub(super) async fn ensure(&self) {
-        let (port, server, stopped) = (self.port, Arc::clone(&self.server), self.stopped.clone());
+        let port = self.port;
+        let server = Arc::clone(&self.server);
+        let stopped = self.stopped.clone();
         let started = start_if_missing(port).await;
         *lock(&server) = started;
         tokio::spawn(self.stopped.clone().run_until_cancelled_owned(async move {

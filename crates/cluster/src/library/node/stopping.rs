@@ -34,6 +34,7 @@ impl Node {
             _ = given_up.wait_for(Option::is_some) => {}
         }
         let failure = failure.or_else(|| given_up.borrow().clone().map(Error::TooManyRestarts));
+
         if !self.shared.stopped.is_cancelled() {
             let limit = self.shared.options.shutdown_limit;
             match failure {
@@ -67,32 +68,37 @@ impl Node {
     }
 
     async fn stop(&self, limit: Duration) -> Shutdown {
-        let (node, begun) = (self.clone(), Instant::now());
+        let node = self.clone();
+        let begun = Instant::now();
         // The caller may be a process, which the shutdown ends.
-        let task = tokio::spawn(async move {
-            // PubSub's workers stay, so that subscribers get broadcasts to the end.
-            let was_member = node.core().leave_groups(PHOENIX_PUBSUB);
-            if let Some(cluster) = node.cluster() {
-                cluster.shutdown().await;
-            }
-            // Before the servers, because an export may call one.
-            let waiting = Instant::now();
-            node.core().finish_calls(limit / 2).await;
-            if was_member {
-                sleep_until(begun + LINGER.min(limit / 4)).await;
-            }
-            let left = limit.saturating_sub(waiting.elapsed());
-            node.shared.servers.stop_all(node.process(), left / 2).await;
-            let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
-            let report = node.core().shutdown(rest).await;
-            node.shared.port_mapper.stop();
-            node.shared.stopped.cancel();
-            report
-        });
+        let task = tokio::spawn(async move { node.stop_in_order(begun, limit).await });
         match task.await {
             Ok(report) => report,
             Err(_) => self.core().shutdown(Duration::ZERO).await,
         }
+    }
+
+    async fn stop_in_order(&self, begun: Instant, limit: Duration) -> Shutdown {
+        // PubSub's workers stay, so that subscribers get broadcasts to the end.
+        let was_member = self.core().leave_groups(PHOENIX_PUBSUB);
+        if let Some(cluster) = self.cluster() {
+            cluster.shutdown().await;
+        }
+
+        // Before the servers, because an export may call one.
+        let waiting = Instant::now();
+        self.core().finish_calls(limit / 2).await;
+        if was_member {
+            sleep_until(begun + LINGER.min(limit / 4)).await;
+        }
+
+        let left = limit.saturating_sub(waiting.elapsed());
+        self.shared.servers.stop_all(self.process(), left / 2).await;
+        let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
+        let report = self.core().shutdown(rest).await;
+        self.shared.port_mapper.stop();
+        self.shared.stopped.cancel();
+        report
     }
 
     /// Returns an error when a visible node loses its name server, and with it all connections.

@@ -48,12 +48,15 @@ pub(crate) fn subscribe<M>(
         topics: running.clone().unwrap_or_default(),
         message: PhantomData,
     };
-    let (topics, pid) = (&subscription.topics, subscription.process.pid());
+
+    let topics = &subscription.topics;
+    let pid = subscription.process.pid();
     let unread = Arc::clone(&subscription.unread);
     lock(topics)
         .entry(topic.into())
         .or_default()
         .insert(pid, unread);
+
     if running.is_none() {
         let pool = Pool {
             adapter: adapter.clone(),
@@ -127,7 +130,8 @@ impl<M: DeserializeOwned> Stream for Subscription<M> {
 
 impl<M> Drop for Subscription<M> {
     fn drop(&mut self) {
-        let (mut topics, topic) = (lock(&self.topics), self.topic.as_bytes());
+        let mut topics = lock(&self.topics);
+        let topic = self.topic.as_bytes();
         if let Some(subscribers) = topics.get_mut(topic) {
             subscribers.remove(&self.process.pid());
             if subscribers.is_empty() {
@@ -204,6 +208,7 @@ async fn deliver(mut worker: Process, topics: Topics) {
             if subscribers.is_empty() {
                 continue;
             }
+
             // The box gives back the spare capacity, which the bound doesn't count.
             let message = Bytes::from(message.to_vec().into_boxed_slice());
             for (subscriber, unread) in subscribers.drain(..) {
@@ -212,6 +217,7 @@ async fn deliver(mut worker: Process, topics: Topics) {
                 if lock(&unread).would_fall_behind(&message) {
                     tokio::task::yield_now().await;
                 }
+
                 let pushed = lock(&unread).push(message.clone());
                 if pushed.needs_token {
                     // Messages to a local pid don't fail.

@@ -36,6 +36,7 @@ fn check_json(payload: &Term) -> Result<(), String> {
         if value.as_byte_list().is_some() || is_struct(value) {
             continue;
         }
+
         let (what, fix) = match value.view() {
             View::List(items) => {
                 values.extend(items.iter().map(|item| (key, item)));
@@ -62,6 +63,7 @@ fn check_json(payload: &Term) -> Result<(), String> {
             View::Pid(_) => ("a pid", "leave it out"),
             _ => ("a reference, port, fun or other such term", "leave it out"),
         };
+
         let place = key.map_or_else(String::new, |key| format!(" under {}", key.elixir()));
         return Err(format!(
             "the payload has {what}{place}, which Phoenix can't encode as JSON · {fix}"

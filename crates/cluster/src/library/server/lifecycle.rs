@@ -51,7 +51,8 @@ impl Servers {
     /// Stops the newest server first, because it may depend on older ones. If one uses up `limit`,
     /// the rest share half as much again, so that their `terminate` still runs.
     pub(crate) async fn stop_all(&self, mut stopper: Process, limit: Duration) {
-        let (pids, begun) = (lock(&self.top_level).clone(), Instant::now());
+        let pids = lock(&self.top_level).clone();
+        let begun = Instant::now();
         for pid in pids.iter().rev() {
             let elapsed = begun.elapsed();
             let end = if elapsed < limit {
@@ -79,6 +80,7 @@ pub(super) async fn start<S: GenServer>(
         if let Some(parent) = &parent {
             process.link(parent);
         }
+
         let running = taken.is_none().then(|| Running {
             server,
             name,
@@ -99,6 +101,7 @@ pub(super) async fn start<S: GenServer>(
             }
         }
     });
+
     if let Some(name) = taken {
         return Err(Error::NameTaken(name));
     }
@@ -122,7 +125,8 @@ pub(super) async fn stop(stopper: &mut Process, server: &Pid, limit: Duration) {
 }
 
 async fn wait_for_exit(waiter: &mut Process, pid: &Pid) {
-    let (mark, monitor) = (waiter.mark(), waiter.monitor(pid));
+    let mark = waiter.mark();
+    let monitor = waiter.monitor(pid);
     let is_down =
         |it: &Message| matches!(it, Message::Down { reference, .. } if *reference == monitor);
     waiter.recv_matching_since(mark, is_down).await;

@@ -55,7 +55,8 @@ impl<S: GenServer> Running<S> {
 
     async fn serve(&mut self) -> Term {
         loop {
-            let (suspended, parent) = (self.suspended, &self.parent);
+            let suspended = self.suspended;
+            let parent = &self.parent;
             let wanted = |message: &Message| !suspended || is_system(message, parent);
             match self.cx.process.recv_matching(wanted).await {
                 Some(Message::Term(message)) => self.dispatch(message).await,

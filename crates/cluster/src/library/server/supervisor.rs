@@ -79,6 +79,7 @@ impl Servers {
             start_failure: Some(report),
             given_up,
         };
+
         let started = self.start_top_level(core, None, supervisor).await;
         started.map_err(|exit| failure.try_recv().unwrap_or(exit))
     }
@@ -154,7 +155,8 @@ impl<S: GenServer> Supervisor<S> {
     async fn start_child(&mut self, cx: &mut Context) -> Result<(), Error> {
         let server = catch_unwind(AssertUnwindSafe(&self.new))
             .map_err(|panic| Error::Exit(panic_reason(&*panic)))?;
-        let (parent, name) = (Some(cx.pid()), Some(self.name.clone()));
+        let parent = Some(cx.pid());
+        let name = Some(self.name.clone());
         let child = lifecycle::start(&mut cx.process, &cx.replier, parent, name, server);
         self.child = Some(child.await?);
         Ok(())

@@ -14,7 +14,8 @@ impl<S: GenServer> Running<S> {
     pub(super) fn system(&mut self, from: &Term, request: &Term) -> Reply {
         let reply = match split(request) {
             ("get_state", []) => {
-                let (from, state) = (from.clone(), self.server.state());
+                let from = from.clone();
+                let state = self.server.state();
                 self.cx
                     .process
                     .spawn(|process| send_state(process, from, state));
@@ -50,6 +51,7 @@ impl<S: GenServer> Running<S> {
             {(atom!("$initial_call")), {(module), init, 1}},
             {(atom!("$ancestors")), [(&self.parent)]}
         ]);
+
         let header = Term::string(&format!("Status for generic server {}", self.label()));
         let row = |title, value| Term::tuple([Term::string(title), value]);
         let rows = Term::list([
@@ -59,6 +61,7 @@ impl<S: GenServer> Running<S> {
         ]);
         let state = row("State", self.server.state());
         let report = term!([{header, (header)}, {data, (rows)}, {data, [(state)]}]);
+
         let items = term!([(dictionary), (mode), (&self.parent), [], (report)]);
         term!({status, (self.cx.pid()), {module, gen_server}, (items)})
     }

@@ -23,7 +23,9 @@ impl Timer {
 impl Context {
     /// `Process.send_after/3` to the server itself. [`info`](super::GenServer::info) gets the message.
     pub fn send_after(&mut self, message: impl Into<Term>, delay: Duration) -> Timer {
-        let (sender, server, message) = (Arc::clone(&self.replier), self.pid(), message.into());
+        let sender = Arc::clone(&self.replier);
+        let server = self.pid();
+        let message = message.into();
         self.start_timer(async move {
             sleep(delay).await;
             // Messages to a local pid don't fail.
@@ -34,7 +36,9 @@ impl Context {
     /// `:timer.send_interval/2`: as [`send_after`](Self::send_after), and again after each `period`
     /// of at least 1 ms. The messages queue up while the server is busy.
     pub fn send_interval(&mut self, message: impl Into<Term>, period: Duration) -> Timer {
-        let (sender, server, message) = (Arc::clone(&self.replier), self.pid(), message.into());
+        let sender = Arc::clone(&self.replier);
+        let server = self.pid();
+        let message = message.into();
         self.start_timer(async move {
             sleep(period).await;
             let mut ticks = interval(period.max(Duration::from_millis(1)));

@@ -46,6 +46,7 @@ impl Program {
                 self.tree.get_or_init(|| tree)
             }
         };
+
         let bindings = variables.iter().map(|(name, value)| {
             let (first, rest) = name.split_at(1);
             let name = Atom::new(&(first.to_ascii_lowercase() + rest));
@@ -84,6 +85,7 @@ impl Program {
             Err(why @ (RpcError::Timeout | RpcError::Disconnected)) => return Err(why),
             Err(_) => return self.load(route, variables).await,
         };
+
         let mut args = tree::call("erlang", "binary_to_term", [tree::variable("data")]);
         let mut given = vec![(Term::atom("data"), packed.clone())];
         if !variables.is_empty() {
@@ -93,6 +95,7 @@ impl Program {
             let tree = tree::call("erlang", "hd", [args]);
             args = tree::form("cons", [tree, tree::variable("args")]);
         }
+
         let apply = [tree::atom("erl_eval"), tree::atom("expr"), args];
         let unpack = tree::call("erlang", "apply", apply);
         Ok(tree::expr_args(unpack, Term::map(given)))

@@ -105,6 +105,7 @@ impl<'a> Route<'a> {
                 let Some(dial) = self.dial.filter(|_| hops.is_empty()) else {
                     return before.relay(last, module, function, args).await?;
                 };
+
                 if self.caller.connection(last).is_none() {
                     match before.relay(last, module, function, args.clone()).await {
                         // The first node has no relay function, so the call has not run.
@@ -115,6 +116,7 @@ impl<'a> Route<'a> {
                 let direct = Self::new(self.caller, last, self.limit);
                 return direct.call(module, function, args).await;
             }
+
             let Self {
                 caller,
                 first,
@@ -124,6 +126,7 @@ impl<'a> Route<'a> {
             if first != caller.name() && caller.connection(first).is_none() {
                 return Err(RpcError::Disconnected);
             }
+
             let options = Vec::from_iter(self.is_urgent.then(|| term!({priority, high})));
             let call = caller.erpc_with(first, [module, function], args, limit, options);
             call.await
@@ -254,7 +257,8 @@ mod tests {
     #[test]
     fn errors_of_the_peer_and_of_the_relaying_node_stay_apart() {
         let raised = |reason: &str| {
-            let (reason, stack) = (reason.parse().unwrap(), Term::nil());
+            let reason = reason.parse().unwrap();
+            let stack = Term::nil();
             Err(RpcError::Error { reason, stack })
         };
         assert_eq!(

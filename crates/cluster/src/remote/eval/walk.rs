@@ -45,6 +45,7 @@ pub async fn walk<T, F: Future<Output = T>>(
         if round.is_empty() {
             break;
         }
+
         let reads = stream::iter(round).map(|(node, hops)| {
             let answer = read(hops);
             async move { (node, answer.await) }

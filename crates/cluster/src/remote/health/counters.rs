@@ -93,6 +93,7 @@ impl Counters {
             Some(bytes.saturating_mul(1000) / earlier.ago_ms)
         };
         let losses = self.losses(earlier);
+
         LinkHealth {
             state: self.state(limits, earlier),
             rtt_us: self.tcp.map(|tcp| tcp.rtt_us.into()),
@@ -208,12 +209,14 @@ impl Counters {
                 .saturating_add(self.unsent_bytes()?);
             Some(backlog.saturating_mul(1000) / self.tcp?.delivery_rate?.max(1) >= BURST_MS)
         };
+
         let stays_full = earlier.is_some_and(|earlier| {
             let busy_us = |it: &Self| it.tcp?.busy_us;
             let busy = busy_us(self).zip(busy_us(earlier.counters));
             let busy_ms = busy.map(|(now, then)| now.saturating_sub(then) / 1000);
             busy_ms.is_none_or(|ms| ms >= earlier.ago_ms / 10 * 9)
         });
+
         self.is_full(limits) && (stays_full || drains_slowly() == Some(true))
     }
 

@@ -73,7 +73,8 @@ impl Overload {
 /// `a run queue of 5000 for 2 schedulers`.
 impl fmt::Display for Overload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (queue, count) = (self.run_queue, self.schedulers);
+        let queue = self.run_queue;
+        let count = self.schedulers;
         let plural = if count == 1 { "" } else { "s" };
         write!(f, "a run queue of {queue} for {count} scheduler{plural}")
     }

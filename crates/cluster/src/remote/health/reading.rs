@@ -144,12 +144,14 @@ impl Reading {
         let [now, tick_time, limit, visible, rows, made] = answer.as_tuple()? else {
             return None;
         };
+
         let mut peers = node_names(visible);
         let made = made.as_list().unwrap_or_default();
         let rows = rows.as_list()?.iter().filter_map(|it| row(it, made));
         let rows = rows.filter(|(peer, _)| peers.contains(peer) || also.contains(peer));
         let rows = BTreeMap::from_iter(rows);
         peers.extend(rows.keys().cloned());
+
         Some(Self {
             at_ms: now.as_i64()?,
             limits: Limits {

@@ -44,6 +44,7 @@ impl TcpInfo {
     /// `None` unless the bytes describe a connection. gVisor leaves the segment size and most other fields at 0.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
         let [state, _, timeouts, probes, backoff] = *bytes.first_chunk()?;
+
         // The node's byte order may differ from ours. A segment size fits into 16 bits.
         let is_little = match bytes.get(16..20)? {
             [0, 0, 0, 0] => return None,
@@ -58,6 +59,7 @@ impl TcpInfo {
             let long = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?);
             Some(if is_little { long } else { long.swap_bytes() })
         };
+
         (state != LISTENING).then_some(Self {
             timeouts,
             // An answer to a probe resets `probes`, but not `backoff`.

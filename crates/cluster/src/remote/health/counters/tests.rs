@@ -97,6 +97,7 @@ fn flooded_link_stays_saturated_while_its_queue_is_briefly_empty() {
         (it.unsent_bytes, it.delivery_rate) = (Some(175_000), Some(956_000))
     });
     assert_eq!(alone(trough), Good, "the socket takes more");
+
     trough.port = Some(PortCounters {
         pending_bytes: 15_000,
         ..PortCounters::default()
@@ -104,6 +105,7 @@ fn flooded_link_stays_saturated_while_its_queue_is_briefly_empty() {
     assert_eq!(alone(trough), Good, "one large message on a slow path");
     assert_eq!(after(link(0, |_| {}), trough), Good);
     assert!(trough.is_doubtful(LIMITS));
+
     let peak = Counters {
         queued_bytes: Some(MIB),
         ..trough
