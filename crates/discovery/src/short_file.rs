@@ -38,6 +38,7 @@ pub(crate) fn read(path: &Path, most: u64) -> io::Result<ShortFile> {
     if metadata.is_dir() {
         return Err(io::Error::new(ErrorKind::IsADirectory, "it is a directory"));
     }
+
     let mut secret_bytes = Zeroizing::new(Vec::with_capacity(256));
     let mut file = file.take(most);
     let end = Instant::now() + PATIENCE;
@@ -52,6 +53,7 @@ pub(crate) fn read(path: &Path, most: u64) -> io::Result<ShortFile> {
             Err(error) => return Err(error),
         }
     }
+
     Ok(ShortFile {
         secret_bytes,
         mode: metadata.permissions().mode() & 0o7777,
@@ -95,7 +97,8 @@ mod tests {
     #[test]
     fn files_of_every_kind() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, fifo) = (dir.path().join("file"), dir.path().join("fifo"));
+        let file = dir.path().join("file");
+        let fifo = dir.path().join("fifo");
         fs::write(&file, "0123456789abc").unwrap();
         assert_eq!(text(&file), Ok("0123456789".into()));
         assert_eq!(text(dir.path()), Err("it is a directory".into()));

@@ -211,6 +211,7 @@ impl BuiltSource {
             agents,
             registers,
         };
+
         SourceHandle {
             id: self.id,
             kind: self.kind,
@@ -303,7 +304,8 @@ impl SourceCx {
     /// Returns when [`me_to_register`](Self::me_to_register) differs from `last`. Never returns if it
     /// can't change.
     pub async fn registered_changed_from(&self, last: Option<&NodeName>) {
-        let (mut me, mut runs) = (self.me.clone(), self.runs.clone());
+        let mut me = self.me.clone();
+        let mut runs = self.runs.clone();
         while self.me_to_register().as_ref() == last {
             tokio::select! {
                 Ok(()) = me.changed() => {}

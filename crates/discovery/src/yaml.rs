@@ -42,6 +42,7 @@ pub(crate) fn read(text: &str) -> Result<Value, String> {
             Event::Alias(_) => return Err(wrong("aliases (*name) are not supported here")),
             _ => continue,
         };
+
         match open.last_mut() {
             None => return Ok(value),
             Some(Open::List(list)) => list.push(value),

@@ -248,8 +248,10 @@ mod tests {
                 .map(|token| token.expose().to_owned())
                 .map_err(|error| error.to_string())
         };
+
         assert_eq!(token("token = 'abc'"), Ok("abc".into()));
         assert_eq!(token("token = { env = 'TOKEN' }"), Ok("dop_v1_x".into()));
+
         for (text, error) in [
             ("token = ''", "token is empty"),
             (
@@ -272,6 +274,7 @@ mod tests {
                 "{text}"
             );
         }
+
         // The secret was written where its place should be.
         for text in [
             "env = 'dop_v1_0123456789abcdef01'",
@@ -280,6 +283,7 @@ mod tests {
             let error = token(&format!("token = {{ {text} }}")).unwrap_err();
             assert!(!error.contains("0123456789abcdef"), "{error}");
         }
+
         let file = token("token = { file = '/nonexistent/token' }").unwrap_err();
         assert!(file.contains("/nonexistent/token: No such file"), "{file}");
         let endless = token("token = { file = '/dev/zero' }").unwrap_err();

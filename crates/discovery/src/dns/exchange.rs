@@ -62,10 +62,12 @@ async fn datagrams(
 ) -> Result<Message, Said> {
     let id = rand::rng().random();
     let packet = question.packet(id, edns).ok_or(UNSENDABLE)?;
+
     let exchange = async {
         // The system chooses a port for each query, and only delivers packets from this server.
         let socket = UdpSocket::bind(any(server)).await?;
         socket.connect(server).await?;
+
         let mut pause = RESEND.min(until.saturating_duration_since(Instant::now()) / 4);
         let mut room = vec![0; MAX_DATAGRAM];
         for _ in 0..2 {
@@ -79,12 +81,14 @@ async fn datagrams(
             }
             pause *= 2;
         }
+
         // The last attempt has no EDNS, because some middleboxes drop unknown options.
         let plain = question.packet(id, false).unwrap_or(packet);
         usage::count_request();
         socket.send(&plain).await?;
         receive(&socket, &mut room, id, question).await
     };
+
     match timeout_at(until, exchange).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => Err(unreachable(&error)),
@@ -124,6 +128,7 @@ fn is_cut_off(datagram: &[u8]) -> bool {
 async fn stream(server: SocketAddr, question: &Question, until: Instant) -> Result<Message, Said> {
     let id: u16 = rand::rng().random();
     let packet = question.packet(id, true).ok_or(UNSENDABLE)?;
+
     let exchange = async {
         let mut stream = TcpStream::connect(server).await?;
         usage::count_request();
@@ -131,6 +136,7 @@ async fn stream(server: SocketAddr, question: &Question, until: Instant) -> Resu
         stream
             .write_all(&[&len.to_be_bytes()[..], &packet].concat())
             .await?;
+
         let len = stream.read_u16().await?;
         // The buffer grows with the received bytes, not with the announced length.
         let mut answer = Vec::new();
@@ -143,11 +149,13 @@ async fn stream(server: SocketAddr, question: &Question, until: Instant) -> Resu
         }
         Ok(answer)
     };
+
     let answer = match timeout_at(until, exchange).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => return Err(unreachable(&error)),
         Err(_) => return Err(Said::Timeout),
     };
+
     let message = Message::from_vec(&answer).map_err(|_| Said::NoAnswer(Flaw::Malformed))?;
     if message.metadata.id != id || !question.is_answered_by(&message) {
         return Err(Said::NoAnswer(Flaw::OtherQuestion));

@@ -64,6 +64,7 @@ impl Upstream {
     ) -> Outcome {
         let names = self.config.candidates(name);
         let as_written = names[0].num_labels() == name.num_labels();
+
         let mut outcomes = Vec::new();
         for (name, after_it) in names.iter().zip((0..names.len()).rev()) {
             tried.push(super::records::host(name));
@@ -76,6 +77,7 @@ impl Upstream {
             if outcome.as_ref().is_ok_and(|found| !found.data.is_empty()) {
                 return outcome;
             }
+
             let absent = outcome.as_ref().is_err_and(|said| is_absent(said));
             if (after_it > 0 || absent)
                 && let Some(none) = self.other_family(name, kind, until).await
@@ -84,6 +86,7 @@ impl Upstream {
             }
             outcomes.push(outcome);
         }
+
         telling(outcomes, as_written)
     }
 
@@ -145,6 +148,7 @@ impl Upstream {
         let servers = &self.config.servers;
         let turns = self.config.turns;
         let first = self.first();
+
         // In the order of the configuration, so that the same fault always has the same text.
         let mut verdicts = BTreeMap::new();
         let mut left = u32::try_from(servers.len()).unwrap_or(u32::MAX) * turns.rounds();
@@ -155,6 +159,7 @@ impl Upstream {
             if verdicts.get(&index).is_some_and(spoke) {
                 continue;
             }
+
             let server = servers[index];
             let now = Instant::now();
             let share = until.saturating_duration_since(now) / asked;
@@ -174,6 +179,7 @@ impl Upstream {
                 }
             }
         }
+
         Err(verdicts.into_values().collect())
     }
 

@@ -123,6 +123,7 @@ impl SystemConfig {
             bare_first: false,
             turns: Turns::default(),
         };
+
         for line in String::from_utf8_lossy(text).lines() {
             let line = line.split(['#', ';']).next().unwrap_or_default();
             let mut words = line.split_whitespace();
@@ -140,6 +141,7 @@ impl SystemConfig {
                 _ => {}
             }
         }
+
         config.servers.truncate(MAX_SERVERS);
         config.search.truncate(MAX_SEARCH);
         if config.servers.is_empty() {

@@ -21,12 +21,14 @@ pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) ->
             why: why.clone(),
         };
     }
+
     if let Some(tls) = find_tls(error) {
         return DiscoverError::Tls {
             to: from(),
             why: tls,
         };
     }
+
     // A timeout during the connect and a later one have the same cause, so both have the same line
     // in the log.
     if error.is_timeout() {
@@ -35,6 +37,7 @@ pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) ->
             after: timeout,
         };
     }
+
     let code = find::<io::Error>(error).and_then(io::Error::raw_os_error);
     if let Some(limit) = FileLimit::from_os_error(code) {
         return DiscoverError::NotReady {
@@ -42,10 +45,12 @@ pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) ->
             cure: limit.cure().into(),
         };
     }
+
     if error.is_connect() {
         let why = find::<io::Error>(error).map_or_else(|| root(error), io_text);
         return DiscoverError::Connect { to: from(), why };
     }
+
     DiscoverError::BadBody {
         from: from(),
         why: root(error),
@@ -153,6 +158,7 @@ fn tls_text(error: &rustls::Error) -> String {
         }
         _ => return error.to_string(),
     };
+
     match reason {
         CertificateError::UnknownIssuer => {
             "its certificate is signed by a CA that is not trusted".into()

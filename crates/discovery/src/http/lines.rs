@@ -49,7 +49,8 @@ impl Client {
         request: Request,
         longest: Duration,
     ) -> Result<Opened, DiscoverError> {
-        let (from, secrets) = (self.server(request.url()), request.secrets());
+        let from = self.server(request.url());
+        let secrets = request.secrets();
         let request = request.timeout(longest);
         let server = from.clone();
         let late = |_| DiscoverError::Timeout {

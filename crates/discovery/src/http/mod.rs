@@ -142,30 +142,16 @@ impl Client {
     /// The same with a route. A unix socket takes precedence over its proxy.
     pub(crate) fn routed(options: Options, mut route: Route) -> Result<Self, TlsError> {
         let tls = tls::config_for(&options, route.tls_name.as_ref())?;
-        let builder = |only_host: Option<&TlsName>| {
-            let lookup = Lookup {
-                resolver: options.resolver.clone(),
-                only_host: only_host.map(|name| name.host.clone()),
-            };
-            reqwest::Client::builder()
-                .tls_backend_preconfigured(tls.clone())
-                .dns_resolver(lookup)
-                .user_agent(USER_AGENT)
-                .connect_timeout(options.connect_timeout)
-                .timeout(options.timeout)
-                .redirect(reqwest::redirect::Policy::none())
-                .no_proxy()
-                .http1_only()
-                .referer(false)
-                .pool_max_idle_per_host(1)
-        };
+        let builder = |only_host: Option<&TlsName>| client_builder(&options, &tls, only_host);
         let fail = |error: reqwest::Error| TlsError::Client(chain(&error.without_url()));
+
         let mut direct = builder(route.tls_name.as_ref());
         if let Some(path) = &options.unix_socket {
             direct = direct.unix_socket(path.as_path());
             route.proxy = None;
         }
         let direct = direct.build().map_err(fail)?;
+
         let proxied = match &route.proxy {
             Some(proxy) => {
                 let proxy = reqwest::Proxy::all(proxy.url.clone()).map_err(fail)?;
@@ -173,6 +159,7 @@ impl Client {
             }
             None => direct.clone(),
         };
+
         Ok(Self {
             direct,
             proxied,
@@ -248,6 +235,30 @@ impl Client {
             secrets,
         })
     }
+}
+
+/// What the direct and the proxied client have in common.
+fn client_builder(
+    options: &Options,
+    tls: &rustls::ClientConfig,
+    only_host: Option<&TlsName>,
+) -> reqwest::ClientBuilder {
+    let lookup = Lookup {
+        resolver: options.resolver.clone(),
+        only_host: only_host.map(|name| name.host.clone()),
+    };
+    reqwest::Client::builder()
+        .tls_backend_preconfigured(tls.clone())
+        .dns_resolver(lookup)
+        .user_agent(USER_AGENT)
+        .connect_timeout(options.connect_timeout)
+        .timeout(options.timeout)
+        // A token must not follow a redirect.
+        .redirect(reqwest::redirect::Policy::none())
+        .no_proxy()
+        .http1_only()
+        .referer(false)
+        .pool_max_idle_per_host(1)
 }
 
 impl Reply {

@@ -24,6 +24,7 @@ impl Proxy {
     pub(crate) fn parse(text: &str, named_by: &'static str) -> Result<Self, &'static str> {
         const UNREADABLE: &str = "it is not [SCHEME://][USER:PASSWORD@]HOST[:PORT], \
              with %XX for special characters in the password";
+
         let text = text.trim();
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let scheme = match scheme.to_ascii_lowercase().as_str() {
@@ -34,6 +35,7 @@ impl Proxy {
             _ => return Err("its scheme is not http, https or socks5"),
         };
         let mut url = Url::parse(&format!("{scheme}://{rest}")).map_err(|_| UNREADABLE)?;
+
         // reqwest connects directly when it can't read the host of its proxy.
         let in_host = |c: char| c.is_ascii_alphanumeric() || "-._[:]".contains(c);
         let has_host = url.host_str().is_some_and(|host| host.chars().all(in_host));
@@ -42,6 +44,7 @@ impl Proxy {
         if !has_host || has_more {
             return Err(UNREADABLE);
         }
+
         if url.port_or_known_default().is_none() {
             url.set_port(Some(SOCKS_PORT)).map_err(|()| UNREADABLE)?;
         }

@@ -122,14 +122,16 @@ impl Request {
 impl Client {
     /// Sends a request, and reads its whole answer.
     pub async fn send(&self, request: Request) -> Result<Reply, DiscoverError> {
-        let (from, secrets) = (self.server(&request.url), request.secrets());
+        let from = self.server(&request.url);
+        let secrets = request.secrets();
         let response = self.begin(request).await?;
         self.read(response, from, secrets).await
     }
 
     /// Sends a request, and waits until its answer begins.
     pub(super) async fn begin(&self, request: Request) -> Result<Response, DiscoverError> {
-        let (from, proxy) = (self.server(&request.url), self.proxy_for(&request.url));
+        let from = self.server(&request.url);
+        let proxy = self.proxy_for(&request.url);
         if request.is_secret && !self.may_send_secret(&request.url) {
             return Err(DiscoverError::NotReady {
                 what: format!("{from} is not encrypted, the token is not sent there"),
@@ -145,7 +147,8 @@ impl Client {
 
     /// The request as reqwest sends it.
     fn prepared(&self, request: Request) -> RequestBuilder {
-        let (method, url) = (request.method, request.url);
+        let method = request.method;
+        let url = request.url;
         let name = self.route.tls_name.as_ref();
         let mut builder = match name.and_then(|name| name.announced_in(&url)) {
             // The proxy must connect to the real host.

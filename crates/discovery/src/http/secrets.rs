@@ -80,7 +80,8 @@ impl Secrets {
 }
 
 fn hide_one(text: &str, secret: &str) -> String {
-    let (mut out, mut copied) = (String::new(), 0);
+    let mut out = String::new();
+    let mut copied = 0;
     for (at, _) in text.match_indices(secret) {
         let end = at + secret.len();
         let is_in_word = text[..at].ends_with(char::is_alphanumeric)

@@ -47,6 +47,7 @@ pub(super) fn config_for(
         (None, Some(path)) => only(path)?,
         (None, None) => everybody(),
     };
+
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let fail = |error: rustls::Error| TlsError::Client(error.to_string());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -64,6 +65,7 @@ pub(super) fn config_for(
                 .with_custom_certificate_verifier(name.verifier(usual))
         }
     };
+
     let Some(own) = &options.identity else {
         return Ok(config.with_no_client_auth());
     };

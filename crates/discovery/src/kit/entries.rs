@@ -145,6 +145,7 @@ pub(crate) async fn answer(
     let dialled = entries.iter().filter(|entry| is_dialled(entry));
     let dialled: BTreeSet<_> = dialled.map(|entry| entry.text.clone()).collect();
     entries.retain(|entry| is_dialled(entry) || !dialled.contains(&entry.text));
+
     let wrong = |why: String| DiscoverError::File {
         path: from.to_owned(),
         why: clip(&why),
@@ -153,12 +154,14 @@ pub(crate) async fn answer(
     let (named, hosts): (Vec<_>, Vec<_>) = entries
         .into_iter()
         .partition(|entry| entry.text.contains('@'));
+
     let mut answer = Answer::default();
     for Entry { text, labels } in named {
         let node: Result<NodeName, _> = text.parse();
         let node = node.map_err(|why| wrong(format!("{text:?} is not a node name: {why}")))?;
         answer.peers.push(peer(&node, labels, cx));
     }
+
     if !hosts.is_empty() {
         match basenames.rule(cx)? {
             Ok(rule) => {
@@ -181,6 +184,7 @@ pub(crate) async fn answer(
             }
         }
     }
+
     answer.peers.sort_unstable();
     answer.peers.dedup_by(|next, first| next.node == first.node);
     Ok(answer)

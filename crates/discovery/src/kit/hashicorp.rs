@@ -117,6 +117,7 @@ impl Agent {
         let (base, socket) = names.address(base_url, path, env)?;
         let is_other = socket.is_none() && names.are_for_another_server(&base, path, env);
         let client = names.client(&base, socket, options, path, cx)?;
+
         // A variable may be meant for another program, so it makes no configuration wrong.
         let is_private = client.may_send_secret(&base);
         let (token, withheld) = match (access_token, names.token(env).filter(|_| !is_other)) {
@@ -135,11 +136,13 @@ impl Agent {
         let login = env
             .text(names.basic_login)
             .filter(|_| is_private && !is_other);
+
         let value = |&(parameter, name): &(&'static str, &str)| {
             Some((parameter, env.text(name)?.to_owned()))
         };
         // `base_url` may name another region than the one that Nomad gives every task.
         let scope = names.scope.iter().filter(|_| base_url.is_none());
+
         Ok(Self {
             base,
             client,
@@ -233,12 +236,14 @@ impl Names {
         path: &str,
         cx: &BuildCx,
     ) -> Result<Client, ConfigError> {
-        let (env, files) = (&cx.env, &options.server.tls);
+        let env = &cx.env;
+        let files = &options.server.tls;
         let mut settings = http::Options {
             unix_socket,
             ..files.settings(path, cx)?
         };
         let mut route = options.server.route(path)?;
+
         let mut ca_variable = None;
         if base.scheme() == "https" {
             if settings.ca_file.is_none() {
@@ -252,6 +257,7 @@ impl Names {
             }
             self.name_server(&mut route, base, options, path, env)?;
         }
+
         Client::routed(settings, route).map_err(|error| match ca_variable {
             Some(name) => of_variable(path, "api_ca_file", name, &format!("${name}: {error}")),
             None => client::bad_ca(path, "api_ca_file", &error),

@@ -13,6 +13,7 @@ pub fn own_name(names: Vec<Names>, release: Option<&Basename>) -> NameOptions {
     if let Some(release) = release {
         keep_own_application(&mut names, release);
     }
+
     let of = |platform| of_platform(&names, platform, release);
     let agreed = agreed(&names, release);
     let basename_on = |platform| match of(platform) {
@@ -21,17 +22,20 @@ pub fn own_name(names: Vec<Names>, release: Option<&Basename>) -> NameOptions {
     };
     let droplet = of(Platform::Droplet).unwrap_or_default();
     let pod_basename = basename_on(Platform::Kubernetes).and_then(fixed);
+
     let mut platforms = Vec::new();
     for platform in names.iter().filter_map(|n| n.platform) {
         if !platforms.contains(&platform) {
             platforms.push(platform);
         }
     }
+
     // A topology of a platform decides there, also for the address.
     let addresses = names.iter().filter_map(|n| n.own_address.clone());
     let addresses = addresses.filter(|it| platforms.is_empty() || !it.is_service());
     let has_basenames = names.iter().any(|n| fixed_of(n).is_some());
     let clouds = platforms.iter().filter_map(|it| cloud_host(&of(*it)?));
+
     NameOptions {
         own_addresses: addresses.collect(),
         pod_basename: pod_basename.or_else(|| release.cloned()),

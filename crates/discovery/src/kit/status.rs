@@ -42,6 +42,7 @@ impl Advice<'_> {
             500..=599 => (500, "has a server error", "retrying".into()),
             _ => (status, "gives an unexpected answer", check),
         };
+
         let fix = |wanted| self.fixes.iter().find(|(status, _)| *status == wanted);
         let fix = fix(status).or_else(|| fix(class));
         let said = message(reply);

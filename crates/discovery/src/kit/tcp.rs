@@ -24,6 +24,7 @@ pub(crate) async fn connect(
         name: host.into(),
         why,
     })?;
+
     let mut last = None;
     for ip in addresses {
         usage::count_request();

@@ -145,7 +145,8 @@ pub(crate) fn not_issued(reply: &Reply, cure: &str) -> DiscoverError {
         .lines()
         .next()
         .map(|why| format!(": {}", reply.quote(why)));
-    let (from, status) = (reply.from(), reply.status);
+    let from = reply.from();
+    let status = reply.status;
     DiscoverError::Status {
         status,
         what: format!(

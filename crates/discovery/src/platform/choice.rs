@@ -358,6 +358,7 @@ mod tests {
     fn default_strategies() {
         let choice = |vars: &[(&str, &str)]| default_strategy(&env(vars)).choice;
         let off = StrategyChoice::Dns { query: "".into() };
+
         for query in [None, Some("q.internal"), Some("")] {
             let query = query.map(|query| ("DNS_CLUSTER_QUERY", query));
             let vars: Vec<_> = [("FLY_APP_NAME", "hello")]
@@ -366,6 +367,7 @@ mod tests {
                 .collect();
             assert_eq!(choice(&vars), StrategyChoice::Fly, "{vars:?}");
         }
+
         assert_eq!(choice(&[("DNS_CLUSTER_QUERY", "")]), off);
         assert_eq!(
             choice(&[("DNS_CLUSTER_QUERY", ""), ("DIGITALOCEAN_TOKEN", "t")]),
@@ -382,6 +384,7 @@ mod tests {
             ]),
             StrategyChoice::Kubernetes
         );
+
         assert_eq!(
             choice(&[(TASK, "http://127.0.0.1/v4"), ("DIGITALOCEAN_TOKEN", "t")]),
             StrategyChoice::DigitalOcean

@@ -107,6 +107,7 @@ pub fn cookie(
             why: "there is no such file".to_owned(),
         });
     }
+
     if let Some(cookie) = config {
         return Ok(Some(FoundCookie {
             secret_cookie: cookie.clone(),
@@ -114,9 +115,11 @@ pub fn cookie(
             file_mode: None,
         }));
     }
+
     if let Some(found) = env_cookie(env)? {
         return Ok(Some(found));
     }
+
     let in_dir = |variable: &str, file: &str| env.path(variable).map(|dir| dir.join(file));
     let xdg = in_dir("XDG_CONFIG_HOME", "erlang/.erlang.cookie");
     // The user's files are those of OTP's `auth:read_cookie/0`.
@@ -164,6 +167,7 @@ pub fn file_cookie(
         }
         Err(error) => return Err(fail(error.to_string())),
     };
+
     let text = match source {
         CookieSource::Release(_) => without_line_feeds(&file.secret_bytes),
         _ => first_line(&file.secret_bytes),
@@ -173,6 +177,7 @@ pub fn file_cookie(
             "its first line is empty, the cookie has to be there".to_owned(),
         ));
     }
+
     let secret_cookie = Cookie::new(text).map_err(|error| fail(error.to_string()))?;
     Ok(Some(FoundCookie {
         secret_cookie,
@@ -299,14 +304,14 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             path
         };
-        let (flag, release) = (path("flag"), path("rel/releases/COOKIE"));
-        let (home, xdg) = (
-            path("home/.erlang.cookie"),
-            path("xdg/erlang/.erlang.cookie"),
-        );
+        let flag = path("flag");
+        let release = path("rel/releases/COOKIE");
+        let home = path("home/.erlang.cookie");
+        let xdg = path("xdg/erlang/.erlang.cookie");
         for (file, text) in [(&flag, "1\n"), (&release, "4\n"), (&home, "5"), (&xdg, "6")] {
             fs::write(file, text).unwrap();
         }
+
         let mut env: Env = [
             ("RELEASE_COOKIE", "3\n".into()),
             ("HOME", dir.path().join("home")),
@@ -316,10 +321,12 @@ mod tests {
         env.set("RELEASE_ROOT", dir.path().join("rel"));
         env.set("XDG_CONFIG_HOME", dir.path().join("xdg"));
         let config = Cookie::new("2").unwrap();
+
         let found = |env: &Env, flag, config| {
             let found = cookie(env, flag, config).unwrap().unwrap();
             String::from_utf8(found.secret_cookie.expose().to_vec()).unwrap()
         };
+
         assert_eq!(found(&env, Some(flag.as_path()), Some(&config)), "1");
         assert_eq!(found(&env, None, Some(&config)), "2");
         assert_eq!(found(&env, None, None), "3\n");
@@ -329,11 +336,13 @@ mod tests {
         assert_eq!(found(&env, None, None), "5");
         fs::remove_file(home).unwrap();
         assert_eq!(found(&env, None, None), "6");
+
         fs::remove_file(xdg).unwrap();
         env.set("XDG_CONFIG_HOME", "");
         let default = path("home/.config/erlang/.erlang.cookie");
         fs::write(&default, "7").unwrap();
         assert_eq!(found(&env, None, None), "7");
+
         fs::remove_file(default).unwrap();
         assert_eq!(cookie(&env, None, None), Ok(None));
     }

@@ -44,7 +44,8 @@ pub fn guides_name(env: &Env) -> String {
     let value = |name| env.get(name).unwrap_or_default().to_string_lossy();
     let image = value("FLY_IMAGE_REF");
     let release = image.rsplit('-').next().unwrap_or_default();
-    let (app, ip) = (value("FLY_APP_NAME"), value("FLY_PRIVATE_IP"));
+    let app = value("FLY_APP_NAME");
+    let ip = value("FLY_PRIVATE_IP");
     format!("{app}-{release}@{ip}")
 }
 

@@ -77,7 +77,8 @@ pub(super) async fn from_list(options: &NameOptions, preferred: Family) -> Optio
 }
 
 async fn list(options: &NameOptions, preferred: Family) -> Vec<IpAddr> {
-    let (hosts, listed) = (&options.hosts, &options.listed);
+    let hosts = &options.hosts;
+    let listed = &options.listed;
     host::listed_addresses(&options.own_addresses, hosts, listed, preferred).await
 }
 

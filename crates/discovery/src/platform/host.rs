@@ -80,6 +80,7 @@ pub(super) async fn look_in(listed: &[NodeName], release: Option<&str>) -> Liste
         node.host() == "localhost" || node.ip().is_some_and(|ip| ip.is_loopback())
     };
     let listed = Vec::from_iter(listed.iter().filter(|node| !is_loopback(node)));
+
     let look = async {
         let mut here = Vec::new();
         for &node in &listed {
@@ -95,6 +96,7 @@ pub(super) async fn look_in(listed: &[NodeName], release: Option<&str>) -> Liste
         here
     };
     let here = timeout(PATIENCE, look).await.unwrap_or_default();
+
     match here[..] {
         [] if !listed.is_empty() => Listed::Elsewhere,
         [only] => Listed::Here(only.clone()),
@@ -239,7 +241,8 @@ pub fn completed(alive: &str, env: &Env) -> Option<NodeName> {
 /// beside the short one in the hosts file.
 fn domain_of(short: &str, env: &Env) -> Option<String> {
     let read = |path| fs::read_to_string(env.system_path(path)).unwrap_or_default();
-    let (resolver, hosts) = (read("etc/resolv.conf"), read("etc/hosts"));
+    let resolver = read("etc/resolv.conf");
+    let hosts = read("etc/hosts");
     let from_resolver = resolver.lines().find_map(|line| {
         let mut words = line.split_whitespace();
         (words.next() == Some("domain")).then(|| words.next())?

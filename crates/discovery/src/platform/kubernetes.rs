@@ -196,11 +196,13 @@ mod tests {
         let account = root.path().join(&SERVICE_ACCOUNT[1..]);
         fs::create_dir_all(&account).unwrap();
         fs::write(account.join("namespace"), "shop").unwrap();
+
         let env = Env::from_iter([("POD_IP", "10.244.1.30"), ("POD_NAME", "db-0")]);
         let env = env.with_root(root.path());
         let basename: Basename = "app".parse().unwrap();
         let domain = || "cluster.local".to_owned();
         let other = Some("pets".to_owned());
+
         for (host, expected) in [
             (PodHost::Ip, "app@10.244.1.30"),
             (
@@ -225,6 +227,7 @@ mod tests {
             let name = node_name(&env, Some(&basename), &host).unwrap();
             assert_eq!(name.as_str(), expected);
         }
+
         assert_eq!(
             node_name(&env, None, &PodHost::Ip),
             Err(PlatformError::Kubernetes)

@@ -239,7 +239,8 @@ mod tests {
         for (busy_for, is_named) in [(70, true), (72, false)] {
             let end = Instant::now() + Duration::from_secs(busy_for);
             let work = || async move {
-                let (url, status) = (String::new(), 410);
+                let url = String::new();
+                let status = 410;
                 match Instant::now() < end {
                     true => Err(PlatformError::MetadataBusy { url, status }),
                     false => Ok(()),

@@ -148,6 +148,7 @@ pub async fn name_preferring(
     if let Some(named) = given(env, options)? {
         return Ok(named);
     }
+
     let named = |node, source| Ok(Named { node, source });
     let listed = match options.platform {
         None => host::look_in(&options.listed, env.text("RELEASE_NAME")).await,
@@ -159,16 +160,21 @@ pub async fn name_preferring(
         Listed::Unclear if options.host_basename.is_some() => PlatformError::NoRoute,
         Listed::Unclear => PlatformError::NoPlatform,
     };
+
     if options.platform.is_none()
         && let Some(basename) = &options.host_basename
         && let Some(ip) = host::known_address(&options.own_addresses).await
     {
         return named(NodeName::from_ip(basename, ip), NameSource::Host);
     }
+
     let Some(platform) = options.platform_here(env) else {
         return on_other_host(options, preferred).await.ok_or(unnamed);
     };
     let found = on_platform(platform, env, options).await;
+
+    // A guess can be wrong: a container on a Droplet has another address than the Droplet, and
+    // a token or `FLY_APP_NAME` may be set for another use.
     if guess::is_guess(platform, options) {
         let better = match &found {
             Ok(node) => guess::corrected(node, platform, options, preferred).await,
@@ -202,7 +208,8 @@ async fn on_platform(
 
 async fn on_other_host(options: &NameOptions, preferred: Family) -> Option<Named> {
     let basename = options.host_basename.as_ref()?;
-    let (hosts, listed) = (&options.hosts, &options.listed);
+    let hosts = &options.hosts;
+    let listed = &options.listed;
     let ip = host::own_address(&options.own_addresses, hosts, listed, preferred).await?;
     Some(Named {
         node: NodeName::from_ip(basename, ip),

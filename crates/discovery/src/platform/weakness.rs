@@ -83,6 +83,7 @@ pub(super) fn of(secret: &[u8], has_more: bool) -> Vec<Weakness> {
     let more = has_more || line.contains(&b'\n');
     let quotes = line.len() > 1 && line.first() == line.last() && b"'\"".contains(&line[0]);
     let odd = |byte: &u8| !(byte.is_ascii_graphic() || byte.is_ascii_whitespace());
+
     let core = core(secret);
     // In UTF-16 each ASCII letter has a zero beside it.
     let length = core.iter().filter(|byte| **byte != 0).count();
@@ -90,6 +91,7 @@ pub(super) fn of(secret: &[u8], has_more: bool) -> Vec<Weakness> {
     core.iter()
         .for_each(|byte| distinct[usize::from(*byte)] = true);
     let variety = distinct.iter().filter(|seen| **seen).count();
+
     let weaknesses = [
         (secret.ends_with(b"\n"), Weakness::TrailingNewline),
         (mark, Weakness::ByteOrderMark),

@@ -72,6 +72,7 @@ impl Learner {
         hosts.dedup();
         let heard = self.0.hear(cx.me(), &hosts).await;
         let me = cx.me().map(NodeName::canonical);
+
         let mut learned = Learned::default();
         if !heard.iter().any(|heard| heard.answered) {
             let failed = heard.iter().map(|heard| heard.failed.clone());
@@ -80,6 +81,7 @@ impl Learner {
                 why.unwrap_or(silent).of(host, hosts.len() - 1)
             });
         }
+
         for (host, heard) in hosts.iter().zip(heard) {
             let failed = heard.failed.filter(|_| heard.noted);
             let note = failed.map(|why| note(host, &why, heard.names.len()));
@@ -88,6 +90,7 @@ impl Learner {
             let peers = names.filter_map(|known| peer(known, host, me.as_ref()));
             learned.peers.extend(peers);
         }
+
         learned.peers.sort_unstable();
         learned.peers.dedup();
         learned

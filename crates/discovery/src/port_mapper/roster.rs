@@ -129,8 +129,10 @@ impl Roster {
 
     /// The request ends by itself, even if its caller is gone.
     fn ask(&self, question: Question) -> impl Future<Output = ()> + Send + 'static {
-        let (asker, resolver) = (self.asker.clone(), self.resolver.clone());
-        let (seen, turns) = (Arc::clone(&self.seen), Arc::clone(&self.turns));
+        let asker = self.asker.clone();
+        let resolver = self.resolver.clone();
+        let seen = Arc::clone(&self.seen);
+        let turns = Arc::clone(&self.turns);
         async move {
             let Ok(_turn) = turns.acquire().await else {
                 return;
@@ -179,7 +181,9 @@ impl Seen {
     fn begin(&mut self, hosts: &[String], own: Option<&str>) -> Vec<(String, Vec<Known>, bool)> {
         let now = Instant::now();
         self.round += 1;
-        let (round, first) = (self.round, self.round == 1);
+        let round = self.round;
+        let first = self.round == 1;
+
         let mut due = Vec::new();
         for name in hosts {
             let host = self.hosts.entry(name.clone()).or_insert_with(|| Host {
@@ -203,6 +207,7 @@ impl Seen {
                 due.push((name.clone(), host.names.clone(), host.is_silent()));
             }
         }
+
         self.hosts
             .retain(|_, host| host.asking || host.round + KEPT > round);
         due
@@ -212,9 +217,11 @@ impl Seen {
         let Some(host) = self.hosts.get_mut(host) else {
             return;
         };
+
         let now = Instant::now();
         host.asking = false;
         host.next = now;
+
         match answer {
             Ok(names) => {
                 host.names = names;

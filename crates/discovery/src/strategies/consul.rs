@@ -136,6 +136,7 @@ impl Consul {
                 return Ok(());
             }
         }
+
         let id = id(node);
         let seconds = |time: Duration| format!("{}s", time.as_millis().div_ceil(1000));
         let host = node.host();
@@ -151,6 +152,7 @@ impl Consul {
                 "DeregisterCriticalServiceAfter": seconds(DEREGISTER_AFTER.max(self.ttl * 2)),
             },
         });
+
         let url = self.api.url(["agent", "service", "register"]);
         let request = Request::new(Method::PUT, url).json(&service);
         self.api.call(request).await?;

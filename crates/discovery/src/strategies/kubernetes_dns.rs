@@ -82,6 +82,7 @@ impl Config {
         {
             dns.insert("node_basename".into(), basename.as_str().into());
         }
+
         let query = match &self.namespace {
             None => {
                 let record = match kubernetes::family(env) {

@@ -111,6 +111,7 @@ impl Local {
             before: self.before().clone(),
             wanted: self.wanted.clone(),
         };
+
         let mut addresses = vec![
             IpAddr::V4(Ipv4Addr::LOCALHOST),
             IpAddr::V6(Ipv6Addr::LOCALHOST),
@@ -119,6 +120,7 @@ impl Local {
             addresses.reverse();
         }
         addresses.extend(me.ip().filter(|ip| !addresses.contains(ip)));
+
         let mut failed = None;
         for ip in addresses {
             let asked = timeout(self.patience, self.asker.ask(&[ip], &question)).await;
@@ -128,6 +130,7 @@ impl Local {
                 Err(why) => failed = failed.or(Some(why)),
             }
         }
+
         let why = failed.unwrap_or(MapperFailure::Refused(self.asker.port));
         Err(DiscoverError::PortMapper {
             host: "this host".into(),

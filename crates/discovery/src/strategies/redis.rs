@@ -208,6 +208,7 @@ impl Server {
     ) -> Result<Result<T, RedisError>, DiscoverError> {
         let socket = tcp::connect(host, port, &self.resolver, self.timeout).await?;
         let to = format!("{host}:{port}");
+
         let done = async {
             let Some(tls) = &self.tls else {
                 return Ok(self.on(socket, work).await);
@@ -222,6 +223,7 @@ impl Server {
             let socket = socket.map_err(|error| failed(io_text(&error)))?;
             Ok(self.on(socket, work).await)
         };
+
         let done = timeout(self.timeout, done).await;
         done.unwrap_or_else(|_| {
             Err(DiscoverError::Timeout {
@@ -287,6 +289,7 @@ fn refusal(
         .split(", with args beginning")
         .next()
         .unwrap_or_default();
+
     let cure = match error.code() {
         // The crate drops the code of a refused SELECT.
         _ if said.contains("refused to switch database") => {

@@ -26,16 +26,16 @@ async fn server(
     let address = socket.local_addr().unwrap();
     let asked: Arc<Mutex<Vec<String>>> = Arc::default();
     let log = Arc::clone(&asked);
+
     tokio::spawn(async move {
         let mut packet = [0; 512];
         loop {
             let (len, from) = socket.recv_from(&mut packet).await.unwrap();
             let mut message = Message::from_vec(&packet[..len]).unwrap().into_response();
-            let (name, kind) = (
-                message.queries[0].name().clone(),
-                message.queries[0].query_type(),
-            );
+            let name = message.queries[0].name().clone();
+            let kind = message.queries[0].query_type();
             log.lock().unwrap().push(format!("{kind} {name}"));
+
             match script(&name.to_string(), kind) {
                 Say::Here(ip) => {
                     let data = match ip.parse().unwrap() {
@@ -48,10 +48,12 @@ async fn server(
                 Say::Code(code) => message.metadata.response_code = code,
                 Say::Silence => continue,
             }
+
             let reply = message.to_vec().unwrap();
             socket.send_to(&reply, from).await.unwrap();
         }
     });
+
     (address, asked)
 }
 
@@ -175,6 +177,7 @@ async fn error_names_the_most_relevant_failure() {
         }
     };
     let say = async |name, script| search(conf, name, RecordType::SRV, script).await.0;
+
     let tried = "(tried app.x, app.x.a.example, app.x.b.example)";
     assert_eq!(
         say("app.x", fails("app.x.a.example.", absent)).await,
@@ -184,6 +187,7 @@ async fn error_names_the_most_relevant_failure() {
         say("app.x", fails("app.x.", absent)).await,
         format!("it failed (SERVFAIL) {tried}")
     );
+
     let tried = "(tried app.a.example, app.b.example, app)";
     assert_eq!(
         say("app", fails("app.b.example.", absent)).await,

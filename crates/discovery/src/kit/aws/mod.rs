@@ -150,11 +150,13 @@ impl Aws {
             (host, Some(port)) => format!("{host}:{port}"),
             (host, None) => host.to_owned(),
         };
+
         let mut own = vec![(DATE, time.as_str())];
         own.extend(keys.token.as_ref().map(|token| (TOKEN, token.expose())));
         own.extend(content.target.as_deref().map(|target| (TARGET, target)));
         let mut headers = vec![("host", host.as_str()), ("content-type", content.r#type)];
         headers.extend(&own);
+
         let scope = Scope {
             time: &time,
             region,
@@ -168,6 +170,7 @@ impl Aws {
             body: &content.body,
         };
         let signature = SecretText::new(authorization(keys, scope, signed));
+
         let mut request = Request::new(Method::POST, url.clone())
             .body(content.r#type, content.body.clone())
             .secret_header(AUTHORIZATION, &signature)?;
@@ -176,6 +179,7 @@ impl Aws {
             value.set_sensitive(name == TOKEN);
             request = request.header(HeaderName::from_static(name), value);
         }
+
         let sent = self.client.send(request).await;
         sent.map_err(|error| self.without_region(error, region))
     }

@@ -48,15 +48,18 @@ impl Access {
             secret: text(&self.secret_access_key, "secret_access_key")?,
             token: text(&self.session_token, "session_token")?,
         };
+
         let endpoint = self.endpoint.as_deref();
         // A request carries the session token.
         let endpoint = endpoint.map(|text| client::url(path, "endpoint", text, true));
         let endpoint: Option<Url> = endpoint.transpose()?;
+
         let settings = Settings::read(&cx.env);
         if self.client.api_ca_file.is_none() {
             self.client.api_ca_file = settings.ca_file(path, cx)?;
         }
         let client = self.client.build(path, cx)?;
+
         Ok(Aws {
             client: client.clone(),
             service,

@@ -45,25 +45,19 @@ impl Profile {
         let mut variables = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].into_iter();
         let wanted = variables.find_map(|variable| Some((variable, env.text(variable)?)));
         let name = wanted.map_or("default", |(_, name)| name);
+
         let mut unreadable = None;
         let mut sections = |variable, default| {
             let Some(path) = file(env, variable, default).filter(|path| is_read(path)) else {
                 return Ok(BTreeMap::new());
             };
-            match short_file::read(&path, MAX_FILE) {
-                Ok(read) => parse(&path, &read.secret_bytes),
-                Err(error) => {
-                    if error.kind() != ErrorKind::NotFound {
-                        unreadable.get_or_insert_with(|| format!("{}: {error}", path.display()));
-                    }
-                    Ok(BTreeMap::new())
-                }
-            }
+            read_sections(&path, &mut unreadable)
         };
         let credentials = sections("AWS_SHARED_CREDENTIALS_FILE", "credentials")?.remove(name);
         let config = sections("AWS_CONFIG_FILE", "config")?
             .into_iter()
             .rfind(|(header, _)| profile_in(header) == Some(name));
+
         let is_found = credentials.is_some() || config.is_some();
         let profile = Self {
             name: name.to_owned(),
@@ -71,6 +65,7 @@ impl Profile {
             config: config.map(|(_, values)| values).unwrap_or_default(),
             unreadable,
         };
+
         match wanted {
             Some((variable, _)) if !is_found => Err(profile.explain(DiscoverError::NotReady {
                 what: format!("{variable} is {name:?}, and no file of AWS has this profile"),
@@ -158,6 +153,22 @@ fn profile_in(header: &str) -> Option<&str> {
     match header.split_once(char::is_whitespace) {
         Some(("profile", name)) => Some(name.trim().trim_matches(['"', '\''])),
         _ => (header == "default").then_some(header),
+    }
+}
+
+/// A missing or unreadable file has no sections. `unreadable` keeps the first reason.
+fn read_sections(
+    path: &Path,
+    unreadable: &mut Option<String>,
+) -> Result<BTreeMap<String, Section>, DiscoverError> {
+    match short_file::read(path, MAX_FILE) {
+        Ok(read) => parse(path, &read.secret_bytes),
+        Err(error) => {
+            if error.kind() != ErrorKind::NotFound {
+                unreadable.get_or_insert_with(|| format!("{}: {error}", path.display()));
+            }
+            Ok(BTreeMap::new())
+        }
     }
 }
 

@@ -88,11 +88,13 @@ impl Refusal {
     /// The error for the action `ec2:DescribeInstances` with the keys from `origin`. Its text is the
     /// same for each repetition.
     pub(super) fn error(&self, reply: &Reply, action: &str, origin: &str) -> DiscoverError {
-        let (api, code) = (reply.from(), reply.quote(&self.code));
+        let api = reply.from();
+        let code = reply.quote(&self.code);
         let kind = match self.kind() {
             Kind::Keys if is_skewed(reply) => Kind::Clock,
             kind => kind,
         };
+
         let mut status = reply.status;
         let (what, cure) = match kind {
             Kind::NotAllowed => (
@@ -136,6 +138,7 @@ impl Refusal {
                 },
             ),
         };
+
         DiscoverError::Status {
             status,
             what,

@@ -167,6 +167,7 @@ impl WebIdentity {
         struct Assumed {
             credentials: Temporary,
         }
+
         let token = token::in_file(&self.token_file)?;
         let region = machine.region().await?;
         let url = machine.endpoint(None, "sts", region)?;
@@ -179,10 +180,12 @@ impl WebIdentity {
         ]);
         let request = Request::new(Method::POST, url).body(super::FORM, body);
         let reply = machine.api_client().send(request.carrying(&token)).await?;
+
         if reply.status != 200 {
             let action = "sts:AssumeRoleWithWebIdentity";
             return Err(refusal::Refusal::read(&reply).error(&reply, action, &self.role));
         }
+
         let answer: Result<Answer, _> = xml(&reply);
         // Its error could quote them.
         let answer = answer.map_err(|_| no_keys(&reply, &self.role))?;

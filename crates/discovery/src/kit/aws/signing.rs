@@ -135,6 +135,7 @@ mod tests {
         };
         let host = ("Host", "example.amazonaws.com");
         let date = ("X-Amz-Date", scope.time);
+
         for (query, headers, names, signature) in [
             (
                 "",
@@ -156,6 +157,7 @@ mod tests {
                 headers,
                 body: b"",
             };
+
             let place = "AKIDEXAMPLE/20150830/us-east-1/service/aws4_request";
             let expected = format!(
                 "AWS4-HMAC-SHA256 Credential={place}, SignedHeaders={names}, Signature={signature}"

@@ -177,6 +177,7 @@ impl Api {
         segments.extend(path);
         let mut url = client::with_segments(&self.base, segments);
         url.query_pairs_mut().append_pair("api-version", version);
+
         let mut found = Vec::new();
         let mut pages = Pages::new(http::origin(&self.base));
         loop {
@@ -187,6 +188,7 @@ impl Api {
             if reply.status != 200 {
                 return Err(ADVICE.refused(&reply));
             }
+
             let page: Page<T> = reply.json()?;
             let next = pages.follow(page.value.len(), &url, page.next_link)?;
             found.extend(page.value);

@@ -164,6 +164,7 @@ impl Config {
             let shown = format!("{id:?}");
             return Err(ConfigError::bad_value(path, "client_id", &shown, CLIENT_ID));
         }
+
         let (proof, prefix, instead) = match (&self.secret_access_key, &self.federated_token_file) {
             (None, None) => return Ok(None),
             (Some(secret), None) => {
@@ -180,6 +181,7 @@ impl Config {
                 return Err(ConfigError::new(path, key, what, "remove one of them"));
             }
         };
+
         let needed = |key, variable, value: &Option<String>| {
             let allowed =
                 format!("that of the application, or set {prefix}_{variable}, or {instead}");

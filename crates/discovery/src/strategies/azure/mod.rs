@@ -78,11 +78,13 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     let config = config.with_env(table, &cx.env);
     let interval = config.polling_interval.get();
     let wanted = config.wanted(path)?;
+
     let given = config.metadata_url.as_deref();
     let wrong = |why| client::bad_url(path, "metadata_url", given.unwrap_or_default(), why);
     let metadata = azure_metadata(given).map_err(wrong)?;
     let base = client::url(path, "api_url", &config.api_url, true)?;
     let question = sharing::question(&[b"azure", format!("{config:?}").as_bytes()]);
+
     let client = config.client.build(path, cx)?;
     let account = Account {
         client: client.clone(),
@@ -92,6 +94,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         metadata,
         other_endpoint: login::other_endpoint(&cx.env),
     };
+
     let basename = config.node_basename.as_deref();
     let machines = Machines {
         api: Api {
@@ -103,6 +106,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         ipv6: config.ipv6,
         basenames: entries::basenames(path, basename, cx)?,
     };
+
     let kind = entries::kind(&machines.basenames);
     let polling = Polling::new(machines, kind, interval)
         .timeout(LISTING)
@@ -134,11 +138,13 @@ impl Poll for Machines {
 impl Machines {
     /// The private addresses of the wanted machines. One without is reported in a note.
     async fn list(&self, subscription: &str, cx: &PollCx) -> Result<Listed, DiscoverError> {
-        let (mut found, mut notes) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut notes = Vec::new();
         let selected = selection::select(&self.api, &self.wanted, &mut notes, cx).await?;
         if selected.is_empty() && notes.is_empty() {
             notes.push(format!("no machine matches {}", self.wanted));
         }
+
         for Selected {
             interface,
             tags,
@@ -153,6 +159,7 @@ impl Machines {
                 ));
                 continue;
             };
+
             let machine = interface.properties.virtual_machine;
             let machine = machine.map(|machine| machine.id).unwrap_or_default();
             let facts = [("name", name_in(&machine)), ("subscription", subscription)];
@@ -169,6 +176,7 @@ impl Machines {
             }
             found.push(entry);
         }
+
         Ok((found, notes))
     }
 

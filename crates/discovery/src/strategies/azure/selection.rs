@@ -65,6 +65,7 @@ async fn scale_set(
         Err(error @ DiscoverError::Status { status: 404, .. }) => error,
         uniform => return Ok(primary(uniform?).collect()),
     };
+
     let mut machines = api.machines(Some(group), cx).await.map_err(|mut error| {
         if let DiscoverError::Status {
             status: 403, cure, ..
@@ -80,6 +81,7 @@ async fn scale_set(
         let set = machine.properties.virtual_machine_scale_set.as_ref();
         set.is_some_and(|set| name_in(&set.id).eq_ignore_ascii_case(name))
     });
+
     if machines.is_empty() {
         return Err(missing);
     }

@@ -133,7 +133,8 @@ impl Api {
     pub(super) fn question(&self, interval: Duration) -> Question {
         let interval = interval.as_millis().to_be_bytes();
         let token = self.token.current();
-        let (url, token) = (self.first.as_str(), token.expose());
+        let url = self.first.as_str();
+        let token = token.expose();
         sharing::question(&[b"digitalocean", url.as_bytes(), token.as_bytes(), &interval])
     }
 

@@ -190,6 +190,7 @@ impl Wanted {
                 self.address_kind()
             )
         })?;
+
         let labels = labels(droplet);
         let basename = match &self.naming {
             Some(Naming::Fixed(basename)) => basename.clone(),
@@ -204,6 +205,7 @@ impl Wanted {
                 format!("{} has no usable name and is skipped: {error}", named())
             })?,
         };
+
         // A Droplet's name can have 255 characters, and so can the whole node name.
         let node = NodeName::from_ip(&basename, address).as_str().parse();
         let node = node.map_err(|error| format!("{} is skipped: {error}", named()))?;

@@ -74,11 +74,13 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     let config = Config::read(place.path, table)?;
     check(place.path, &config)?;
     let interval = config.polling_interval.get();
+
     let naming = naming(place.path, config.node_basename.as_deref())?;
     let learner = match naming {
         Some(Naming::Learn) => Some(Learner::new(cx, place.path)?.visible_only(|_| true)),
         _ => None,
     };
+
     let api = client::url(place.path, "api_url", &config.api_url, true)?;
     let metadata = client::url(place.path, "metadata_url", &config.metadata_url, false)?;
     let token = config.token.renewable_token(&cx.env, place.path, "token")?;
@@ -108,6 +110,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         },
         learner,
     };
+
     // An EPMD's list is complete only until EPMD restarts: see local_epmd.
     let kind = match droplets.learner {
         Some(_) => Kind::Sampling,

@@ -41,6 +41,7 @@ impl Addresses {
             name: self.query.clone(),
             why,
         })?;
+
         let found = found.into_iter().map(|ip| ip.to_canonical());
         let (mut hosts, others): (Vec<_>, Vec<_>) = found.partition(is_host);
         let others = others.last();
@@ -51,6 +52,7 @@ impl Addresses {
             hosts.retain(|ip| Some(Family::of(*ip)) == own_family(cx));
             notes.push(note);
         }
+
         let hosts = hosts.iter().map(IpAddr::to_string);
         let mut peers = match rule {
             Ok(rule) => {
@@ -65,6 +67,7 @@ impl Addresses {
                 peers
             }
         };
+
         peers.sort();
         peers.dedup_by(|a, b| a.node == b.node);
         Ok(Answer { peers, notes })

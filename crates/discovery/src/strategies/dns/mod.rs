@@ -158,16 +158,19 @@ pub(super) fn sources(
     let mut config = Config::read(place.path, table)?;
     config.resource_types.sort_unstable();
     config.resource_types.dedup();
+
     // Also if every query has its own basename.
     names(place, config.node_basename.as_deref(), &config, cx)?;
     let interval = config.interval.unwrap_or(config.polling_interval).get();
     check_types(place, table, &config.resource_types)?;
+
     let resolver = resolver(place, &config.nameservers, cx)?;
     let resolver = resolver.with_deadline(cx.timeout);
     let targets = match config.query.read(place, table, &cx.env)? {
         Ok(targets) => targets,
         Err(off) => return Ok(Sources::Off(off)),
     };
+
     let mut sources = Vec::new();
     for target in &targets {
         let own = target.basename.as_deref();
@@ -195,6 +198,7 @@ pub(super) fn sources(
             });
         }
     }
+
     Ok(Sources::Ask(sources))
 }
 

@@ -91,6 +91,7 @@ impl Queries {
             if basename.is_some_and(|basename| basename.parse::<Basename>().is_err()) {
                 return Err(wrong(place, table));
             }
+
             let query = match text.read(env) {
                 Ok(query) => query,
                 Err(why) => {
@@ -98,6 +99,7 @@ impl Queries {
                     continue;
                 }
             };
+
             for query in text.split(&query) {
                 text.check(query, place, table)?;
                 if seen.insert((basename, query.to_lowercase())) {
@@ -108,6 +110,7 @@ impl Queries {
                 }
             }
         }
+
         if targets.is_empty() {
             return Ok(Err(off.unwrap_or_else(|| "query is empty".into())));
         }

@@ -69,6 +69,7 @@ impl Services {
         let rule = self.names.rule(cx)?;
         let found = self.resolver.fresh().srv_with_addresses(&self.query).await;
         let found = found.map_err(|why| failure(&self.query, why))?;
+
         let mut notes = Vec::new();
         let hosts = self.hosts(found, &mut notes);
         let named = match self.srv_names {
@@ -78,6 +79,7 @@ impl Services {
                 .collect(),
             SrvNames::Address => self.with_addresses(hosts, cx, &mut notes).await?,
         };
+
         let mut peers = match rule {
             Ok(rule) => self.peers(&rule, &named, cx, &mut notes),
             Err(learner) => {
@@ -91,6 +93,7 @@ impl Services {
                 peers
             }
         };
+
         peers.sort_by(|a, b| a.node.cmp(&b.node));
         // Of two names for one address the first is used.
         peers.dedup_by(|a, b| a.node == b.node);
@@ -105,6 +108,7 @@ impl Services {
             let rank = |srv: &Srv| (srv.priority, u16::MAX - srv.weight);
             a.target.cmp(&b.target).then(rank(a).cmp(&rank(b)))
         });
+
         let mut hosts: Vec<Host> = Vec::new();
         for (srv, glue) in found {
             if !is_host_name(&srv.target) {
@@ -115,6 +119,7 @@ impl Services {
                 ));
                 continue;
             }
+
             match hosts
                 .last_mut()
                 .filter(|host| host.srv.target == srv.target)
@@ -127,6 +132,7 @@ impl Services {
                 }),
             }
         }
+
         if hosts.len() > MAX_HOSTS {
             hosts.truncate(MAX_HOSTS);
             notes.push(format!("{} names more than {MAX_HOSTS} hosts", self.query));
@@ -152,10 +158,12 @@ impl Services {
             .buffer_unordered(SIDE_BY_SIDE)
             .collect()
             .await;
+
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() > MAX_HOSTS {
             known.retain(|name, _| looked_up.iter().any(|(_, host)| host.srv.target == *name));
         }
+
         let mut named = Vec::new();
         let mut failed = Vec::new();
         for (found, host) in looked_up {
@@ -170,6 +178,7 @@ impl Services {
                     known.get(target).cloned().unwrap_or_default()
                 }
             };
+
             let usable = addresses.iter().map(IpAddr::to_canonical).filter(is_host);
             let before = named.len();
             named.extend(usable.map(|ip| (ip.to_string(), host.copy())));
@@ -177,6 +186,7 @@ impl Services {
                 failed.push((target.clone(), DnsFailure::NoAddress));
             }
         }
+
         if named.len() > MAX_ADDRESSES {
             named.sort_by(|(a, _), (b, _)| a.cmp(b));
             named.truncate(MAX_ADDRESSES);
@@ -185,6 +195,7 @@ impl Services {
                 self.query
             ));
         }
+
         failed.sort_by(|(a, _), (b, _)| a.cmp(b));
         notes.extend(self.failures(&failed));
         match failed

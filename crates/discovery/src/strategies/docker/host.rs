@@ -48,6 +48,7 @@ pub(super) fn engine(path: &str, given: &Host, cx: &BuildCx) -> Result<Engine, C
             ConfigError::new(path, Some("docker_host"), what, "set docker_host").elsewhere()
         }
     })?;
+
     let mut options = http::Options {
         plain: url.scheme() == "http",
         unix_socket,
@@ -65,6 +66,7 @@ pub(super) fn engine(path: &str, given: &Host, cx: &BuildCx) -> Result<Engine, C
         let identity = Identity::from_pem(&pem("cert.pem")?, &pem("key.pem")?);
         options.identity = Some(identity.map_err(unusable)?);
     }
+
     let route = Route::through(given.proxy.named(path)?);
     // The proxy may have https.
     options.plain &= route.proxy.is_none();
@@ -124,6 +126,7 @@ mod tests {
                 None => url.to_string(),
             })
         };
+
         for (text, tls, found) in [
             (DEFAULT, true, "/var/run/docker.sock"),
             ("tcp://10.0.0.5", false, "http://10.0.0.5:2375/"),
@@ -139,6 +142,7 @@ mod tests {
         ] {
             assert_eq!(read(text, tls).as_deref(), Ok(found), "{text}");
         }
+
         for (text, why) in [
             ("ssh://me@engine", "forward the socket"),
             ("unix://docker.sock", "begins with a slash"),

@@ -15,9 +15,11 @@ pub(super) fn address(
     env: &Env,
     build: fn(&str, &Table, &BuildCx) -> Result<Peers, ConfigError>,
 ) -> OwnAddress {
-    let (table, env) = (table.clone(), env.clone());
+    let table = table.clone();
+    let env = env.clone();
     OwnAddress::new(move || {
-        let (table, env) = (table.clone(), env.clone());
+        let table = table.clone();
+        let env = env.clone();
         Box::pin(async move {
             let id = container(&env)?;
             let peers = build("", &table, &BuildCx::new(env)).ok()?;

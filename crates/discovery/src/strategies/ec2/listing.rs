@@ -128,8 +128,11 @@ impl Instances {
             .iter()
             .map(|(key, value)| (format!("tag:{key}"), vec![value.as_str()]))
             .collect();
+        // Instances that drain are listed too, so that they keep their links.
         filters.push(("instance-state-name".into(), STATES.to_vec()));
-        let (mut found, mut notes) = (Vec::new(), Vec::new());
+
+        let mut found = Vec::new();
+        let mut notes = Vec::new();
         for instance in self.instances(&filters).await? {
             let is_terminating = instance.instance_state.name != RUNNING;
             match self.wanted.address.of(&instance) {
@@ -152,6 +155,7 @@ impl Instances {
                 )),
             }
         }
+
         if found.is_empty() && notes.is_empty() {
             let tags = tags.iter().map(|(key, value)| format!("{key} = {value:?}"));
             let tags: Vec<_> = tags.collect();

@@ -132,9 +132,11 @@ impl Tasks {
 
     /// The addresses of all tasks whose containers run, and notes on running tasks without one.
     async fn list(&self) -> Result<Listed, DiscoverError> {
-        let (mut found, mut notes) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut notes = Vec::new();
         for task in self.tasks().await? {
-            let (id, state) = (id(&task.task_arn), task.state());
+            let id = id(&task.task_arn);
+            let state = task.state();
             match (task.address(), state) {
                 (Some(ip), State::Running | State::Terminating) => {
                     let mut entry = Entry {
@@ -152,6 +154,7 @@ impl Tasks {
                 _ => {}
             }
         }
+
         match (&found[..], notes.first()) {
             ([], Some(note)) => Err(DiscoverError::NotReady {
                 what: note.clone(),
@@ -164,7 +167,8 @@ impl Tasks {
     /// All listed tasks, without those that are known to have ended.
     async fn tasks(&self) -> Result<Vec<Task>, DiscoverError> {
         let mut ended = self.ended.lock().await;
-        let (mut tasks, mut listed) = (Vec::new(), BTreeSet::new());
+        let mut tasks = Vec::new();
+        let mut listed = BTreeSet::new();
         for list in self.lists.get_or_try_init(|| self.lists()).await? {
             // In this order, a task that is told to stop between the two requests is not missed.
             let mut arns = self.arns(list, "RUNNING").await?;
@@ -199,6 +203,7 @@ impl Tasks {
         let cluster = cluster.as_deref().or(own).unwrap_or("default");
         let of =
             |key: &str, value: &str| json!({ "cluster": cluster, key: value, "maxResults": MOST });
+
         if let Some(family) = family {
             return Ok(vec![of("family", family)]);
         }
@@ -206,6 +211,7 @@ impl Tasks {
             let services = services.iter().map(|service| of("serviceName", service));
             return Ok(services.collect());
         }
+
         let Some(task) = &task else {
             return Err(DiscoverError::NotReady {
                 what: "service_name is not set, and this is not a task of ECS".into(),

@@ -213,6 +213,7 @@ mod tests {
                     'fdaa:0:0:0:0:0:0:2'. '10.0.0.1'.\n'w\\x{65}\\142-2'.\nhost.";
         let expected = "10.0.0.1 db.example.org fdaa::2 host web-1.example.org web-2";
         assert_eq!(consult(text).unwrap().join(" "), expected);
+
         for (text, mistake) in [
             (
                 "a.\nhost.example.org.",
@@ -249,13 +250,16 @@ mod tests {
                 .read()
                 .map_err(|error| format!("{error} · {}", error.cure()))
         };
+
         assert!(
             line()
                 .unwrap_err()
                 .starts_with("there is no .hosts.erlang, looked for /")
         );
+
         std::fs::write(&two, "two.\n").unwrap();
         assert_eq!(line().unwrap(), ["two"]);
+
         // An invalid file is an error, and the next one is not tried.
         std::fs::write(&one, "one").unwrap();
         assert_eq!(
@@ -265,6 +269,7 @@ mod tests {
                 one.display()
             )
         );
+
         std::fs::write(&one, "% nobody").unwrap();
         assert!(line().unwrap_err().contains("it has no host · "));
         std::fs::write(&one, b"one.\n'\xff'.\n").unwrap();
@@ -275,6 +280,7 @@ mod tests {
                 .unwrap_err()
                 .contains("larger than any list of hosts · ")
         );
+
         std::fs::remove_file(&one).unwrap();
         std::fs::create_dir(&one).unwrap();
         assert!(line().unwrap_err().contains("it is not a file · "));

@@ -108,6 +108,7 @@ impl Api {
         let create =
             json!({ "key": key, "range_end": range_end, "start_revision": next.to_string() });
         let body = json!({ "create_request": create });
+
         let token = self.token.lock().await.clone();
         let index = self.current.load(Ordering::Relaxed);
         let request = self.request(index, "watch", &body, token.as_ref())?;
@@ -119,6 +120,7 @@ impl Api {
         let Opened::Lines(mut lines) = opened? else {
             return Ok(false);
         };
+
         while let Some(line) = lines.next().await? {
             let Ok(said) = serde_json::from_slice::<Streamed<Watched>>(&line) else {
                 return Ok(false);

@@ -81,6 +81,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         let shown = format!("{:?}", config.directory);
         return Err(ConfigError::bad_value(path, "directory", &shown, DIRECTORY));
     }
+
     let client = config.client.build(path, cx)?;
     let login = match &config.password {
         Some(password) => Some(Login {
@@ -89,12 +90,14 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         }),
         None => None,
     };
+
     let nodes = config.etcd_nodes.iter();
     let nodes = nodes.map(|text| client::url(path, "etcd_nodes", text, false));
     let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
     for url in nodes.iter().filter(|_| login.is_some()) {
         check_secret(&client, path, "etcd_nodes", url)?;
     }
+
     let etcd = Etcd {
         api: Api::new(client, nodes, login),
         prefix: format!("{directory}/"),
@@ -102,6 +105,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         lease: Mutex::default(),
         own: OwnEntry::new(ttl, "etcd".into(), HIDDEN),
     };
+
     // A lease ends when the agent does. The node beside it may live on.
     let polling = Polling::new(etcd, Kind::Sampling, interval).registering(config.register);
     Ok(Sources::one(place, "entries", polling))

@@ -155,6 +155,7 @@ fn query(path: &str, config: &Config, env: &Env) -> Result<Option<String>, Confi
         },
         _ => return Ok(None),
     };
+
     let names = Vec::from_iter(query_names(&text));
     if text == IGNORE || names.iter().copied().all(crate::dns::is_name) {
         return Ok(Some(names.join(",")));
@@ -185,6 +186,7 @@ fn app(
         }
         return Ok(Some(app.clone()));
     }
+
     let asked = query.and_then(app_of).or(here).map(str::to_owned);
     let naming = config.node_basename.as_deref().and_then(naming);
     let learns = naming == Some(Naming::Learn);

@@ -139,27 +139,30 @@ impl Known {
 
 /// `instance=ID,app=APP,ip=ADDRESS,region=REGION;instance=…`. Skips other text.
 fn instances(text: &str) -> impl Iterator<Item = (IpAddr, Machine)> {
-    text.split(';').filter_map(|entry| {
-        let value = |wanted: &str| {
-            let mut pairs = entry.split(',').filter_map(|pair| pair.split_once('='));
-            let (_, value) = pairs.find(|(key, _)| key.trim() == wanted)?;
-            Some(value.trim())
-        };
-        let label = |wanted| value(wanted).filter(|text| domains::is_label(text));
-        let machine = Machine {
-            id: label("instance")?.to_owned(),
-            region: label("region")?.to_owned(),
-            app: label("app").map(str::to_owned),
-        };
-        Some((value("ip")?.parse().ok()?, machine))
-    })
+    text.split(';').filter_map(instance)
+}
+
+fn instance(entry: &str) -> Option<(IpAddr, Machine)> {
+    let value = |wanted: &str| {
+        let mut pairs = entry.split(',').filter_map(|pair| pair.split_once('='));
+        let (_, value) = pairs.find(|(key, _)| key.trim() == wanted)?;
+        Some(value.trim())
+    };
+    let label = |wanted| value(wanted).filter(|text| domains::is_label(text));
+    let machine = Machine {
+        id: label("instance")?.to_owned(),
+        region: label("region")?.to_owned(),
+        app: label("app").map(str::to_owned),
+    };
+    Some((value("ip")?.parse().ok()?, machine))
 }
 
 /// `ID REGION,ID REGION`.
 fn machines(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split(',').filter_map(|entry| {
         let mut words = entry.split_whitespace();
-        let (id, region) = (words.next()?, words.next()?);
+        let id = words.next()?;
+        let region = words.next()?;
         (domains::is_label(id) && domains::is_label(region)).then_some((id, region))
     })
 }

@@ -64,6 +64,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             query.unwrap_or("empty")
         )));
     };
+
     let outside = config::outside(&checked, &cx.env);
     let Checked {
         config,
@@ -71,6 +72,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         queries,
         app,
     } = checked;
+
     let resolver = resolver(place, &config.nameservers, cx)?.with_deadline(cx.timeout);
     let machines = Arc::new(Machines::new(app.clone(), resolver.clone()));
     let group = config.process_group.as_deref();
@@ -78,6 +80,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         false => queries.into_iter().map(Wanted::query).collect(),
         true => Wanted::of(app.as_deref().unwrap_or_default(), &config.regions, group),
     };
+
     let mut sources = Vec::with_capacity(wanted.len());
     for (nth, wanted) in wanted.into_iter().enumerate() {
         let id = format!("{}/{}", place.topology, wanted.names.join(","));
@@ -94,8 +97,10 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             resolver: resolver.fresh(),
             own: Own::new(&cx.env, outside.clone().filter(|_| nth == 0)),
         };
+        // DNS has no quota, so errors need not slow the polls down.
         let polling = Polling::new(question, Kind::Sampling, interval).steady();
         sources.push(BuiltSource::new(id, polling));
     }
+
     Ok(Sources::Ask(sources))
 }

@@ -68,7 +68,8 @@ impl Naming {
             }
             Some(naming::Naming::Fixed(basename)) => Ok(Self::Fixed(basename)),
             Some(naming::Naming::Template(_)) | None => {
-                let (shown, allowed) = (format!("{text:?}"), config::BASENAME);
+                let shown = format!("{text:?}");
+                let allowed = config::BASENAME;
                 Err(ConfigError::bad_value(
                     path,
                     "node_basename",
@@ -141,6 +142,7 @@ impl Question {
     async fn addresses(&self) -> Result<(Vec<IpAddr>, Vec<String>), DiscoverError> {
         let names = self.wanted.names.iter();
         let asked = names.map(|name| self.resolver.lookup(name, Family::V6));
+
         let mut notes = Vec::new();
         let mut all: Option<Vec<IpAddr>> = None;
         for (name, found) in self.wanted.names.iter().zip(join_all(asked).await) {
@@ -163,6 +165,7 @@ impl Question {
                 Some(all) => found.filter(|ip| all.contains(ip)).collect(),
             });
         }
+
         let mut addresses = all.unwrap_or_default();
         addresses.sort_unstable();
         addresses.dedup();

@@ -147,6 +147,7 @@ impl Api {
             let zone = scope.rsplit('/').next().unwrap_or_default();
             zones.as_ref().is_none_or(|zones| zones.contains(zone))
         };
+
         let mut found = Vec::new();
         let mut token = String::new();
         let mut pages = Pages::new(http::origin(&self.base));
@@ -163,6 +164,7 @@ impl Api {
                 .get(&["aggregated", "instances"], &query)
                 .await?
                 .json()?;
+
             let entries = page.items.values().map(|it| it.instances.len()).sum();
             let mut missing = page.unreachables;
             for (scope, content) in page.items {
@@ -173,6 +175,7 @@ impl Api {
                     found.extend(content.instances);
                 }
             }
+
             if let Some(scope) = missing.iter().find(|scope| is_wanted(scope)) {
                 return Err(self.partial(scope));
             }
@@ -224,6 +227,7 @@ fn refused(mut reply: Reply, project: &str) -> DiscoverError {
     let fault: Value = reply.json().unwrap_or_default();
     let causes = fault["error"]["errors"].as_array();
     let is = |reason: &str| causes.is_some_and(|all| all.iter().any(|it| it["reason"] == reason));
+
     let denied = if is("accessNotConfigured") {
         "enable the Compute Engine API in the project"
     } else if is("insufficientPermissions") {
@@ -243,6 +247,7 @@ fn refused(mut reply: Reply, project: &str) -> DiscoverError {
             (500, "retrying; see https://status.cloud.google.com"),
         ],
     };
+
     // Google answers 403 when a quota is used up.
     if reply.status == 429 || is("rateLimitExceeded") || is("quotaExceeded") {
         reply.retry_after.get_or_insert(MINUTE);

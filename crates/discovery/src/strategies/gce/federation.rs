@@ -108,6 +108,7 @@ impl Account<'_> {
                 }),
             );
         };
+
         let field = source["format"]["subject_token_field_name"].as_str();
         match (source["format"]["type"].as_str(), field) {
             (None | Some("text"), _) => token::in_file(file),

@@ -133,6 +133,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         .clone()
         .or_else(|| config.project_name.clone());
     let filter = filter(path, config.labels.as_ref())?;
+
     let given = config.metadata_url.as_deref();
     let wrong = |why| client::bad_url(path, "metadata_url", given.unwrap_or_default(), why);
     let metadata = gce_metadata(given).map_err(wrong)?;
@@ -142,14 +143,17 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             .map(PathBuf::from)
     };
     let key_file = config.credentials_file.clone().or_else(named);
+
     let options = format!("{config:?} {key_file:?}");
     let question = sharing::question(&[b"gce", options.as_bytes()]);
+
     let client = config.client.build(path, cx)?;
     let login = Google {
         client: client.clone(),
         key_file,
         metadata,
     };
+
     let basename = config.node_basename.as_deref();
     let instances = Instances {
         api: Api {
@@ -165,6 +169,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         ipv6: config.ipv6,
         basenames: entries::basenames(path, basename, cx)?,
     };
+
     let kind = entries::kind(&instances.basenames);
     let polling = Polling::new(instances, kind, interval)
         .timeout(LISTING)
@@ -226,12 +231,15 @@ impl Instances {
                 .is_none_or(|tag| it.tags.items.contains(tag))
         };
         instances.retain(|it| it.runs() && tagged(it));
-        let (mut found, mut notes) = (Vec::new(), Vec::new());
+
+        let mut found = Vec::new();
+        let mut notes = Vec::new();
         if instances.is_empty() {
             notes.push(format!(
                 "no running instance of {project:?} has the wanted labels and tag"
             ));
         }
+
         for instance in instances {
             let host = match self.mode {
                 Mode::Ip => self.address(&instance).map(str::to_owned),
@@ -253,6 +261,7 @@ impl Instances {
                 )),
             }
         }
+
         Ok((found, notes))
     }
 

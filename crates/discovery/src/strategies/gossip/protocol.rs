@@ -88,6 +88,7 @@ impl Protocol {
                 return false;
             }
         };
+
         let node = heartbeat.node;
         let age = heartbeat.extra.as_ref().map_or(Age::New, |extra| {
             self.replay.judge(clock, &node, extra.time)
@@ -96,17 +97,20 @@ impl Protocol {
             refuse(Refusal::Clock);
             return false;
         }
+
         if me == Some(&node) {
             if packet.by_group {
                 self.self_test.returned();
             }
             return false;
         }
+
         // A packet that came on two ways is repeated once, and both ways count.
         self.contacts.heard(packet.from, packet.by_group);
         if age == Age::Repeated {
             return false;
         }
+
         self.heard = now;
         self.self_test.answered();
         if let Some(extra) = heartbeat.extra {
@@ -153,8 +157,10 @@ impl Protocol {
     ) -> Result<Answer, DiscoverError> {
         let flooded = std::mem::take(&mut self.flood.dropped);
         if flooded {
+            // The dropped packets may have been heartbeats.
             self.members.excuse(now);
         }
+
         let mut notes = Vec::new();
         if let Some(fault) = self.self_test.fault() {
             if self.self_test.is_deaf() {
@@ -163,6 +169,7 @@ impl Protocol {
             }
             notes.push(format!("{fault}; {}", fault.cure()));
         }
+
         let silent = self.members.forget(now).into_iter();
         notes.extend(silent.map(|node| {
             let seconds = SILENCE.as_secs();
@@ -184,6 +191,7 @@ impl Protocol {
         }
         notes.extend(self.unsent.iter().cloned());
         notes.extend(self.refusals.notes(now));
+
         let others = self.members.names().filter(|name| me != Some(*name));
         let own = me.map(|me| Peer {
             is_self: true,

@@ -62,7 +62,9 @@ mod tests {
 
     #[test]
     fn recorded_packets_are_refused_at_any_later_time() {
-        let (mut replay, node, sent) = (Replay::default(), name("a@h"), 1_000_000);
+        let mut replay = Replay::default();
+        let node = name("a@h");
+        let sent = 1_000_000;
         assert_eq!(replay.judge(sent, &node, sent), Age::New);
         assert_eq!(replay.judge(sent + 1, &node, sent), Age::Repeated);
         assert_eq!(replay.judge(sent + 2, &node, sent - 1), Age::Repeated);

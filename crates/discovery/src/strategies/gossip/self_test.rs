@@ -54,7 +54,8 @@ impl SelfTest {
 
     /// The fault of this host, if there is one that seeds don't make up for.
     pub(super) fn fault(&self) -> Option<DiscoverError> {
-        let (cast, group) = (self.cast, self.group);
+        let cast = self.cast;
+        let group = self.group;
         let what = match &self.unsent {
             _ if self.has_seeds && self.unanswered < MISSING => return None,
             Some(why) => format!("{cast} is blocked on this host: cannot send to {group}: {why}"),
@@ -81,7 +82,8 @@ impl SelfTest {
 
     /// What to say when no other node has been heard for long, although this host is in order.
     pub(super) fn alone(&self) -> String {
-        let (cast, port) = (self.cast, self.group.port());
+        let cast = self.cast;
+        let port = self.group.port();
         if self.has_seeds {
             return format!(
                 "no other node is heard and no seed answers: they are down, or a firewall drops UDP port {port}"

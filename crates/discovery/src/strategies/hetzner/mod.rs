@@ -97,6 +97,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             "remove one of them",
         ));
     }
+
     let (key, secret) = match (config.token, config.hcloud_api_access_token) {
         (Some(secret), _) => ("token", secret),
         (None, Some(secret)) => ("hcloud_api_access_token", secret),
@@ -104,6 +105,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         _ if cx.env.get("HCLOUD_TOKEN").is_some() => ("token", Secret::Env("HCLOUD_TOKEN".into())),
         _ => return Err(ConfigError::missing(path, "token", TOKEN.field.allowed).elsewhere()),
     };
+
     let servers = Servers {
         api: Api {
             client: config.client.build(path, cx)?,
@@ -115,14 +117,17 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         ipv6: config.ipv6,
         basenames: config.basename.basenames(path, cx)?,
     };
+
     let wanted = format!(
         "{:?} {:?}",
         (&servers.selector, &servers.network),
         (servers.ipv6, interval)
     );
     let token = servers.api.token.current();
-    let (url, token) = (servers.api.base.as_str(), token.expose());
+    let url = servers.api.base.as_str();
+    let token = token.expose();
     let question = sharing::question(&["hetzner", url, token, &wanted].map(str::as_bytes));
+
     let kind = entries::kind(&servers.basenames);
     let polling = Polling::new(servers, kind, interval)
         .timeout(LISTING)
@@ -159,13 +164,16 @@ impl Servers {
         };
         let mut servers = self.api.servers(&self.selector, cx).await?;
         servers.retain(Server::runs);
-        let (mut found, mut notes) = (Vec::new(), Vec::new());
+
+        let mut found = Vec::new();
+        let mut notes = Vec::new();
         if servers.is_empty() {
             notes.push(format!(
                 "no running server matches label_selector = {:?}",
                 self.selector
             ));
         }
+
         for server in servers {
             match self.address(&server, network) {
                 Some(ip) => {
@@ -187,6 +195,7 @@ impl Servers {
                 )),
             }
         }
+
         Ok((found, notes))
     }
 

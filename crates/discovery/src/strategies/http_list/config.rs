@@ -65,7 +65,8 @@ pub(super) enum Paging {
 
 impl Paging {
     pub(super) fn new(path: &str, config: &Config) -> Result<Self, ConfigError> {
-        let (next, parameter) = (config.next.clone(), config.page_parameter.clone());
+        let next = config.next.clone();
+        let parameter = config.page_parameter.clone();
         match (next, parameter, config.pages.clone()) {
             (None, None, None) => Ok(Self::Single),
             (Some(next), None, None) => Ok(Self::Link(next)),

@@ -52,13 +52,16 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     let interval = config.polling_interval.get();
     let url = url(place.path, &config.url)?;
     let paging = Paging::new(place.path, &config)?;
+
     let headers = headers(place.path, &config, cx)?;
     let client = config.client.build(place.path, cx)?;
     if !headers.is_empty() {
         check_secret(&client, place.path, "url", &url)?;
     }
+
     let basename = config.node_basename.as_deref();
     let basenames = Basenames::new(place.path, basename, LABELS, NAMING, cx)?;
+
     // Agents with the same options get the same answer.
     let options = format!("{config:?}");
     let values: Vec<_> = headers.iter().map(Header::value).collect();
@@ -68,6 +71,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         .chain(secrets)
         .collect();
     let question = sharing::question(&parts);
+
     let machines = Machines {
         api: Api {
             client,
@@ -85,6 +89,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         },
         basenames,
     };
+
     let kind = entries::kind(&machines.basenames);
     let polling = Polling::new(machines, kind, interval).shared(question);
     Ok(Sources::one(place, "list", polling))
@@ -145,7 +150,8 @@ impl Poll for Machines {
 impl Machines {
     /// Asks the API. Returns the wanted entries, and notes on those without an address.
     async fn list(&self, cx: &PollCx) -> Result<Listed, DiscoverError> {
-        let (mut entries, mut notes) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut notes = Vec::new();
         let listed = self.api.list(cx).await?;
         for entry in listed.iter().filter(|entry| self.is_wanted(entry)) {
             match api::address(entry, &self.address, self.network) {

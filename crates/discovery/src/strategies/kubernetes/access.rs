@@ -112,6 +112,7 @@ impl Access {
                 given.token.map_or(Token::Nothing, Token::Text)
             }
         };
+
         let mut route = chosen.route;
         if self.has_proxy_option {
             route.proxy.clone_from(&self.proxy);
@@ -123,6 +124,7 @@ impl Access {
             plain: chosen.url.scheme() == "http" && route.proxy.is_none(),
             ..self.options()
         };
+
         Ok(Server {
             client: Client::routed(options, route).map_err(|error| unusable(error.to_string()))?,
             url: chosen.url,

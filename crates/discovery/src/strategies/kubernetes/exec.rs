@@ -80,6 +80,7 @@ impl Exec {
             .stdin(Stdio::null())
             .kill_on_drop(true)
             .output();
+
         let output = tokio::time::timeout(patience, output).await;
         let output =
             output.map_err(|_| unusable(format!("{shown} gives no credentials in time")))?;
@@ -95,6 +96,7 @@ impl Exec {
                 &output.stderr,
             ));
         }
+
         let credential: Credential = serde_json::from_slice(&output.stdout)
             .map_err(|_| unusable(format!("{shown} printed no ExecCredential")))?;
         credential

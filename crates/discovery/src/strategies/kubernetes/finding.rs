@@ -76,7 +76,8 @@ fn checked(path: &str, mut names: Vec<String>) -> Result<Vec<String>, ConfigErro
         }
         None => Ok(names),
         Some(wrong) => {
-            let (key, shown) = ("kubernetes_namespace", format!("{wrong:?}"));
+            let key = "kubernetes_namespace";
+            let shown = format!("{wrong:?}");
             Err(ConfigError::bad_value(path, key, &shown, NAMESPACE))
         }
     }

@@ -164,6 +164,7 @@ fn one(path: &Path) -> Result<Kubeconfig, String> {
     // The error could quote a secret.
     let mut read = Kubeconfig::deserialize(value)
         .map_err(|_| "it has not the fields of a kubeconfig".to_owned())?;
+
     let folder = path.parent().unwrap_or_else(|| Path::new(""));
     let resolve = |path: &mut Option<PathBuf>| {
         if let Some(path) = path {
@@ -211,21 +212,25 @@ impl Kubeconfig {
             let mut all = all.iter().flatten();
             all.position(|named| named.name == name)
         };
+
         let name = context.map(str::to_owned).or(self.current_context);
         let name = name.ok_or("it has no current-context: set kubeconfig_context")?;
         let context =
             find(&self.contexts, &name).and_then(|at| self.contexts?.swap_remove(at).context);
         let context = context.ok_or_else(|| format!("it has no context {name:?}"))?;
+
         let name = context.cluster.unwrap_or_default();
         let cluster =
             find(&self.clusters, &name).and_then(|at| self.clusters?.swap_remove(at).cluster);
         let cluster = cluster.ok_or_else(|| format!("it has no cluster {name:?}"))?;
+
         let user = match context.user.filter(|name| !name.is_empty()) {
             None => User::default(),
             Some(name) => find(&self.users, &name)
                 .and_then(|at| self.users?.swap_remove(at).user)
                 .ok_or_else(|| format!("it has no user {name:?}"))?,
         };
+
         let url = http::parse_url(&cluster.server).map_err(|why| format!("server: {why}"))?;
         Ok(Chosen {
             route: Route {
@@ -274,6 +279,7 @@ impl User {
         if let Some(exec) = self.exec {
             return Ok(Proof::Exec(exec));
         }
+
         let data = self.client_certificate_data.as_deref();
         let certificate = either(
             "client-certificate",
@@ -286,12 +292,14 @@ impl User {
             let identity = http::Identity::from_pem(&certificate, &secret_key);
             return identity.map(Proof::Certificate);
         }
+
         if let Some(path) = self.token_file {
             return Ok(Proof::TokenFile(path));
         }
         if let Some(token) = self.token.filter(|token| !token.is_empty()) {
             return Ok(Proof::Token(SecretText::new(token)));
         }
+
         if self.username.is_some() || self.auth_provider.is_some() {
             return Err(
                 "username and auth-provider are not supported by newer servers: \

@@ -68,7 +68,8 @@ impl<'a> Watch<'a> {
         }
         let lasts = Duration::from_secs(seconds);
         self.earliest_end = Instant::now() + lasts / 2;
-        let (question, longest) = (self.question, lasts + OVERTIME);
+        let question = self.question;
+        let longest = lasts + OVERTIME;
         let lines = self.server.watch(question, &view.version, lasts, longest);
         self.lines = Some(lines.await?);
         Ok(())

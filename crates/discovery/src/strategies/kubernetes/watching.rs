@@ -116,6 +116,7 @@ impl Watching {
             if learned.since + LEARN_AGAIN <= begun {
                 learned = Learned::nothing();
             }
+
             let server = match opened.take().filter(|(_, since)| *since + REOPEN > begun) {
                 Some(server) => Ok(server),
                 None => self.access.open().await.map(|server| (server, begun)),
@@ -124,10 +125,12 @@ impl Watching {
                 Ok((server, _)) => self.list(server, &mut learned).await,
                 Err(error) => Err(error.clone()),
             };
+
             let mut wait = pace.after(&listed, None, rand::rng().random());
             if listed.as_ref().err().is_some_and(is_refusal) {
                 wait.sleep = wait.sleep.min(REFUSED.max(self.interval));
             }
+
             let mut poked = false;
             match (listed, server) {
                 (Ok(listed), Ok(server)) => {
@@ -141,6 +144,7 @@ impl Watching {
                 }
                 (Err(error), _) | (_, Err(error)) => cx.report(Err(error)).await,
             }
+
             if !poked {
                 let back = Instant::now() + SPREAD.mul_f64(rand::rng().random());
                 tokio::select! {
@@ -212,15 +216,18 @@ impl Watching {
         let me = cx.me();
         let list_at = Instant::now() + Duration::from_secs(rand::rng().random_range(LIST_AGAIN));
         let mut watch = Watch::new(server, &question, self.interval);
+
         loop {
             cx.report(answer(&view)).await;
             if no_watch.is_some() || Instant::now() >= list_at {
                 return End::Due;
             }
+
             if let Err(error) = watch.open(&view).await {
                 learned.no_watch = self.no_watch(&error);
                 return End::Lost;
             }
+
             let mut due = None;
             loop {
                 tokio::select! {

@@ -105,6 +105,7 @@ impl Settings {
             Ok(events) => events,
             Err(why) => return failed(why),
         };
+
         let mut found = Found::default();
         let mut announced = None;
         let mut next = Instant::now() + FIRST;
@@ -116,6 +117,7 @@ impl Settings {
                 return failed(why);
             }
             announced = me;
+
             tokio::select! {
                 event = events.recv_async() => match event {
                     Ok(event) => if found.take(event) {

@@ -67,6 +67,7 @@ impl Authorities {
                 })
                 .or_else(|refusal| self.reconsider(der, signers, refusal, now, algorithms))
         };
+
         let (mut fit, mut unfit) = (Vec::new(), Vec::new());
         for ca in &self.0 {
             match ca
@@ -78,6 +79,8 @@ impl Authorities {
                 _ => fit.push(ca),
             }
         }
+
+        // An unfit CA is tried only for the error: if it has signed, its flaw is the cause.
         by(&fit).map_err(
             |refusal| match unfit.into_iter().find(|(ca, _)| by(&[ca]).is_ok()) {
                 Some((_, why)) => CertificateError::Other(OtherError(Arc::new(why))).into(),

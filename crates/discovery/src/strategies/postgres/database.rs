@@ -69,6 +69,7 @@ impl DatabaseOptions {
         let (mode, tls) = self.tls(path, &url)?;
         let overrides = self.overrides(table, &url);
         let servers = self.servers(table, url.hosts);
+
         let mut login = url.login;
         login.application_name("trunkline");
         if table.contains_key("username") || login.get_user().is_none_or(str::is_empty) {
@@ -81,6 +82,7 @@ impl DatabaseOptions {
         if let Some(secret) = &self.password {
             login.password(secret.passphrase(&cx.env, path, "password")?.expose());
         }
+
         Ok(Database {
             servers,
             login,
@@ -133,6 +135,7 @@ impl DatabaseOptions {
                 "remove one of them",
             ));
         }
+
         let mode = match self.sslmode.or(url.mode) {
             _ if self.ssl => Mode::VerifyFull,
             Some(mode) => mode,
@@ -140,6 +143,7 @@ impl DatabaseOptions {
             None if self.url.is_some() => Mode::Prefer,
             None => Mode::Disable,
         };
+
         let (key, ca_file) = match &self.cacertfile {
             Some(file) => ("cacertfile", Some(file.as_path())),
             None => ("url", url.ca_file.as_deref()),
@@ -149,6 +153,7 @@ impl DatabaseOptions {
             let cure = "name the server's CA, or use verify-full: the web's CAs sign for any host";
             return Err(ConfigError::new(path, Some("cacertfile"), what, cure));
         }
+
         let tls = mode.connector(ca_file).map_err(|error| {
             let error = client::bad_ca(path, key, &error);
             match ca_file.is_some_and(|file| !file.exists()) {
@@ -192,6 +197,7 @@ impl Database {
             Ok((client, connection)) => return Ok((client, connection, None)),
             Err(error) => error,
         };
+
         let Some(second) = second.filter(|_| error.code() != Some(&SqlState::INVALID_PASSWORD))
         else {
             return Err(server.error(&error));
@@ -200,6 +206,7 @@ impl Database {
             let why = clip(&http::chain(&error));
             format!("the login was sent as plain text, after an {why}")
         });
+
         // This code is for a way to connect that `pg_hba.conf` lacks. Then the first error says more.
         let is_news = |code: &SqlState| *code != SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
         match self.attempt(server, second).await? {
@@ -340,10 +347,8 @@ mod tests {
     use crate::kit::options::Options as _;
 
     fn built(options: &str) -> String {
-        let (table, cx) = (
-            options.parse().unwrap(),
-            BuildCx::new(Env::from_iter([("", ""); 0])),
-        );
+        let table = options.parse().unwrap();
+        let cx = BuildCx::new(Env::from_iter([("", ""); 0]));
         let options = DatabaseOptions::read("web", &table).unwrap();
         match options.build("web", &table, &cx) {
             Ok(it) => format!(

@@ -85,7 +85,8 @@ impl Url {
     /// Reads the parameters for TLS and the hosts, and returns those that the driver reads.
     fn take_parameters(&mut self, query: &str) -> Result<String, String> {
         let mut kept = Vec::new();
-        let (mut ssl, mut system) = (None, false);
+        let mut ssl = None;
+        let mut system = false;
         for pair in query.split('&') {
             let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
             let [key, value] = [key, value].map(|it| percent_decode_str(it).decode_utf8_lossy());
@@ -120,6 +121,7 @@ impl Url {
                 _ => {}
             }
         }
+
         // Ecto ignores `sslmode`, so an address may have both. The stricter one is used.
         self.mode = self.mode.max(ssl);
         self.has_ssl = ssl == Some(Mode::VerifyFull);
@@ -180,7 +182,8 @@ mod tests {
         let url = Url::parse(text).unwrap();
         let login = &url.login;
         let password = String::from_utf8_lossy(login.get_password().unwrap_or_default());
-        let (user, name) = (login.get_user().unwrap(), login.get_dbname().unwrap_or("-"));
+        let user = login.get_user().unwrap();
+        let name = login.get_dbname().unwrap_or("-");
         format!("{user} {password} {name} {:?} {:?}", url.hosts, url.mode)
     }
 

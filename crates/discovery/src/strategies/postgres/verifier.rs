@@ -209,9 +209,11 @@ mod tests {
         root.not_after = date_time_ymd(2020, 1, 1);
         let expired = root.self_signed(&root_key).unwrap();
         let middle = authority("middle").signed_by(&key, &Issuer::new(root, root_key));
-        let (middle, issuer) = (middle.unwrap(), Issuer::new(authority("middle"), key));
+        let middle = middle.unwrap();
+        let issuer = Issuer::new(authority("middle"), key);
         let shown = params("db", &[]).signed_by(&KeyPair::generate().unwrap(), &issuer);
-        let (shown, provider) = (shown.unwrap(), rustls::crypto::ring::default_provider());
+        let shown = shown.unwrap();
+        let provider = rustls::crypto::ring::default_provider();
         let verify = |file: &[&rcgen::Certificate]| {
             let file = Authorities::new(file.iter().map(|it| it.der().clone()).collect());
             let all = provider.signature_verification_algorithms.all;

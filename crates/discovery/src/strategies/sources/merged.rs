@@ -69,7 +69,9 @@ impl Source for Merged {
     fn run(self: Box<Self>, cx: SourceCx) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let (sender, mut reports) = mpsc::channel(16);
-            let (mut running, mut pokes, mut state) = (Vec::new(), Vec::new(), State::default());
+            let mut running = Vec::new();
+            let mut pokes = Vec::new();
+            let mut state = State::default();
             for group in self.groups {
                 let ids = group.sources.iter().map(|source| source.id.clone());
                 state.groups.push((group.strategy, ids.collect()));
@@ -79,7 +81,9 @@ impl Source for Merged {
                     running.push(built.source.run(inner));
                 }
             }
+            // `merge` ends only when no sender is left.
             drop(sender);
+
             let merge = async {
                 while let Some(report) = reports.recv().await {
                     if let Some(answer) = state.take(report, self.merge) {
@@ -93,6 +97,7 @@ impl Source for Merged {
                     pokes.iter().for_each(|poke| poke.notify_one());
                 }
             };
+
             tokio::select! {
                 _ = async { tokio::join!(join_all(running), merge) } => {}
                 () = forward => {}
@@ -147,7 +152,8 @@ impl State {
     /// The nodes of all sources of a group that answer; an error if none does.
     fn said(&self, strategy: &str, ids: &[SourceId]) -> Said {
         let mut answers = Answer::default();
-        let (mut failed, mut any) = (None, false);
+        let mut failed = None;
+        let mut any = false;
         for id in ids {
             let last = self.last.get(id)?.as_ref();
             match last.or_else(|error| error.shown().ok_or(error)) {
@@ -204,17 +210,21 @@ fn both(mut first: Answer, second: &Answer) -> Answer {
         let Some(other) = others.get(&peer.node) else {
             return false;
         };
-        let by =
-            [&*peer, *other].map(|peer| peer.labels.get(FOUND_BY).cloned().unwrap_or_default());
-        peer.address = peer.address.or(other.address);
-        peer.port = peer.port.or(other.port);
-        peer.is_self |= other.is_self;
-        peer.labels.extend(other.labels.clone());
-        peer.labels.insert(FOUND_BY.into(), by.join(", "));
+        combine(peer, other);
         true
     });
     first.notes.extend(second.notes.iter().cloned());
     first
+}
+
+/// Adds to `peer` what another source knows of the same node.
+fn combine(peer: &mut Peer, other: &Peer) {
+    let by = [&*peer, other].map(|peer| peer.labels.get(FOUND_BY).cloned().unwrap_or_default());
+    peer.address = peer.address.or(other.address);
+    peer.port = peer.port.or(other.port);
+    peer.is_self |= other.is_self;
+    peer.labels.extend(other.labels.clone());
+    peer.labels.insert(FOUND_BY.into(), by.join(", "));
 }
 
 #[cfg(test)]

@@ -107,7 +107,8 @@ impl Control {
     pub(super) fn question(&self, interval: Duration) -> Question {
         let interval = interval.as_millis().to_be_bytes();
         let secret = self.session.login.secret.current();
-        let (url, secret) = (self.devices.as_str(), secret.expose());
+        let url = self.devices.as_str();
+        let secret = secret.expose();
         sharing::question(&[b"tailscale", url.as_bytes(), secret.as_bytes(), &interval])
     }
 

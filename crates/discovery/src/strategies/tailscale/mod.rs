@@ -86,7 +86,8 @@ fn own_names(table: &Table, env: &Env) -> Option<Names> {
 }
 
 fn own_address(socket: &Path, env: &Env) -> OwnAddress {
-    let (socket, cx) = (socket.to_owned(), BuildCx::new(env.clone()));
+    let socket = socket.to_owned();
+    let cx = BuildCx::new(env.clone());
     OwnAddress::new(move || {
         let daemon = Daemon::new("", &socket, &cx);
         Box::pin(async move { daemon.ok()?.own_address().await })
@@ -112,6 +113,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     let config = Config::read(place.path, table)?;
     let path = place.path;
     let tags = Strings::list(config.tags.as_ref());
+
     let (ask, default) = match &config.authkey {
         Some(secret) => {
             let secret = secret.renewable_token(&cx.env, path, "authkey")?;
@@ -125,17 +127,20 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
             (Ask::Daemon(daemon), DEFAULT_INTERVAL)
         }
     };
+
     let interval = config.polling_interval.map_or(default, Millis::get);
     let question = match &ask {
         Ask::Api(api) => Some(api.question(interval)),
         Ask::Daemon(_) => None,
     };
+
     let tailnet = Tailnet {
         ask,
         hostname: config.hostname,
         tags: tags.iter().map(|tag| with_prefix(tag)).collect(),
         basenames: Basenames::plain(config.node_basename.or(config.appname)),
     };
+
     // A machine that has lost Tailscale's servers counts as offline. Its links may live on.
     let mut polling = Polling::new(tailnet, Kind::Sampling, interval);
     if let Some(question) = question {

@@ -86,24 +86,26 @@ fn row(path: &str, table: &Table) -> Result<&'static Strategy, ConfigError> {
         return Err(ConfigError::missing(path, "strategy", STRATEGIES));
     };
     let found = value.as_str().and_then(find);
-    found.ok_or_else(|| {
-        if let Some(error) = value
-            .as_str()
-            .and_then(|name| features::missing(path, name))
-        {
-            return error;
-        }
-        if let Some((name, instead)) = value.as_str().and_then(|name| Some((name, instead(name)?)))
-        {
-            let what = format!("the strategy {name:?} is not built yet");
-            return ConfigError::new(path, Some("strategy"), what, instead);
-        }
-        let names = TABLE.iter().map(|row| row.name);
-        let near = value.as_str().and_then(|name| nearest(name, names));
-        let hint = near.map_or(String::new(), |near| format!("; did you mean {near:?}?"));
-        let shown = show(value);
-        ConfigError::bad_value(path, "strategy", &shown, &format!("{STRATEGIES}{hint}"))
-    })
+    found.ok_or_else(|| unknown_strategy(path, value))
+}
+
+fn unknown_strategy(path: &str, value: &Value) -> ConfigError {
+    if let Some(error) = value
+        .as_str()
+        .and_then(|name| features::missing(path, name))
+    {
+        return error;
+    }
+    if let Some((name, instead)) = value.as_str().and_then(|name| Some((name, instead(name)?))) {
+        let what = format!("the strategy {name:?} is not built yet");
+        return ConfigError::new(path, Some("strategy"), what, instead);
+    }
+
+    let names = TABLE.iter().map(|row| row.name);
+    let near = value.as_str().and_then(|name| nearest(name, names));
+    let hint = near.map_or(String::new(), |near| format!("; did you mean {near:?}?"));
+    let shown = show(value);
+    ConfigError::bad_value(path, "strategy", &shown, &format!("{STRATEGIES}{hint}"))
 }
 
 /// Adds to an error that the option is written as in Elixir: `":private"`.

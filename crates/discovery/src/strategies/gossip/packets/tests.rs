@@ -49,6 +49,7 @@ fn libclusters_packets_are_read_and_written_byte_for_byte() {
         };
         let open = packets(LIBCLUSTER, None);
         assert_eq!(open.read(&clear), Ok(heartbeat.clone()), "{record}");
+
         let is_newest_form = libcluster::write(&node) == clear;
         for encrypted in record["encrypted"].as_array().unwrap() {
             let secret = encrypted["secret"].as_str().unwrap();
@@ -63,10 +64,12 @@ fn libclusters_packets_are_read_and_written_byte_for_byte() {
                 written += 1;
             }
         }
+
         // OTP 25 writes atoms in their older form, which every release reads.
         let is_old = record["otp"] == "25" || record["ttb_opts"] == "minor1";
         assert!(is_newest_form || is_old, "{record}");
     }
+
     assert!(written >= 36, "{written}");
 }
 
@@ -163,6 +166,7 @@ fn odd_terms_and_names_are_refused() {
         let text = trunkline_etf::Atom::new(text).unwrap();
         read(&Term::map([(trunkline_etf::atom!("node"), text)]))
     };
+
     assert_eq!(named("app@FDAA:0::1"), Ok(name("app@fdaa::1")));
     assert_eq!(named("nonode@nohost"), Err(Refusal::Nameless));
     for text in [
@@ -183,6 +187,7 @@ fn odd_terms_and_names_are_refused() {
     }
     let long = "x".repeat(254);
     assert_eq!(named(&format!("{long}@")), Err(Refusal::BadName));
+
     for term in [
         Term::from(1),
         Term::atom("node"),
