@@ -263,7 +263,8 @@ pub(crate) fn magnitude_of(digits: &str, base: u32) -> Vec<u8> {
     // 36^12 fits into 64 bits.
     for digits in digits.as_bytes().chunks(12) {
         let digit = |digit: &u8| char::from(*digit).to_digit(base).unwrap_or(0);
-        let (mut factor, mut carry) = (1_u64, 0_u64);
+        let mut factor = 1_u64;
+        let mut carry = 0_u64;
         for digit in digits.iter().map(digit) {
             factor = factor.wrapping_mul(base.into());
             carry = carry.wrapping_mul(base.into()).wrapping_add(digit.into());

@@ -51,7 +51,8 @@ impl Term {
 /// ```
 /// use trunkline_etf::{Decoder, Limits, atom};
 /// let frame = bytes::Bytes::from_static(&[104, 2, 82, 0, 97, 7, 82, 1]);
-/// let (limits, atoms) = (Limits::default(), [atom!("tick"), atom!("ok")]);
+/// let limits = Limits::default();
+/// let atoms = [atom!("tick"), atom!("ok")];
 /// let mut decoder = Decoder::new(frame, &limits).atoms(&atoms);
 /// assert_eq!(decoder.term()?.to_string(), "{tick,7}");
 /// assert_eq!(decoder.remaining().len(), 2);

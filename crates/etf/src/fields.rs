@@ -78,7 +78,8 @@ pub(crate) fn pid<'b, N: Names<'b>>(
     input: &mut Input<'b>,
 ) -> Result<(N::Name, u32, u32, u32), DecodeError> {
     let node = names.name(input)?;
-    let (id, serial) = (input.u32()?, input.u32()?);
+    let id = input.u32()?;
+    let serial = input.u32()?;
     let creation = match tag {
         tag::NEW_PID => input.u32()?,
         tag::PID => old_creation(input)?,
@@ -122,11 +123,13 @@ pub(crate) fn reference<'b, N: Names<'b>>(
         usize::from(input.u16()?)
     };
     let node = names.name(input)?;
+
     let mut words = [0; Reference::MAX_WORDS];
     let used = words
         .get_mut(..length)
         .filter(|words| !words.is_empty())
         .ok_or(crate::ReferenceError(length))?;
+
     // In the oldest form the creation follows the word.
     let mut creation = match tag {
         tag::NEWER_REFERENCE => input.u32()?,
@@ -139,6 +142,7 @@ pub(crate) fn reference<'b, N: Names<'b>>(
     if tag == tag::REFERENCE {
         creation = old_creation(input)?;
     }
+
     Ok((node, creation, (words, length)))
 }
 
@@ -147,7 +151,8 @@ pub(crate) fn export<'b, N: Names<'b>>(
     names: &mut N,
     input: &mut Input<'b>,
 ) -> Result<(N::Name, N::Name, u8), DecodeError> {
-    let (module, function) = (names.name(input)?, names.name(input)?);
+    let module = names.name(input)?;
+    let function = names.name(input)?;
     let arity = u8::try_from(integer(input)?).map_err(|_| DecodeError::Part)?;
     Ok((module, function, arity))
 }
@@ -181,7 +186,8 @@ pub(crate) fn fun<'b, N: Names<'b>>(
     let index = input.u32()?;
     let variables = input.count()?;
     let module = names.name(input)?;
-    let (old_index, old_uniq) = (integer(input)?, integer(input)?);
+    let old_index = integer(input)?;
+    let old_uniq = integer(input)?;
     let tag = input.u8()?;
     Ok(FunHead {
         arity,

@@ -153,6 +153,7 @@ impl Open {
 fn term(scanner: &mut Scanner<'_>) -> Result<Term, ParseError> {
     let depth = Limits::default().depth;
     let mut open: Vec<Open> = Vec::new();
+
     loop {
         scanner.blanks();
         let kind = match scanner.peek() {
@@ -169,6 +170,7 @@ fn term(scanner: &mut Scanner<'_>) -> Result<Term, ParseError> {
             if kind == Kind::Map {
                 scanner.need("{")?;
             }
+
             let items = Vec::new();
             let new = Open { kind, items };
             scanner.blanks();
@@ -180,6 +182,7 @@ fn term(scanner: &mut Scanner<'_>) -> Result<Term, ParseError> {
         } else {
             scanner.leaf()?
         };
+
         loop {
             let Some(mut container) = open.pop() else {
                 return Ok(done);

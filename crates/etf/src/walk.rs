@@ -120,7 +120,8 @@ impl<'a> Walk<'a> {
     /// The next value; `None` at the end.
     #[inline(always)]
     pub fn token(&mut self) -> Option<Token<'a>> {
-        let (mut last, mut budget) = (Last(None), usize::MAX);
+        let mut last = Last(None);
+        let mut budget = usize::MAX;
         let (token, rest) = match frequent(self.rest, self.raw, &mut budget, &mut last) {
             Some((ControlFlow::Continue(head), rest)) => match head {
                 Head::Tuple(arity) => (Token::Tuple(arity), rest),

@@ -108,6 +108,7 @@ impl<'b> Parse<'b> {
             let (places, after) = leaves(places, rest, self.atoms);
             rest = after;
             let missing = places.len();
+
             if let Some(place) = places.first_mut() {
                 let level = level.saturating_add(waiting.len());
                 let more = open.kind.owes(missing);
@@ -122,13 +123,16 @@ impl<'b> Parse<'b> {
                 }
                 continue;
             }
+
             if self.goes_on(&mut open, &mut rest, owed)? {
                 continue;
             }
+
             let term = close(open.kind, open.parts.into(), rest)?;
             let Some(outer) = waiting.pop() else {
                 return Ok((term, rest));
             };
+
             open = outer;
             let missing = open.parts.len().saturating_sub(open.next);
             owed = owed.saturating_sub(open.kind.owes(missing));
@@ -152,6 +156,7 @@ impl<'b> Parse<'b> {
         while tag == tag::LIST && rest.skip_zero_count() {
             tag = rest.u8()?;
         }
+
         let (kind, count) = match tag {
             tag::SMALL_TUPLE => (Kind::Tuple, rest.u8()?.into()),
             tag::LARGE_TUPLE => (Kind::Tuple, rest.count()?),
@@ -164,17 +169,20 @@ impl<'b> Parse<'b> {
                 return Ok(None);
             }
         };
+
         if count == 0 {
             self.charge(OVERHEAD).ok_or(self.fault)?;
             *place = close(kind, Items::default(), *rest)?;
             return Ok(None);
         }
+
         if level >= self.limits.depth {
             return Err(DecodeError::TooDeep(self.limits.depth));
         }
         let tail = usize::from(matches!(kind, Kind::List));
         self.claim(count, owed.saturating_add(tail), *rest)
             .ok_or(self.fault)?;
+
         let mut parts = Vec::with_capacity(count.saturating_add(tail));
         parts.resize_with(count, Term::nil);
         Ok(Some(Open {
@@ -195,6 +203,7 @@ impl<'b> Parse<'b> {
         if !matches!(open.kind, Kind::List) {
             return Ok(false);
         }
+
         loop {
             match rest.peek()? {
                 tag::NIL => {
@@ -260,7 +269,8 @@ impl<'b> Parse<'b> {
     fn record(&mut self, input: &mut Input<'b>) -> Result<(Kind, usize), DecodeError> {
         let count = input.count()?;
         let flags = input.u8()?;
-        let (module, name) = (self.name(input)?, self.name(input)?);
+        let module = self.name(input)?;
+        let name = self.name(input)?;
         // Names and values.
         present(count.saturating_mul(2), *input)?;
         self.charge(fields::record_cost(count)).ok_or(self.fault)?;

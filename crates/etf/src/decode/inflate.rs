@@ -53,7 +53,8 @@ fn inflate(input: &[u8], size: usize) -> Option<(Vec<u8>, usize)> {
     let mut state = alloc::boxed::Box::<DecompressorOxide>::default();
     // The output grows with the actual input, whatever size it claims.
     let mut output = alloc::vec![0; size.min(input.len().saturating_mul(FIRST_GUESS))];
-    let (mut used, mut made) = (0_usize, 0_usize);
+    let mut used = 0_usize;
+    let mut made = 0_usize;
     loop {
         let rest = input.get(used..)?;
         let (status, read, written) = decompress(&mut state, rest, &mut output, made, flags);

@@ -71,6 +71,7 @@ pub(super) fn near<O: Out, const N: usize>(terms: &[Term], out: &mut O, mut at: 
     let mut waiting: [slice::Iter<'_, Term>; N] = core::array::from_fn(|_| Default::default());
     let mut level = 0_usize;
     let mut terms = terms.iter();
+
     loop {
         let Some(term) = terms.next() else {
             level = level.wrapping_sub(1);
@@ -80,6 +81,7 @@ pub(super) fn near<O: Out, const N: usize>(terms: &[Term], out: &mut O, mut at: 
             terms = outer.clone();
             continue;
         };
+
         let parts: &[Term] = match &term.0 {
             Repr::Int(value) => {
                 at = int(*value, out, at);
@@ -167,10 +169,12 @@ pub(super) fn near<O: Out, const N: usize>(terms: &[Term], out: &mut O, mut at: 
                 continue;
             }
         };
+
         if O::SMALL && parts.len() >= MANY {
             at = out.many(at, parts);
             continue;
         }
+
         // Nothing has to be kept if this was the last part.
         if !terms.as_slice().is_empty() {
             let Some(place) = waiting.get_mut(level) else {

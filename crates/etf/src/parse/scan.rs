@@ -221,6 +221,7 @@ impl<'a> Scanner<'a> {
                 None => return Err(self.expected("a character")),
             });
         };
+
         let code = u32::from_str_radix(digits, base);
         let character = code.ok().and_then(char::from_u32);
         character.ok_or_else(|| self.error_at(begin, "no character has this code"))
@@ -233,6 +234,7 @@ impl<'a> Scanner<'a> {
             self.eat("+");
         }
         self.blanks();
+
         if self.eat("$") {
             let code = match self.next() {
                 Some('\\') => self.escape()?,
@@ -241,6 +243,7 @@ impl<'a> Scanner<'a> {
             };
             return Ok(Term::integer(negative, &u32::from(code).to_le_bytes()));
         }
+
         let begin = self.at;
         let digits = self.digits(10)?;
         let mut after = self.rest().chars();
@@ -259,6 +262,7 @@ impl<'a> Scanner<'a> {
             }
             _ => magnitude_of(&digits, 10),
         };
+
         self.ends_word(begin)?;
         Ok(Term::integer(negative, &magnitude))
     }

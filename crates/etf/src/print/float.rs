@@ -45,6 +45,7 @@ fn shortest(value: f64) -> String {
     let Some((mantissa, exponent)) = short.split_once('e') else {
         return short;
     };
+
     let more = mantissa.len().saturating_sub(1);
     if more == 0 {
         // One digit: no float is halfway between two such texts.
@@ -57,6 +58,7 @@ fn shortest(value: f64) -> String {
     {
         return short;
     }
+
     // A decimal of 18 digits that differs from the value does so within this many digits.
     let exact = format!("{value:.80e}");
     let Some((kept, rest)) = exact.split_at_checked(more.saturating_add(1)) else {
@@ -69,6 +71,7 @@ fn shortest(value: f64) -> String {
     if !rest.is_some_and(|rest| rest.bytes().all(|digit| digit == b'0')) {
         return short;
     }
+
     let mut digits = String::from(kept);
     match digits.pop() {
         Some(odd @ ('1' | '3' | '5' | '7')) => digits.extend(char::from_digit(
@@ -78,6 +81,7 @@ fn shortest(value: f64) -> String {
         Some(even) => digits.push(even),
         None => return short,
     }
+
     let even = format!("{digits}e{exponent}");
     if even.parse() == Ok(value) {
         even

@@ -63,6 +63,7 @@ fn compare<'a>(
         Heads::Decided(ordering) => return ordering,
         Heads::Parts(pairs, otherwise) => (pairs, otherwise),
     };
+
     loop {
         let Some((one, other)) = current.0.next() else {
             if current.1 != Ordering::Equal {
@@ -74,6 +75,7 @@ fn compare<'a>(
             }
             continue;
         };
+
         match heads(one, other) {
             Heads::Decided(Ordering::Equal) => {}
             Heads::Decided(ordering) => return ordering,
@@ -123,6 +125,7 @@ fn equality<'a>(one: &'a Term, other: &'a Term) -> Heads<'a> {
         }
         Heads::Parts(Pairs::Plain(one.iter().zip(other.iter())), Ordering::Equal)
     };
+
     let equal = match (&one.0, &other.0) {
         (Repr::Tuple(one), Repr::Tuple(other))
         | (Repr::List(one), Repr::List(other))
@@ -158,6 +161,7 @@ fn equality<'a>(one: &'a Term, other: &'a Term) -> Heads<'a> {
         // A large integer has one of two forms, which depends on its size.
         _ => one.as_big().is_some_and(|big| other.as_big() == Some(big)),
     };
+
     Heads::Decided(if equal {
         Ordering::Equal
     } else {
@@ -170,6 +174,7 @@ fn order<'a>(one: &'a Term, other: &'a Term) -> Heads<'a> {
         Ordering::Equal => Heads::Parts(Pairs::Plain(one.iter().zip(other)), Ordering::Equal),
         decided => Heads::Decided(decided),
     };
+
     let ordering = match (&one.0, &other.0) {
         (Repr::Tuple(one), Repr::Tuple(other)) => {
             return plain(one, other, one.len().cmp(&other.len()));

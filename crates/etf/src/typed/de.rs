@@ -38,7 +38,8 @@ impl<'de> Deserializer<'de> {
     /// Reads the next value, which has parts.
     #[inline(always)]
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let (start, depth) = (self.walk.position(), self.depth);
+        let start = self.walk.position();
+        let depth = self.depth;
         self.depth = depth.saturating_add(1);
         let result = match depth < MAX_DEPTH {
             true => read(self),

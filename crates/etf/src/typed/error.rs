@@ -122,7 +122,8 @@ impl ConvertError {
     }
 
     fn unknown(kind: &str, name: &str, known: &[&str]) -> Self {
-        let (name, known) = (printable(name), known.join(", "));
+        let name = printable(name);
+        let known = known.join(", ");
         Self::new(format_args!(
             "unknown {kind} `{name}`, expected one of: {known}"
         ))

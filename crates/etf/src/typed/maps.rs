@@ -49,7 +49,9 @@ fn keywords(start: Walk<'_>, name: Option<&str>) -> Result<Vec<usize>> {
         Some(name) => ConvertError::expected(format_args!("the struct {name}"), start),
         None => ConvertError::expected("a map or a keyword list", start),
     };
-    let (mut walk, mut positions, mut seen) = (start, Vec::new(), BTreeSet::new());
+    let mut walk = start;
+    let mut positions = Vec::new();
+    let mut seen = BTreeSet::new();
     // A list may arrive in pieces. The last one is `[]`.
     while let count @ 1.. = walk.list().ok_or_else(refusal)? {
         for _ in 0..count {

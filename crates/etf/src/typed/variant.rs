@@ -22,6 +22,7 @@ pub(super) fn read<'de, V: Visitor<'de>>(
         .walk
         .quick_tuple()
         .map_or(Some(0), |size| size.checked_sub(1));
+
     let name = from.walk;
     let is_name = match { name }.quick_atom() {
         Some(text) => !is_result || matches!(text, b"ok" | b"error"),
@@ -34,6 +35,7 @@ pub(super) fn read<'de, V: Visitor<'de>>(
         };
         return Err(ConvertError::expected(expected, start));
     };
+
     visitor.visit_enum(Variant {
         from,
         name,

@@ -83,6 +83,7 @@ impl<'a> Reader<'a, '_> {
                 None => self.seldom(Input(rest), &place.copied(), visitor)?,
             };
             rest = after;
+
             let flow = match flow {
                 ControlFlow::Continue(Head::Leaf) => {
                     place.pass();
@@ -109,6 +110,7 @@ impl<'a> Reader<'a, '_> {
             if let ControlFlow::Break(stop) = flow {
                 return Ok((ControlFlow::Break(stop), rest));
             }
+
             while place.is_complete() {
                 let Some(()) = place.close(rest.len(), &mut self.around)? else {
                     return Ok((ControlFlow::Continue(()), rest));
@@ -157,6 +159,7 @@ impl<'a> Reader<'a, '_> {
     ) -> Shown<'a, V::Stop> {
         let level = place.level();
         let (token, after) = self.single(|single| single.token(input))?;
+
         let head = match token {
             Token::Tuple(0) | Token::Map(0) => {
                 self.single(|single| single.charge(OVERHEAD))?;
@@ -197,8 +200,10 @@ impl<'a> Reader<'a, '_> {
         if fields > 0 && place.level() >= self.levels {
             return Err(DecodeError::TooDeep(self.limits.depth));
         }
+
         // These are the names. The values are counted with their container.
         self.single(|single| single.charge(fields::record_cost(fields)))?;
+
         let mut flow = visitor.token(token);
         for _ in 0..names {
             if flow.is_break() {
@@ -206,6 +211,7 @@ impl<'a> Reader<'a, '_> {
             }
             flow = visitor.atom(self.single(|single| single.name(&mut from))?);
         }
+
         if fields == 0 {
             self.single(|single| single.charge(OVERHEAD))?;
             return Ok((leaf(ended(flow, visitor)), from.0));

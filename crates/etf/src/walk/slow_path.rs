@@ -143,6 +143,7 @@ impl<'a> Single<'a> {
             }
             other => return Err(DecodeError::Tag(other)),
         };
+
         self.charge(OVERHEAD)?;
         Ok(token)
     }

@@ -92,6 +92,7 @@ impl Elixir<'_> {
             }
             _ => return leaf(term, f).map(|()| None),
         };
+
         f.write_str(text)?;
         Ok(Some(Open {
             shape,
@@ -158,6 +159,7 @@ impl<'a> Open<'a> {
         let Some(term) = self.rest.next() else {
             return Ok(None);
         };
+
         let comma = if mem::take(&mut self.first) { "" } else { ", " };
         match &mut self.shape {
             Shape::Improper if self.rest.len() == 0 => f.write_str(" | ")?,
@@ -230,7 +232,9 @@ fn leaf(term: &Term, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Repr::Binary(binary) => bytes(f, binary.as_slice()),
         Repr::Bits(value) => bits(f, value),
         Repr::Pid(pid) => {
-            let (node, id, serial) = (&pid.node, pid.id, pid.serial);
+            let node = &pid.node;
+            let id = pid.id;
+            let serial = pid.serial;
             write!(f, "#PID<{node} {id}.{serial} c={}>", pid.creation)
         }
         Repr::Port(port) => write!(f, "{port}"),
