@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 /// of an `AlgorithmIdentifier` (RFC 5280, section 4.1.1.2).
 pub fn unsupported(signature: &[u8], key: Option<&[u8]>) -> String {
     let key = key.map(|key| format!(" by a key of type {}", name(key)));
-    let (signature, key) = (name(signature), key.unwrap_or_default());
+    let signature = name(signature);
+    let key = key.unwrap_or_default();
     format!("{signature}{key}, which is not supported")
 }
 

@@ -21,7 +21,8 @@
 //! use trunkline_proto::handshake::Local;
 //! use trunkline_proto::{Cookie, Creation, Flags, Instant};
 //!
-//! let (flags, cookie) = (Flags::hidden_default(), Cookie::new("secret")?);
+//! let flags = Flags::hidden_default();
+//! let cookie = Cookie::new("secret")?;
 //! let me = Local::new("one@10.0.0.1".parse()?, flags, Creation(5));
 //! // Each frame would cross the network; challenges would be random.
 //! let (send_name, one) = Start::new(me, Some("two@10.0.0.2".parse()?)).send_name();

@@ -113,6 +113,7 @@ impl Fragments {
             .checked_sub(1)
             .filter(|next| *next > 0)
             .ok_or_else(|| id.error())?;
+
         if let Some(abandoned) = self.open.remove(&id.sequence) {
             self.forget(&abandoned);
         }
@@ -122,6 +123,8 @@ impl Fragments {
         if !control.has_payload() {
             return Err(ConnectionError::Trailing);
         }
+
+        // The head is held decoded, which can take more memory than it did on the wire.
         let head = head.saturating_mul(GROWTH);
         self.heads = self.heads.saturating_add(head);
         if self.heads > limits.unfinished {
@@ -129,6 +132,7 @@ impl Fragments {
                 limit: limits.unfinished,
             });
         }
+
         let unfinished = Unfinished {
             control,
             atoms,
@@ -142,6 +146,7 @@ impl Fragments {
             payload: Payload::Kept(BytesMut::new()),
         };
         self.open.insert(id.sequence, unfinished);
+
         self.hold(id, part.len(), limits);
         if let Some(payload) = self.room(id, part.len()) {
             payload.extend_from_slice(part);
@@ -297,6 +302,7 @@ impl Fragments {
             payload,
             ..
         } = unfinished;
+
         let (payload, lost) = match payload {
             Payload::Kept(bytes) => {
                 let bytes = if is_much(&bytes) {
@@ -314,6 +320,7 @@ impl Fragments {
                 (None, Some(lost))
             }
         };
+
         Some(Signal {
             control,
             payload,

@@ -103,6 +103,7 @@ impl Lanes {
             self.turns.pop_front();
             return Some(0);
         };
+
         let mut moved = 0;
         if lane.credit <= 0 {
             lane.credit = lane.credit.saturating_add(signed(piece));
@@ -125,6 +126,7 @@ impl Lanes {
                 lane.messages.pop_front();
             }
         }
+
         if lane.messages.is_empty() {
             self.by_sender.remove(key);
             self.turns.pop_front();

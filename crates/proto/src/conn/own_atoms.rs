@@ -48,6 +48,7 @@ impl FrameAtoms {
         if text.len() < WORTH {
             return None;
         }
+
         let index = index(text);
         let mut at = *self.latest.get(usize::from(index))?;
         // One frame refers to at most as many atoms of one index as the cache can hold, so that
@@ -61,6 +62,7 @@ impl FrameAtoms {
             same = same.saturating_add(1);
             at = entry.before;
         }
+
         if same >= SEGMENTS || self.entries.len() >= MAX_REFERENCES {
             return None;
         }
@@ -128,11 +130,13 @@ impl OwnAtoms {
         if count == 0 {
             return;
         }
+
         let flags = out.len();
         out.put_bytes(0, usize::from(count >> 1).saturating_add(1));
         let long = entries
             .iter()
             .any(|entry| u8::try_from(entry.atom.as_bytes().len()).is_err());
+
         // The segments that this frame uses, by index.
         let mut used = [0_u8; 256];
         for (position, entry) in entries.iter().enumerate() {
@@ -154,6 +158,7 @@ impl OwnAtoms {
                 out.put_slice(text);
             }
         }
+
         if long {
             set_nibble(out, flags, usize::from(count), LONG_ATOMS);
         }

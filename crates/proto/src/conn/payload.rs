@@ -66,6 +66,7 @@ pub(super) fn encode(
     out.put(version);
     control.encode_bare(out);
     let head = out.length().saturating_sub(begin);
+
     match payload {
         Payload::None => {}
         Payload::Term(term) => {

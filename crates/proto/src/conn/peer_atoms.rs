@@ -62,6 +62,7 @@ impl AtomCache {
                     slot: slot.number(),
                 });
         }
+
         let text = if long {
             reader.counted()
         } else {
@@ -70,6 +71,7 @@ impl AtomCache {
         let text = text.ok_or(ConnectionError::Truncated)?;
         let text = core::str::from_utf8(text).map_err(|_| ConnectionError::BadAtom)?;
         let atom = Atom::new(text).map_err(|_| ConnectionError::BadAtom)?;
+
         if self.slots.set(slot, atom.clone()).is_none() {
             self.atoms = self.atoms.saturating_add(1);
         }

@@ -123,7 +123,9 @@ fn traceable(op: i64, fields: &[Term]) -> Option<Control> {
 }
 
 fn exit(op: i64, from: &Term, to: &Term, token: Option<Term>, reason: &Term) -> Option<Control> {
-    let (from, to, reason) = (pid(from)?, pid(to)?, reason.clone());
+    let from = pid(from)?;
+    let to = pid(to)?;
+    let reason = reason.clone();
     Some(match op {
         op::EXIT | op::EXIT_TT => Control::Exit {
             from,
@@ -174,6 +176,7 @@ fn spawn(op: i64, fields: &[Term]) -> Option<Control> {
         }
         _ => (fields, None),
     };
+
     Some(match (op, fields) {
         (op::SPAWN_REQUEST | op::SPAWN_REQUEST_TT, [request, from, leader, mfa, options]) => {
             let [module, function, arity] = mfa.as_tuple()? else {

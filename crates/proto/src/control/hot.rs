@@ -28,6 +28,7 @@ impl Control {
         let [SMALL_TUPLE, arity, SMALL_INTEGER, operation] = ahead.array()? else {
             return None;
         };
+
         let control = match (i64::from(operation), arity) {
             (op::SEND_SENDER, 3) => Self::SendSender {
                 from: pid(&mut ahead, names)?,
@@ -67,6 +68,7 @@ impl Control {
             },
             _ => return None,
         };
+
         *reader = ahead;
         Some(control)
     }

@@ -105,6 +105,7 @@ impl AwaitStatus {
                 peer: peer.clone(),
             })
         };
+
         match (Status::decode(frame)?, name) {
             (Status::Ok | Status::OkSimultaneous, LocalName::Fixed(me)) => Ok(go(me, creation)),
             (Status::Named { name, creation }, LocalName::Dynamic { .. }) => Ok(go(name, creation)),

@@ -27,12 +27,16 @@ impl Outbound {
         control: &Control,
         payload: Payload<'_>,
     ) -> Result<Queued, PushError> {
-        let (before, before_forced) = (self.before_of(sender), self.forced());
+        let before = self.before_of(sender);
+        let before_forced = self.forced();
+
+        // Any lane may hold this sender's earlier messages, which must not be overtaken.
         if sender == Sender::Unknown {
             while self.advance().is_some() {}
             // All of it goes at once, so there are no turns to count.
             self.turns = 0;
         }
+
         if self.refers() || self.lanes.has(sender.pid()) {
             let placed = self.write_separately(sender, forced, control, payload);
             self.scratch.clear();
@@ -40,6 +44,9 @@ impl Outbound {
         } else {
             self.write(sender, forced, control, payload)?;
         }
+
+        // A hidden peer gets its ticks whatever else is sent: some nodes built on
+        // `erl_interface` send only when they receive one.
         if !self.peer_hidden {
             self.quiet_since = self.quiet_since.max(now);
         }
@@ -176,7 +183,8 @@ impl Outbound {
     /// Moves one frame from the lanes. Returns its size; `None` if none waits.
     fn advance(&mut self) -> Option<usize> {
         let piece = self.bulk.piece(&self.sending);
-        let (atoms, ready) = (&mut self.atoms, &mut self.ready);
+        let atoms = &mut self.atoms;
+        let ready = &mut self.ready;
         let moved = self.lanes.advance(piece, atoms, ready)?;
         self.bulk.moved(moved);
         self.turns = self.turns.saturating_add(moved);
