@@ -56,7 +56,8 @@ impl Held {
     #[must_use]
     pub fn to_term(all: &[Self]) -> Term {
         Term::list(chains(all).map(|held| {
-            let (file, der) = (held.file.clone(), held.der.clone());
+            let file = held.file.clone();
+            let der = held.der.clone();
             Term::tuple([held.is_own.into(), Term::binary(file), Term::binary(der)])
         }))
     }

@@ -60,7 +60,8 @@ impl Tls {
     /// When one of them refuses the other.
     pub fn self_test(&self, host: &str) -> Result<(), Reason> {
         let (client, side) = calling(self, host)?;
-        let (mut client, mut server) = (client.into(), called(self)?.into());
+        let mut client = client.into();
+        let mut server = called(self)?.into();
         loop {
             transfer(&mut client, &mut server, Side::Called)?;
             transfer(&mut server, &mut client, side)?;

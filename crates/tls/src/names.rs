@@ -155,7 +155,8 @@ fn common_names(subject: &[u8]) -> impl Iterator<Item = String> {
     let pairs = Der(subject).flat_map(|(_, set)| Der(set));
     pairs.filter_map(|(_, pair)| {
         let mut pair = Der(pair);
-        let (kind, value) = (pair.next()?.1, pair.next()?.1);
+        let kind = pair.next()?.1;
+        let value = pair.next()?.1;
         let name = std::str::from_utf8(value).ok()?;
         (kind == COMMON_NAME).then(|| name.to_owned())
     })

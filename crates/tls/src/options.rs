@@ -100,7 +100,8 @@ pub(crate) fn of_words(words: &[&str]) -> Result<Roles, String> {
 
 /// The options of a file with this text, and those behind `-ssl_dist_opt`.
 pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Roles, String> {
-    let (file, words) = (sections_of_file(text)?, sections_of_words(words)?);
+    let file = sections_of_file(text)?;
+    let words = sections_of_words(words)?;
     let combine = |words: Option<Vec<Term>>, file: Option<Vec<Term>>| match (words, file) {
         (Some(words), Some(file)) if beside == Beside::MissingOptions => {
             Some([words, file].concat())
@@ -238,6 +239,7 @@ mod tests {
                  {ciphers, ["ECDHE-RSA-AES256-GCM-SHA384"]}, {server_name_indication, disable}]}]."#,
         )
         .unwrap();
+
         let server = Role {
             cacertfile: Some("/ssl/ca.pem".into()),
             certfile: Some("/ssl/app.pem".into()),
@@ -248,6 +250,7 @@ mod tests {
             ..Role::default()
         };
         assert_eq!(roles.server, Some(server));
+
         let client = Role {
             cacertfile: Some("/ssl/ca.pem".into()),
             certfile: Some("/ssl/app.pem".into()),
@@ -341,6 +344,7 @@ mod tests {
             let file = format!("[{{server, [{options}]}}].");
             assert_eq!(parse(&file).unwrap_err(), why);
         }
+
         assert_eq!(
             parse("[{servr, []}].").unwrap_err(),
             "has a section servr, which is neither server nor client"

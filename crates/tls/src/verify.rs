@@ -77,7 +77,8 @@ impl Verifier {
             return Err(Refused::SelfSigned.into());
         }
         let parsed = EndEntityCert::try_from(certificate).map_err(|_| Refused::Unreadable)?;
-        let (known, roots) = (self.algorithms.all, &trusted.roots);
+        let known = self.algorithms.all;
+        let roots = &trusted.roots;
         let path = parsed.verify_for_usage(known, roots, others, now, usage, None, None);
         let path = path.map_err(refusal)?;
         // As in OTP, self-signed authorities don't count.
@@ -150,7 +151,8 @@ impl ServerCertVerifier for Verifier {
         match names.filter(|names| self.check_host && !names.include(&host)) {
             None => Ok(ServerCertVerified::assertion()),
             Some(names) => {
-                let (host, names) = (host.into_owned(), names.shown());
+                let host = host.into_owned();
+                let names = names.shown();
                 Err(Refused::Host { host, names }.into())
             }
         }
@@ -190,11 +192,13 @@ mod tests {
 
     #[test]
     fn unsupported_signature_algorithm_is_named() {
-        let (mut ca, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let mut ca = CertificateParams::default();
+        let key = KeyPair::generate().unwrap();
         ca.distinguished_name.push(DnType::CommonName, "root");
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let mut roots = RootCertStore::empty();
         roots.add(ca.self_signed(&key).unwrap().into()).unwrap();
+
         let own = CertificateParams::new(["db".into()]).unwrap();
         let own = own.signed_by(&KeyPair::generate().unwrap(), &Issuer::new(ca, key));
         let mut der = own.unwrap().der().to_vec();
@@ -203,6 +207,7 @@ mod tests {
         while let Some(at) = der.windows(8).position(|it| it == sha256) {
             der[at + 7] = 1;
         }
+
         let verifier = Verifier {
             trusted: Some(roots),
             check_host: false,
@@ -210,6 +215,7 @@ mod tests {
             depth: None,
             algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
         };
+
         let refused = verifier.verify_client_cert(&der.into(), &[], UnixTime::now());
         let Err(rustls::Error::InvalidCertificate(CertificateError::Other(why))) = refused else {
             panic!("{refused:?}");
