@@ -64,6 +64,7 @@ impl Default for Options {
             resolver: Arc::new(SystemResolver),
             tls: None,
         };
+
         let settings = Settings {
             route,
             flags: Flags::hidden_default(),
@@ -82,6 +83,7 @@ impl Default for Options {
             messages: MessageLimits::default(),
             calls: 10_000,
         };
+
         Self {
             settings,
             listen: None,

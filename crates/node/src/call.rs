@@ -103,6 +103,7 @@ pub(crate) async fn call_over(
         router.processes.caller()
     };
     let mut pending = Pending::new(router, connection, from.clone());
+
     let reference = Term::from(&pending.reference);
     let tag = if knows_aliases {
         Term::list_with_tail([atom!("alias")], reference)
@@ -112,6 +113,7 @@ pub(crate) async fn call_over(
     let client = Term::tuple([Term::from(&from), tag]);
     let message = Term::tuple([atom!("$gen_call").into(), client, request]);
     pending.ask(server, message)?;
+
     loop {
         match pending.next().await? {
             Message::Term(answer) => {

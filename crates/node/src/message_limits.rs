@@ -88,7 +88,8 @@ fn raise_above(bytes: usize) -> String {
 
 /// Logs a peer's first 4 dropped messages, then the 8th, the 16th and so on.
 fn warn(peer: &Account, len: usize, why: &str, fix: &str) {
-    let (count, peer) = (peer.count_dropped(), peer.node().as_str());
+    let count = peer.count_dropped();
+    let peer = peer.node().as_str();
     if count < 4 || count.is_power_of_two() {
         tracing::warn!(
             "a message of {len} bytes is dropped: {why} · from {peer} · {count} dropped so far · {fix}"

@@ -150,15 +150,18 @@ async fn take_steps(
         port: target.port.or(config.peer_port),
         ..Found::default()
     };
+
     let addresses = route.resolve(target, deadline, steps).await?;
     if config.depth < Depth::Epmd {
         return Ok(found);
     }
+
     let location = route.locate(target, addresses, deadline, steps).await?;
     found.port = Some(location.port);
     if config.depth < Depth::Port {
         return Ok(found);
     }
+
     let mut attempt = 0;
     loop {
         let (stream, address) = route.open(&location, deadline, steps).await?;
@@ -166,12 +169,14 @@ async fn take_steps(
         if config.depth < Depth::Greeting {
             return Ok(found);
         }
+
         let mut framed = route.secure(stream, target, deadline, steps).await?;
         match shake(config, target, &mut framed, steps).await {
             Ok(greeting) => {
                 found.greeting = Some(greeting);
                 return Ok(found);
             }
+            // The peer may still be closing the connection of the last probe.
             Err(Reason::LostRace | Reason::AlreadyConnected)
                 if attempt < RETRIES && left(deadline) > RETRY_PAUSE =>
             {

@@ -74,6 +74,7 @@ impl Claim {
                     self.epmd
                 );
             }
+
             sleep(RETRY_PAUSE).await;
             match self.register().await {
                 Ok(registered) => {

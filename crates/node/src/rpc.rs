@@ -47,7 +47,8 @@ impl Node {
         limit: Duration,
         options: Vec<Term>,
     ) -> Result<Term, RpcError> {
-        let (router, from) = (&self.router, self.router.processes.caller());
+        let router = &self.router;
+        let from = self.router.processes.caller();
         let answer = async {
             if node == self.name() && router.processes.is_serving() {
                 return call_here(router, module, function, args).await;
@@ -101,7 +102,8 @@ async fn call_here(
 /// that has gone is not dialled for it.
 pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connection>) {
     sleep(ASKED_AFTER).await;
-    let (from, asked) = (router.processes.caller(), Arc::clone(&connection));
+    let from = router.processes.caller();
+    let asked = Arc::clone(&connection);
     let answer = call(
         &router,
         asked,
@@ -132,7 +134,8 @@ async fn leads_tick_time(router: &Arc<Router>, connection: &Arc<Connection>, sec
     if !(differs && router.processes.is_serving() && router.id.node < connection.node) {
         return false;
     }
-    let (from, asked) = (router.processes.caller(), Arc::clone(connection));
+    let from = router.processes.caller();
+    let asked = Arc::clone(connection);
     let follows = call(
         router,
         asked,
@@ -196,6 +199,7 @@ async fn call_by_rex(
         Term::list(args),
         router.processes.group_leader().into(),
     ]);
+
     let rex = atom!("rex").into();
     let value = match call_over(router, Some(connection), from, rex, request).await {
         Ok(value) => value,
@@ -205,6 +209,7 @@ async fn call_by_rex(
         Err(CallError::Unsendable(why)) => return Err(why.into()),
         Err(why) => return Err(RpcError::Exit(Term::from(&*why.to_string()))),
     };
+
     match value.as_tuple() {
         Some([tag, reason]) if tag.is_atom("badrpc") => match reason.as_tuple() {
             Some([exit, why]) if exit.is_atom("EXIT") => Err(RpcError::Exit(why.clone())),

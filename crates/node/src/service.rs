@@ -53,10 +53,12 @@ impl Service {
         let inner = router.new_process(None);
         let process = Process::new(Arc::clone(router), Arc::clone(&inner));
         process.trap_exit(true);
+
         let changes = Arc::<Changes>::default();
         let hook: Arc<Hook> = {
-            let (router, inner, changes) =
-                (Arc::clone(router), Arc::clone(&inner), Arc::clone(&changes));
+            let router = Arc::clone(router);
+            let inner = Arc::clone(&inner);
+            let changes = Arc::clone(&changes);
             Arc::new(move |event, wakers| {
                 let node = atom_of(event.peer());
                 let is_up = matches!(event, NodeEvent::Up { .. });
@@ -67,6 +69,7 @@ impl Service {
                     .push_signal(Message::NodeDown { node }, wakers);
             })
         };
+
         // No event is published while this lock is held.
         router.signals(|_, work| {
             router.events.add_hook(&hook);
@@ -78,6 +81,7 @@ impl Service {
                     .push_signal(Message::NodeDown { node }, &mut work.wakers);
             }
         });
+
         let service = Self {
             router: Arc::clone(router),
             inner,

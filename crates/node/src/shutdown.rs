@@ -77,7 +77,8 @@ impl Node {
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn shutdown(&self, limit: Duration) -> Shutdown {
-        let (router, limit) = (Arc::clone(&self.router), deadline(limit));
+        let router = Arc::clone(&self.router);
+        let limit = deadline(limit);
         let ending = tokio::spawn(end(Arc::clone(&router), limit));
         if let Ok(Ok(shutdown)) = timeout_at(limit + GRACE, ending).await {
             return shutdown;
@@ -149,6 +150,7 @@ impl Router {
             processes: processes.iter().map(|it| it.pid.clone()).collect(),
             tasks,
         };
+
         for Unreached { peer, signals } in &shutdown.unreached {
             tracing::warn!(
                 "the node shut down with unsent signals · {signals} to {peer} · that peer was not connected yet: \
@@ -168,6 +170,7 @@ impl Router {
                  does not return"
             );
         }
+
         shutdown
     }
 }

@@ -30,12 +30,14 @@ impl NodeBuilder<Cookie> {
     /// When an address cannot be listened on, or another node has the name, or there is no
     /// certificate for callers over TLS, or a visible node does not listen.
     pub async fn start(self) -> Result<Node, StartError> {
-        let (mut options, name) = (self.options, self.name);
+        let mut options = self.options;
+        let name = self.name;
         let admission = options.admission(self.cookie);
         let mut settings = options.settings;
         if let (Some(tls), Some(_)) = (&settings.route.tls, &options.listen) {
             tls.usable_for_callers()?;
         }
+
         let (life, guard) = begin();
         let listeners = match &options.listen {
             Some(listen) => listen.open()?,
@@ -45,6 +47,7 @@ impl NodeBuilder<Cookie> {
             let port = listener.local_addr().map_err(StartError::Io)?.port();
             settings.port = Some(port);
         }
+
         let node_type = if options.visible {
             settings.port.ok_or(StartError::VisibleWithoutListening)?;
             settings.flags = settings.flags.with(Flags::PUBLISHED);
@@ -52,6 +55,7 @@ impl NodeBuilder<Cookie> {
         } else {
             NodeType::HIDDEN
         };
+
         let creation = match (settings.port, options.epmd) {
             (Some(port), Some(epmd)) => {
                 let claim = Claim {
@@ -66,6 +70,7 @@ impl NodeBuilder<Cookie> {
             _ => None,
         };
         settings.creation = creation.unwrap_or_else(random_creation);
+
         settings.route.me = name;
         let router = Router::new(settings, admission, life);
         let node = Node::new(router, guard);
@@ -73,6 +78,7 @@ impl NodeBuilder<Cookie> {
             // A peer sends its first message to `global` only once, right after the handshake.
             node.global();
         }
+
         for listener in listeners {
             accept_all(listener, Arc::clone(&node.router));
         }
@@ -87,7 +93,8 @@ impl NodeBuilder<Cookie, Nameless> {
     ///
     /// # Errors When `giver` cannot be reached, or gives no name.
     pub async fn start_through(self, giver: &Target) -> Result<Node, StartError> {
-        let (mut options, Nameless { host }) = (self.options, self.name);
+        let mut options = self.options;
+        let Nameless { host } = self.name;
         let admission = options.admission(self.cookie);
         let mut settings = options.settings;
         let (life, guard) = begin();
@@ -95,6 +102,7 @@ impl NodeBuilder<Cookie, Nameless> {
             Ok(asker) => asker,
             Err(why) => return Err(StartError::Host { host, why }),
         };
+
         let connected = initiator::connect(
             &settings.route,
             Local::dynamic(host, settings.flags),
@@ -104,10 +112,12 @@ impl NodeBuilder<Cookie, Nameless> {
             deadline(settings.connect_timeout),
         );
         let (connected, framed) = connected.await.map_err(StartError::NotNamed)?;
+
         let peer = connected.peer.clone();
         settings.route.me = connected.me.clone();
         settings.creation = connected.my_creation;
         settings.name_giver = Some(peer.clone());
+
         let router = Router::new(settings, admission, life);
         router.peers(|peers, now| {
             if let Some(number) = peers.called_nameless(&peer) {

@@ -159,7 +159,8 @@ impl Account {
 
     /// Waits until a throttled connection may be read again. Cancel safe.
     pub(crate) async fn pause(&self) {
-        let (budget, begun) = (&self.budget, Instant::now());
+        let budget = &self.budget;
+        let begun = Instant::now();
         while self.is_over() {
             let pause = pause(budget.excess(), budget.limit);
             let left = pause.saturating_sub(begun.elapsed());

@@ -48,7 +48,8 @@ async fn a_flood_slows_down_beyond_twice_the_limit() {
 async fn a_long_pause_gets_shorter_when_less_waits() {
     let budget = Budget::new(16_000);
     let account = budget.account(&atom!("a@h"));
-    let (much, _little) = (account.charge(60_000), account.charge(16_100));
+    let much = account.charge(60_000);
+    let _little = account.charge(16_100);
     let begun = Instant::now();
     let received = async {
         sleep(Duration::from_secs(1)).await;

@@ -111,6 +111,7 @@ impl State {
         let Some(stream) = &self.stream else {
             return Ok(Flushed::Full);
         };
+
         let portion = &mut self.portion;
         let mut written = 0;
         loop {
@@ -124,9 +125,11 @@ impl State {
                     limit_unsent(&SockRef::from(stream.socket()), !portion.is_alone());
                 }
             }
+
             if written >= if self.alone { TURN_ALONE } else { TURN } {
                 return Ok(Flushed::Turn);
             }
+
             let mut slices = [IoSlice::new(&[]); SEGMENTS];
             let segments = slices.iter_mut().zip(portion.segments());
             let count = segments

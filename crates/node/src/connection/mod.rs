@@ -100,6 +100,7 @@ impl Connection {
             .with_sending(settings.sending);
         let node = Atom::new(info.peer.as_str())
             .expect("a node name has at most 255 characters, as an atom");
+
         Arc::new(Self {
             account: budget.account(&node),
             node,

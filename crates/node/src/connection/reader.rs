@@ -36,14 +36,17 @@ pub(super) async fn run<R: Receive>(
 ) -> DownReason {
     let names = [connection.node.clone(), receiver.node().clone()];
     let now = connection.now();
-    let (flags, limits) = (connection.info.flags, connection.messages.inbound());
+    let flags = connection.info.flags;
+    let limits = connection.messages.inbound();
     let mut inbound = Inbound::new(now, flags, connection.tick_time(), limits)
         .with_tick_intensity(connection.tick_intensity)
         .with_names(names)
         .with_rest(rest);
+
     let mut memory = R::Memory::default();
     let mut timer = Timer::new();
-    let (mut turn, mut since_pause) = (0, PAUSE_AFTER);
+    let mut turn = 0;
+    let mut since_pause = PAUSE_AFTER;
     let mut unfinished = connection.account.unfinished();
     loop {
         match receiver.receive(connection, &mut inbound, &mut memory) {
@@ -52,6 +55,8 @@ pub(super) async fn run<R: Receive>(
             Ok(_) => {}
             Err(why) => return why,
         }
+
+        // Incomplete messages count against the budget too (ADR 12).
         unfinished.set(inbound.held());
         if since_pause >= PAUSE_AFTER && connection.account.is_over() {
             since_pause = 0;
@@ -59,10 +64,12 @@ pub(super) async fn run<R: Receive>(
             let pause = pause(connection, &stream, &mut inbound, &mut unfinished);
             Box::pin(pause).await;
         }
+
         if turn >= TURN {
             turn = 0;
             tokio::task::yield_now().await;
         }
+
         inbound.set_tick_time(connection.tick_time());
         let due = inbound.poll_timeout();
         timer.set(due.and_then(|due| connection.moment(due)));
@@ -81,6 +88,7 @@ pub(super) async fn run<R: Receive>(
             },
             () = timer.fires() => {}
         }
+
         if timer.has_fired() {
             inbound.set_tick_time(connection.tick_time());
             inbound.lives(connection.peer_read());

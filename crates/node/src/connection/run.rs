@@ -46,7 +46,9 @@ impl Connection {
             receiver,
             why: DownReason::Disconnected,
         };
-        let (connection, receiver) = (&end.connection, &end.receiver);
+        let connection = &end.connection;
+        let receiver = &end.receiver;
+
         let socket = connection.socket().take();
         let halves = async {
             let Some((Transport { read, write }, rest)) = socket else {
@@ -58,6 +60,7 @@ impl Connection {
                 why = writer::run(connection, write) => why,
             }
         };
+
         let mut halves = pin!(halves);
         let run = poll_fn(|cx| {
             connection.task.register(cx.waker());
@@ -66,6 +69,7 @@ impl Connection {
                 false => halves.as_mut().poll(cx),
             }
         });
+
         // Wakers of receivers and subscribers of the log are code of the program, which may panic.
         let why = AssertUnwindSafe(run).catch_unwind().await;
         end.why = why.unwrap_or(DownReason::Panicked);

@@ -79,10 +79,13 @@ impl Connection {
             out.push_of(now, origin, control, payload)
         };
         let (queued, was_empty) = self.queue.push(is_message, append)?;
+
         let has_left = origin.waited && self.answers(queued.bytes);
         if was_empty && !has_left {
             self.wake_writer();
         }
+
+        // Signals and answers do not wait for room, so only this limit bounds them.
         if !origin.waited && queued.forced > MAX_FORCED.max(self.messages.bytes.saturating_mul(2)) {
             self.stop(DownReason::Overflow);
         }

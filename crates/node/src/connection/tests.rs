@@ -48,8 +48,11 @@ impl Wake for Panics {
 async fn a_receiver_that_panics_ends_the_connection_in_order() {
     let (one, two, _) = pair().await;
     let mut events = two.monitor_nodes_of(NodeType::All);
-    let (sender, mut watcher, mut victim) = (one.process(), two.process(), two.process());
+    let sender = one.process();
+    let mut watcher = two.process();
+    let mut victim = two.process();
     let monitor = watcher.monitor(&sender.pid());
+
     let to = victim.pid();
     let waker = Waker::from(Arc::new(Panics));
     let mut received = pin!(victim.recv());
@@ -59,6 +62,7 @@ async fn a_receiver_that_panics_ends_the_connection_in_order() {
             .poll(&mut Context::from_waker(&waker))
             .is_pending()
     );
+
     sender.send(&to, Term::nil()).await.unwrap();
     let lost = timeout(SOON, watcher.recv()).await.expect("it is told");
     assert!(
@@ -70,6 +74,7 @@ async fn a_receiver_that_panics_ends_the_connection_in_order() {
         matches!(down, Some(NodeEvent::Down { ref reason, .. }) if *reason == DownReason::Panicked),
         "{down:?}"
     );
+
     // The panic has left no lock held, so the nodes can connect again.
     let there = Target::new(two.name().clone()).on_port(two.port().unwrap());
     until("the other end is lost too", || one.connected().is_empty()).await;
@@ -100,9 +105,11 @@ async fn little_waits_in_the_system_while_small_messages_go_between_fragments() 
     let mut receiver = two.process();
     let to = receiver.pid();
     tokio::spawn(async move { while receiver.recv().await.is_some() {} });
-    let (bulk, small) = (one.process(), one.process());
+    let bulk = one.process();
+    let small = one.process();
     let large = Term::binary(vec![7; 8 << 20]);
-    let (near, own) = (crate::socket::UNSENT, 0);
+    let near = crate::socket::UNSENT;
+    let own = 0;
     let begun = Instant::now();
     let late = || begun.elapsed() > 2 * SOON;
     small.send(&to, term!(first)).await.unwrap();
@@ -134,25 +141,30 @@ async fn what_waits_is_not_shown() {
         sending: Sending::default(),
         messages: MessageLimits::default(),
     };
+
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await
         .unwrap();
     let stream = tokio::net::TcpStream::connect(listener.local_addr().unwrap()).await;
     let socket = (stream.unwrap().into(), BytesMut::from("a word"));
     let connection = Connection::new(info, 1, socket, settings, &Budget::new(1 << 20));
+
     let from = Pid {
         node: atom!("me@h"),
         id: 2,
         serial: 0,
         creation: 1,
     };
-    let (to, token) = (atom!("logger"), None);
+    let to = atom!("logger");
+    let token = None;
     let control = Control::RegSend { from, to, token };
     let word = Term::from("a word for one process");
     connection.force(None, &control, Some(&word)).unwrap();
+
     // The peer chooses its tick time, so a deadline may be out of the clock's range.
     let never = trunkline_proto::Instant::at(Duration::MAX);
     assert_eq!(connection.moment(never), None);
+
     let shown = format!("{connection:?}");
     assert!(
         shown.contains("peer@h") && shown.contains("unsent"),

@@ -24,12 +24,14 @@ async fn write(connection: &Connection, stream: WriteHalf) -> DownReason {
     let stream = connection.output.open(stream);
     let mut timer = Timer::new();
     timer.set(connection.tick_due());
+
     loop {
         if timer.has_fired() {
             connection.queue.lock().out.handle_timeout(connection.now());
             connection.output.release();
             timer.set(connection.tick_due());
         }
+
         // Read before the flush. If it is true, the queue is already closed, and `Flushed::All` means that the last
         // message is written.
         let closes = connection.is_closing();

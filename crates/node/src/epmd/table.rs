@@ -89,16 +89,19 @@ impl Table {
     ) -> io::Result<()> {
         let mut stream = TcpStream::from_std(stream);
         tracing::debug!(name = node.alive, port = node.port, "epmd registration");
+
         let mut state = self.state();
         // A restarted node may arrive before the watcher has seen its old connection end.
         state.release_closed();
         let answer = state.registry.answer(Request::Alive2(node), self.access());
+
         // Six bytes fit into an empty socket buffer.
         let written = stream.write_all(&answer.bytes);
         let Then::Hold(registered) = answer.then else {
             state.stats.taken += 1;
             return written;
         };
+
         let token = Token(registered.id as usize);
         written
             .and_then(|()| {

@@ -91,6 +91,7 @@ pub(crate) async fn addresses(
         Some(ip) => vec![ip.to_canonical()],
         None => look_up(resolver, &target.name, limit).await?,
     };
+
     let (usable, other_family): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|ip| only.is_none_or(|family| Family::of(*ip) == family));

@@ -36,6 +36,9 @@ pub(crate) async fn connect(
     let (connection, side) = trunkline_tls::calling(tls, peer.host())?;
     let addr = stream.peer_addr().map_err(|_| CLOSED)?;
     let session = Session::new(stream, connection);
+
+    // A plain node takes the start of TLS for the length of a long message, and waits
+    // for the rest. So silence may mean that it does not speak TLS.
     let is_plain = || speaks_plain(addr, me, peer, deadline);
     let is_silent = async {
         sleep(PATIENCE.min(left(deadline) / 2)).await;
@@ -47,6 +50,7 @@ pub(crate) async fn connect(
         true = is_silent => return Err(Reason::TlsNotSpoken),
         () = sleep_until(deadline) => return Err(LATE),
     };
+
     if first.is_empty() {
         // Some plain nodes close at once.
         return Err(if is_plain().await {
@@ -55,6 +59,7 @@ pub(crate) async fn connect(
             CLOSED
         });
     }
+
     shake(&session, &first, side, deadline).await?;
     Ok(session.into())
 }

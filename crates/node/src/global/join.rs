@@ -62,7 +62,8 @@ impl State {
     pub(super) fn begin_join(&mut self, node: &Atom) {
         self.cancel_exchange(node);
         self.last_tag += 1;
-        let (me, tag) = (self.me.clone(), self.last_tag);
+        let me = self.me.clone();
+        let tag = self.last_tag;
         let join = Join {
             tag,
             partner: None,
@@ -102,6 +103,7 @@ impl State {
                 };
                 let node = node.as_atom()?;
                 let locker = locker.as_pid().filter(|pid| pid.node == *node)?.clone();
+
                 let join = self.join(node, None)?;
                 join.partner = Some(Partner {
                     locker,
@@ -117,7 +119,8 @@ impl State {
                 self.begin_join(node.as_atom()?);
             }
             ("lock_set", [locker, is_set, _, tag @ ..]) => {
-                let (node, is_set) = (&locker.as_pid()?.node, is_set.as_bool()?);
+                let node = &locker.as_pid()?.node;
+                let is_set = is_set.as_bool()?;
                 self.join(node, tag.first())?.peer_locked = is_set;
                 if is_set {
                     self.send_names(node);
@@ -131,7 +134,8 @@ impl State {
             }
             ("resolved", [node, ops, nodes, _, _, tag]) => {
                 self.join(node.as_atom()?, Some(tag))?;
-                let (ops, nodes) = (wire::read_ops(ops)?, wire::read_nodes(nodes)?);
+                let ops = wire::read_ops(ops)?;
+                let nodes = wire::read_nodes(nodes)?;
                 self.exchange_with(node.as_atom()?)?.theirs = Some(Resolved { ops, nodes });
                 self.finish();
             }
@@ -247,10 +251,8 @@ impl State {
     /// All conflicts are resolved. Both partitions apply the outcome.
     pub(super) fn resolved(&mut self, outcome: Vec<Op>) -> Option<()> {
         let exchange = self.exchange.as_mut()?;
-        let (ops, known) = (
-            wire::write_ops(&outcome),
-            wire::write_nodes(self.known.clone()),
-        );
+        let ops = wire::write_ops(&outcome);
+        let known = wire::write_nodes(self.known.clone());
         exchange.stage = Stage::SentResolved;
         exchange.ops.extend(outcome);
         let Partner {
@@ -269,8 +271,10 @@ impl State {
             theirs,
             ..
         } = self.exchange.take_if(is_done)?;
-        let (theirs, node) = (theirs?, &partner.locker.node);
+        let theirs = theirs?;
+        let node = &partner.locker.node;
         ops.extend(theirs.ops);
+
         let nodes = wire::write_nodes(
             [(node.clone(), partner.version)]
                 .into_iter()
@@ -286,6 +290,7 @@ impl State {
                 .keys()
                 .map(|node| Effect::Send(node.clone(), message.clone())),
         );
+
         self.peers.insert(node.clone(), Peer::Synced);
         self.known.insert(node.clone(), partner.version);
         for (node, version) in theirs.nodes {

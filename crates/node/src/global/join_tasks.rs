@@ -42,10 +42,8 @@ impl Server {
     }
 
     async fn join(self: &Arc<Self>, partner: &Partner) -> Result<(), GlobalError> {
-        let (node, id) = (
-            &partner.locker.node,
-            wire::join_lock(&self.pid, &partner.locker),
-        );
+        let node = &partner.locker.node;
+        let id = wire::join_lock(&self.pid, &partner.locker);
         let held = self
             .set_lock(id, self.pid.clone(), Nodes::PartitionAnd(node))
             .await?;

@@ -9,7 +9,8 @@
 //! # let node = builder.cookie(trunkline_proto::Cookie::new("secret")?).start().await?;
 //! use trunkline_etf::atom;
 //!
-//! let (global, leader) = (node.global(), node.process());
+//! let global = node.global();
+//! let leader = node.process();
 //! global.sync().await?;
 //! // In Elixir this process is `{:global, :leader}`.
 //! global.register(atom!("leader"), &leader.pid()).await?;
@@ -119,7 +120,8 @@ impl Global {
 
     /// The process with this name: `global:whereis_name/1`. Asks no other node.
     pub fn whereis(&self, name: impl Into<Term>) -> Option<Pid> {
-        let (server, name) = (self.0.as_ref()?, name.into());
+        let server = self.0.as_ref()?;
+        let name = name.into();
         let pid = server
             .read(|state| Some(state.table.get(&name)?.pid.clone()))
             .ok()??;
@@ -143,7 +145,8 @@ impl Global {
     /// # Errors
     /// When the node has stopped.
     pub async fn lock(&self, resource: impl Into<Term>) -> Result<Lock, GlobalError> {
-        let (server, resource) = (self.server()?, resource.into());
+        let server = self.server()?;
+        let resource = resource.into();
         server.catch_up().await;
         server.lock(&resource, Nodes::Visible).await
     }
@@ -153,7 +156,8 @@ impl Global {
     /// # Errors
     /// When the node has stopped.
     pub async fn try_lock(&self, resource: impl Into<Term>) -> Result<Option<Lock>, GlobalError> {
-        let (server, resource) = (self.server()?, resource.into());
+        let server = self.server()?;
+        let resource = resource.into();
         server.catch_up().await;
         server.try_lock(&resource, Nodes::Visible).await
     }
@@ -206,7 +210,8 @@ impl Global {
         let server = self.server()?;
         let _turn = server.registrar.lock().await;
         let lock = server.lock(&term!(global), Nodes::Partition).await?;
-        let (checked, caller) = (check(), Arc::clone(server));
+        let checked = check();
+        let caller = Arc::clone(server);
         let (done, result) = oneshot::channel();
         // In a task, so that every node gets the request even if this future is dropped.
         server

@@ -71,7 +71,10 @@ impl State {
         let [reporter, incarnation, number, lost] = fields else {
             return None;
         };
-        let (reporter, lost) = (reporter.as_atom()?, lost.as_atom()?);
+        let reporter = reporter.as_atom()?;
+        let lost = lost.as_atom()?;
+
+        // Every node forwards a report to all others, so it arrives many times.
         let pair = (reporter.clone(), lost.clone());
         if !self
             .losses
@@ -80,6 +83,7 @@ impl State {
             return None;
         }
         self.send_to_members(report, reporter);
+
         let node = if *lost == self.me.node {
             reporter
         } else {

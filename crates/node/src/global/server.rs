@@ -43,7 +43,8 @@ impl Server {
             state: Mutex::new((state, service)),
             changed: Notify::new(),
         });
-        let (life, locker) = (&node.router.life, Arc::clone(&server));
+        let life = &node.router.life;
+        let locker = Arc::clone(&server);
         life.start("the global name server", Arc::clone(&server).run(process));
         life.spawn("the global locker", async move {
             let Err(_stopped) = locker.run_locker().await;
@@ -105,6 +106,7 @@ impl Server {
         let mut guard = lock(&self.state);
         let (state, service) = &mut *guard;
         let result = act(state, service);
+
         let mut later = Vec::new();
         for effect in mem::take(&mut state.effects) {
             match effect {
@@ -132,6 +134,7 @@ impl Server {
             }
         }
         drop(guard);
+
         for effect in later {
             self.carry_out(effect);
         }

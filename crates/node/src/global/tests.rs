@@ -135,20 +135,25 @@ fn malformed_messages_leave_nothing_after_the_peer_is_gone() {
         term!({lost_connection, b, 1, 1, a}),
     ];
     let odd = term!([a, -1, {}, [a], [{}], [b | b], "text", (u128::MAX)]);
+
     for (step, message) in join.iter().enumerate() {
         let fields = message.as_tuple().unwrap();
         for (at, odd) in
             (0..fields.len()).flat_map(|at| odd.as_list().unwrap().iter().map(move |odd| (at, odd)))
         {
-            let (mut state, mut messages, mut fields) = (locked(), join.clone(), fields.to_vec());
+            let mut state = locked();
+            let mut messages = join.clone();
+            let mut fields = fields.to_vec();
             fields[at] = odd.clone();
             messages[step] = Term::tuple(fields);
+
             for message in messages
                 .into_iter()
                 .flat_map(|it| [cast(it.clone()), call(it.clone()), it])
             {
                 receive(&mut state, message);
             }
+
             state.handle(Input::NodeDown(atom!("b")));
             assert!(state.known.is_empty() && state.exchange.is_none());
             assert_eq!(state.table.owners_on(&atom!("b")), []);

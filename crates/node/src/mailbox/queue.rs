@@ -187,8 +187,10 @@ impl Queue {
     ) -> Option<(Result<Message, Box<Undecodable>>, Taken)> {
         loop {
             let place = self.places.pop_front()?;
-            let (number, size) = (self.first, place.size());
+            let number = self.first;
+            let size = place.size();
             self.first += 1;
+
             let message = match place {
                 Place::Charge(charge) => {
                     // Gives back what the batch before has left.
@@ -215,6 +217,7 @@ impl Queue {
                 Place::Local(term) => Ok(Message::Term(term)),
                 Place::Signal(signal) => Ok(*signal),
             };
+
             self.len -= 1;
             self.size -= size;
             return Some((message, Taken { number, size }));

@@ -98,7 +98,8 @@ fn numbers_go_on_where_a_signal_was_taken_out() {
 
 #[test]
 fn a_full_mailbox_drops_or_kills() {
-    let (mailbox, mut wakers) = (Mailbox::default(), Wakers::default());
+    let mailbox = Mailbox::default();
+    let mut wakers = Wakers::default();
     let limit = |when_full| MaxMailbox {
         messages: 3,
         bytes: 1000,

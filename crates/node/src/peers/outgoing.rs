@@ -75,6 +75,7 @@ impl<C: Clone, W> Peers<C, W> {
             let Some(attempt) = attempt.filter(|it| it.state == Trying::Dials(number)) else {
                 return false;
             };
+
             match result {
                 Ok(connection) => {
                     peer.attempt = None;

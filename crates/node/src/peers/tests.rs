@@ -42,7 +42,8 @@ fn call(peers: &mut Peers<u32, u32>, now: Instant, peer: &NodeName) -> u64 {
 
 #[test]
 fn one_attempt_serves_all_who_connect() {
-    let (mut peers, a) = (node(), name("a@h"));
+    let mut peers = node();
+    let a = name("a@h");
     let target = Target::new(a.clone());
     peers.connect(at(0), &target, 1);
     peers.connect(at(1), &target, 2);
@@ -55,7 +56,8 @@ fn one_attempt_serves_all_who_connect() {
 
 #[test]
 fn every_dial_yields_to_a_call_of_the_winning_peer() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     peers.connect(at(0), &Target::new(c.clone()), 1);
     assert_eq!(steps(&mut peers), ["dial 1"]);
     for (now, dial, next) in [(10, 1, 110), (120, 3, 320)] {
@@ -73,7 +75,8 @@ fn every_dial_yields_to_a_call_of_the_winning_peer() {
 
 #[test]
 fn a_dial_goes_on_when_this_node_wins_the_race() {
-    let (mut peers, a) = (node(), name("a@h"));
+    let mut peers = node();
+    let a = name("a@h");
     peers.connect(at(0), &Target::new(a.clone()), 1);
     assert_eq!(steps(&mut peers), ["dial 1"]);
     assert_eq!(peers.called(at(1), &a), None);
@@ -82,7 +85,8 @@ fn a_dial_goes_on_when_this_node_wins_the_race() {
 
 #[test]
 fn calls_that_prove_nothing_leave_half_of_the_time_to_dials() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     peers.connect(at(0), &Target::new(c.clone()), 1);
     assert_eq!(steps(&mut peers), ["dial 1"]);
     assert!(matches!(
@@ -110,7 +114,8 @@ fn an_attempt_yields_five_times_at_most() {
 
 #[test]
 fn nok_is_followed_by_the_whole_pause() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     peers.connect(at(0), &Target::new(c.clone()), 1);
     steps(&mut peers);
     peers.dialled(at(1), &c, 1, Err(Reason::LostRace));
@@ -127,7 +132,8 @@ fn nok_is_followed_by_the_whole_pause() {
 
 #[test]
 fn a_late_call_serves_an_attempt_that_was_told_nok() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     peers.connect(at(0), &Target::new(c.clone()), 1);
     peers.dialled(at(4990), &c, 1, Err(Reason::LostRace));
     steps(&mut peers);
@@ -140,7 +146,8 @@ fn a_late_call_serves_an_attempt_that_was_told_nok() {
 
 #[test]
 fn a_failed_race_is_the_reason_though_the_last_dial_had_no_time() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     peers.connect(at(0), &Target::new(c.clone()), 1);
     peers.dialled(at(4800), &c, 1, Err(Reason::LostRace));
     peers.handle_timeout(at(4900), &c);
@@ -154,7 +161,8 @@ fn a_failed_race_is_the_reason_though_the_last_dial_had_no_time() {
 
 #[test]
 fn a_peer_that_has_proved_itself_is_alive_before_its_connection_is_there() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let first = call(&mut peers, at(0), &c);
     // A call that has not proved the cookie does not block another call.
     assert!(matches!(
@@ -173,7 +181,8 @@ fn a_peer_that_has_proved_itself_is_alive_before_its_connection_is_there() {
 
 #[test]
 fn a_dial_that_is_told_alive_waits_for_the_call_that_was_acknowledged() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let early = call(&mut peers, at(0), &c);
     peers.connect(at(4), &Target::new(c.clone()), 1);
     // The dial waits for the call, which takes too long.
@@ -190,7 +199,8 @@ fn a_dial_that_is_told_alive_waits_for_the_call_that_was_acknowledged() {
 
 #[test]
 fn an_older_call_is_refused_behind_a_later_one() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let (older, later) = (call(&mut peers, at(0), &c), call(&mut peers, at(1), &c));
     assert!(peers.proved(&c, later));
     assert!(!peers.proved(&c, older), "the dead call is acknowledged");
@@ -204,7 +214,8 @@ fn an_older_call_is_refused_behind_a_later_one() {
 
 #[test]
 fn a_call_that_a_dial_has_overtaken_ends_nothing() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let dead = call(&mut peers, at(0), &c);
     peers.connect(at(1), &Target::new(c.clone()), 1);
     peers.handle_timeout(at(2600), &c);
@@ -219,7 +230,8 @@ fn a_call_that_a_dial_has_overtaken_ends_nothing() {
 
 #[test]
 fn a_connection_that_replaces_another_waits_for_its_last_message() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let first = call(&mut peers, at(0), &c);
     peers.proved(&c, first);
     peers.accepted(at(0), &c, first, Some(1));
@@ -239,7 +251,8 @@ fn a_connection_that_replaces_another_waits_for_its_last_message() {
 
 #[test]
 fn a_node_that_closes_makes_no_connection() {
-    let (mut peers, c) = (node(), name("c@h"));
+    let mut peers = node();
+    let c = name("c@h");
     let early = call(&mut peers, at(0), &c);
     peers.proved(&c, early);
     peers.connect(at(0), &Target::new(name("a@h")), 1);

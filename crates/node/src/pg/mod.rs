@@ -10,7 +10,8 @@
 //! # let node = builder.cookie(trunkline_proto::Cookie::new("secret")?).start().await?;
 //! use trunkline_etf::atom;
 //!
-//! let (events, worker) = (node.pg("events"), node.process());
+//! let events = node.pg("events");
+//! let worker = node.process();
 //! events.join(atom!("orders"), &worker.pid())?;
 //! assert_eq!(events.members(atom!("orders")), [worker.pid()]);
 //! # Ok(())
@@ -90,7 +91,8 @@ impl Pg {
     /// # Errors
     /// When the process is on another node, or the scope is not running.
     pub fn join(&self, group: impl Into<Term>, pid: &Pid) -> Result<(), PgError> {
-        let (server, group) = (self.0.as_ref().map_err(Clone::clone)?, group.into());
+        let server = self.0.as_ref().map_err(Clone::clone)?;
+        let group = group.into();
         match server.with(|state| state.scope.join(group, pid)) {
             Some(true) => Ok(()),
             Some(false) => Err(PgError::NotLocal(pid.clone())),

@@ -170,6 +170,7 @@ impl Scope {
         let from = from
             .as_pid()
             .filter(|pid| self.visible.contains(&pid.node))?;
+
         match (tag, fields) {
             ("discover", []) => self.discovered(from, Version::V0),
             ("discover", [version]) if version.as_u64()? == 0 => self.discovered(from, Version::V0),

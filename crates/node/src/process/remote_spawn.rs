@@ -57,7 +57,8 @@ impl Process {
         args: Vec<Term>,
         option: Atom,
     ) -> Result<(Pid, Reference), SpawnError> {
-        let (router, me) = (&self.router, &self.inner.pid);
+        let router = &self.router;
+        let me = &self.inner.pid;
         let connection = router.connection_for(&atom_of(node), me).await?;
         let mut pending = Pending::new(router, Some(connection), me.clone());
         let pid = pending
@@ -80,6 +81,7 @@ impl Pending<'_> {
         let Some(connection) = self.connection.as_ref().filter(offers) else {
             return Err(SpawnError::NotSupported);
         };
+
         let control = Control::SpawnRequest {
             request: self.reference.clone(),
             from: self.from.clone(),
@@ -91,6 +93,7 @@ impl Pending<'_> {
             token: None,
         };
         connection.send(&self.from, &control, &Term::list(args))?;
+
         let Ok(Message::Term(answer)) = self.next().await else {
             // The connection was lost meanwhile.
             return Err(SendError::NotConnected.into());

@@ -78,7 +78,8 @@ impl Process {
     /// Monitors a node: when the connection to it is lost one [`Message::NodeDown`] comes for each call; at once when
     /// there is none and none comes to be.
     pub fn monitor_node(&self, node: &NodeName) {
-        let (me, node) = (self.inner.number, atom_of(node));
+        let me = self.inner.number;
+        let node = atom_of(node);
         self.router
             .signals(|signals, fx| signals.monitor_node(me, &node, fx));
     }
@@ -95,7 +96,9 @@ impl Process {
     /// # Errors
     /// When the node is not connected.
     pub fn exit(&self, to: &Pid, reason: impl ExitReason) -> Result<(), SendError> {
-        let (me, to, reason) = (self.inner.number, to.clone(), reason.into_reason());
+        let me = self.inner.number;
+        let to = to.clone();
+        let reason = reason.into_reason();
         self.router
             .signals(|signals, fx| signals.exit2(me, to, reason, fx))
     }

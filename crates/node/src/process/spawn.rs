@@ -66,7 +66,8 @@ impl Process {
         R: ExitReason,
     {
         let task = self.router.new_task();
-        let (new, me) = (task.end.inner.number, &self.inner.pid);
+        let new = task.end.inner.number;
+        let me = &self.inner.pid;
         // The new process makes the link, so it gets an exit signal if this one has already ended.
         self.router.signals(|signals, fx| signals.link(new, me, fx));
         task.run(body)
@@ -100,7 +101,8 @@ impl Router {
     pub(crate) fn new_task(self: &Arc<Self>) -> Task {
         let (abort, aborted) = AbortHandle::new_pair();
         let inner = self.new_process(Some(abort));
-        let (router, reason) = (Arc::clone(self), atom!("killed").into());
+        let router = Arc::clone(self);
+        let reason = atom!("killed").into();
         let end = End {
             router,
             inner,
@@ -154,6 +156,7 @@ impl Task {
             // The node or the linked process has ended.
             return pid;
         }
+
         let process = Process::new(Arc::clone(&end.router), Arc::clone(&end.inner));
         match catch_unwind(AssertUnwindSafe(|| body(process))) {
             Ok(body) => {
@@ -178,6 +181,7 @@ impl Task {
                 end.with(reason);
             }
         }
+
         pid
     }
 }
@@ -285,6 +289,7 @@ mod tests {
         let node = node.start().await.unwrap();
         let mut me = node.process();
         me.trap_exit(true);
+
         let named = me.spawn_link(async |process| {
             process.register(&atom!("worker"));
             assert!(process.pid().creation == 0, "number {}", 7);
@@ -299,6 +304,7 @@ mod tests {
             let ended = timeout(Duration::from_secs(20), me.recv()).await;
             assert!(ended.is_ok_and(|message| message.is_some()));
         }
+
         let said = errors.0.lock().unwrap().clone();
         let of = |pid: &Pid| {
             let pid = pid.to_string();

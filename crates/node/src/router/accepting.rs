@@ -36,7 +36,8 @@ pub(crate) fn accept_all(listener: TcpListener, router: Arc<Router>) {
 }
 
 fn accept(router: &Arc<Router>, stream: TcpStream, from: SocketAddr) {
-    let (life, evicted) = (&router.life, router.callers.admit());
+    let life = &router.life;
+    let evicted = router.callers.admit();
     let router = Arc::clone(router);
     life.spawn(format!("a caller from {from}"), async move {
         tracing::debug!(%from, "incoming connection");

@@ -60,7 +60,8 @@ impl Router {
         target: &Target,
         until: Instant,
     ) -> Result<Arc<Connection>, Reason> {
-        let (peer, settings) = (&target.name, &self.settings);
+        let peer = &target.name;
+        let settings = &self.settings;
         let cookie = {
             let admission = self.admission();
             if !admission.admits(peer) {
@@ -68,6 +69,7 @@ impl Router {
             }
             admission.cookie_of(peer).clone()
         };
+
         let me = settings.route.me.clone();
         let me = Local::new(me, settings.flags, settings.creation);
         let on_alive = || {
@@ -78,6 +80,7 @@ impl Router {
                 settings.on_alive
             }
         };
+
         let route = &settings.route;
         let connected = initiator::connect(route, me, target, on_alive, &cookie, until).await;
         let (connected, framed) = connected?;

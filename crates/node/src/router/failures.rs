@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn failures_are_counted_anew_in_each_window() {
-        let (mut failures, begun) = (Failures::default(), Instant::now());
+        let mut failures = Failures::default();
+        let begun = Instant::now();
         let counts = [0, 1, 59, 60, 61].map(|s| failures.count(begun + Duration::from_secs(s)));
         assert_eq!(counts, [0, 1, 2, 0, 1]);
     }
@@ -90,7 +91,8 @@ mod tests {
     #[test]
     fn oldest_failure_is_forgotten_at_the_limit() {
         let name = |n| format!("n{n}@host").parse().unwrap();
-        let (mut failures, reason) = (Failures::default(), Reason::NotAllowed { here: true });
+        let mut failures = Failures::default();
+        let reason = Reason::NotAllowed { here: true };
         assert!((0..=MAX_NODES).all(|n| failures.insert(&name(n), &reason)));
         assert_eq!(failures.remove(&name(0)), None);
         assert!(!failures.insert(&name(1), &reason));

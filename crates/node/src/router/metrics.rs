@@ -102,7 +102,8 @@ struct Sampler {
 impl Sampler {
     fn sample(&self) {
         let router = &self.router;
-        let (connections, mailboxes) = (router.connections(), router.processes.mailbox_lengths());
+        let connections = router.connections();
+        let mailboxes = router.processes.mailbox_lengths();
         let sent = connections.iter().map(|it| it.take_sent()).sum();
         router.metrics.sent.increment(sent);
         let values: [usize; GAUGES.len()] = [

@@ -123,6 +123,7 @@ impl Router {
             dials: HashMap::new(),
             failures: failures::Failures::default(),
         };
+
         let router = Arc::new(Self {
             peers: Mutex::new(dialling),
             signals: Mutex::new(Signals::new(id.clone(), settings.auto_connect)),

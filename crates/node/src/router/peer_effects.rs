@@ -49,6 +49,9 @@ impl Router {
             }
             result
         };
+
+        // These wake tasks, and a waker may run any code of the program. So they come after
+        // the locks are released (ADR 16).
         for step in steps {
             self.carry_out(step);
         }
@@ -57,7 +60,8 @@ impl Router {
     }
 
     fn is_up(&self, connection: &Arc<Connection>, work: &mut Work) {
-        let (node, info) = (&connection.node, &connection.info);
+        let node = &connection.node;
+        let info = &connection.info;
         let mut signals = self.lock_signals();
         signals.node_up(node, info.creation.0, Arc::clone(connection), work);
         write(&self.connections).insert(node.clone(), Arc::clone(connection));

@@ -47,10 +47,12 @@ impl Receive for Router {
             // name since the last read.
             repeats: false,
         };
-        let (mut messages, mut large) = (0, 0);
+        let mut messages = 0;
+        let mut large = 0;
         let mut end = None;
         let limit = self.settings.messages.bytes;
         let small = SMALL.min(limit);
+
         while end.is_none() {
             if batch.repeats && inbound.next_alike(small, |payload| batch.repeat(payload)) {
                 messages += 1;
@@ -82,6 +84,7 @@ impl Receive for Router {
                 }
             }
         }
+
         batch.flush();
         // Set before `finish` wakes the receiver, which may answer at once.
         connection.expect_answer(messages == 1);
@@ -120,6 +123,7 @@ impl Batch<'_> {
         } = signal;
         tracing::trace!(peer = %self.connection.info.peer, ?control, "in");
         self.repeats = false;
+
         match (control, payload) {
             (Control::Send { to, .. } | Control::SendSender { to, .. }, Some(payload)) => {
                 if self.reading.to.as_ref().is_none_or(|last| last.pid != to) {
@@ -154,12 +158,14 @@ impl Batch<'_> {
             (control, payload) => {
                 // This signal must not overtake earlier messages.
                 self.flush();
+
                 let from = control.sender_pid();
                 if from.is_some_and(|from| from.node != self.connection.node) {
                     // OTP ends the connection too (`erts_net_message` in `dist.c`).
                     let why = "a signal of another node's process";
                     return Err(DownReason::Protocol(why.to_owned()));
                 }
+
                 let limits = self.router.settings.messages.term;
                 if matches!(control, Control::SpawnRequest { .. })
                     && self.router.processes.is_serving()
@@ -170,6 +176,7 @@ impl Batch<'_> {
                     system::spawn_request(self.router, control, args);
                     return Ok(());
                 }
+
                 let signal = with_reason(control, || payload.map(|it| self.decode(&it, &limits)));
                 self.router.lock_signals().arrives(signal, &mut self.work);
             }
@@ -197,7 +204,8 @@ impl Batch<'_> {
 
     /// Decodes a payload that goes to no mailbox, and logs a failure.
     fn decode(&self, payload: &RawTerm, limits: &Limits) -> Result<Term, DecodeError> {
-        let (peer, len) = (&self.connection.account, payload.bytes().len());
+        let peer = &self.connection.account;
+        let len = payload.bytes().len();
         let term = payload.decode(limits);
         term.inspect_err(|why| warn_undecodable(peer, len, *why))
     }
@@ -251,6 +259,7 @@ fn with_reason(
         Some(Ok(reason)) => reason,
         Some(Err(why)) => Term::tuple([atom!("undecodable").into(), Term::from(&*why.to_string())]),
     };
+
     match control {
         Control::PayloadExit { from, to, token } => Control::Exit {
             from,

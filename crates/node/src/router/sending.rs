@@ -40,7 +40,8 @@ impl Router {
     /// Sends an answer of a system process, such as `net_kernel` or the group leader. It does not wait for room,
     /// because the peer may not read.
     pub(crate) fn answer(self: &Arc<Self>, to: &Dest<'_>, answer: Term) {
-        let (node, from) = (to.node(&self.id.node), self.processes.group_leader());
+        let node = to.node(&self.id.node);
+        let from = self.processes.group_leader();
         if node == self.id.node {
             self.send_here(to, answer);
         } else if let Some(connection) = self.connection(&node)
@@ -144,7 +145,8 @@ impl Connection {
     /// The control message for a message to this peer. `None`: it is for an alias, and the peer doesn't support aliases,
     /// so it has none. OTP drops such a message too.
     pub(crate) fn message_to(&self, from: &Pid, to: &Dest<'_>) -> Option<Control> {
-        let (from, token) = (from.clone(), None);
+        let from = from.clone();
+        let token = None;
         Some(match to {
             Dest::Pid(to) if self.info.flags.contains(Flags::SEND_SENDER) => {
                 let to = Pid::clone(to);

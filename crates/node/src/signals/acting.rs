@@ -37,7 +37,8 @@ impl<E: Effects> Signals<E> {
         }
         // The peer may have broken the link, or made one, before it hears of this: both are void until it acknowledges.
         self.last_unlink += 1;
-        let (id, to) = (self.last_unlink, to.clone());
+        let id = self.last_unlink;
+        let to = to.clone();
         process.unlinking.insert(to.clone(), id);
         let node = to.node.clone();
         self.send(&node, Control::UnlinkId { id, from, to }, fx);
@@ -53,7 +54,8 @@ impl<E: Effects> Signals<E> {
         target: PidOrName,
         fx: &mut E,
     ) {
-        let (from, reference) = (self.id.pid(me), reference.clone());
+        let from = self.id.pid(me);
+        let reference = reference.clone();
         let Some(process) = self.processes.get_mut(&me) else {
             return;
         };
@@ -62,6 +64,7 @@ impl<E: Effects> Signals<E> {
             target: target.clone(),
         };
         process.monitors.insert(reference.clone(), monitored);
+
         if self.connect(node, fx) {
             let monitor = Control::MonitorP {
                 from,
@@ -118,7 +121,8 @@ impl<E: Effects> Signals<E> {
         reason: Term,
         fx: &mut E,
     ) -> Result<(), SendError> {
-        let (node, from) = (to.node.clone(), self.id.pid(me));
+        let node = to.node.clone();
+        let from = self.id.pid(me);
         if !self.connect(&node, fx) {
             return Err(SendError::NotConnected);
         }

@@ -81,7 +81,8 @@ impl<E: Effects> Signals<E> {
             Control::AliasSend { alias, .. } => {
                 // The message was too long for the limits.
                 if let Some(Owner::Call { call, from, .. }) = self.owner(&alias) {
-                    let (from, reason) = (from.clone(), atom!("system_limit").into());
+                    let from = from.clone();
+                    let reason = atom!("system_limit").into();
                     fx.deliver(call, Message::Exit { from, reason });
                 }
             }

@@ -35,6 +35,7 @@ impl<E: Effects> Signals<E> {
         {
             *self.lost.entry(node.clone()).or_default() += waiting.len();
         }
+
         let lost = || Term::from(atom!("noconnection"));
         let mut abandoned = Vec::new();
         for (number, process) in &mut self.processes {
@@ -42,6 +43,7 @@ impl<E: Effects> Signals<E> {
             process.watchers.retain(|_, it| it.pid.node != *node);
             abandoned.extend(process.is_abandoned().then_some(*number));
             process.unlinking.retain(|pid, _| pid.node != *node);
+
             for (reference, monitored) in &process.monitors {
                 if monitored.node == *node {
                     self.local.push_back(Control::MonitorPExit {
@@ -60,14 +62,17 @@ impl<E: Effects> Signals<E> {
                     reason: lost(),
                 });
             }
+
             for _ in 0..process.nodes.remove(node).unwrap_or(0) {
                 let node = node.clone();
                 fx.deliver(&process.handle, Message::NodeDown { node });
             }
         }
+
         for number in abandoned {
             self.end_if_abandoned(number, fx);
         }
+
         for owner in self.references.values() {
             if let Owner::Call {
                 call,
@@ -76,10 +81,12 @@ impl<E: Effects> Signals<E> {
             } = owner
                 && of == node
             {
-                let (from, reason) = (from.clone(), lost());
+                let from = from.clone();
+                let reason = lost();
                 fx.deliver(call, Message::Exit { from, reason });
             }
         }
+
         self.settle(fx);
     }
 
@@ -87,7 +94,8 @@ impl<E: Effects> Signals<E> {
 
     /// A link breaks.
     pub(super) fn exit(&mut self, from: Pid, to: Pid, reason: Term, fx: &mut E) {
-        let (node, token) = (to.node.clone(), None);
+        let node = to.node.clone();
+        let token = None;
         let exit = Control::Exit {
             from,
             to,

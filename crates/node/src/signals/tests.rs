@@ -85,7 +85,8 @@ fn id(node: &str) -> Identity {
 
 /// Processes 17, 18 and 19 of `a@h`, which is connected to `b@h`.
 fn node() -> (Signals<Log>, Log) {
-    let (mut signals, mut fx) = (Signals::new(id("a@h"), true), Log::default());
+    let mut signals = Signals::new(id("a@h"), true);
+    let mut fx = Log::default();
     for number in 17..20 {
         signals.begin(number, number, &mut fx);
     }
@@ -329,6 +330,7 @@ fn exit_signals_end_a_process_or_become_messages() {
         (true, false, true, "kill", "killed"),
         (true, false, true, "oops", "message"),
     ];
+
     for case in table {
         let (called, own, trap, reason, expected) = case;
         let (mut a, mut fx) = node();
@@ -337,6 +339,7 @@ fn exit_signals_end_a_process_or_become_messages() {
         a.link(18, &here(17), &mut fx);
         a.link(17, &here(19), &mut fx);
         a.trap_exit(17, trap);
+
         let reason = Term::atom(reason);
         if called {
             let from = if own { 17 } else { 19 };
@@ -344,6 +347,7 @@ fn exit_signals_end_a_process_or_become_messages() {
         } else {
             a.end(19, reason, &mut fx);
         }
+
         let done = match fx.done().pop() {
             None => "nothing".to_owned(),
             Some(done) if done.starts_with("17: ") => "message".to_owned(),

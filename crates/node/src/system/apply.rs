@@ -11,7 +11,7 @@ use trunkline_etf::{Atom, Pid, Term, View, atom, term};
 use super::builtins;
 use super::exports::{Exception, Function, Outcome, Permit};
 use super::meters::{Fate, Meter};
-use super::queue::{Place, Turn, Waiting};
+use super::queue::{Place, Queue, Turn, Waiting};
 use crate::Process;
 use crate::budget::Charge;
 use crate::process::{Task, panicked};
@@ -75,6 +75,7 @@ impl Call {
         let function = router.exports.find(&call.name);
         let meter = function.as_ref().and_then(|it| it.meters.clone());
         let meter = meter.map(Meter::new);
+
         // Tools and agents call the built-in functions and those of `trunkline`, also during a stop.
         let is_of_program = function.is_some() && call.name[0] != "trunkline";
         // The token comes before the check, so that a stop either waits for the call or refuses it.
@@ -85,21 +86,16 @@ impl Call {
             Fate::Shutdown.count(meter);
             return Err(SHUTDOWN);
         }
+
         let size = call.args.iter().map(Term::encoded_len).sum();
         let queue = function
             .as_ref()
             .and_then(|it| it.queues.get(&call.args.len()));
         let admitted = router.exports.permit(is_of_program).and_then(|permit| {
-            let Some(queue) = queue else {
-                return Some((permit, Place::Runs(None)));
+            let place = match queue {
+                Some(queue) => call.enter(queue, router, caller, size, is_awaited)?,
+                None => Place::Runs(None),
             };
-            // Well below the limit, at which the node would stop reading the caller's other messages.
-            // The node's own calls use none of that budget.
-            let (size, max_bytes) = match *caller == router.id.node {
-                true => (0, usize::MAX),
-                false => (size, router.budget.limit() / 4),
-            };
-            let place = queue.enter(call.name(), is_awaited.then_some(size), max_bytes)?;
             Some((permit, place))
         });
         let Some((permit, place)) = admitted else {
@@ -107,6 +103,7 @@ impl Call {
             Fate::SystemLimit.count(meter);
             return Err(SYSTEM_LIMIT);
         };
+
         router.metrics.calls.increment(1);
         let charge = router
             .connection(caller)
@@ -120,6 +117,24 @@ impl Call {
             task: router.new_task().holding(token),
             held: (permit, charge),
         })
+    }
+
+    /// Takes a place in `queue` for arguments of `size` bytes. `None`: the queue is full.
+    fn enter(
+        &self,
+        queue: &Arc<Queue>,
+        router: &Router,
+        caller: &Atom,
+        size: usize,
+        is_awaited: bool,
+    ) -> Option<Place> {
+        // Well below the limit, at which the node would stop reading the caller's other messages.
+        // The node's own calls use none of that budget.
+        let (size, max_bytes) = match *caller == router.id.node {
+            true => (0, usize::MAX),
+            false => (size, router.budget.limit() / 4),
+        };
+        queue.enter(self.name(), is_awaited.then_some(size), max_bytes)
     }
 
     /// The call that `erlang:apply/3` stands for.
@@ -189,7 +204,10 @@ impl Admitted {
         } = self;
         task.run(async move |process| {
             let _held = held;
-            let (router, pid, stack) = (Arc::clone(process.router()), process.pid(), call.stack());
+            let router = Arc::clone(process.router());
+            let pid = process.pid();
+            let stack = call.stack();
+
             let turn = match place {
                 Place::Runs(turn) => Some(turn),
                 // The box keeps the calls that don't wait small.
@@ -199,6 +217,7 @@ impl Admitted {
                 Fate::Shutdown.count(meter);
                 return finish(Err(Exception::Exit(SHUTDOWN.into())), term!([]));
             };
+
             if let Some(meter) = &mut meter {
                 meter.begin();
             }
@@ -208,6 +227,7 @@ impl Admitted {
             let outcome = call.apply(&router, function, process, turn);
             let outcome = outcome.instrument(span).await;
             Fate::of(&outcome).count(meter);
+
             // Exit signals and answers bypass backpressure, so the result waits here.
             if let Some(connection) = router.connection(&caller) {
                 connection.room(&pid).await;

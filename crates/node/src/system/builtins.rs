@@ -14,8 +14,10 @@ use crate::ids::atom_of;
 use crate::router::Router;
 
 pub(super) fn call(router: &Router, call: &Call) -> Outcome {
-    let (processes, settings) = (&router.processes, &router.settings);
+    let processes = &router.processes;
+    let settings = &router.settings;
     let undef = Exception::Error(term!(undef));
+
     let value = match (call.name(), &call.args[..]) {
         (["erlang", "node"] | ["Elixir.Node", "self"], []) => Some(Term::from(&router.id.node)),
         (["erlang", "nodes"] | ["Elixir.Node", "list"], []) => nodes(router, &term!(visible)),
@@ -45,6 +47,7 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
         (["init", function], args) => return init::answer(function, args).ok_or(undef),
         _ => return Err(undef),
     };
+
     value.ok_or_else(|| Exception::Error(term!(badarg)))
 }
 

@@ -177,7 +177,8 @@ impl Exports {
 
     /// Other calls than those of the program's functions may exceed the limit by [`RESERVE`].
     pub(super) fn permit(&self, is_of_program: bool) -> Option<Permit> {
-        let (others, limit) = (self.running.fetch_add(1, Relaxed), self.limit.load(Relaxed));
+        let others = self.running.fetch_add(1, Relaxed);
+        let limit = self.limit.load(Relaxed);
         let limit = limit.saturating_add(if is_of_program { 0 } else { RESERVE });
         let permit = Permit(Arc::clone(&self.running));
         if others >= limit && !self.warned.swap(true, Relaxed) {

@@ -46,13 +46,16 @@ impl Meters {
         const WAITING: &str = "trunkline_node_export_waiting_calls";
         const WAITED: &str = "trunkline_node_export_wait_seconds";
         const RAN: &str = "trunkline_node_export_run_seconds";
+
         if let "trunkline" | "gen_server" | "Elixir.GenServer" | "init" | "Elixir.System" = module {
             return None;
         }
+
         metrics::describe_counter!(CALLS, "Calls and casts of a function, by outcome.");
         metrics::describe_gauge!(WAITING, "Calls and casts that have not begun.");
         metrics::describe_histogram!(WAITED, Unit::Seconds, "The time until a call began.");
         metrics::describe_histogram!(RAN, Unit::Seconds, "The time that a call ran.");
+
         let labels = [
             ("node", node.as_str()),
             ("module", module),
@@ -63,6 +66,7 @@ impl Meters {
             let labels = [&labels[..], &[("outcome", fate.to_owned())]].concat();
             metrics::counter!(CALLS, &labels)
         });
+
         let meters = Self {
             calls,
             waiting: metrics::gauge!(WAITING, &labels),

@@ -25,18 +25,23 @@ pub(crate) fn spawn_request(router: &Arc<Router>, control: Control, args: Args) 
     else {
         return;
     };
+
     let started = parse([module, function], args)
         .and_then(|(call, tag)| Ok((call.admit(router, &from.node, tag.is_some())?, tag)));
     let (result, flags) = match &started {
         Ok((call, _)) => (call.pid().into(), flags(&options)),
         Err(error) => (PidOrName::Name(error.clone()), 0),
     };
+    // Answers before the process runs, because the reply must arrive before its messages.
     router.signals(|signals, fx| signals.answer_spawn(request, from, flags, result, fx));
+
+    // A caller that times out or ends drops its monitor, and needs the result no more.
     if let Ok((call, Some(_))) = &started
         && flags & Control::SPAWNED_WITH_MONITOR != 0
     {
         call.drop_if_abandoned(router);
     }
+
     match started {
         // `erpc` reads the result from the exit reason.
         Ok((call, Some(tag))) => call.run(move |outcome, stack| match outcome {

@@ -125,6 +125,7 @@ async fn full_socket_does_not_keep_an_end_from_reading() {
             all
         })
         .await;
+
         let bytes = noise(300_000);
         let mut written = Vec::new();
         loop {
@@ -140,7 +141,9 @@ async fn full_socket_does_not_keep_an_end_from_reading() {
             }
         }
         assert!(transport.write.try_flush().is_err());
+
         assert_eq!(&*read_exactly(&mut transport, 1, 10).await, b"x");
+
         go.send(()).unwrap();
         let flushed = timeout(LIMIT, transport.write.write_all(&[])).await;
         flushed.unwrap().unwrap();

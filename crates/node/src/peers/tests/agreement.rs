@@ -203,8 +203,10 @@ impl World {
     /// Ends one end of a wire, during the handshake or later.
     fn ends(&mut self, wire: usize, callee: bool) {
         let Wire { ends, numbers, .. } = self.wires[wire];
-        let (side, now) = (usize::from(callee), at(self.now));
-        let (node, number) = (ends[side], numbers[side]);
+        let side = usize::from(callee);
+        let now = at(self.now);
+        let node = ends[side];
+        let number = numbers[side];
         let peer = self.names[ends[usize::from(!callee)]].clone();
         self.close(wire, callee);
         self.nodes[node].ended(&peer, number, DownReason::Closed);
@@ -222,6 +224,7 @@ impl World {
         let node = ends[usize::from(to_callee)];
         let peer = self.names[ends[usize::from(!to_callee)]].clone();
         let machine = &mut self.nodes[node];
+
         match message {
             Message::Name => {
                 let greet = machine.called(now, &peer);
@@ -264,6 +267,7 @@ impl World {
                 }
             }
         }
+
         self.settle(node);
     }
 
@@ -294,31 +298,35 @@ fn nodes_agree_on_one_connection_in_every_order_of_events() {
             };
             world.at(time, event);
         }
+
         world.run();
-        let check = |world: &World| {
-            for node in 0..3 {
-                for other in 0..3 {
-                    let here = world.up.get(&(node, other));
-                    let there = world.up.get(&(other, node));
-                    assert_eq!(here, there, "seed {seed}: {node} and {other} differ");
-                }
-            }
-            let once = world.answers.values().all(|answers| answers.len() == 1);
-            assert!(once, "seed {seed}: {:?}", world.answers);
-        };
-        check(&world);
+        check(&world, seed);
         assert!(
             disconnects || world.downs == 0,
             "seed {seed}: a race ends a connection"
         );
+
         // Leftover state must not prevent new connections.
         for (from, to) in [(0, 1), (1, 2), (2, 0), (1, 0)] {
             world.at(world.now + 1, Event::Connect(from, to));
         }
         world.run();
-        check(&world);
+        check(&world, seed);
         let connected = world.answers.values().rev().take(4).flatten();
         assert!(connected.into_iter().all(|ok| *ok), "seed {seed}");
         assert_eq!(world.up.len(), 6, "seed {seed}");
     }
+}
+
+fn check(world: &World, seed: u64) {
+    for node in 0..3 {
+        for other in 0..3 {
+            let here = world.up.get(&(node, other));
+            let there = world.up.get(&(other, node));
+            assert_eq!(here, there, "seed {seed}: {node} and {other} differ");
+        }
+    }
+
+    let once = world.answers.values().all(|answers| answers.len() == 1);
+    assert!(once, "seed {seed}: {:?}", world.answers);
 }

@@ -68,7 +68,8 @@ impl World {
         self.connections += 1;
         for (from, to) in wires {
             self.wires.insert((from, to), Some(VecDeque::new()));
-            let (peer, connection) = (self.nodes[to].id.node.clone(), self.connections);
+            let peer = self.nodes[to].id.node.clone();
+            let connection = self.connections;
             let Node3 { signals, fx, .. } = &mut self.nodes[from];
             signals.node_up(&peer, 1, connection, fx);
         }
@@ -92,7 +93,8 @@ impl World {
     fn settle(&mut self) {
         for from in 0..self.nodes.len() {
             let fx = &mut self.nodes[from].fx;
-            let (sent, stopped) = (mem::take(&mut fx.sent), mem::take(&mut fx.stopped));
+            let sent = mem::take(&mut fx.sent);
+            let stopped = mem::take(&mut fx.stopped);
             for signal in sent {
                 let to = self.index(&receiver(&signal).node);
                 if let Some(Some(wire)) = self.wires.get_mut(&(from, to)) {
@@ -147,12 +149,14 @@ impl World {
             processes.push(*next);
             *next += 1;
         }
+
         let me = self.nodes[node].processes[self.random(self.nodes[node].processes.len())];
         let others = self.nodes[other].next - FIRST_PROCESS + 1;
         let target = FIRST_PROCESS + self.random(others as usize) as u64;
         let to = self.nodes[other].id.pid(target);
         self.references += 1;
         let reference = self.nodes[node].id.reference(self.references);
+
         let choice = self.random(12);
         // Processes that meet often cross each other's signals.
         let Node3 { signals, fx, .. } = &mut self.nodes[node];
@@ -174,6 +178,7 @@ impl World {
                 monitor.map(|monitor| signals.demonitor(me, &monitor, fx));
             }
         }
+
         self.settle();
         let Node3 { fx, processes, .. } = &mut self.nodes[node];
         processes.retain(|it| !fx.ended.contains(it));
@@ -219,6 +224,7 @@ fn both_ends_agree_on_links_and_monitors() {
                     world.cut(one, (one + 1) % 3);
                 }
             }
+
             // What was dialled is connected, or not.
             for node in 0..3 {
                 for peer in mem::take(&mut world.nodes[node].fx.dials) {
@@ -234,6 +240,7 @@ fn both_ends_agree_on_links_and_monitors() {
                 }
             }
         }
+
         while world.deliver() {}
         check(&world, seed);
     }
@@ -253,6 +260,7 @@ fn check(world: &World, seed: u64) {
                     "seed {seed}: {me} is linked to {to}, not the other way"
                 );
             }
+
             for (reference, monitored) in &process.monitors {
                 let PidOrName::Pid(to) = &monitored.target else {
                     continue;
@@ -265,6 +273,7 @@ fn check(world: &World, seed: u64) {
                     "seed {seed}: {me} monitors {to}, which doesn't know it"
                 );
             }
+
             for (reference, watcher) in &process.watchers {
                 let other = &world.nodes[world.index(&watcher.pid.node)];
                 let other_process = other.id.process(&watcher.pid);
