@@ -139,6 +139,7 @@ impl Agent {
         if life != ANY && life != self.life {
             return;
         }
+
         let now = self.now(shared);
         match wake {
             Wake::Timer => {
@@ -189,6 +190,7 @@ impl Agent {
             }
             Wake::Reported(what) => self.node_event(what, shared),
         }
+
         self.settle(shared);
     }
 

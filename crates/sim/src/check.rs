@@ -190,7 +190,8 @@ pub(crate) fn settle(world: &mut World) -> Option<Duration> {
 fn lost_alone(nodes: &Otp, faults: &[TimedFault], length: Duration) -> usize {
     let cost = |faults: &[TimedFault]| {
         let mut nodes = nodes.clone();
-        let (before, end) = (nodes.losses().len(), nodes.time() + length);
+        let before = nodes.losses().len();
+        let end = nodes.time() + length;
         nodes.inject(faults);
         nodes.run(end);
         nodes.losses().len() - before

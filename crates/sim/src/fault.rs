@@ -157,6 +157,7 @@ impl Cluster for Otp {
         for (from, to) in fault.lossy(self.len()) {
             self.set_lossy(from, to, true);
         }
+
         match fault {
             Fault::Guard(from, to) => self.set_guarded(*from, *to, true),
             Fault::Delay(node, by) => self.delay(*node, *by),

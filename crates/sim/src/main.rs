@@ -19,8 +19,12 @@ const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases]
 const SEEDS: u64 = 10_000;
 
 fn main() -> ExitCode {
-    let (mut seeds, mut seed, mut case, mut rule) = (SEEDS, None, None, None);
-    let (mut scenarios, mut cases) = (true, true);
+    let mut seeds = SEEDS;
+    let mut seed = None;
+    let mut case = None;
+    let mut rule = None;
+    let mut scenarios = true;
+    let mut cases = true;
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
         let value = args.next().unwrap_or_default();
@@ -40,6 +44,7 @@ fn main() -> ExitCode {
             }
         }
     }
+
     let mut passed = true;
     for rule in rule.map_or_else(|| Rule::JOINS.to_vec(), |rule| vec![rule]) {
         println!("\n# {rule:?}\n");
@@ -49,6 +54,7 @@ fn main() -> ExitCode {
             _ => (!scenarios || play_scenarios(seeds, rule)) & (!cases || play_cases(seeds, rule)),
         };
     }
+
     if passed {
         ExitCode::SUCCESS
     } else {
@@ -88,7 +94,8 @@ fn show_scenario(scenario: &Scenario) -> bool {
     let outcome = trace(scenario);
     show(&scenario.faults, &outcome.history);
     let whole = outcome.whole_after;
-    let (losses, alone) = (outcome.losses, outcome.losses_alone);
+    let losses = outcome.losses;
+    let alone = outcome.losses_alone;
     println!("whole after {whole:?}, {losses} losses, {alone} without agents");
     let excess = outcome.excess(scenario);
     scenario_passes(scenario.seed, scenario.rule, outcome.wrong, excess)
@@ -123,7 +130,10 @@ fn show(faults: &[TimedFault], history: &[(Duration, String)]) {
 
 /// Plays random faults. Compares them with nodes that nothing reconnects, and with plain dialling.
 fn play_scenarios(seeds: u64, rule: Rule) -> bool {
-    let (mut failed, mut costly, mut beaten, mut slowest) = (0, 0, 0, Duration::ZERO);
+    let mut failed = 0;
+    let mut costly = 0;
+    let mut beaten = 0;
+    let mut slowest = Duration::ZERO;
     let play = |seed| {
         let scenario = scenario(seed, rule);
         let outcome = check(&scenario);

@@ -80,6 +80,7 @@ impl JoinTask {
             Input::Timeout => self.timer = None,
             _ => {}
         }
+
         self.joiner.handle(shared.now, (shared.falsify)(input));
         while let Some(output) = self.joiner.poll_output() {
             if !matches!(output, Output::Event(_) | Output::HangUp(_)) {
@@ -96,6 +97,7 @@ impl JoinTask {
                 Output::Dropped(_) | Output::Visitor(..) => {}
             }
         }
+
         let healing = self.joiner.healing();
         if healing.is_testing() || healing.is_joining() {
             self.waits.tested = shared.now;
@@ -103,6 +105,7 @@ impl JoinTask {
         shared
             .published
             .insert(self.node, (healing.found().clone(), healing.refused()));
+
         let due = self.joiner.poll_timeout().map(|due| due.max(shared.now));
         if let Some(due) = due.filter(|due| self.timer.is_none_or(|timer| *due < timer)) {
             self.timer = Some(due);
@@ -149,10 +152,12 @@ impl JoinTask {
             shared.breach(self.node, "has a node dial itself");
         }
         let source = relay(self.node, route.each_ref(), DIAL_LIMIT, shared);
-        let (asker, number) = (self.node, shared.number());
+        let asker = self.node;
+        let number = shared.number();
         let limit = source.err().unwrap_or(DIAL_LIMIT);
         self.wake(limit, Done::Dialled(number), shared);
-        let (open, linked) = (to.len(), BTreeSet::new());
+        let open = to.len();
+        let linked = BTreeSet::new();
         self.dials.insert(
             number,
             Dials {

@@ -87,6 +87,7 @@ impl Answers {
             let notes = Vec::new();
             Ok(Answer { peers, notes })
         };
+
         match self {
             Self::All => (LATENCY, list(&|_| true)),
             Self::Late(wait) => (*wait, list(&|_| true)),
@@ -103,7 +104,8 @@ impl Answers {
             Self::Flapping(other) if question % 2 == 1 => other.answer(names, fleet, question),
             Self::Flapping(_) => Self::All.answer(names, fleet, question),
             Self::Error => {
-                let (what, cure) = ("the server fails".into(), "wait".into());
+                let what = "the server fails".into();
+                let cure = "wait".into();
                 (LATENCY, Err(Unknown { what, cure }))
             }
         }

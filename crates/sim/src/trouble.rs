@@ -106,7 +106,8 @@ impl Trouble {
 impl Case {
     /// Three to eight members, and the trouble and source whose turn it is.
     pub fn random(seed: u64) -> Self {
-        let (turn, troubles) = (seed as usize, Trouble::ALL.len());
+        let turn = seed as usize;
+        let troubles = Trouble::ALL.len();
         let source = Source::ALL[turn / troubles % Source::ALL.len()];
         Self::of(Trouble::ALL[turn % troubles], source, seed)
     }
@@ -154,25 +155,16 @@ impl Builder {
             8,
         );
         let nodes = size + SPARES;
+
         let first = usize::from(trouble == Trouble::LeftOut);
         let mut left: Vec<_> = (first..nodes).collect();
         let mut members: Vec<_> = (first..nodes)
             .map(|_| left.remove(random.from(0, left.len() - 1)))
             .collect();
         let spares = members.split_off(size);
-        let arrival = |(place, node): (usize, &usize)| {
-            let bare = trouble == Trouble::NoAgent && place > 0 && random.once_in(2);
-            let fault = if bare {
-                Fault::BareArrival(*node)
-            } else {
-                Fault::Arrival(*node)
-            };
-            TimedFault {
-                begins: random.seconds(0, 5),
-                lasts: Duration::ZERO,
-                fault,
-            }
-        };
+
+        let arrival =
+            |(place, node): (usize, &usize)| first_arrival(trouble, place, *node, &mut random);
         let case = Case {
             seed,
             trouble,
@@ -185,6 +177,7 @@ impl Builder {
             apart_margin: Duration::ZERO,
             names_margin: Duration::ZERO,
         };
+
         let end = random.seconds(100, 160);
         Self {
             case,
@@ -199,6 +192,7 @@ impl Builder {
         let begins = self.random.seconds(0, 5);
         let soon = begins + self.random.seconds(0, 20);
         let member = self.member();
+
         match self.case.trouble {
             Trouble::Arrivals => self.three_arrivals(begins),
             Trouble::DeadHost => {
@@ -236,7 +230,8 @@ impl Builder {
             Trouble::FreedAddress => self.freed_address(begins, member),
             Trouble::NoAgent => {
                 for _ in 0..2 {
-                    let (node, at) = (self.spare(), self.random.seconds(0, 30));
+                    let node = self.spare();
+                    let at = self.random.seconds(0, 30);
                     self.add(at, Fault::BareArrival(node));
                     self.allow(BARE_ARRIVAL);
                 }
@@ -400,5 +395,25 @@ impl Builder {
         self.spares
             .pop()
             .expect("no trouble needs more than SPARES")
+    }
+}
+
+/// The start of the member at `place`. The first member always has an agent.
+fn first_arrival(
+    trouble: Trouble,
+    place: usize,
+    node: usize,
+    random: &mut Generator,
+) -> TimedFault {
+    let bare = trouble == Trouble::NoAgent && place > 0 && random.once_in(2);
+    let fault = if bare {
+        Fault::BareArrival(node)
+    } else {
+        Fault::Arrival(node)
+    };
+    TimedFault {
+        begins: random.seconds(0, 5),
+        lasts: Duration::ZERO,
+        fault,
     }
 }

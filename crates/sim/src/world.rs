@@ -307,6 +307,7 @@ impl Cluster for World {
     fn begin(&mut self, fault: &Fault) {
         self.shared.otp.begin(fault);
         self.report_to_agents();
+
         let is_plain = self.shared.rule == Rule::Plain;
         match *fault {
             Fault::Source(ref answers) => self.shared.answers = answers.clone(),
@@ -337,6 +338,7 @@ impl Cluster for World {
             }
             _ => {}
         }
+
         self.read_meter();
     }
 

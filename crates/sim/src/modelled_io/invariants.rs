@@ -96,17 +96,20 @@ impl JoinTask {
         if !is_overdue {
             return Ok(left(greeted));
         }
+
         let peers = self.waits.greeted.iter();
         let out = peers.filter(|(peer, at)| self.joiner.withholds(peer) && left(**at).is_zero());
         // A busy node reports no links, and one over a broken path doesn't count. The agent knows
         // that a path is back only from its next test.
-        let (otp, node) = (&shared.otp, self.node);
+        let otp = &shared.otp;
+        let node = self.node;
         let is_good = |peer| {
             let failed = shared.truth.last_failure(node, peer);
             let is_recent = |at| shared.now.saturating_since(at) <= EVIDENCE;
             otp.can_open(node, peer) && !failed.is_some_and(is_recent)
         };
         let has_links = otp.responds(node) && otp.links(node).any(is_good);
+
         match out.count() {
             out @ 2.. if shared.rule == Rule::Auto && has_links => {
                 Err(format!("keeps {out} peers out"))

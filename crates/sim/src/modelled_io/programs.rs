@@ -120,6 +120,7 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
     let timeout = Reason::Timeout {
         step: Step::Connect,
     };
+
     let peer = shared.number_of(name);
     if age.is_zero() && !peer.is_some_and(|it| shared.is_connected(node, it)) {
         match (probe(node, peer, name, shared), peer) {
@@ -134,6 +135,7 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
         Some(_) if age < LOOK_LIMIT => return Progress::Again(SILENCE / 2),
         Some(_) => return fail(Duration::ZERO, timeout),
     };
+
     let members: Vec<_> = shared.otp.links(peer).chain([peer]).collect();
     shared.otp.send_to(peer, &members);
     let is_quick = |member: usize| shared.load[peer] + shared.load[member] < SILENCE;
@@ -142,6 +144,7 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
     let mut view = View::default();
     view.mesh.nodes = members.iter().map(name).collect();
     view.silent = members.iter().filter(|it| !answers(it)).map(name).collect();
+
     let agents = members.iter().filter(|it| answers(it));
     let agents = agents.filter_map(|it| Some((it, shared.published.get(it)?)));
     view.mesh.agents = agents.clone().map(|(it, _)| name(it)).collect();
@@ -149,6 +152,7 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
         view.mesh.broken.extend(found.iter().cloned());
         view.refused.extend(refused.clone());
     }
+
     let took = QUICK + 2 * shared.load[peer] + SILENCE * u32::from(!view.silent.is_empty());
     Progress::Done(took, Outcome::Looked(Ok(Some(view))))
 }
@@ -191,7 +195,8 @@ fn claim(
         Ok(at) => at,
         Err(took) => return (took, Outcome::Claimed(None)),
     };
-    let (nodes, written) = (nodes.clone(), shared.now);
+    let nodes = nodes.clone();
+    let written = shared.now;
     let queue = &mut shared.claims[at];
     queue.retain(|claim| written < claim.written + LEASE);
     let place = queue.iter().position(|claim| claim.agent == agent);
@@ -218,16 +223,16 @@ fn knock(
     age: Duration,
     shared: &mut Shared,
 ) -> Progress {
-    let (me, peer) = (
-        shared.names.of(node).clone(),
-        shared.number_of(name).unwrap_or(node),
-    );
+    let me = shared.names.of(node).clone();
+    let peer = shared.number_of(name).unwrap_or(node);
+
     let reaches = |at| shared.otp.can_open(at, peer) || shared.otp.answers(at, peer);
     let members = match (reaches(node), age.is_zero()) {
         (true, _) => &[],
         (false, true) => return Progress::Again(SILENCE),
         (false, false) => members,
     };
+
     let keeps = |at: &NodeName| {
         let (number, _) = relay(node, [&me, at], KNOCK_LIMIT, shared).ok()?;
         Some((
@@ -241,6 +246,7 @@ fn knock(
     } else {
         KNOCK_LIMIT
     };
+
     let otp = &shared.otp;
     let answering: BTreeSet<_> = otp
         .links(node)
@@ -256,5 +262,6 @@ fn knock(
         answering,
     };
     shared.truth.knocks.insert((node, peer), knock);
+
     Progress::Done(took.saturating_sub(age), Outcome::Knocked(keeps))
 }

@@ -103,6 +103,7 @@ impl Otp {
             reports: Vec::new(),
             losses: Vec::new(),
         };
+
         if let Some(chat) = config.chat {
             let first = chance.between(Duration::ZERO, chat, &[1]);
             for node in 0..config.nodes {
@@ -253,6 +254,7 @@ impl Otp {
             self.nodes[node].held.push(event);
             return;
         }
+
         match event {
             Event::Arrives {
                 from,

@@ -55,7 +55,8 @@ impl Otp {
         };
         // The first lost packet was the next tick.
         let lost = stall.heard + self.config.tick();
-        let (mut at, mut wait) = (lost, FIRST_WAIT);
+        let mut at = lost;
+        let mut wait = FIRST_WAIT;
         while at < self.now {
             at = at + wait;
             wait = LONGEST_WAIT.min(wait * 2);
