@@ -215,6 +215,7 @@ impl Cluster {
                 }
                 None => true,
             });
+
             let plans = nodes.into_iter().filter_map(|node| {
                 let plan = self.plan(session, node, tried.entry(node.clone()).or_default())?;
                 Some((node.clone(), plan))
@@ -223,7 +224,9 @@ impl Cluster {
             if plans.is_empty() {
                 return;
             }
-            let (pause, challenge) = (session.way().head_start(), self.challenge);
+
+            let pause = session.way().head_start();
+            let challenge = self.challenge;
             let reads = stream::iter(plans).map(|(node, plan)| async move {
                 let read = async |way: &Way| read(way, &plan, challenge).await;
                 let answer = first_answer(&plan.ways, pause, read).await;
@@ -246,12 +249,14 @@ impl Cluster {
                 relays_facts: true,
             });
         }
+
         let is_open = own.as_ref().is_some_and(Way::is_open_and_direct);
         let mut ways = self.relayed(node);
         ways.retain(|way| {
             let relay = way.relay().cloned();
             tried.relays.len() < MAX_RELAYS && relay.is_some_and(|it| tried.relays.insert(it))
         });
+
         // The dial may only have been slow.
         let facts = self.members.get(node).map(|member| &member.facts);
         if tried.rounds == 2
@@ -261,6 +266,7 @@ impl Cluster {
             let at = if is_open { 0 } else { ways.len() };
             ways.splice(at..at, own);
         }
+
         (!ways.is_empty()).then_some(Plan {
             ways,
             dial: session.peer.timeout,
@@ -269,11 +275,13 @@ impl Cluster {
     }
 
     fn add(&mut self, node: NodeName, partition: usize, read: Result<(Way, Read), RpcError>) {
-        let (mut rust, mut load) = (None, None);
+        let mut rust = None;
+        let mut load = None;
         let answer = read.map(|(way, (answer, found))| {
             load = found;
             (way.with_overload(found.is_some()), answer)
         });
+
         let (facts, links, excuse) = match answer {
             Ok((way, Answer::Rust(nodes))) => {
                 let is_hidden = way.route(Duration::ZERO).ends_hidden();
@@ -296,6 +304,7 @@ impl Cluster {
             ),
             Err(why) => (Err(why), Links::new(), None),
         };
+
         let member = Member {
             partition,
             facts,

@@ -38,22 +38,29 @@ impl Examination {
     pub(super) async fn collect(request: &Request<'_>, cx: &Context) -> Result<Self, Failure> {
         let agents = LocalAgent::all(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await;
         let mut targets = Targets::find(request, &agents, cx).await?;
+
         let mut routes = Routes::default();
         let peers = targets.peers(request, &agents, cx).await?;
         routes.dial(peers, None).await;
+
         let draining = agents.iter().flat_map(|agent| agent.health().draining);
         let mut cluster = Cluster::new(draining.collect());
         cluster.extend(&routes.sessions).await;
+
+        // The nodes are asked first: no source is guessed beside a library that finds their peers.
         let wanted = wanted::ask_all(&cluster, &routes.sessions).await;
-        let (first, limit) = (targets.nodes.first(), request.connection.timeout);
+        let first = targets.nodes.first();
+        let limit = request.connection.timeout;
         let libraries = wanted::libraries(&wanted);
         let mut sources = Sources::collect(&agents, first, &libraries, limit, cx).await;
+
         if request.nodes.is_empty() {
             let listed = mem::take(&mut sources.listed);
             let absent = targets.add_absent(listed, &cluster, request, cx).await?;
             routes.dial(absent, Some(&mut sources.apart)).await;
             cluster.extend(&routes.sessions).await;
         }
+
         cluster.confirm(&routes.sessions).await;
         let survey = Survey::take(&cluster, request.senders).await;
         Ok(Self {

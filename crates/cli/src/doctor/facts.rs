@@ -82,11 +82,13 @@ impl Facts {
         let get = |key| map.get_atom(key);
         let global = |key| get("global")?.as_map()?.get_atom(key);
         let addresses = |key| get(key)?.as_list()?.iter().map(address).collect();
+
         let time = get("time")?.as_i64()?;
         let ahead_of = |ours: SystemTime| {
             let ours = ours.duration_since(UNIX_EPOCH).ok()?.as_millis();
             time.checked_sub(ours.try_into().ok()?)
         };
+
         let locks = get("locks").and_then(Term::as_list).unwrap_or_default();
         let seen = get("addresses").and_then(Term::as_list).unwrap_or_default();
         Some(Self {

@@ -23,7 +23,8 @@ pub(super) async fn find(
         .await
         .unwrap_or_default();
     let greetings = join_all(entries.iter().map(|entry| greeting(PROBE, entry, limit))).await;
-    let (mut nodes, mut nameless) = (Vec::new(), Vec::new());
+    let mut nodes = Vec::new();
+    let mut nameless = Vec::new();
     for (entry, greeting) in entries.into_iter().zip(greetings) {
         match greeting {
             Ok(node) if node.flags.contains(Flags::PUBLISHED) && !is_helper(&node.name) => {

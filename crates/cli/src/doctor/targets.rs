@@ -70,6 +70,8 @@ impl Targets {
                 )),
             }
         }
+
+        // Nodes that only share a host may belong to different applications.
         targets.is_one_cluster = !request.nodes.is_empty() || targets.nodes.len() <= 1;
         Ok(targets)
     }
@@ -110,7 +112,9 @@ impl Targets {
             self.findings
                 .push(NAME.warn("not_checked", text, "pass them as NODE arguments"));
         }
-        let (mut peers, files) = (Vec::new(), &request.connection.cookies);
+
+        let mut peers = Vec::new();
+        let files = &request.connection.cookies;
         for (node, port) in listed.iter().take(MAX_ABSENT) {
             let mut peer = self.peer(Some(node), request, cx).await?;
             peer.port = peer.port.or(*port);
@@ -122,6 +126,7 @@ impl Targets {
             }
             peers.push(peer);
         }
+
         self.add(
             "listed by a source",
             listed.into_keys().take(MAX_ABSENT).collect(),

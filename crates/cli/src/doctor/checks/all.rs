@@ -76,7 +76,9 @@ pub(in crate::doctor) fn report(exam: &Examination, asked: Vec<Vec<Finding>>) ->
         cookies: member_cookies::change(exam),
         ..Report::default()
     };
-    let (groups, mut asked) = (exam.groups(), asked.into_iter());
+
+    let groups = exam.groups();
+    let mut asked = asked.into_iter();
     let mut reviews = Vec::new();
     for row in CHECKS {
         match row {
@@ -99,6 +101,8 @@ pub(in crate::doctor) fn report(exam: &Examination, asked: Vec<Vec<Finding>>) ->
             Row::Review(review) => reviews.push(review),
         }
     }
+
+    // Reviews come last, because they depend on the findings of the other checks.
     for review in reviews {
         review(exam, &mut report);
     }

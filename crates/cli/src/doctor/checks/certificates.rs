@@ -21,7 +21,8 @@ const LINES: usize = 10;
 static VERIFIES: Program = Program::new(include_str!("verifies.erl"));
 
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
-    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
+    let cluster = &exam.cluster;
+    let sessions = &exam.routes.sessions;
     let tls = |session: &Session| session.peer.tls.as_ref().map(Tls::is_mutual);
     let uses_tls = |session: &Session| tls(session).is_some();
     let answers = ask_each(cluster, sessions, uses_tls, |route| read(route).boxed()).await;

@@ -44,6 +44,7 @@ pub(crate) async fn check(
             vec![COOKIE.fail("no_cookie", "no cookie was found here", cure)],
         ));
     };
+
     let shown = |which: &str, found: &FoundCookie| {
         let source = &found.source;
         match fingerprints.get(&found.secret_cookie) {
@@ -54,6 +55,7 @@ pub(crate) async fn check(
     let old = cookies.old.as_ref().map(|old| shown("old one", old));
     let new = shown(if old.is_some() { "new one" } else { "one" }, &cookies.new);
     let new = new + build_note(peer.has_build_cookie);
+
     let connect = async |name| peer.connect(name, cookies).await;
     let (me, finding) = match peer.under_free_name(connect).await {
         Ok(me) => {
@@ -76,6 +78,7 @@ pub(crate) async fn check(
         }
         Err(why) => return Err(why),
     };
+
     let weakness = Weakness::of(&cookies.new.secret_cookie)
         .into_iter()
         .min_by_key(|weakness| weakness.is_guessable());

@@ -26,6 +26,7 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
     if peer.target().port.is_some() || addresses.is_empty() {
         return vec![EPMD.ok("not needed, the port is known")];
     }
+
     let ask = async |ip| {
         let epmd = SocketAddr::new(ip, peer.epmd_port);
         client::names(epmd, peer.timeout)
@@ -42,8 +43,10 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
             )];
         }
     };
+
     let shown = |entry: &NameEntry| format!("{} at port {}", entry.alive, entry.port);
     let mut findings = vec![EPMD.ok(format!("{epmd} has {}", list(entries.iter().map(shown))))];
+
     let tries = entries.iter().take(MAX_ENTRIES).map(async |entry| {
         is_refused(addresses, entry.port)
             .await

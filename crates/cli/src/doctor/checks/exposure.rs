@@ -9,7 +9,9 @@ use crate::doctor::finding::{Check, Finding};
 const EXPOSURE: Check = Check("exposure");
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
-    let (mut epmds, mut ports, mut unknown) = (BTreeSet::new(), Vec::new(), Vec::new());
+    let mut epmds = BTreeSet::new();
+    let mut ports = Vec::new();
+    let mut unknown = Vec::new();
     for (node, facts) in exam.answers() {
         epmds.extend(facts.public_epmd.iter().flatten().copied());
         ports.extend(
@@ -23,6 +25,7 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             unknown.push(node);
         }
     }
+
     let mut findings = Vec::new();
     if !epmds.is_empty() {
         let text = format!("EPMD listens on a public address: {}", list(epmds));
@@ -32,14 +35,17 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             "set ERL_EPMD_ADDRESS to the private address, or block the port in a firewall",
         ));
     }
+
     if !ports.is_empty() {
         let text = format!("distribution listens on a public address: {}", list(ports));
         let cure = "set -kernel inet_dist_use_interface to the private address, or block the port in a firewall";
         findings.push(EXPOSURE.warn("public_port", text, cure));
     }
+
     if !unknown.is_empty() {
         let text = format!("cannot read the listening addresses of {}", list(unknown));
         findings.push(EXPOSURE.warn("not_checked", text, "run ss -ltnp on that host"));
     }
+
     EXPOSURE.or_ok(findings, "no EPMD or member listens on a public address")
 }

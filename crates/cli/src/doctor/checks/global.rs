@@ -10,7 +10,9 @@ use crate::doctor::finding::{Check, Finding};
 const GLOBAL: Check = Check("global");
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
-    let (answers, processes) = (&exam.answers(), &exam.processes);
+    let answers = &exam.answers();
+    let processes = &exam.processes;
+
     let [mut silent, mut unknown, mut syncs, mut own_lock, mut locks] =
         [const { BTreeSet::new() }; 5];
     for (node, facts) in answers {
@@ -34,16 +36,19 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             };
         }
     }
+
     let mut findings = Vec::new();
     if !silent.is_empty() {
         let text = format!("global_name_server does not answer on {}", list(silent));
         findings.push(GLOBAL.fail("no_answer", text, "restart that node"));
     }
+
     if !syncs.is_empty() {
         let text = format!("syncs still pending after {SECOND_LOOK:?}: {}", list(syncs));
         let cure = "restart the node that the others wait for: global:sync/0 hangs until then";
         findings.push(GLOBAL.fail("sync_pending", text, cure));
     }
+
     if !own_lock.is_empty() {
         let text = format!(
             "global's own lock is still held after {SECOND_LOOK:?}, by {}",
@@ -55,11 +60,13 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             "restart that node, or end the process if it is the application's: no name can be registered until then",
         ));
     }
+
     if !locks.is_empty() {
         let text = format!("still held after {SECOND_LOOK:?}: {}", list(locks));
         let cure = "unless the application means to keep it, see what the process waits for: the lock is released when it ends";
         findings.push(GLOBAL.warn("lock_held", text, cure));
     }
+
     if !unknown.is_empty() {
         let text = format!(
             "cannot read global's settings and pending syncs on {}",
@@ -67,5 +74,6 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         );
         findings.push(GLOBAL.warn("not_checked", text, "look at global:info() there"));
     }
+
     GLOBAL.or_ok(findings, "no sync is pending, no lock stays held")
 }

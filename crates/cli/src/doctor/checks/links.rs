@@ -27,12 +27,14 @@ fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
         let cause = cause(fault.kind, !survey.senders.is_empty());
         by_cause.entry(cause).or_default().push(fault);
     }
+
     let mut findings = Vec::new();
     for ((code, cure), faults) in by_cause {
         let text = list(faults.iter().map(|fault| describe(fault))) + &shared_end(&faults);
         findings.push(LINKS.fail(code, text, cure));
     }
     findings.extend(survey.senders.iter().map(|it| of_senders(it, processes)));
+
     if !survey.unmeasured.is_empty() {
         let text = format!(
             "cannot read the losses of the links on {}",
@@ -41,6 +43,7 @@ fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
         let cure = "they need a node on Linux; if it is one, give a longer --timeout";
         findings.push(LINKS.warn("not_checked", text, cure));
     }
+
     if findings.is_empty() && !survey.sound.is_empty() {
         let sizes = match survey.has_sent_large {
             true => "small and large",
@@ -162,6 +165,7 @@ fn of_senders(senders: &Senders, processes: &Processes) -> Finding {
             "give a longer --timeout",
         ),
     };
+
     let waiting = list(senders.suspended.iter().map(process));
     let text = match senders.suspended.is_empty() {
         true => what,

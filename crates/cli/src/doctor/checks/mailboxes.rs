@@ -8,8 +8,12 @@ use crate::doctor::finding::{Check, Finding};
 const MAILBOXES: Check = Check("mailboxes");
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
-    let (answers, processes) = (&exam.answers(), &exam.processes);
-    let (mut growing, mut partial, mut unread) = (Vec::new(), Vec::new(), Vec::new());
+    let answers = &exam.answers();
+    let processes = &exam.processes;
+
+    let mut growing = Vec::new();
+    let mut partial = Vec::new();
+    let mut unread = Vec::new();
     for &(node, facts) in answers {
         growing.extend(facts.huge_mailboxes().iter().map(|it| (node, it)));
         match &facts.mailboxes {
@@ -18,17 +22,20 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             None => unread.push(node),
         }
     }
+
     let mut findings = Vec::new();
     if !growing.is_empty() {
         growing.sort_by_key(|(_, mailbox)| std::cmp::Reverse(mailbox.length));
         let text = list(growing.iter().map(|(node, mailbox)| {
             let process = processes.on_node(node, &mailbox.pid);
-            let (length, growth) = (mailbox.length, mailbox.growth);
+            let length = mailbox.length;
+            let growth = mailbox.growth;
             format!("{process} has {length} messages ({growth} more than at the first look)")
         }));
         let cure = "see what the process waits for with trunkline top, or slow down its senders: the node will run out of memory";
         findings.push(MAILBOXES.warn("mailbox_growing", text, cure));
     }
+
     if !partial.is_empty() {
         let text = format!(
             "read only the processes with a name on {}, which has more than {MAX_SCANNED}",
@@ -40,9 +47,11 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             "trunkline top --mailboxes reads all of them",
         ));
     }
+
     if !unread.is_empty() {
         let text = format!("cannot read the mailboxes in time on {}", list(unread));
         findings.push(MAILBOXES.warn("not_checked", text, "give a longer --timeout"));
     }
+
     MAILBOXES.or_ok(findings, "none is huge and growing")
 }

@@ -66,7 +66,8 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
         return Some(COOKIE.fail("cookies_differ", text, SAME_FOR_ALL));
     }
 
-    let (mut pairs, mut own_differ) = (Vec::new(), false);
+    let mut pairs = Vec::new();
+    let mut own_differ = false;
     for (n, a) in members.iter().enumerate() {
         for b in members.iter().skip(n + 1) {
             let Some((of_a, of_b)) = a.towards(b.node).zip(b.towards(a.node)) else {
@@ -109,19 +110,22 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
 
 /// The nodes with the old cookie and those with the new one. `None` unless a session has two cookies.
 pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
-    let (cluster, fingerprints) = (&exam.cluster, &exam.routes.fingerprints);
+    let cluster = &exam.cluster;
+    let fingerprints = &exam.routes.fingerprints;
     let (cookies, [new, old]) = exam.routes.sessions.iter().find_map(|session| {
         Some((
             &session.cookies,
             known(&session.cookies, cluster.challenge)?,
         ))
     })?;
+
     let shown = |found: &FoundCookie| fingerprints.get(&found.secret_cookie).map(str::to_owned);
     let mut change = CookieChange {
         new_fingerprint: shown(&cookies.new),
         old_fingerprint: cookies.old.as_ref().and_then(shown),
         ..CookieChange::default()
     };
+
     for (node, member) in &cluster.members {
         let is_direct = || cluster.way(node).is_some_and(|way| way.relay().is_none());
         let own = match &member.facts {
@@ -140,6 +144,8 @@ pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
         };
         group.insert(node.to_string());
     }
+
+    // A node that is away may come back with either cookie.
     let members = BTreeSet::from_iter(cluster.members.keys().map(NodeName::canonical));
     let expected = exam.targets.nodes.union(&exam.sources.all);
     let away = expected.filter(|node| !members.contains(&node.canonical()));

@@ -16,7 +16,9 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
 }
 
 fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
-    let (mut answered, mut draining, mut unable) = (Vec::new(), Vec::new(), Vec::new());
+    let mut answered = Vec::new();
+    let mut draining = Vec::new();
+    let mut unable = Vec::new();
     let mut rust = Vec::new();
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
@@ -36,6 +38,7 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
             Some(silence) => silent.entry(*silence).or_default().push(node),
         }
     }
+
     let mut findings = Vec::new();
     if !answered.is_empty() {
         findings.push(MEMBERS.ok(list(answered)));
@@ -44,10 +47,12 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
         let text = format!("Rust, so only connections are checked: {}", list(rust));
         findings.push(MEMBERS.ok(text));
     }
+
     for (silence, nodes) in silent {
         findings.push(of_silence(silence, &list(nodes)));
     }
     findings.extend(super::overload::check(cluster));
+
     if !draining.is_empty() {
         let text = format!("stopping as planned, and not asked: {}", list(draining));
         findings.push(MEMBERS.warn("draining", text, "no action needed during a deploy"));
@@ -110,6 +115,7 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
             return MEMBERS.warn("not_checked", text, "see the check links");
         }
     };
+
     let text = format!("connected, but no answer from {nodes}{evidence}");
     MEMBERS.fail("no_answer", text, cure)
 }

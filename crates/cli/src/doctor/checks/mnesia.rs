@@ -18,7 +18,8 @@ const MNESIA: Check = Check("mnesia");
 type Databases = BTreeMap<NodeName, Result<Option<Database>, RpcError>>;
 
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
-    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
+    let cluster = &exam.cluster;
+    let sessions = &exam.routes.sessions;
     let look = || ask_each(cluster, sessions, |_| true, |route| read(route).boxed());
     let first = look().await;
     let before = pairs(cluster, &first);
@@ -72,6 +73,7 @@ fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
     if nodes.is_empty() {
         return Vec::new();
     }
+
     let mut missing = BTreeMap::new();
     for (node, database) in running(databases) {
         for other in database.missing() {
@@ -80,6 +82,7 @@ fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
                 is_connected(cluster, node, other) && !has_answered;
         }
     }
+
     let text = match missing.is_empty() {
         true => format!("runs on {}, with all of its db_nodes", list(nodes)),
         false => format!(

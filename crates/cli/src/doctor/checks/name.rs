@@ -51,7 +51,8 @@ pub(super) fn without_dot(exam: &Examination) -> Vec<Finding> {
 
 /// The names of members under which two nodes answer. A tunnel reaches only one address.
 pub(super) async fn duplicates(exam: &Examination) -> Vec<Finding> {
-    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
+    let cluster = &exam.cluster;
+    let sessions = &exam.routes.sessions;
     let Some(Session { peer, cookies, .. }) = sessions.iter().find(|it| it.peer.via.is_none())
     else {
         return Vec::new();

@@ -49,6 +49,7 @@ fn judge(
             let text = format!("{node} was taken out of service by trunkline {verb}");
             findings.push(PATHS.warn(code, text, format!("trunkline join {node} undoes that")));
         }
+
         if answers.iter().all(|(_, facts)| facts.is_hidden) {
             let text = format!("{nodes} is hidden, so nodes() never lists it");
             findings.push(PATHS.warn(
@@ -69,6 +70,7 @@ fn judge(
             partitions.push(format!("[{nodes}]"));
         }
     }
+
     partitions.extend(of_rust_nodes(cluster));
     if partitions.len() > 1 {
         let text = format!("no connection between {}", list(partitions));
@@ -78,6 +80,7 @@ fn judge(
                 .warning_if(!is_one_cluster),
         );
     }
+
     if let Some([from, to]) = cluster.missing.first() {
         let opts_out = |node: &NodeName| {
             // A Rust node doesn't report `connect_all`, so the other members' setting is used.
@@ -88,6 +91,7 @@ fn judge(
             let mut answers = cluster.answers();
             answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
         };
+        // With `connect_all` off, OTP does not complete the mesh.
         let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
         let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
         let cure = format!(
@@ -100,6 +104,7 @@ fn judge(
                 .warning_if(may_be_intended),
         );
     }
+
     // A Rust node that only calls others is hidden on purpose.
     let is_client = cluster.members.values().any(Member::is_hidden_rust);
     if findings.is_empty() && cluster.members.len() == 1 && !is_client {
@@ -159,6 +164,7 @@ pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec
         }
         findings.push(PATHS.fail("path_missing", text, cure));
     }
+
     let mut held = BTreeMap::new();
     let absent = status.absent().into_iter();
     for peer in absent.filter(|peer| !draining.contains(&peer.node)) {
@@ -167,6 +173,7 @@ pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec
             peers.push(&peer.node);
         }
     }
+
     for (why, peers) in held.into_values() {
         let text = format!("the join with {} is held back: {}", list(peers), why.text);
         // A broken path has failed above.

@@ -18,6 +18,7 @@ pub(crate) async fn check(peer: &Peer) -> (Finding, Vec<IpAddr>) {
     if let Some(ip) = peer.target().address.or_else(|| peer.node.ip()) {
         return (RESOLVER.ok(format!("not needed for {ip}")), vec![ip]);
     }
+
     let host = peer.node.host();
     let resolver = Resolver::system().with_deadline(peer.timeout);
     let (found, answers) = tokio::join!(
@@ -26,6 +27,7 @@ pub(crate) async fn check(peer: &Peer) -> (Finding, Vec<IpAddr>) {
     );
     let detail = answers.unwrap_or_else(|why| why.to_string());
     let addresses = found.ok().and_then(Result::ok).unwrap_or_default();
+
     let remote_v4 = addresses
         .iter()
         .filter(|ip| ip.is_ipv4() && !ip.is_loopback());

@@ -52,7 +52,8 @@ const COMPARED: [Setting; 5] = [
 ];
 
 pub(super) fn compare(_: &Examination, answers: &Answers<'_>) -> Vec<Finding> {
-    let (mut findings, mut equal) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut equal = Vec::new();
     for Setting { name, value, cure } in COMPARED {
         let groups = group_by(answers, value);
         let values = describe(&groups);

@@ -28,7 +28,8 @@ pub(super) fn explained_routes(exam: &Examination) -> Vec<(NodeName, Finding)> {
 
 /// Rewrites a finding about a port that doesn't answer, if links or lists show more about `node`.
 pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) {
-    let (agents, survey) = (&exam.agents, &exam.survey);
+    let agents = &exam.agents;
+    let survey = &exam.survey;
     let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
     if finding.is_host_silent
         && let Some(evidence) = of_survey(node, survey).or_else(by_agent)

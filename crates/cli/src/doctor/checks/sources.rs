@@ -88,6 +88,7 @@ impl Sources {
                 .for_each(|agent| sources.read_agent(&agent.status, &agent.health().draining));
             return sources;
         }
+
         let has_file = !matches!(cx.config_file(), Ok(None));
         let choice = default_strategy(&cx.env).choice;
         if !libraries.is_empty() && !may_have_topology(cx) {
@@ -105,6 +106,7 @@ impl Sources {
             let is_tolerable = cx.or_warn::<(), _>(Err(why)).is_ok();
             sources.findings.push(finding.warning_if(is_tolerable));
         }
+
         // A variable of the platform does not show that this cluster uses the platform's API.
         if !has_file && !matches!(choice, StrategyChoice::Dns { .. } | StrategyChoice::Fly) {
             sources.listed.clear();
@@ -114,6 +116,7 @@ impl Sources {
                 .map(|finding| finding.warning_if(true))
                 .collect();
         }
+
         sources.all.extend(sources.listed.keys().cloned());
         sources
     }
@@ -150,7 +153,8 @@ impl Sources {
     }
 
     async fn ask_topology(&mut self, topology: Topology, me: Option<&NodeName>, limit: Duration) {
-        let (mut listed, mut has_failed) = (Listed::new(), false);
+        let mut listed = Listed::new();
+        let mut has_failed = false;
         let limit = match topology.strategy {
             "postgres" => limit.saturating_add(LISTENING),
             _ => limit,
@@ -159,6 +163,7 @@ impl Sources {
             .sources
             .into_iter()
             .map(async |source| (source.id.to_string(), ask(source, me, limit).await));
+
         for (id, (answer, quota)) in join_all(requests).await {
             match answer {
                 Ok(Answer { peers, notes }) => {
@@ -189,6 +194,7 @@ impl Sources {
             self.findings
                 .extend(quota.map(|quota| of_quota(&id, quota.remaining, quota.limit)));
         }
+
         if !has_failed {
             self.findings.push(of_count(
                 &topology.name,
@@ -197,6 +203,7 @@ impl Sources {
                 listed.len(),
             ));
         }
+
         if asks_dns(topology.strategy) && listed.len() == 1 {
             let peers = listed.keys().filter(|node| Some(*node) != me);
             self.sole_answers.extend(peers.cloned());
@@ -215,16 +222,19 @@ impl Sources {
             self.findings
                 .push(SOURCE.fail("not_attached", text, &why.cure));
         }
+
         status
             .topologies
             .iter()
             .for_each(|topology| self.read_topology(topology));
+
         let (apart, absent): (Vec<_>, Vec<_>) = status
             .absent()
             .into_iter()
             .partition(|peer| peer.runs_other_image());
         self.apart
             .extend(apart.into_iter().map(|peer| peer.node.clone()));
+
         let mut misnamed = BTreeMap::new();
         for peer in absent {
             match &peer.reason {
@@ -247,6 +257,7 @@ impl Sources {
                 }
             }
         }
+
         for (why, peers) in misnamed.into_values() {
             let text = format!(
                 "{} can't dial {}: {}",
@@ -258,6 +269,7 @@ impl Sources {
                 of_own_node(&why.code).map(|(check, code)| check.fail(code, text, &why.cure));
             self.findings.extend(finding);
         }
+
         self.findings.extend(paths::of_agent(status, draining));
     }
 

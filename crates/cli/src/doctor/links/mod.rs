@@ -119,11 +119,13 @@ impl Survey {
         let mut waiting = directions(self.sound.iter().cloned());
         let before = read(cluster, &waiting).await;
         let sent = send(cluster, &waiting, LARGE).await;
+
         let deadline = Instant::now() + limit.clamp(4 * RETRANSMISSION, 20 * RETRANSMISSION);
         while !waiting.is_empty() {
             sleep(RETRANSMISSION).await;
             let is_last = Instant::now() >= deadline;
             let after = read(cluster, &waiting).await;
+
             let mut still = Vec::new();
             for [from, to] in pairs(&waiting) {
                 let was_taken = sent.get(&[from.clone(), to.clone()]);
@@ -163,6 +165,7 @@ async fn measure(cluster: &Cluster) -> Ends {
     });
     let all = all.filter(|pair| !pair.iter().any(|node| cluster.is_draining(node)));
     let mut ends: Ends = all.map(|pair| (pair, End::default())).collect();
+
     let mut open = directions(ends.keys().cloned());
     let first = read(cluster, &open).await;
     let mut previous = first.clone();
@@ -170,9 +173,11 @@ async fn measure(cluster: &Cluster) -> Ends {
         if open.is_empty() {
             break;
         }
+
         let sent = send(cluster, &open, burst).await;
         sleep(RETRANSMISSION).await;
         let readings = read(cluster, &open).await;
+
         for (from, peers) in &open {
             let (now, first) = (readings.get(from), first.get(from));
             let links = now.map(|now| now.links(previous.get(from)));
@@ -187,6 +192,7 @@ async fn measure(cluster: &Cluster) -> Ends {
                 end.is_closed = now.is_some_and(|now| now.has_lost(first, to));
             }
         }
+
         previous = readings;
         let unclear = pairs(&open).filter(|[from, to]| verdict::is_unclear(&ends, from, to));
         open = directions(unclear);

@@ -103,7 +103,9 @@ fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
     let Some([ms, total, count, largest]) = traced.as_tuple() else {
         return Some((Trace::TooOld, suspended));
     };
-    let (ms, total) = (ms.as_u64()?.max(1), total.as_u64()?.max(1));
+
+    let ms = ms.as_u64()?.max(1);
+    let total = total.as_u64()?.max(1);
     let traced_rate = total.saturating_mul(1000) / ms;
     let link_rate = link_rate.unwrap_or(traced_rate);
     // A trace that has ended early has seen a pause and part of a burst. In the long run the senders are as fast as the link.
@@ -111,12 +113,14 @@ fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
         true => link_rate,
         false => traced_rate.min(link_rate),
     };
+
     let sender = |row: &Term| match row.as_tuple()? {
         [bytes, pid] => Some((pid.clone(), rate.saturating_mul(bytes.as_u64()?) / total)),
         _ => None,
     };
     let largest = largest.as_list()?.iter().filter_map(sender);
     let largest: Vec<_> = largest.filter(|(_, it)| *it >= link_rate / 10).collect();
+
     let trace = match large.as_list()? {
         pids @ [_, ..] if largest.is_empty() => Trace::Large {
             pids: pids.to_vec(),
@@ -160,7 +164,8 @@ mod tests {
     fn sender_of_large_messages_gets_the_traffic_that_the_trace_misses() {
         let answer = "{{10000, 9000, 1, [{9000, small}]}, [bulk, small], [bulk]}";
         let (trace, _) = parse(&answer.parse().unwrap(), Some(1_000_000)).unwrap();
-        let (pids, rate) = (vec![Term::atom("bulk")], 999_100);
+        let pids = vec![Term::atom("bulk")];
+        let rate = 999_100;
         assert_eq!(trace, Trace::Large { pids, rate });
     }
 }

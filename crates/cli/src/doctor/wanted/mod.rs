@@ -131,7 +131,8 @@ impl Wanted {
 
     /// Reads the connections again. They stay as they were if the node doesn't answer.
     pub(super) async fn renew(&mut self, session: &Session) {
-        let (way, args) = (session.way(), vec![Term::atom("connected")]);
+        let way = session.way();
+        let args = vec![Term::atom("connected")];
         let route = way.route(std::time::Duration::ZERO);
         if let Ok(nodes) = route.call("erlang", "nodes", args).await {
             self.connected.extend(node_names(&nodes));

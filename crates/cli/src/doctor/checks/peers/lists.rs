@@ -29,6 +29,7 @@ impl Lister<'_> {
         if !self.is_alone() || self.is_out {
             return findings;
         }
+
         if !idle.is_empty() {
             let text = format!(
                 "{node} has no peer, and no Cluster.Supervisor was found that runs the topologies of config :libcluster ({})",
@@ -37,6 +38,7 @@ impl Lister<'_> {
             let cure = "add {Cluster.Supervisor, [topologies]} to the application's children: libcluster doesn't read that key itself";
             findings.push(PEERS.warn("alone", text, cure));
         }
+
         // A node that has dialled a living host has got its address from the API. A host that is gone may be a former peer's.
         let has_found_a_host = self.wanted.known.iter().any(
             |peer| matches!(seen.get(peer), Some(Seen::Fault(fault, _)) if !matches!(fault.code, Some("epmd_unreachable" | "unresolved"))),

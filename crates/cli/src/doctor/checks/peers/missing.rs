@@ -16,12 +16,14 @@ impl Lister<'_> {
         if from.kind == Kind::EmptyHost {
             return of_empty_host(node, peer, from, seen);
         }
+
         let which = match from.nodes {
             Some(_) => format!("which {} lists", from.origin),
             None => "which it has dialled or heard of".to_owned(),
         };
         let text = format!("{node} is not connected to {peer}, {which}");
         let there = format!("run trunkline doctor {peer} on the host of {node}");
+
         // These sources list hosts. The library adds the part before the @, whatever runs there.
         let lists_hosts = from.query.is_some() || matches!(from.kind, Kind::Kubernetes(_));
         match seen {
@@ -106,7 +108,8 @@ impl Lister<'_> {
 
 /// The name of `peer` is a guess, so only the steps up to its host's EPMD prove something.
 fn of_empty_host(node: &NodeName, peer: &NodeName, from: &List, seen: &Seen) -> Finding {
-    let (host, origin) = (peer.host(), &from.origin);
+    let host = peer.host();
+    let origin = &from.origin;
     let text = format!("{node} finds no node on {host}, which {origin} lists");
     let has_other_nodes = |why: &Option<Reason>| matches!(why, Some(Reason::NotRegistered { registered, .. }) if !registered.is_empty());
     let cure =

@@ -51,13 +51,16 @@ struct Lister<'a> {
 
 /// Judges the dialled nodes. A node without such a library gets no finding.
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
-    let (cluster, sessions) = (&exam.cluster, &exam.routes.sessions);
-    let (mut asked, fingerprints) = (exam.wanted.clone(), &exam.routes.fingerprints);
+    let cluster = &exam.cluster;
+    let sessions = &exam.routes.sessions;
+    let mut asked = exam.wanted.clone();
+    let fingerprints = &exam.routes.fingerprints;
     let answers = sessions.iter().filter_map(|session| {
         let node = &session.peer.node;
         Some((session, cluster.facts(node)?, asked.remove(node)?))
     });
-    let (mut findings, mut listers) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut listers = Vec::new();
     for (session, facts, wanted) in answers {
         match wanted {
             Ok(wanted) => listers.push((session, Lister::new(wanted, facts))),
@@ -124,6 +127,7 @@ async fn look(
         let is_here = async || {
             first.via.is_none() && resolve(&first.node).await.into_iter().any(is_own_address)
         };
+
         let mut addresses = resolve(node).await;
         // A name that resolves to loopback here means this host. Only `localhost` means the node's host there too.
         if addresses.iter().any(IpAddr::is_loopback)
@@ -136,12 +140,14 @@ async fn look(
             return Seen::Itself;
         }
     }
+
     if let Some(fault) = lister.cannot_dial(node) {
         return Seen::Fault(fault, None);
     }
     let Some(target) = first.other(node) else {
         return Seen::BehindTunnel;
     };
+
     let peer = Peer {
         node: target.name,
         port: target.port,

@@ -169,6 +169,7 @@ fn of_link([ab, ba]: [End; 2]) -> Vec<(bool, Kind)> {
         let found = [(true, rule(ab, ba)), (false, rule(ba, ab))].into_iter();
         Vec::from_iter(found.filter_map(|(is_forward, kind)| Some((is_forward, kind?))))
     };
+
     if ab.is_closed || ba.is_closed {
         return vec![(true, Kind::Closed)];
     }
@@ -179,6 +180,7 @@ fn of_link([ab, ba]: [End; 2]) -> Vec<(bool, Kind)> {
             false => found,
         };
     }
+
     let mut found = Vec::new();
     if let Some(lossy) = [ab, ba].into_iter().find(End::is_lossy) {
         found = in_each_direction(loses);
@@ -188,6 +190,7 @@ fn of_link([ab, ba]: [End; 2]) -> Vec<(bool, Kind)> {
             found.push((true, Kind::Retransmits { lost, sent }));
         }
     }
+
     found.extend(in_each_direction(|end, _| {
         let rate = |it: Traffic| it.acked_bytes.saturating_mul(1000) / it.ms.max(1);
         let bytes_per_s = end.traffic.map(rate);
@@ -238,6 +241,7 @@ pub(super) fn silence(node: &NodeName, ends: &Ends, faults: &mut Vec<Fault>) -> 
     let links: Vec<_> = towards
         .filter_map(|([peer, _], end)| Some((kind(peer), end.traffic?)))
         .collect();
+
     let is_answered = |kind: Option<Kind>, traffic: Traffic| match kind {
         None => traffic.acked_bytes > 0,
         Some(kind) => kind == Kind::Unread,
@@ -254,6 +258,8 @@ pub(super) fn silence(node: &NodeName, ends: &Ends, faults: &mut Vec<Fault>) -> 
     } else {
         Silence::Unknown
     };
+
+    // Faults that only follow from the silence would blame the links for it.
     faults.retain(|fault| match (silence, fault.kind) {
         (Silence::Gone, _) | (Silence::Frozen, Kind::Unread | Kind::Saturated { .. }) => {
             fault.to != *node

@@ -121,7 +121,9 @@ fn link_that_ends_during_the_probe_is_one_fault() {
     };
     for other in [closed, stalled(5, 0), probed(0, 24, 24)] {
         let ends = ends(&[('a', 'b', other), ('b', 'a', closed)]);
-        let (from, to, kind) = (name('a'), name('b'), Kind::Closed);
+        let from = name('a');
+        let to = name('b');
+        let kind = Kind::Closed;
         assert!(!is_unclear(&ends, &from, &to));
         assert_eq!(faults(&ends), [Fault { from, to, kind }]);
     }
@@ -151,7 +153,8 @@ fn frozen_node_dead_host_and_bad_link_are_told_apart() {
         let mut faults = faults(&ends);
         (silence(&name('z'), &ends, &mut faults), faults.len())
     };
-    let (sound, dead) = (probed(0, 24, 24), stalled(5, 0));
+    let sound = probed(0, 24, 24);
+    let dead = stalled(5, 0);
     let unread = with(stalled(1, 1), |it| it.is_window_closed = true);
     let sending = with(sound, |it| it.received_bytes = 4);
     assert_eq!(explain(&[sound, unread]), (Silence::Frozen, 0));
