@@ -201,7 +201,8 @@ mod tests {
     #[tokio::test]
     async fn server_stops_while_clients_are_idle() {
         let server = start().await;
-        let (_silent, mut idle) = (server.connect().await, server.connect().await);
+        let _silent = server.connect().await;
+        let mut idle = server.connect().await;
         ask(&mut idle).await;
         server.stop.cancel();
         server.task.await.unwrap();

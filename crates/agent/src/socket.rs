@@ -156,6 +156,7 @@ mod tests {
                 stop.clone(),
             ));
         }
+
         let all = LocalAgent::all(&folders).await;
         let ours: Vec<_> = all
             .iter()
@@ -164,6 +165,7 @@ mod tests {
         assert_eq!(ours.len(), 2);
         assert_eq!(ours[0].node.as_str(), "a@10.0.0.1");
         assert_eq!(ours[0].cookie().await.unwrap().expose(), b"hush");
+
         let error = LocalAgent::only(&folders).await.unwrap_err().what();
         // Other agents may run on this host.
         let named = |node| error.contains(node);

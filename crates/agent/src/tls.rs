@@ -39,10 +39,12 @@ impl TlsFiles {
         if let Some(options) = &node.tls {
             return Some((Self::Named(options.clone()), "[node.tls]"));
         }
+
         let protocol = flags.find("-proto_dist");
         if !protocol.is_some_and(|flag| matches!(flag.value, "inet_tls" | "inet6_tls")) {
             return None;
         }
+
         let file = flags.find("-ssl_dist_optfile");
         let flag = file.or_else(|| flags.find("-ssl_dist_opt"))?;
         let words = flags.all("-ssl_dist_opt");
@@ -55,6 +57,7 @@ impl TlsFiles {
             );
             return None;
         }
+
         let words = Vec::from_iter(words.into_iter().map(str::to_owned));
         let files = match file.map(|file| PathBuf::from(file.value)) {
             None => Self::Words(words),
@@ -102,6 +105,7 @@ impl TlsFiles {
             false => word,
         };
         let whole_words = |words: Vec<String>| words.into_iter().map(whole_word).collect();
+
         match self {
             Self::Named(TlsOptions::Optfile(file)) => Self::Named(TlsOptions::Optfile(whole(file))),
             Self::Named(TlsOptions::Files {
@@ -253,7 +257,8 @@ mod tests {
     #[test]
     fn options_beside_a_file_are_used_as_by_the_otp_of_the_release() {
         let root = tempfile::tempdir().unwrap();
-        let (file, releases) = (root.path().join("tls.conf"), root.path().join("releases"));
+        let file = root.path().join("tls.conf");
+        let releases = root.path().join("releases");
         std::fs::create_dir(&releases).unwrap();
         let found = |erts: &str, options: &str, words: &str| {
             std::fs::write(&file, format!("[{{client, [{options}]}}].")).unwrap();

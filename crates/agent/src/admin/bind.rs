@@ -61,6 +61,7 @@ pub(crate) async fn bind_except(
     if let Some(addr) = configured {
         return TcpListener::bind(addr).await.map_err(|e| refused(addr, e));
     }
+
     let mut last = None;
     let ports = DEFAULT_LISTEN.port()..=DEFAULT_LISTEN.port() + TRIES;
     for port in ports.filter(|port| !of_node.contains(port)) {
@@ -82,6 +83,7 @@ pub(crate) async fn bind_except(
             Err(error) => return Err(AdminError::Refused(addr, error)),
         }
     }
+
     let (addr, error) = last.expect("the range of ports is not empty");
     Err(refused(addr, error))
 }

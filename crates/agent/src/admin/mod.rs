@@ -76,7 +76,8 @@ async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
         let text = "the node was told to stop\n".to_owned();
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
-    let (mut status, health) = (view.status(), view.health().unwrap_or_default());
+    let mut status = view.status();
+    let health = view.health().unwrap_or_default();
     show_planned(&mut status, &health);
     let answer = readiness(&status, view.min_nodes());
     with_silence(answer, &health, view.unready_when_silent())
@@ -118,6 +119,7 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
         let text = format!("{membership}, until trunkline join\n");
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
+
     let of_state = |state: &'static str| {
         let topologies = status.topologies.iter();
         topologies.filter(move |topology| topology.state == state)
@@ -129,6 +131,7 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
+
     let mut text = match nodes > wanted {
         true => format!("{nodes} nodes, at least {wanted} required\n"),
         false => format!("{nodes} of {wanted} nodes\n"),
@@ -145,6 +148,7 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
             None => format!("no path between {one} and {other}\n"),
         });
     }
+
     let absent = status.absent();
     for peer in absent.iter().take(MAX_ABSENT) {
         let why = peer.reason.as_ref().map_or(&peer.state, |why| &why.code);
@@ -239,6 +243,7 @@ mod tests {
             peer("d@h", "checking", None),
             peer("e@h", "missing", None),
         ];
+
         let said = |peers: &[serde_json::Value], attached: bool| {
             let topology = |name: &str| {
                 serde_json::json!({
@@ -253,11 +258,13 @@ mod tests {
             }));
             readiness(&status.unwrap(), 1).1
         };
+
         assert_eq!(
             said(&peers, true),
             "2 nodes, at least 1 required\nnot connected to c@h (cookie_mismatch)\nnot connected to d@h (checking)\n"
         );
         assert_eq!(said(&peers, false), "1 of 1 nodes\n");
+
         peers.extend((10..40).map(|n| peer(&format!("x{n}@h"), "waiting", None)));
         let said = said(&peers, true);
         assert!(

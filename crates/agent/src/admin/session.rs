@@ -25,6 +25,7 @@ impl Sessions {
         if getrandom::fill(&mut random).is_err() {
             return StatusCode::INTERNAL_SERVER_ERROR.into_response();
         }
+
         let uri = |name| {
             headers
                 .get::<header::HeaderName>(name)?
@@ -33,6 +34,7 @@ impl Sessions {
                 .parse::<Uri>()
                 .ok()
         };
+
         // Browsers share cookies between the ports of a host, and a host can have several agents.
         let port = uri(header::HOST)
             .and_then(|host| host.port_u16())
@@ -45,6 +47,7 @@ impl Sessions {
         if uri(header::ORIGIN).is_some_and(|origin| origin.scheme_str() == Some("https")) {
             cookie.push_str("; Secure");
         }
+
         let mut sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         sessions.push_front((pair, Instant::now()));
         sessions.truncate(MAX_SESSIONS);

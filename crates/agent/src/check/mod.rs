@@ -77,6 +77,7 @@ pub fn check_with_fallback(
             };
         }
     };
+
     let mut checker = Checker::new(document.as_ref(), env);
     let written = checker.examine();
     let Checker {
@@ -88,6 +89,7 @@ pub fn check_with_fallback(
         unknown,
         ..
     } = checker;
+
     let path = file.map(|(path, _)| path);
     let resolved = references::resolved(&root, env);
     let mut doubts = suspicious(&resolved, document.as_ref(), path);
@@ -102,6 +104,7 @@ pub fn check_with_fallback(
             .all(|mistake| mistake.section != doubt.section)
     });
     warnings.extend(doubts);
+
     let understood = match written {
         Some(written) if mistakes.is_empty() && !guessed => {
             let cookie = cookie_doubt(&written.node, &root, env);
@@ -126,6 +129,7 @@ pub fn check_with_fallback(
         }
         _ => None,
     };
+
     mistakes.sort_by_key(|mistake| mistake.line);
     warnings.sort_by_key(|warning| warning.line);
     Checked {
@@ -303,18 +307,21 @@ impl<'a> Checker<'a> {
         let Some(table) = section(&mut self.root, &error.place) else {
             return drop_section(&mut self.root, &error.place);
         };
+
         let is_written = table.contains_key(key);
         let key = if is_written { key } else { option_of(key) };
         let at = (error.place.clone(), key.to_owned());
         if is_unresolved(error) {
             self.unknown.insert(at.clone());
         }
+
         let done = if error.is_elsewhere() && !is_unresolved(error) {
             &mut self.placeholders
         } else {
             &mut self.repaired
         };
         let again = !done.insert(at);
+
         let of_topology = error.place.starts_with("topologies.");
         // A key with a valid value can still be wrong beside another one, so it goes.
         match replacement(error, key, table).filter(|_| !again) {

@@ -77,6 +77,7 @@ impl SyntaxMistake {
         let line = error.span().map_or(1, |span| line_at(text, span.start));
         let written = text.lines().nth(line - 1).unwrap_or_default().trim();
         let value = written.split_once('=').map_or(written, |(_, value)| value);
+
         let (what, cure) = if value.trim_start_matches(['[', ' ']).starts_with(CURLY) {
             (
                 "curly quotes are not valid in TOML",
@@ -105,6 +106,7 @@ impl SyntaxMistake {
             let cure = "correct the TOML syntax";
             return Self { line, what, cure };
         };
+
         let what = what.to_owned();
         Self { line, what, cure }
     }

@@ -145,6 +145,7 @@ impl EngineOptions {
         positive(&mut config.lasting_backoff_max, self.lasting_backoff_max);
         positive(&mut config.look_interval, self.look_interval);
         positive(&mut config.audit_interval, self.audit_interval);
+
         if let Some(grace) = self.removal_grace {
             config.removal_grace = grace.get();
         }
@@ -168,6 +169,7 @@ impl EngineOptions {
             Some(Removed::Keep) => OnRemoved::KeepAll,
             Some(Removed::Leave) | None => OnRemoved::Keep,
         };
+
         let (min, max) = (config.backoff_min, config.backoff_max);
         ordered("backoff_min", min, "backoff_max", max)?;
         let (min, max) = (config.lasting_backoff_min, config.lasting_backoff_max);

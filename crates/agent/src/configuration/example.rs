@@ -26,6 +26,7 @@ pub fn example(strategies: &[&'static Strategy]) -> String {
         "when to connect, and when to forget",
         ENGINE_FIELDS,
     );
+
     out.push_str(TOPOLOGIES);
     let variables = CHOSEN_BY.join(", ");
     line(
@@ -40,6 +41,7 @@ pub fn example(strategies: &[&'static Strategy]) -> String {
     for row in strategies {
         topology(&mut out, row, "");
     }
+
     section(
         &mut out,
         "admin",
@@ -166,10 +168,8 @@ mod tests {
         let own = tempfile::NamedTempFile::new().unwrap();
         let made = rcgen::generate_simple_self_signed(["ca".into()]).unwrap();
         std::fs::write(&own, made.cert.pem()).unwrap();
-        let (shown, own) = (
-            "/etc/ssl/certs/ca-certificates.crt",
-            own.path().to_str().unwrap(),
-        );
+        let shown = "/etc/ssl/certs/ca-certificates.crt";
+        let own = own.path().to_str().unwrap();
         for row in TABLE {
             let text = with_required_keys(row).replace(shown, own);
             let lines: Vec<_> = text.lines().collect();
@@ -229,6 +229,7 @@ mod tests {
             "{ a = { b = [] } }",
             "1979-05-27",
         ];
+
         // A topology with dots in its name, and the sections, to which the strategy makes no difference.
         let sections = ["topologies.\"a.b\"", "node", "engine", "admin", "node.tls"];
         for (n, row) in TABLE.iter().enumerate() {
@@ -242,6 +243,7 @@ mod tests {
                 .filter_map(|l| l.split_once(" = "))
                 .map(|(k, _)| k)
                 .collect();
+
             for value in junk {
                 // All keys at once.
                 let body: String = keys.iter().map(|k| format!("{k} = {value}\n")).collect();

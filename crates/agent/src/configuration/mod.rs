@@ -239,6 +239,7 @@ impl AgentConfig {
             topologies.push(topology);
             chosen = why;
         }
+
         Ok(Self {
             node: written.node,
             engine: written.engine,

@@ -220,6 +220,7 @@ fn environment_chooses_the_topology_when_none_is_configured() {
         Ok(config) => format!("{}: {}\n", config.topologies[0].name, config.chosen),
         Err(error) => format!("{error}\n"),
     };
+
     let all = [
         chosen(&[("FLY_APP_NAME", "hello")]),
         chosen(&[
@@ -242,6 +243,7 @@ fn environment_chooses_the_topology_when_none_is_configured() {
         chosen(&[("ECS_CONTAINER_METADATA_URI_V4", "http://127.0.0.1/v4/x")]),
         chosen(&[]),
     ];
+
     assert_snapshot!(all.concat(), @r"
     fly: $FLY_APP_NAME is set
     fly: $FLY_APP_NAME is set
@@ -305,6 +307,7 @@ fn own_node_is_named_by_the_topology_of_its_platform_or_by_all_that_agree() {
     let here = "metadata_url = 'http://127.0.0.1:1'\n";
     let on_droplet = [("DIGITALOCEAN_TOKEN", "t")];
     let elsewhere = [("RELEASE_NAME", "my_app")];
+
     for (text, env, expected) in [
         (dns("app"), &on_droplet, "app@ADDRESS"),
         (dns("app"), &elsewhere, "app@ADDRESS"),

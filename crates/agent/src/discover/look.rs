@@ -59,6 +59,7 @@ async fn look_at(
 ) -> Look {
     let asked = topology.sources.into_iter();
     let answers = join_all(asked.map(|source| ask(source, me.clone(), until, limit))).await;
+
     let mut peers = BTreeMap::new();
     let mut notes = Vec::new();
     let mut errors = Vec::new();
@@ -74,6 +75,7 @@ async fn look_at(
             Err(error) => errors.push((source, error)),
         }
     }
+
     let check = topology.health_check.as_ref();
     let checked = peers.into_values().map(|peer| check_one(check, peer));
     Look {

@@ -216,6 +216,7 @@ impl Watched {
         let Some(last) = self.sources.get_mut(source) else {
             return Vec::new();
         };
+
         let mut changes = Vec::new();
         match answer {
             Err(error) => {
@@ -230,12 +231,14 @@ impl Watched {
                     let source = source.clone();
                     changes.push(Change::Answers { source });
                 }
+
                 let notes: BTreeSet<_> = notes.into_iter().collect();
                 changes.extend(notes.difference(&last.notes).map(|note| Change::Note {
                     source: source.clone(),
                     note: note.clone(),
                 }));
                 last.notes = notes;
+
                 let named = peers.into_iter().map(|peer| (peer.node.clone(), peer));
                 last.peers = named.collect();
                 self.compare(&mut changes);
@@ -278,7 +281,8 @@ impl Watched {
         let Some(address) = known.peer.address.or_else(|| node.ip()) else {
             return;
         };
-        let (topology, node) = (self.name.clone(), node.clone());
+        let topology = self.name.clone();
+        let node = node.clone();
         checks.spawn(async move { (topology, node, check.check(address).await) });
     }
 

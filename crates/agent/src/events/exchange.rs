@@ -51,7 +51,10 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn query(self) -> String {
-        let (age, run, next, bytes) = (self.age_ms, self.run, self.next, self.bytes);
+        let age = self.age_ms;
+        let run = self.run;
+        let next = self.next;
+        let bytes = self.bytes;
         let listed = u8::from(self.listed);
         format!("age_ms={age}&run={run}&next={next}&bytes={bytes}&listed={listed}")
     }
@@ -253,7 +256,8 @@ impl LocalAgent {
     /// Its records for this query of [`Merged`](super::Merged).
     #[doc(hidden)]
     pub async fn records(&self, query: &str) -> Reply {
-        let (path, sent_ms) = (format!("/api/v1/records?{query}"), now_ms());
+        let path = format!("/api/v1/records?{query}");
+        let sent_ms = now_ms();
         match self.request(&path).await {
             Ok((_, json)) => Reply::of_json(&json, sent_ms),
             Err(_) => Unasked::Silent.into(),

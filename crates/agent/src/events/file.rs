@@ -109,7 +109,8 @@ impl Writer {
         epmd_port: u16,
         store: watch::Sender<Store>,
     ) -> Self {
-        let (env, node) = (env.clone(), node.to_owned());
+        let env = env.clone();
+        let node = node.to_owned();
         let (wake, woken) = sync_channel(1);
         let (running, ended) = oneshot::channel();
         let thread = std::thread::Builder::new().name("events".to_owned());
@@ -342,7 +343,8 @@ fn remove_others(folder: &Path) {
         (lock(&file) && (is_empty || version(&file) == Some(1))).then_some(file)
     };
     let candidate = |entry: fs::DirEntry| {
-        let (name, about) = (entry.file_name(), entry.metadata().ok()?);
+        let name = entry.file_name();
+        let about = entry.metadata().ok()?;
         let name = name.to_str()?;
         (name.starts_with(PREFIX) && name.contains('@') && about.is_file()).then_some(())?;
         unused(&entry.path())?;

@@ -73,7 +73,8 @@ impl Merged {
     /// Begins a round of [`take`](Self::take) and [`gather`](Self::gather).
     pub fn begin_round(&mut self) {
         let oldest = now_ms().saturating_sub(millis(self.span));
-        let (asked, share) = (std::mem::take(&mut self.asked), self.share());
+        let asked = std::mem::take(&mut self.asked);
+        let share = self.share();
         self.histories.retain(|node, history| {
             let offset = history.offset_ms;
             let is_recent = |it: &Record| it.at_ms.saturating_add_signed(offset) >= oldest;
@@ -110,11 +111,13 @@ impl Merged {
                 return;
             }
         };
+
         if !answer.listed.is_empty() {
             let names = answer.listed.iter().filter_map(|it| it.parse().ok());
             self.listed = names.collect();
         }
         self.asked.insert(node.clone(), Ok(()));
+
         let share = self.share();
         let history = self.histories.entry(node.clone()).or_default();
         // The agent read its clock between our two readings. An offset that agrees with that stays, so that times are stable.
@@ -122,12 +125,15 @@ impl Merged {
             .between
             .map(|at| at.wrapping_sub(answer.now_ms) as i64);
         history.offset_ms = history.offset_ms.max(low).min(high);
+
+        // In a new run the records begin anew, so the answer may repeat what we have.
         if let Some(first) = answer.records.first().filter(|_| answer.run != history.run) {
             history.records.retain(|it| it.at_ms < first.at_ms);
         }
         // What is kept of an agent's earlier run may be older.
         let kept = history.records.first().map_or(u64::MAX, |it| it.at_ms);
         history.first_ms = answer.first_ms.map(|first| first.min(kept));
+
         history.records.append(&mut answer.records);
         (history.run, history.next) = (answer.run, answer.next);
         history.is_cut |= answer.cut;
@@ -188,6 +194,7 @@ impl Merged {
     ) -> Reached {
         let shared = Mutex::new((self, earlier, linked));
         let lock = || shared.lock().unwrap_or_else(PoisonError::into_inner);
+
         let read = |hops: Vec<NodeName>| async move {
             let node = hops.last().unwrap_or(first).clone();
             let relay = hops.iter().nth_back(1).unwrap_or(first).clone();
@@ -202,11 +209,13 @@ impl Merged {
                 }
                 None => return Err(Unasked::Silent),
             };
+
             let (this, _, linked) = &mut *lock();
             linked.extend(links.iter().take(LIMITS.nodes).cloned());
             links.retain(|peer| this.is_open(&node, peer));
             Ok(links)
         };
+
         walk(first, LIMITS, read, |links| links.as_ref().ok()).await
     }
 

@@ -137,7 +137,8 @@ impl Recorder {
     }
 
     pub(super) async fn run(mut self, stop: CancellationToken) {
-        let (store, wake) = (self.records.live.store.clone(), self.records.writer.waker());
+        let store = self.records.live.store.clone();
+        let wake = self.records.writer.waker();
         let suspensions = async move {
             loop {
                 let record = suspension::next().await;
@@ -168,7 +169,8 @@ impl Recorder {
         self.inbox.receive_all();
         let due = self.inbox.waiting.len();
         let reads = self.inbox.waiting.iter().any(|(_, it)| needs_facts(it));
-        let (sampler, delay) = (&self.sampler, delay(&self.inbox.waiting));
+        let sampler = &self.sampler;
+        let delay = delay(&self.inbox.waiting);
         let mut facts = pin!(async move {
             sleep(delay).await;
             reads.then_some(())?;
@@ -256,6 +258,7 @@ impl Records {
                     self.unwatched_change(event)
                 }
             };
+
             if let Some((peer, event, why)) = change {
                 let listed = listed.get_or_insert_with(|| self.live.cluster.listed());
                 let has =
@@ -307,6 +310,7 @@ impl Records {
                 record.silent_ms = last.silent_ms().saturating_sub(waited);
                 record.stalled = last.was_stalled;
             }
+
             let is_planned = |peer| {
                 let why = why.to_owned();
                 let lost = ClusterEvent::Engine(Event::Lost { peer, why });
@@ -331,6 +335,7 @@ impl Records {
                 record.leaving = own.is_some();
             }
         }
+
         self.push(record, Readers::SHARED);
     }
 }
@@ -344,6 +349,7 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
         planned,
         ..Record::new(at_ms, Kind::Log)
     };
+
     let mut shared = true;
     match event {
         // The link has a record of its own.
@@ -385,6 +391,7 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
         _ if timeline_kind(event) == "source" => record.code = "source".into(),
         _ => {}
     }
+
     let timeline = Some(timeline_kind(event));
     (record, Readers { timeline, shared })
 }

@@ -99,6 +99,7 @@ impl Raised {
             }
         });
         let ended = ended.collect();
+
         let before = std::mem::take(&mut self.0);
         let mut began = Vec::new();
         for mut alarm in causes {

@@ -20,7 +20,8 @@ pub(super) async fn watch(cluster: Cluster, sampler: Sampler) {
     let mut noted_at = None::<Instant>;
     loop {
         sleep(PAUSE).await;
-        let (now, ages) = (Instant::now(), cluster.link_ages());
+        let now = Instant::now();
+        let ages = cluster.link_ages();
         let is_new = |age: &Duration| noted_at.is_none_or(|at| *age <= now - at);
         if ages.values().any(is_new) {
             let note = sampler.with_route(&[], UNTIL_ANSWERED, async |route| {

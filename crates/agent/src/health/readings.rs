@@ -141,6 +141,7 @@ async fn read(health: &LiveHealth, sampler: &Sampler) {
                 continue;
             }
         };
+
         bad.observe(&links, |peer| {
             peer.parse()
                 .is_ok_and(|peer| health.cluster.is_planned(&peer))
@@ -148,6 +149,7 @@ async fn read(health: &LiveHealth, sampler: &Sampler) {
         for (code, causes) in bad.alarms() {
             health.alarms.set(code, causes);
         }
+
         health.latest_links.set(links);
         sleep(pause).await;
     }
@@ -187,7 +189,8 @@ mod tests {
     async fn figures_of_a_lost_link_are_dropped_at_once() {
         let latest = latest();
         let (sender, events) = mpsc::unbounded_channel();
-        let (peer, why) = ("b@h".parse().unwrap(), String::new());
+        let peer = "b@h".parse().unwrap();
+        let why = String::new();
         let lost = ClusterEvent::Engine(Event::Lost { peer, why });
         sender.send(lost).unwrap();
         drop(sender);

@@ -66,6 +66,7 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
             }
             show(&health, count.silent);
         };
+
         let before = Instant::now();
         if let None | Some(Err(RpcError::Disconnected | RpcError::Timeout)) = answer {
             waits = Waits::default();
@@ -75,6 +76,7 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
             show(&health, count.silent);
             continue;
         }
+
         let lasted = std::mem::take(&mut count).silent;
         show(&health, Duration::ZERO);
         // An overloaded node answers each request late, and has one alarm for all of them.
@@ -82,13 +84,16 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
         let run_queue = answer.and_then(|it| it.ok()?.as_u64());
         let alarm = waits.observe(lasted.min(ALARM), INTERVAL, run_queue);
         health.alarms.set(NODE_OVERLOADED, Vec::from_iter(alarm));
+
         if is_pause {
-            let (time, node) = (duration(millis(lasted)), &health.node);
+            let time = duration(millis(lasted));
+            let node = &health.node;
             let line = format!("the node did not answer for {time}, and answers again · {node}");
             tracing::info!("{line}");
             let event = ClusterEvent::NodePaused { lasted, line };
             health.cluster.publish(&event);
         }
+
         sleep(INTERVAL).await;
     }
 }

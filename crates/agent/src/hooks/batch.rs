@@ -144,8 +144,11 @@ mod tests {
 
     #[test]
     fn alarm_and_its_end_have_their_kind_and_peer_and_a_pause_is_no_event() {
-        let (code, peer, line) = ("link_stalled", || Some("b@h".to_owned()), String::new);
+        let code = "link_stalled";
+        let peer = || Some("b@h".to_owned());
+        let line = String::new;
         let lasted = std::time::Duration::from_secs(3);
+
         let mut batch = Batch::default();
         for event in [
             ClusterEvent::AlarmRaised {
@@ -165,6 +168,7 @@ mod tests {
         ] {
             batch.add(&event, SystemTime::now(), &Kind::ALL);
         }
+
         let events = batch.events.into_iter().map(|it| (it.kind, it.peer));
         assert_eq!(
             Vec::from_iter(events),

@@ -24,9 +24,11 @@ pub(super) async fn run(
         .env("TRUNKLINE_TEXT", text)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
+        // With a group of its own, the programs that it starts can be killed with it.
         .process_group(0)
         .spawn();
     let mut shell = Shell(shell.map_err(|why| format!("cannot start /bin/sh: {why}"))?);
+
     let running = async {
         if let Some(mut stdin) = shell.0.stdin.take() {
             // The command need not read it.

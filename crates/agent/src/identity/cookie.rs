@@ -160,6 +160,7 @@ fn of_flags(launch: Option<Launch<'_>>, env: &Env, warn: bool) -> Option<FoundCo
             env.path("RELEASE_ROOT").is_some_and(has_file),
         ),
     };
+
     let mut all = flags.each(&["-setcookie", "--cookie", "--setcookie"]);
     // `-setcookie NODE COOKIE` is for one peer.
     all.retain(|(_, values, _)| values.len() < 2 || !values[0].contains('@'));
@@ -168,11 +169,13 @@ fn of_flags(launch: Option<Launch<'_>>, env: &Env, warn: bool) -> Option<FoundCo
     }
     let (flag, values, place) = all.pop()?;
     let shown = launch.map_or_else(|| place.to_owned(), |_| format!("{flag} in {place}"));
+
     // The script of a mix release adds a `-setcookie` of its own.
     if let (Some(value), true) = (values.first(), all.is_empty() && !is_mix) {
         let value = Some(value).filter(|it| place == release::CMD || !it.contains('$'))?;
         return Some(at(Cookie::new(*value).ok()?, CookieSource::Command(shown)));
     }
+
     if warn {
         tracing::warn!(
             "the node will use $HOME/.erlang.cookie, not this cookie or RELEASE_COOKIE: \

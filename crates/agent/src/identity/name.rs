@@ -99,15 +99,18 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
         // The node chose its name when it started, so don't make one up from this host's address.
         derived.host_basename = None;
     }
+
     let named = |node: Option<NodeName>, source| node.map(|node| Named { node, source }.into());
-    let (mut in_epmd, mut why) = (Ok(None), PlatformError::NoPlatform);
+    let mut in_epmd = Ok(None);
+    let mut why = PlatformError::NoPlatform;
     for source in order(asker) {
         let found = match source {
             Source::Flag => named(options.flag.clone(), NameSource::Flag),
             Source::Typed(launch) => {
                 let flag = launch.typed_name().filter(|it| !it.name.contains('@'));
                 flag.and_then(|flag| {
-                    let (node, source) = (flag.node(env)?, flag.place);
+                    let node = flag.node(env)?;
+                    let source = flag.place;
                     Some(Identity { node, source })
                 })
             }

@@ -209,7 +209,8 @@ fn log_source(found: &FoundCookie, is_of_build: bool) {
     let note = build_note(is_of_build);
     tracing::info!("the cookie is the one in {}{note}", found.source);
     for weakness in found.weaknesses() {
-        let (source, cure) = (&found.source, weakness.cure());
+        let source = &found.source;
+        let cure = weakness.cure();
         tracing::warn!("bad cookie: {weakness} · {source} · {cure}");
     }
 }

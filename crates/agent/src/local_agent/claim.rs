@@ -104,8 +104,11 @@ impl Claim {
             ClaimError::Name { node, source }
         })?;
         let Some(name) = held else {
-            let (node, pid, path) = (node.clone(), None, locked_name(node, epmd_port).into());
-            return Err(ClaimError::Taken { node, pid, path });
+            return Err(ClaimError::Taken {
+                node: node.clone(),
+                pid: None,
+                path: locked_name(node, epmd_port).into(),
+            });
         };
         let opened = files.and_then(|files| Ok((open(&files.socket)?, files)));
         let (listener, files) = match opened {
@@ -185,7 +188,8 @@ fn lock(node: &NodeName, path: &Path) -> Result<File, Refusal> {
         let mut holder = String::new();
         let read = file.read_to_string(&mut holder);
         let pid = read.ok().and_then(|_| holder.lines().next()?.parse().ok());
-        let (node, path) = (node.clone(), path.to_owned());
+        let node = node.clone();
+        let path = path.to_owned();
         return Err(Refusal::Taken(ClaimError::Taken { node, pid, path }));
     }
     let written = file

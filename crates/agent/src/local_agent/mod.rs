@@ -226,7 +226,8 @@ impl LocalAgent {
             let answer = Self::at(&socket).await;
             (socket, answer)
         });
-        let (mut found, mut silent) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut silent = Vec::new();
         for (socket, answer) in join_all(asked).await {
             match answer {
                 Ok(agent) => found.push(agent),

@@ -155,7 +155,8 @@ mod tests {
 
     #[test]
     fn totals_are_always_there_and_peers_on_request() {
-        let (totals, all) = (page(false), page(true));
+        let totals = page(false);
+        let all = page(true);
         for (text, line) in [
             (&totals, r#"trunkline_links{state="saturated"} 1"#),
             (&totals, r#"trunkline_links{state="stalled"} 0"#),

@@ -300,6 +300,7 @@ mod tests {
         });
         let stalled = json!({ "code": "link_stalled" });
         let health = json!({ "silent_ms": 2500, "alarms": [stalled, stalled] });
+
         let mut registry = Registry::default();
         registry.register_collector(Box::new(Page {
             status: serde_json::from_value(status).unwrap(),
@@ -313,6 +314,7 @@ mod tests {
         }));
         let mut text = String::new();
         prometheus_text::encode(&mut text, &registry).unwrap();
+
         let labels = r#"topology="the \"web\"\n""#;
         for line in [
             format!("trunkline_peers_listed{{{labels}}} 2"),

@@ -29,7 +29,8 @@ impl PlannedAway {
 
     /// Its lines of the page.
     pub(crate) fn page(self) -> String {
-        let (mut registry, mut lines) = (Registry::default(), String::new());
+        let mut registry = Registry::default();
+        let mut lines = String::new();
         registry.register_collector(Box::new(self));
         prometheus_text::encode(&mut lines, &registry).expect("a string takes every line");
         lines

@@ -43,7 +43,8 @@ pub(super) async fn follow(view: &LiveView, sampler: &Sampler, event: &watch::Se
     loop {
         merged.begin_round();
         // Our own records need no node.
-        let (query, sent_ms) = (merged.query(&own), now_ms());
+        let query = merged.query(&own);
+        let sent_ms = now_ms();
         let json = events::answer(&view.events, query.as_bytes());
         merged.take(&own, Reply::of_json(&json, sent_ms));
         drop(json);

@@ -97,7 +97,8 @@ impl EnvSh {
     /// The place of a variable and all its values, with known variables filled in. The values are joined, because it isn't
     /// known which branch of a `case` will run.
     pub(super) fn assigned(&self, name: &str) -> Option<(String, String)> {
-        let (code, wanted) = (&self.secret_code, format!("{name}="));
+        let code = &self.secret_code;
+        let wanted = format!("{name}=");
         let ends_word = |before: &str| !before.ends_with(|c: char| c.is_alphanumeric() || c == '_');
         let assigned = code.match_indices(&wanted);
         let assigned = assigned.filter(|(at, _)| ends_word(&code[..*at]));
@@ -213,6 +214,7 @@ mod tests {
                     .1,
             )
         };
+
         for (script, text) in [
             ("export OPTIONS=\"-a b\"", "-a b"),
             (
@@ -230,6 +232,7 @@ mod tests {
         ] {
             assert_eq!(read(script).as_deref(), Some(text), "{script}");
         }
+
         for none in ["# OPTIONS=1", "MY_OPTIONS=1", "echo $OPTIONS", ""] {
             assert_eq!(read(none), None, "{none}");
         }

@@ -219,7 +219,8 @@ impl Agent {
         } else {
             page
         };
-        let (tcp_view, tcp_stop) = (Arc::clone(&view), stop.clone());
+        let tcp_view = Arc::clone(&view);
+        let tcp_stop = stop.clone();
         let beam_runs = Arc::default();
         let later = address.bind_later(cluster.clone(), Arc::clone(&beam_runs));
         servers.spawn(log_failure("the admin address", async move {
@@ -361,10 +362,12 @@ async fn serve(
             never = systemd.ready_soon() => match never {},
         }
     };
+
     warn_of_two_names(config.node.name.as_ref(), env, &identity.node, "unset one");
     let cookie = identity::cookie(env, None, &config.node)?.ok_or_else(no_cookie)?;
     let agent = Agent::start(config, identity, cookie, env).await?;
     systemd.tell(READY);
+
     loop {
         tokio::select! {
             () = stop.cancelled() => break,
@@ -374,6 +377,7 @@ async fn serve(
             }
         }
     }
+
     systemd.tell("STOPPING=1");
     match agent.node {
         OwnNode::Attached(_) => {

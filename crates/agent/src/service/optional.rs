@@ -108,9 +108,11 @@ impl AdminAddress {
                 NODE_START
             }
         };
+        // The node may need the same port, so it gets the time to bind first.
         while self.waits_for_node() && !cluster.member_answers() && begun.elapsed() < limit() {
             sleep(LOOK).await;
         }
+
         loop {
             match admin::bind_except(self.configured, &self.node_ports).await {
                 Ok(listener) => {

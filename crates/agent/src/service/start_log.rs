@@ -19,14 +19,18 @@ pub(crate) fn log_start(
     topologies: &[Topology],
     admin: Option<&TcpListener>,
 ) {
-    let (node, source) = (&identity.node, &identity.source);
+    let node = &identity.node;
+    let source = &identity.source;
     tracing::info!("serving {node}, named by {source}");
     if let Some(why) = bad_address(node) {
         tracing::warn!("{why} · {source} · correct the address");
     }
+
     let names = config.names(env);
     for (topology, names) in topologies.iter().zip(&names) {
-        let (name, strategy, chosen) = (&topology.name, topology.strategy, &config.chosen);
+        let name = &topology.name;
+        let strategy = topology.strategy;
+        let chosen = &config.chosen;
         match &topology.off {
             None => {
                 tracing::info!("topology {name} ({strategy}), because {chosen} · nodes {names}")
@@ -34,6 +38,7 @@ pub(crate) fn log_start(
             Some(why) => tracing::info!("topology {name} ({strategy}) is off, because {why}"),
         }
     }
+
     if let Some(admin) = admin {
         log_admin(admin);
     }

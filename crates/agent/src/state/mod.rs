@@ -113,17 +113,20 @@ impl LiveStatus {
         let owners = node
             .filter(|_| self.cookie.all().len() > 1)?
             .cookie_owners();
+
         let names = |nodes: &BTreeSet<NodeName>| -> BTreeSet<String> {
             nodes.iter().map(NodeName::to_string).collect()
         };
         let (mut new, mut old) = (names(&owners.new), names(&owners.old));
         let mut unknown = names(&owners.unknown);
         unknown.insert(self.node.clone());
+
         let engine = self.cluster.status().engine;
         // Without a list the node seems alone. A topology that is off has no sources.
         let mut sources = engine.topologies.iter().flat_map(|it| &it.sources);
         let has_list = sources.all(|it| it.age.is_some() && it.error.is_none())
             && engine.topologies.iter().any(|it| it.listed > 0);
+
         for peer in engine.peers {
             let name = peer.node.to_string();
             // It may come back with either cookie.
@@ -136,6 +139,7 @@ impl LiveStatus {
             }
         }
         unknown.retain(|name| !new.contains(name) && !old.contains(name));
+
         Some(CookieChange {
             old_can_go: has_list && old.is_empty() && unknown.is_empty(),
             old_source: self.cookie.old_source(),
@@ -152,6 +156,7 @@ impl LiveStatus {
             let is_linked = |node: &_| engine.links.contains(node);
             !(peer.reason.as_ref()).is_some_and(|why| is_placeholder(&peer.node, why, is_linked))
         });
+
         let strategies = self
             .strategies
             .read()
@@ -166,6 +171,7 @@ impl LiveStatus {
             shown.off = off;
             shown
         });
+
         AgentStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             pid: std::process::id(),

@@ -125,7 +125,8 @@ mod tests {
     }
 
     fn visitor() -> Hold {
-        let (visitor, peer) = (name("shell"), name("b"));
+        let visitor = name("shell");
+        let peer = name("b");
         Hold::Visitor { visitor, peer }
     }
 

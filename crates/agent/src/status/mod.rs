@@ -340,6 +340,7 @@ impl TopologyStatus {
             (Some(_), _) => Some(STAYS_CURE),
             (None, alarm) => alarm.map(Alarm::cure),
         };
+
         Self {
             name: topology.topology.to_string(),
             strategy: strategy.to_owned(),
@@ -379,7 +380,9 @@ pub(crate) fn unlisted(peers: &[engine::PeerStatus]) -> Vec<PeerStatus> {
 #[doc(hidden)]
 pub fn duration(ms: u64) -> String {
     let seconds = ms / 1000;
-    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
+    let days = seconds / 86_400;
     let (large, small) = match (days, hours, minutes) {
         (0, 0, 0) => return format!("{seconds} s"),
         (0, 0, _) => ((minutes, "min"), (seconds % 60, "s")),

@@ -26,10 +26,12 @@ fn every_key_of_every_section_comes_from_a_variable() {
         let command = config.hooks.on_change.as_ref().map(|it| it.expose());
         format!("{config:?} {command:?}")
     };
+
     for section in ["node", "engine", "admin", "hooks"] {
         let takes_secret = |field: &&Field| field.secret && field.allowed.contains("{ env =");
         for field in fields(section).unwrap().iter().filter(|f| !takes_secret(f)) {
-            let (key, literal) = (field.name, field.shown().unwrap());
+            let key = field.name;
+            let literal = field.shown().unwrap();
             let (form, value) = match literal.parse().unwrap() {
                 Value::String(text) => ("{ env = 'VALUE' }", text),
                 Value::Table(tls) => (
@@ -42,6 +44,7 @@ fn every_key_of_every_section_comes_from_a_variable() {
                 understood(&format!("[{section}]\n{key} = {form}"), &value),
                 understood(&format!("[{section}]\n{key} = {literal}"), ""),
             );
+
             let unset = findings(&format!("[{section}]\n{key} = {form}"), &[]);
             assert!(unset.starts_with(&format!("warning: {key}")), "{unset}");
             assert_eq!(unset.lines().count(), 1, "{unset}");

@@ -34,7 +34,8 @@ fn refusal(path: &Path) -> String {
 fn folder_is_that_of_systemd_else_that_of_xdg() {
     let of = |vars: &[(&str, &str)]| path(&Env::from_iter(vars.iter().copied()), "a@h", 4369);
     let folder = |vars: &[(&str, &str)]| of(vars).unwrap().parent().unwrap().to_owned();
-    let (home, xdg) = (("HOME", "/"), ("XDG_STATE_HOME", "/x"));
+    let home = ("HOME", "/");
+    let xdg = ("XDG_STATE_HOME", "/x");
     let systemd = |folders| folder(&[("STATE_DIRECTORY", folders), xdg, home]);
     assert_eq!(systemd("/v/app:/v/trunkline"), Path::new("/v/trunkline"));
     assert_eq!(systemd("/v/app:/v/data"), Path::new("/v/app"));
@@ -57,7 +58,8 @@ fn home_that_does_not_exist_is_not_used() {
 #[test]
 fn log_has_an_error_only_for_a_folder_that_is_named_or_exists() {
     let folder = tempdir().unwrap();
-    let (there, missing) = (in_folder(&folder, "a@h"), folder.path().join("no/file"));
+    let there = in_folder(&folder, "a@h");
+    let missing = folder.path().join("no/file");
     let error = io::Error::other("denied");
     for (path, is_named, has_error) in [
         (None, false, false),

@@ -43,7 +43,8 @@ impl<'a> Absence<'a> {
 
     /// Says whether the node is back, and adds the records of its end and its return.
     pub(super) fn conclude(self, draft: &mut Draft<'a>) {
-        let (at, back) = (draft.at, self.back);
+        let at = draft.at;
+        let back = self.back;
         match back.map(|back| words::time(back.saturating_sub(at))) {
             Some(time) if self.is_restarted => {
                 draft.text += &format!("; restarted, and back after {time}");

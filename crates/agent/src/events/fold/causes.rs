@@ -301,6 +301,7 @@ fn broken<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         .iter()
         .filter_map(|it| it.end_with(DISCONNECT))
         .collect();
+
     let (cause, text) = match cuts.first().filter(|_| broke.is_none()) {
         Some(cut) if cuts.len() == losses.len() && cuts.iter().all(|it| it.node == cut.node) => {
             let peers = words::nodes(cuts.iter().map(Seen::peer));
@@ -311,7 +312,9 @@ fn broken<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         }
         // The order of two hosts' records within milliseconds is not sure.
         Some(cut) => {
-            let (node, peer, links) = (cut.node, cut.peer(), words::links(losses.len(), ""));
+            let node = cut.node;
+            let peer = cut.peer();
+            let links = words::links(losses.len(), "");
             let text = format!(
                 "{links} were cut at once; the first record is that {node} disconnected from {peer}"
             );
@@ -321,10 +324,8 @@ fn broken<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
             let mut others = Vec::from_iter(losses);
             let root = others.remove(broke.unwrap_or(0));
             let reasons = BTreeSet::from_iter(root.ends().map(|it| &*it.record.text));
-            let (ends, reasons) = (
-                words::nodes(root.nodes()),
-                Vec::from_iter(reasons).join(", "),
-            );
+            let ends = words::nodes(root.nodes());
+            let reasons = Vec::from_iter(reasons).join(", ");
             let text = format!("the link between {ends} broke ({reasons})");
             ("broken", text + &consequence(&others))
         }

@@ -131,7 +131,8 @@ pub(super) fn take_cuts<'a>(losses: &mut Vec<Loss<'a>>, causes: &[Loss<'a>]) -> 
 /// All losses, oldest first.
 pub(super) fn losses<'a>(all: &[Seen<'a>]) -> Vec<Loss<'a>> {
     let mut losses: Vec<Loss<'a>> = Vec::new();
-    let (mut latest, mut starts) = (BTreeMap::new(), BTreeMap::<_, Start>::new());
+    let mut latest = BTreeMap::new();
+    let mut starts = BTreeMap::<_, Start>::new();
     for &seen in all {
         let node = seen.node;
         let start = match seen.record.event {
@@ -143,6 +144,7 @@ pub(super) fn losses<'a>(all: &[Seen<'a>]) -> Vec<Loss<'a>> {
             }
             _ => continue,
         };
+
         let pair = (node.min(seen.peer()), node.max(seen.peer()));
         let last = latest
             .get(&pair)
@@ -227,7 +229,8 @@ impl<'a> Burst<'a> {
 
 /// Groups the losses that share nodes and are close in time. Each group is in order.
 pub(super) fn bursts(losses: Vec<Loss<'_>>) -> Vec<Vec<Loss<'_>>> {
-    let (mut ended, mut open) = (Vec::new(), Vec::<Burst<'_>>::new());
+    let mut ended = Vec::new();
+    let mut open = Vec::<Burst<'_>>::new();
     for loss in losses {
         ended.extend(open.extract_if(.., |it| it.reach < loss.at()));
         let mut related = Vec::from_iter(open.extract_if(.., |it| it.takes(&loss))).into_iter();

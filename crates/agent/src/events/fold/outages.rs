@@ -45,7 +45,9 @@ pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a
 }
 
 fn boots(all: All<'_>) -> Vec<Boot<'_>> {
-    let (mut boots, mut last, mut starting) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    let mut boots = Vec::new();
+    let mut last = BTreeMap::new();
+    let mut starting = BTreeMap::new();
     for &seen in all.0 {
         let before = last.insert(seen.node, seen);
         if seen.is(Kind::AgentStarted) {
@@ -81,7 +83,9 @@ fn tells_more(last: Seen<'_>) -> bool {
 impl Boot<'_> {
     /// Whether `loss` is the end of a link of the node that ran before.
     fn has_ended(&self, loss: &Loss<'_>, all: All<'_>) -> bool {
-        let (node, end, started) = (self.started.node, loss.first, self.started.at);
+        let node = self.started.node;
+        let end = loss.first;
+        let started = self.started.at;
         let (from, late) = self.before.map_or((0, SKEW), |it| (it.at, BOOT));
         let is_new_link = |it: Seen<'_>| {
             let is_up = it.is(Kind::LinkUp) || it.is(Kind::LinkFound);

@@ -85,6 +85,7 @@ fn describe_join(draft: &mut Draft<'_>) {
         .map(|it| [it.node.min(it.peer()), it.node.max(it.peer())]);
     let pairs = BTreeSet::from_iter(pairs);
     let nodes = BTreeSet::from_iter(pairs.iter().flatten().copied());
+
     let is_unlisted = |node: &str| {
         let mut listings = ups.iter().filter(|it| it.peer() == node);
         let mut own = ups.iter().filter(|it| it.node == node);
@@ -95,6 +96,7 @@ fn describe_join(draft: &mut Draft<'_>) {
         .copied()
         .filter(|node| pairs.iter().all(|it| it.contains(node)));
     draft.subject = in_all.find(|node| pairs.len() > 1 || is_unlisted(node));
+
     draft.text = match draft.subject {
         Some(node) => {
             let others = words::nodes(nodes.iter().copied().filter(|it| *it != node));
@@ -112,7 +114,8 @@ fn describe_join(draft: &mut Draft<'_>) {
 /// Lines of the log. Those of one kind from several agents, or about several peers, are one incident.
 pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
     let mut drafts: Vec<Draft<'a>> = Vec::new();
-    let (mut latest, mut starts) = (BTreeMap::new(), BTreeMap::new());
+    let mut latest = BTreeMap::new();
+    let mut starts = BTreeMap::new();
     for &seen in unused {
         let record = seen.record;
         let what = record.text.split(" · ").next().unwrap_or_default();
@@ -123,6 +126,7 @@ pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
             Kind::Log | Kind::Detached | Kind::Crashed => ("log", [what, ""]),
             _ => continue,
         };
+
         let is_recent = |position: &&usize| seen.at <= drafts[**position].at + ALIKE;
         // The first answers of the sources belong to the agent's start.
         let start = starts.get(seen.node).filter(is_recent).copied();
@@ -130,38 +134,47 @@ pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
             drafts[start].explained.push(seen);
             continue;
         }
+
         let key = (record.event, topic);
         let position = latest.get(&key).filter(is_recent).copied();
         let position = position.unwrap_or_else(|| {
-            drafts.push(Draft {
-                at: seen.at,
-                kind: if *record.code == *"source" {
-                    "source"
-                } else {
-                    "other"
-                },
-                cause,
-                settled: seen.at + WAKING,
-                ..Draft::default()
-            });
+            drafts.push(empty_draft(seen, cause));
             drafts.len() - 1
         });
         latest.insert(key, position);
         if seen.is(Kind::AgentStarted) {
             starts.insert(seen.node, position);
         }
+
         drafts[position].warning |= record.warning;
         drafts[position].core.push(seen);
     }
+
     drafts.iter_mut().for_each(describe_lines);
     drafts
+}
+
+/// An incident that begins at the time of `seen`, still without records.
+fn empty_draft<'a>(seen: Seen<'a>, cause: &'static str) -> Draft<'a> {
+    Draft {
+        at: seen.at,
+        kind: if *seen.record.code == *"source" {
+            "source"
+        } else {
+            "other"
+        },
+        cause,
+        settled: seen.at + WAKING,
+        ..Draft::default()
+    }
 }
 
 fn describe_lines(draft: &mut Draft<'_>) {
     let nodes = BTreeSet::from_iter(draft.core.iter().map(|it| it.node));
     let texts = BTreeSet::from_iter(draft.core.iter().map(|it| &*it.record.text));
     let agents = if nodes.len() == 1 { "agent" } else { "agents" };
-    let (first, nodes) = (draft.core[0], words::nodes(nodes));
+    let first = draft.core[0];
+    let nodes = words::nodes(nodes);
     let text = with_subject(&first.record.text);
     draft.text = match (first.record.event, texts.len() - 1) {
         (Kind::AgentStarted, _) => format!("the {agents} of {nodes} started"),
@@ -195,11 +208,13 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             _ => series.push(vec![stop]),
         }
     }
+
     for stops in series {
         let nodes = BTreeSet::from_iter(stops.iter().filter_map(|it| it.subject));
         let (at, last) = (stops[0].at, stops[stops.len() - 1].at);
         let away = stops.iter().filter(|it| it.whole_at.is_none());
         let away = BTreeSet::from_iter(away.filter_map(|it| it.subject));
+
         let new = |join: &Draft<'a>| newcomers(join, &nodes, all);
         let replaces = |it: &Draft<'a>| {
             let is_near = at <= it.at + DEPLOY && it.at <= last + DEPLOY;
@@ -209,6 +224,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             others.extend(stops);
             continue;
         }
+
         let joins = Vec::from_iter(others.extract_if(.., |it| replaces(it)));
         let joined = joins.iter().rev();
         let joined = joined.flat_map(|it| new(it).into_iter().map(|node| (node, it.at)));
@@ -216,15 +232,19 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
         if !joins.is_empty() {
             joined.extend(found(&nodes, at.saturating_sub(DEPLOY)..=last, all));
         }
+
         let outcome = match (away.len(), joins.is_empty()) {
             (0, _) => "all are back".to_owned(),
             (_, false) => format!("{} joined", words::nodes(joined.keys().copied())),
             (1, true) => format!("{} is not back", words::nodes(away)),
             (_, true) => format!("{} are not back", words::nodes(away)),
         };
+
         let routine = Routine::new(&stops, joined, at..=last + DEPLOY, all);
         let lines = Vec::from_iter(others.extract_if(.., |it| routine.explains(it)));
-        let (nodes, time) = (words::nodes(nodes), words::time(last - at));
+
+        let nodes = words::nodes(nodes);
+        let time = words::time(last - at);
         let went = super::stops::went(&stops);
         let mut deploy = Draft {
             at,
@@ -234,6 +254,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             settled: last + DEPLOY,
             ..Draft::default()
         };
+
         for part in stops.into_iter().chain(joins) {
             deploy.core.extend(part.core);
             deploy.explained.extend(part.explained);
@@ -245,6 +266,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
         }
         others.push(deploy);
     }
+
     others.sort_by_key(|it| it.at);
     others
 }

@@ -111,10 +111,12 @@ impl<'a, 'b> Routine<'a, 'b> {
         if named.is_empty() {
             named.push(seen.node);
         }
+
         let is_part =
             |node: &&str| self.stops_of(node).next().is_some() || self.joined.contains_key(node);
         let is_going = |node: &&str| self.is_going(node, seen.at, LEAD / 4);
         let begins = |starts: &[&str]| starts.iter().any(|it| what.starts_with(it));
+
         if what.ends_with(" nodes listed") || what == "1 node listed" {
             named.iter().all(is_part)
         } else if begins(&LEAVING) {

@@ -15,11 +15,13 @@ pub(super) fn explain<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     let (silent, others): (Vec<_>, Vec<_>) = losses.iter().partition(|it| it.tick().is_some());
     let ends = silent.iter().flat_map(|it| it.ends());
     let ends: Vec<_> = ends.filter(|it| *it.record.text == *TIMEOUT).collect();
-    let (at, tick) = (silent[0].at(), silent[0].tick().unwrap_or_default());
+    let at = silent[0].at();
+    let tick = silent[0].tick().unwrap_or_default();
     let time = match ends[0].record.ms {
         0 => "the tick time".to_owned(),
         ms => words::time(ms),
     };
+
     let peers = BTreeSet::from_iter(ends.iter().map(Seen::peer));
     let pause = pause_among(&peers, at, tick, all);
     let (cause, text) = match pause {
@@ -30,6 +32,7 @@ pub(super) fn explain<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     if let Some(pause) = pause {
         draft.explained.extend(rest::of_pause(pause, all));
     }
+
     let is_between = |seen: &Seen<'_>| {
         silent
             .iter()
@@ -70,7 +73,8 @@ fn pause_among<'a>(nodes: &BTreeSet<&str>, at: u64, tick: u64, all: All<'a>) -> 
 }
 
 fn frozen(pause: Seen<'_>, silent: &[&Loss<'_>], ends: &[Seen<'_>], time: &str) -> String {
-    let (node, lasted) = (pause.node, words::time(pause.record.ms));
+    let node = pause.node;
+    let lasted = words::time(pause.record.ms);
     let cause = match pause.record.event {
         Kind::Paused => format!("{node} was frozen for {lasted}"),
         Kind::Suspended => format!("{node} was suspended with its agent for {lasted}"),
@@ -82,7 +86,8 @@ fn frozen(pause: Seen<'_>, silent: &[&Loss<'_>], ends: &[Seen<'_>], time: &str) 
 }
 
 fn unexplained(silent: &[&Loss<'_>], ends: &[Seen<'_>], time: &str) -> String {
-    let (node, peer) = (ends[0].node, ends[0].peer());
+    let node = ends[0].node;
+    let peer = ends[0].peer();
     let is_in_all = |node| silent.iter().all(|it| it.has(node));
     let others = |node| words::nodes(silent.iter().map(|it| it.other(node)));
     if silent.len() == 1 && ends.len() == 2 {

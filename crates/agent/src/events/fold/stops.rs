@@ -38,6 +38,7 @@ pub(super) fn describe(
         let mut own = losses.iter().filter(|it| leaver(**it) == Some(node));
         own.find(|it| *it.record.code == *code)
     };
+
     // The last notice of a stop may reach only some of the peers.
     let has_stopped = with(STOPPED).is_some();
     let has_disconnected = !has_stopped && with(DISCONNECTED).is_some();
@@ -46,11 +47,13 @@ pub(super) fn describe(
         let time = words::time(it.record.ms);
         format!("{node} began to stop and had not finished after {time}")
     });
+
     let exit = exit.map(|it| {
         let what = it.record.text.split(" · ").next().unwrap_or_default();
         let has_failed = it.is(Kind::Crashed) || it.record.warning;
         (what.strip_prefix("the node ").unwrap_or(what), has_failed)
     });
+
     Some(match (unfinished, exit) {
         (Some(text), Some((how, _))) => ("unfinished_stop", format!("{text}, when it {how}")),
         (Some(text), None) => ("unfinished_stop", format!("{text}, when its links closed")),

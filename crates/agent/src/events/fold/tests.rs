@@ -12,53 +12,58 @@ use crate::events::record::{CLOSED, LEFT, STOPPING, TIMEOUT};
 /// Records are separated by `;` or by lines. Each is `MS NODE WHAT [PEER] [WORD…]`.
 fn parse(text: &str) -> Vec<(&str, Record)> {
     let lines = text.split([';', '\n']).filter(|it| !it.trim().is_empty());
-    let record = |line| {
-        let words: Vec<&str> = str::split_whitespace(line).collect();
-        let word = |n: usize| words.get(n).copied().unwrap_or_default();
-        let mut record = Record::new(1_000_000 + word(0).parse::<u64>().unwrap(), Kind::LinkDown);
-        let (peer, text, code) = match word(2) {
-            "timeout" => (word(3), TIMEOUT, ""),
-            "closed" => (word(3), CLOSED, ""),
-            "disconnect" | "shutdown" | "wait_pending" => (word(3), word(2), ""),
-            kind => {
-                record.event = serde_json::from_value(kind.into()).unwrap();
-                match record.event {
-                    Kind::LinkUp | Kind::LinkFound => (word(3), "", ""),
-                    Kind::Detached => ("", "not attached", word(3)),
-                    Kind::Crashed => ("", "the node ended with signal 9 · x · look", ""),
-                    Kind::Alarm | Kind::AlarmOver => (word(4), word(3), word(3)),
-                    _ => (word(4), word(3), word(5)),
-                }
+    lines.map(parse_line).collect()
+}
+
+fn parse_line(line: &str) -> (&str, Record) {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let word = |n: usize| words.get(n).copied().unwrap_or_default();
+    let mut record = Record::new(1_000_000 + word(0).parse::<u64>().unwrap(), Kind::LinkDown);
+    let (peer, text, code) = match word(2) {
+        "timeout" => (word(3), TIMEOUT, ""),
+        "closed" => (word(3), CLOSED, ""),
+        "disconnect" | "shutdown" | "wait_pending" => (word(3), word(2), ""),
+        kind => {
+            record.event = serde_json::from_value(kind.into()).unwrap();
+            match record.event {
+                Kind::LinkUp | Kind::LinkFound => (word(3), "", ""),
+                Kind::Detached => ("", "not attached", word(3)),
+                Kind::Crashed => ("", "the node ended with signal 9 · x · look", ""),
+                Kind::Alarm | Kind::AlarmOver => (word(4), word(3), word(3)),
+                _ => (word(4), word(3), word(5)),
             }
-        };
-        (record.peer, record.text, record.code) =
-            (peer.into(), text.replace('+', " ").into(), code.into());
-        record.ms = word(3)
-            .parse()
-            .unwrap_or(if text == TIMEOUT { 60_000 } else { 0 });
-        record.leaving = words.contains(&"leaving");
-        record.planned = record.leaving || words.contains(&"planned");
-        if record.planned && record.event == Kind::LinkDown && !words.contains(&"old") {
-            record.code = if words.contains(&"left") {
-                LEFT
-            } else {
-                STOPPING
-            }
-            .into();
         }
-        if record.event == Kind::PeerExited {
-            record.text = format!("the node ended with {} · {peer}", record.text).into();
-        }
-        record.warning =
-            matches!(record.event, Kind::Alarm | Kind::PeerExited) || text.starts_with("cannot");
-        record.was_listed = words.contains(&"was_listed");
-        record.listed = Some(!words.contains(&"unlisted") && !record.was_listed);
-        record.stalled = words.contains(&"stalled");
-        let silent = words.iter().find_map(|it| it.strip_prefix("silent="));
-        record.silent_ms = silent.map_or(0, |ms| ms.parse().unwrap());
-        (word(1), record)
     };
-    lines.map(record).collect()
+    (record.peer, record.text, record.code) =
+        (peer.into(), text.replace('+', " ").into(), code.into());
+
+    record.ms = word(3)
+        .parse()
+        .unwrap_or(if text == TIMEOUT { 60_000 } else { 0 });
+
+    record.leaving = words.contains(&"leaving");
+    record.planned = record.leaving || words.contains(&"planned");
+    if record.planned && record.event == Kind::LinkDown && !words.contains(&"old") {
+        record.code = if words.contains(&"left") {
+            LEFT
+        } else {
+            STOPPING
+        }
+        .into();
+    }
+
+    if record.event == Kind::PeerExited {
+        record.text = format!("the node ended with {} · {peer}", record.text).into();
+    }
+    record.warning =
+        matches!(record.event, Kind::Alarm | Kind::PeerExited) || text.starts_with("cannot");
+
+    record.was_listed = words.contains(&"was_listed");
+    record.listed = Some(!words.contains(&"unlisted") && !record.was_listed);
+    record.stalled = words.contains(&"stalled");
+    let silent = words.iter().find_map(|it| it.strip_prefix("silent="));
+    record.silent_ms = silent.map_or(0, |ms| ms.parse().unwrap());
+    (word(1), record)
 }
 
 fn fold_with(records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {

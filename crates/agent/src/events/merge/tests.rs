@@ -52,7 +52,8 @@ fn clocks_that_differ_are_corrected_and_those_that_agree_are_not() {
 
 #[test]
 fn each_record_is_taken_once_also_when_the_agent_restarts() {
-    let (mut merged, mut first) = (Merged::new(HOUR, 1 << 20), store([1, 2]));
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let mut first = store([1, 2]);
     ask(&mut merged, "a", &first, [9, 9]);
     first.push(Record::new(3, Kind::AgentStopped), Readers::SHARED);
     ask(&mut merged, "a", &first, [9, 9]);
@@ -68,7 +69,8 @@ fn each_record_is_taken_once_also_when_the_agent_restarts() {
 
 #[test]
 fn records_begin_with_the_oldest_of_any_agent_also_if_that_is_not_asked_for() {
-    let (mut merged, now) = (Merged::new(HOUR, 1 << 20), 100_000_000);
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let now = 100_000_000;
     assert_eq!(merged.first_ms(), None);
     ask(&mut merged, "new", &store([2 * now - 5000]), [now, 2 * now]);
     assert_eq!(merged.first_ms(), Some(now - 4996));
@@ -102,7 +104,8 @@ fn answer_of_another_version_or_garbage_is_not_used() {
 
 #[tokio::test(start_paused = true)]
 async fn nodes_that_gave_nothing_are_named_and_a_silent_one_is_rarely_asked() {
-    let (mut merged, requests) = (Merged::new(HOUR, 1 << 20), AtomicUsize::new(0));
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let requests = AtomicUsize::new(0);
     let ask = |hops: Vec<NodeName>, _| {
         std::future::ready(match hops.last().map(NodeName::alive) {
             None => Reply {
@@ -132,7 +135,8 @@ async fn nodes_that_gave_nothing_are_named_and_a_silent_one_is_rarely_asked() {
 
 /// The routes of the requests in each of 20 rounds, in a full mesh of four nodes, and the nodes that gave nothing.
 async fn rounds(is_silent: impl Fn(&str) -> bool) -> Vec<(String, usize)> {
-    let (mut merged, mut rounds) = (Merged::new(HOUR, 1 << 20), Vec::new());
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let mut rounds = Vec::new();
     for _ in 0..20 {
         let routes = Mutex::new(Vec::new());
         let ask = |hops: Vec<NodeName>, _| {

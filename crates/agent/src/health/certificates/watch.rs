@@ -211,7 +211,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn alarm_of_a_peer_outlasts_silence_and_a_restart_and_ends_with_the_renewal() {
-        let (mut known, peer) = (Known::new(name(0)), name(1));
+        let mut known = Known::new(name(0));
+        let peer = name(1);
         let raised = [Some(peer.to_string())];
         known.update(links(1));
         assert_eq!(known.summary().unknown.len(), 2);
@@ -249,7 +250,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn hundred_peers_are_asked_hourly_and_every_five_minutes_before_their_end() {
         for (date, expected, raised) in [("2031-01-01", 100, 0), ("2030-01-02", 1200, 1)] {
-            let (mut known, mut asked) = (Known::new(name(0)), 0);
+            let mut known = Known::new(name(0));
+            let mut asked = 0;
             for _ in 0..PEER_EVERY.as_secs() / ROUND.as_secs() {
                 known.update(links(100));
                 for node in known.due(now()).iter().take(AT_ONCE) {

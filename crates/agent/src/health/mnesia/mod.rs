@@ -109,6 +109,7 @@ pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
             ),
         ));
     }
+
     let sides = pairs.flat_map(|(_, pair)| pair).map(|(_, it)| &it.running);
     let sides: BTreeSet<_> = sides.collect();
     let shown = sides.iter().take(MAX_SIDES);
@@ -116,6 +117,7 @@ pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
     if sides.len() > MAX_SIDES {
         shown.push(format!("{} more", sides.len() - MAX_SIDES));
     }
+
     Some((
         format!(
             "Mnesia is partitioned into {}: the nodes are connected, but each side writes to its own copy",
@@ -177,7 +179,8 @@ mod tests {
     #[test]
     fn text_names_each_side_once() {
         let [a, b, c, d] = ['a', 'b', 'c', 'd'].map(name);
-        let (alone, pair) = (database("abcd", "a"), database("abcd", "bc"));
+        let alone = database("abcd", "a");
+        let pair = database("abcd", "bc");
         let fresh = database("d", "d");
         let pairs = [
             (Apart::NotJoined, [(&a, &alone), (&d, &fresh)]),

@@ -54,6 +54,7 @@ async fn look(known: &mut Known, questions: &Questions<'_>) -> Answer<()> {
         Answer::Silence => return Answer::Silence,
         _ => return Answer::NotConnected,
     };
+
     let mut connected = BTreeSet::new();
     if database.iter().flat_map(Database::missing).next().is_some() {
         let links = questions.ask(&own, |route| {
@@ -65,6 +66,7 @@ async fn look(known: &mut Known, questions: &Questions<'_>) -> Answer<()> {
             _ => return Answer::NotConnected,
         }
     }
+
     let mut due = known.update(database, &connected);
     due.retain(|node| questions.may_ask(node));
     let asked = due.iter().take(AT_ONCE);

@@ -153,7 +153,8 @@ mod tests {
 
     #[test]
     fn large_row_names_all_bad_and_new_links_and_has_figures_of_the_worst() {
-        let (nodes, now) = (names(200), Instant::now());
+        let nodes = names(200);
+        let now = Instant::now();
         let state = |n| match n {
             10..15 => LinkState::Lossy,
             99 => LinkState::Stalled,
@@ -170,7 +171,8 @@ mod tests {
 
     #[test]
     fn healthy_row_has_all_figures_when_small_and_none_when_large() {
-        let (nodes, now) = (names(200), Instant::now());
+        let nodes = names(200);
+        let now = Instant::now();
         let shown = |count| {
             let row = row(&nodes[..count], |_| LinkState::Good, now);
             json!(row.show(&Vec::from_iter(0..count), &nodes, now))
@@ -184,7 +186,8 @@ mod tests {
 
     #[test]
     fn rows_of_200_members_take_turns_and_a_bad_one_is_read_in_every_round() {
-        let (nodes, start) = (names(200), Instant::now());
+        let nodes = names(200);
+        let start = Instant::now();
         let read = |member, now| match member {
             150 => row(&nodes, |_| LinkState::Lossy, now),
             _ => row(&nodes, |_| LinkState::Good, now),

@@ -31,7 +31,8 @@ fn listed(added: &[&str], absent: &[&str]) -> Event {
 }
 
 fn without_self() -> Event {
-    let (topology, alarm) = (topology(), Alarm::WithoutSelf);
+    let topology = topology();
+    let alarm = Alarm::WithoutSelf;
     Event::Alarm { topology, alarm }
 }
 
@@ -71,7 +72,8 @@ fn assert_one_calm_entry(texts: &[String], end: &str) {
 
 #[test]
 fn deploy_with_new_names_is_one_calm_entry() {
-    let (a, topology) = (|| name("a"), topology());
+    let a = || name("a");
+    let topology = topology();
     let texts = with(&[
         (0, without_self()),
         (11, Event::AlarmOver { topology }),
@@ -165,6 +167,7 @@ fn trouble_of_a_node_that_is_back_under_its_name_keeps_its_line() {
         "a@h log {}",
         without_self().to_string().replace([' ', ';'], "+")
     );
+
     for (more, is_calm) in [
         (format!("5000 {unhealthy}"), true),
         (format!("12000 {unhealthy}"), true),
