@@ -3,6 +3,8 @@
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
 use trunkline_agent::identity::cookie::{Asker, build_note};
 use trunkline_discovery::platform::{FoundCookie, Weakness};
@@ -139,9 +141,6 @@ impl Report {
     }
 }
 
-/// The alphabet of URL-safe base64 (RFC 4648 §5).
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 /// Prints 40 random bytes as `Base.url_encode64(:crypto.strong_rand_bytes(40), padding: false)` does: 54 characters that
 /// need no quotes in shells and URLs. `erl -setcookie` takes a leading `-` for a flag, so such a cookie is drawn again.
 fn generate() -> Result<ExitCode, Failure> {
@@ -154,40 +153,11 @@ fn generate() -> Result<ExitCode, Failure> {
                 "run it on a host with getrandom(2) or /dev/urandom",
             )
         })?;
-        let text = base64url(&random);
+        let text = URL_SAFE_NO_PAD.encode(random);
         if !text.starts_with('-') {
             break text;
         }
     };
     output::text(&format!("{secret_cookie}\n"))?;
     output::done()
-}
-
-/// URL-safe base64 without padding.
-fn base64url(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let group = chunk
-            .iter()
-            .fold(0u32, |group, byte| (group << 8) | u32::from(*byte));
-        let group = group << (8 * (3 - chunk.len()));
-        for n in 0..=chunk.len() {
-            let index = (group >> (18 - 6 * n)) & 0x3f;
-            text.push(char::from(ALPHABET[index as usize]));
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn base64url_follows_rfc_4648() {
-        for (bytes, text) in [("", ""), ("f", "Zg"), ("fo", "Zm8"), ("foobar", "Zm9vYmFy")] {
-            assert_eq!(base64url(bytes.as_bytes()), text);
-        }
-        assert_eq!(base64url(&[0xfb, 0xff, 0xfe]), "-__-");
-    }
 }
