@@ -37,7 +37,8 @@ impl AgentArgs {
 
 /// These verbs suggest other fixes than `nodes` and `ping`, which also work without an agent.
 fn failure(error: &LocalError) -> Failure {
-    let (what, place) = (error.fact(), error.place());
+    let what = error.fact();
+    let place = error.place();
     match error {
         LocalError::None { .. } => Failure::usage(
             what,

@@ -60,7 +60,8 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> ExitCode {
-    let (level, format) = (cli.globals.log_level.as_deref(), cli.globals.log_format);
+    let level = cli.globals.log_level.as_deref();
+    let format = cli.globals.log_format;
     if let Err(failure) = logging::init(level, format, cli.verb.default_log_level()) {
         return cli.verb.not_run(&failure);
     }

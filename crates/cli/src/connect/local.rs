@@ -136,6 +136,7 @@ impl Folder {
     ) -> Result<Option<u32>, Failure> {
         let source = self.0.join(format!("{MODULE}.erl"));
         fs::write(source, SOURCE).map_err(|error| unwritable(&self.0, &error))?;
+
         // The user's flags could start a node or an application. Version managers need the other variables.
         let kept = env.iter().filter(|(name, _)| {
             let name = name.to_string_lossy();
@@ -152,6 +153,7 @@ impl Folder {
             .stdin(Stdio::null())
             .kill_on_drop(true)
             .output();
+
         let why = match output.await {
             Ok(output) if output.status.success() => {
                 return Ok(String::from_utf8_lossy(&output.stdout).parse().ok());

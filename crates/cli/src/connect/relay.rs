@@ -47,6 +47,7 @@ impl<'a> Relay<'a> {
         if !tunnel.is_up() {
             return Err(RpcError::Disconnected);
         }
+
         let mut process = tunnel.me().process();
         let node = Atom::new(member.as_str()).expect("a node's name fits into an atom");
         let variables = [
@@ -59,6 +60,7 @@ impl<'a> Relay<'a> {
         let args = RELAY.load(tunnel.route(), &variables).await?;
         let spawn = process.spawn_monitor_at(&tunnel.entry, "erl_eval", "expr", args);
         let (reader, _) = spawn.await?;
+
         let answer = match process.recv().await.ok_or(RpcError::Disconnected)? {
             Message::Down { reason, .. } => return Err(RpcError::Exit(reason)),
             message => message.into_term(),
@@ -67,6 +69,7 @@ impl<'a> Relay<'a> {
         let Some(writer) = writer.cloned() else {
             return Err(RpcError::Exit(answer));
         };
+
         Ok(Self {
             tunnel,
             process,
@@ -80,7 +83,10 @@ impl<'a> Relay<'a> {
         let (mut input, mut output) = local.split();
         let mut buffer = vec![0; PIECE];
         let mut queue = VecDeque::<Vec<u8>>::new();
-        let (mut credit, mut is_open) = (WINDOW - 1, true);
+        // `first` takes one place in the window.
+        let mut credit = WINDOW - 1;
+        let mut is_open = true;
+
         self.write(Term::binary(first.to_vec())).await;
         while is_open || !queue.is_empty() {
             let next = queue.front().map_or(&[][..], Vec::as_slice);
@@ -177,7 +183,8 @@ mod tests {
 
     #[test]
     fn each_step_of_a_failed_relay_has_its_reason() {
-        let (entry, member) = ("a@one".parse().unwrap(), "b@two".parse().unwrap());
+        let entry = "a@one".parse().unwrap();
+        let member = "b@two".parse().unwrap();
         for (reason, text) in [
             ("{error, address, nxdomain}", "resolve its host: nxdomain"),
             ("{error, port, failed}", "finds no port for it · b@two"),

@@ -47,7 +47,8 @@ pub(crate) fn init(
     };
     let level = level.map_or_else(|| filter(default, ""), Ok)?;
     let format = format.or_else(|| from_env(FORMAT_VARIABLE, parse_format, &mut ignored));
-    let (format, journal) = (format.unwrap_or_default(), goes_to_journal());
+    let format = format.unwrap_or_default();
+    let journal = goes_to_journal();
     Log { format, journal }.with(level).init();
     for failure in ignored {
         tracing::warn!("{failure}");
@@ -173,7 +174,8 @@ impl Log {
         if self.journal {
             writer.write_str(priority(level))?;
         }
-        let (mut time, mut text) = (String::new(), String::new());
+        let mut time = String::new();
+        let mut text = String::new();
         SystemTime.format_time(&mut Writer::new(&mut time))?;
         DefaultFields::new().format_fields(Writer::new(&mut text), event)?;
         if self.format == LogFormat::Json {

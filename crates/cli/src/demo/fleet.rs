@@ -58,6 +58,7 @@ impl Fleet {
                 cure,
             )
         })?;
+
         let (said, reports) = mpsc::unbounded_channel();
         // macOS has no other loopback address.
         let member = |n| Member {
@@ -104,7 +105,9 @@ impl Fleet {
         index: Index,
         secret_cookie: String,
     ) -> Result<(), Failure> {
-        let (epmd_port, nameserver, nodes) = (self.epmd_port(), self.nameserver(), self.names());
+        let epmd_port = self.epmd_port();
+        let nameserver = self.nameserver();
+        let nodes = self.names();
         let Some(member) = self.members.get_mut(index) else {
             return Ok(());
         };
@@ -116,6 +119,7 @@ impl Fleet {
             query: QUERY.to_owned(),
             secret_cookie,
         };
+
         let failed = |what: String| {
             Failure::operation(
                 what,
@@ -131,10 +135,12 @@ impl Fleet {
         else {
             return Err(failed("a node ended at once".to_owned()));
         };
+
         let mut line = serde_json::to_vec(&setup).unwrap_or_default();
         line.push(b'\n');
         let written = stdin.write_all(&line).await;
         written.map_err(|why| failed(format!("a node ended at once: {why}")))?;
+
         tokio::spawn(listen(index, pid, stdout, self.said.clone()));
         member.running = Some(Running {
             child,

@@ -61,6 +61,7 @@ async fn serve(setup: NodeSetup) -> Result<std::convert::Infallible, String> {
     let name: NodeName = setup.name.parse().map_err(|why| format!("{why}"))?;
     let cookie = Cookie::new(setup.secret_cookie.as_str()).map_err(|why| format!("{why}"))?;
     let topology = topology(&setup)?;
+
     let node = start(&setup, &name, &cookie).await?;
     let events = node.monitor_nodes_of(NodeType::All);
     tell(&Report::Ready);
@@ -68,6 +69,7 @@ async fn serve(setup: NodeSetup) -> Result<std::convert::Infallible, String> {
     for peer in node.connected() {
         tell(&Report::up(&peer));
     }
+
     let probing = ProbeConfig {
         cookie: Some(cookie),
         epmd_port: setup.epmd_port,
@@ -84,6 +86,8 @@ async fn serve(setup: NodeSetup) -> Result<std::convert::Infallible, String> {
         seed: rand::random(),
         resolver: Arc::new(SystemResolver),
     };
+
+    // Paused until there is a subscriber, which then misses no failure.
     let (cluster, paused) = Cluster::start_paused(name, member, member_events, config);
     tokio::spawn(forward_failures(cluster.events()));
     drop(paused);

@@ -83,8 +83,10 @@ impl<'a> ExecAgent<'a> {
     /// Ends the agent of another node, starts one for `target`, and writes the exports.
     pub(crate) async fn serve(&self, target: Target<'_>) -> Result<(), Failure> {
         self.shutdown().await;
-        let (node, beam) = (target.identity.node.clone(), target.beam);
-        let (mut config, mut env) = (self.config()?, self.env.clone());
+        let node = target.identity.node.clone();
+        let beam = target.beam;
+        let mut config = self.config()?;
+        let mut env = self.env.clone();
         config.flags = beam.map_or_else(|| self.flags.clone(), Beam::flags);
         if let Some(port) = beam.and_then(Beam::epmd_port) {
             env.set("ERL_EPMD_PORT", port.to_string());
@@ -168,7 +170,8 @@ fn write_exports(node: &NodeName, env: &Env, exports: &Exports) {
 /// Returns when the node has answered for [`SETTLED`]. A BEAM registers its name some milliseconds before it
 /// handles signals.
 pub(crate) async fn node_is_up(agent: &ExecAgent<'_>) {
-    let (begun, mut since) = (Instant::now(), None);
+    let begun = Instant::now();
+    let mut since = None;
     loop {
         if !agent.node_answers() {
             since = None;

@@ -145,7 +145,8 @@ mod tests {
     #[test]
     fn only_a_new_dump_is_read() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, now) = (dir.path().join(DEFAULT_NAME), SystemTime::now());
+        let path = dir.path().join(DEFAULT_NAME);
+        let now = SystemTime::now();
         fs::write(
             &path,
             "=erl_crash_dump:0.5\nSun\nSlogan: Received SIGUSR1\n",

@@ -48,7 +48,9 @@ impl Follower<'_> {
         let begun = Instant::now();
         // The BEAM that was seen last, and since when.
         let mut last = None;
-        let (mut settled, mut gave_up) = (None, false);
+        let mut settled = None;
+        let mut gave_up = false;
+
         loop {
             if let Some((pid, beam)) = self.node_of_child() {
                 let since = last.filter(|(seen, _)| *seen == pid);
@@ -71,6 +73,7 @@ impl Follower<'_> {
                     self.without_beam().await;
                 }
             }
+
             sleep((begun.elapsed() / 10).clamp(PAUSES.0, PAUSES.1)).await;
         }
     }

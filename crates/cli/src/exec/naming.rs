@@ -32,6 +32,7 @@ impl Naming {
         if !has_flag && env_sh.as_ref().is_some_and(|it| it.may_switch_off()) {
             return Self::CmdOrOff;
         }
+
         let Some(Identity { node, .. }) = named else {
             let sets = env_sh.is_some_and(|it| it.sets("RELEASE_NODE"));
             let marks = ["RELEASE_NODE=", "-sname ", "-name "];
@@ -41,6 +42,7 @@ impl Naming {
                 false => Self::Exec,
             };
         };
+
         let renames = env_sh.is_some_and(|script| {
             // The line from a platform's guide computes the name that `exec` has derived.
             let mut guides = Platform::ALL.into_iter().filter_map(|it| it.guide(env));

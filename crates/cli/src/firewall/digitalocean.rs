@@ -33,12 +33,14 @@ pub(super) async fn run(
             "set tag_name: letters, digits, colons, dashes and underscores",
         )
     })?;
+
     let mut members = json!({"tags": [tag]});
     if !request.allow.is_empty() {
         members["addresses"] = request.allow.iter().map(ToString::to_string).collect();
     }
     report.rules = missing(&Value::Null, ports, &members);
     report.commands = vec![doctl("FIREWALL_ID", tag, request, ports)];
+
     let firewalls = match covering(&scope, tag).await {
         Ok(firewalls) => firewalls,
         Err(failure) => {
@@ -56,12 +58,14 @@ pub(super) async fn run(
         report.would_close = ports::other_listeners(ports);
         return Ok(());
     };
+
     report.commands = vec![doctl(id, tag, request, ports)];
     report.warnings.extend(
         firewalls
             .iter()
             .flat_map(|firewall| conflicts(firewall, ports, &members)),
     );
+
     let rules = missing(firewall, ports, &members);
     if request.apply && !rules.is_null() {
         scope
@@ -95,6 +99,7 @@ async fn covering(scope: &DropletScope, tag: &str) -> Result<Vec<Value>, Failure
                 .iter()
                 .any(|tag| items(&tags).contains(tag))
     };
+
     let mut found = Vec::new();
     for page in 1..=MAX_PAGES {
         let page = scope
@@ -109,6 +114,7 @@ async fn covering(scope: &DropletScope, tag: &str) -> Result<Vec<Value>, Failure
             break;
         }
     }
+
     found.retain(|firewall| firewall["status"] != "failed");
     found.sort_by_key(|firewall| {
         (

@@ -26,6 +26,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let (path, table) = topology::find("kubernetes", request.topology, cx)?;
     let scope = PodScope::open(&path, &table, &build_cx(&cx.env)?).await?;
+
     let mut groups = Vec::new();
     for (namespace, query) in &scope.selectors {
         let query = if scope.selects_services {
@@ -46,9 +47,11 @@ pub(super) async fn run(
             selector,
         });
     }
+
     let ingress = ingress(&groups, request, ports);
     let policies: Vec<_> = groups.iter().map(|group| group.policy(&ingress)).collect();
     report.rules = json!({"apiVersion": "v1", "kind": "List", "items": policies});
+
     let mut changes = Vec::new();
     for (group, policy) in groups.iter().zip(&policies) {
         match group.review(&scope.api, ports, report).await {
@@ -57,6 +60,7 @@ pub(super) async fn run(
             Err(failure) => report.refusal = Some(failure.to_string()),
         }
     }
+
     if report.refusal.is_some() {
         // Outside of a pod the local sockets belong to another machine.
         if cx.env.get("KUBERNETES_SERVICE_HOST").is_some() {
@@ -65,6 +69,7 @@ pub(super) async fn run(
         report.would_close.sort();
         report.would_close.dedup();
     } else if request.apply {
+        // The API server checks all policies before the first one changes.
         for dry_run in [true, false] {
             for (path, policy) in &changes {
                 scope.api.apply(path, policy, dry_run).await?;
@@ -171,6 +176,7 @@ impl Group<'_> {
                 "start the pods, or correct kubernetes_selector",
             ));
         }
+
         let policies = api.get(&self.path(), &[]).await?;
         let (own, others): (Vec<_>, Vec<_>) = items(&policies["items"])
             .iter()
@@ -191,6 +197,7 @@ impl Group<'_> {
                 report.warnings.push(format!("the NetworkPolicy {name} limits egress · check that members may dial each other"));
             }
         }
+
         let open: Vec<_> = pods
             .iter()
             .filter(|pod| !others.iter().any(|policy| isolates(policy, pod, "Ingress")))
@@ -209,6 +216,7 @@ impl Group<'_> {
                 "create one that permits your services",
             ));
         }
+
         Ok(own.first().copied().cloned().unwrap_or_default())
     }
 }
@@ -245,10 +253,8 @@ fn other_ports(pod: &Value, cluster: &[PortRange]) -> Vec<String> {
         .iter()
         .flat_map(|container| items(&container["ports"]));
     let other = |entry: &Value| {
-        let (port, protocol) = (
-            number(&entry["containerPort"])?,
-            entry["protocol"].as_str()?.to_lowercase(),
-        );
+        let port = number(&entry["containerPort"])?;
+        let protocol = entry["protocol"].as_str()?.to_lowercase();
         (protocol != "tcp" || !PortRange::from(port).overlaps(cluster))
             .then(|| format!("{port}/{protocol}"))
     };

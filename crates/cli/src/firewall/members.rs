@@ -86,9 +86,11 @@ pub(super) async fn find(
     if request.no_discovery {
         return Ok(members);
     }
+
     let topologies = config.build(&build_cx(env)?)?;
     let identity = tokio::time::timeout(request.timeout, Identity::find(config, env)).await;
     let me = identity.ok().and_then(|found| Some(found.ok()??.node));
+
     let resolver = Resolver::system();
     let mut found = Vec::new();
     for look in look(topologies, me, request.timeout).await {
@@ -114,6 +116,7 @@ pub(super) async fn find(
         if look.off.is_none() && look.peers.is_empty() {
             return Err(incomplete("discovery found no node", &look.topology));
         }
+
         for peer in look.peers.iter().map(|seen| &seen.peer) {
             let mut addresses = Vec::from_iter(peer.address);
             addresses.extend(
@@ -131,6 +134,7 @@ pub(super) async fn find(
             found.extend(addresses);
         }
     }
+
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
     if found
         .iter()
@@ -138,6 +142,7 @@ pub(super) async fn find(
     {
         return Err(incomplete("discovery found no other host", ""));
     }
+
     members.extend(found.into_iter().map(Network::from));
     Ok(members)
 }

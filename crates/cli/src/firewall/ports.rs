@@ -84,6 +84,7 @@ pub(super) async fn find(
             .map_or(first.value, |last| last.value);
         ports.extend(format!("{}-{last}", first.value).parse::<PortRange>());
     }
+
     let epmd = identity::epmd_port(env)?;
     let registered = client::names((Ipv4Addr::LOCALHOST, epmd).into(), EPMD_TIMEOUT).await;
     let registered = match registered {
@@ -98,13 +99,16 @@ pub(super) async fn find(
             ));
         }
     };
+
     let named = identity::name::given(config.node.name.as_ref(), env).unwrap_or_default();
     let is_alone = registered.len() == 1;
     for entry in registered {
-        let (name, port) = (entry.alive, entry.port);
+        let name = entry.alive;
+        let port = entry.port;
         if PortRange::from(port).overlaps(&ports) {
             continue;
         }
+
         // Nodes of other clusters register here too, and any local user can register any port, also that of SSH.
         let is_own = named.as_ref().map_or(is_alone, |own| own.alive() == name);
         if port < 1024 || !is_own {
@@ -114,6 +118,7 @@ pub(super) async fn find(
             ports.push(port.into());
         }
     }
+
     if ports.is_empty() {
         return Err(Failure::usage(
             "no distribution port is known",
@@ -121,6 +126,7 @@ pub(super) async fn find(
             "start the node, or give --port",
         ));
     }
+
     ports.push(epmd.into());
     ports.sort_unstable();
     ports.dedup_by(|next, kept| {

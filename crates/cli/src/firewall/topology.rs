@@ -25,12 +25,14 @@ pub(super) fn find(
             )
         })?;
     }
+
     let written = root.get("topologies").and_then(Value::as_table);
     let of_application = cx.fallback().map(|fallback| fallback.tables());
     let all = match &of_application {
         Some(tables) if written.is_none_or(Table::is_empty) => Some(tables),
         _ => written,
     };
+
     let mut matching = all.into_iter().flatten().filter_map(|(name, table)| {
         let path = format!("topologies.{name}");
         let resolved = references::topology(&path, table.as_table()?, &cx.env);
@@ -40,6 +42,7 @@ pub(super) fn find(
             && wanted.is_none_or(|wanted| wanted == name);
         matches.then(|| resolved.read(|table| Ok((path.clone(), table.clone()))))
     });
+
     match (matching.next(), matching.next()) {
         (Some(only), None) => {
             only.map_err(|error| Failure::usage(error.what(), &error.place, error.cure()))

@@ -24,15 +24,18 @@ pub(super) fn run(wanted: &[String], apply: bool, report: &mut Report) -> Result
         Err(_) if !apply && !wanted.is_empty() => String::new(),
         result => result?,
     };
-    let (mut own, mut foreign) = (Vec::new(), Vec::new());
+    let mut own = Vec::new();
+    let mut foreign = Vec::new();
     for rule in added.lines().filter_map(|line| line.strip_prefix("ufw ")) {
         match rule.split_once(" comment ").unwrap_or((rule, "")) {
             (rule, "'trunkline'") => own.push(rule.to_owned()),
             (rule, _) => foreign.push(rule),
         }
     }
+
     let steps = steps(&own, wanted);
     report.commands = steps.iter().map(|step| format!("ufw {step}")).collect();
+
     // ufw skips or overwrites a rule that differs from another only in its action or comment.
     let same_match = |a: &str, b: &str| {
         a.split(' ')

@@ -54,7 +54,9 @@ fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Fail
         let what = format!("there are more than {MAX_TOPOLOGIES} topologies");
         return Err(wrong(&what, "remove some"));
     }
-    let (mut tables, mut warnings) = (Table::new(), Vec::new());
+
+    let mut tables = Table::new();
+    let mut warnings = Vec::new();
     for (name, spec) in pairs {
         let failure = |note: &Note| {
             let place = format!("{PLACE} {name}");
@@ -66,6 +68,7 @@ fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Fail
             return Err(failure(refusal));
         }
         warnings.extend(ignored.iter().chain(&topology.notes).map(failure));
+
         let strategy = topology.strategy.map(|row| ("strategy", row.name.into()));
         let settings = topology.settings.into_iter().map(|it| (it.key, it.value));
         let table = settings
@@ -81,6 +84,7 @@ fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Fail
             )));
         }
     }
+
     Ok((tables, warnings))
 }
 

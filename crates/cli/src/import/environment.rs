@@ -110,7 +110,8 @@ pub(super) fn variable(name: &str, default: Option<String>) -> Value {
 /// `{ template = "…" }`. The error says why it can't be written.
 pub(super) fn template(parts: &[Data]) -> Result<Value, String> {
     // `sample` is the text that it gives with its defaults.
-    let (mut text, mut sample) = (String::new(), String::new());
+    let mut text = String::new();
+    let mut sample = String::new();
     for part in parts {
         let (written, value) = match part {
             Data::Variable { name, default, .. } if is_name(name) => {
@@ -132,9 +133,11 @@ pub(super) fn template(parts: &[Data]) -> Result<Value, String> {
         text.push_str(&written);
         sample.push_str(&value);
     }
+
     if login::may_hold_secret(&sample) {
         return Err("a built address that may have a secret in it".into());
     }
+
     Ok(Value::Table(Table::from_iter([(
         "template".to_owned(),
         text.into(),

@@ -14,6 +14,7 @@ pub(super) fn kind(file: &Path, text: &str) -> Option<Note> {
         text.lines()
             .any(|line| line.trim_start().starts_with(start))
     };
+
     let (kind, cure) = match extension.as_str() {
         "ex" | "exs" => return None,
         _ if name.starts_with("rabbitmq") || has_line("cluster_formation.") => {
@@ -35,6 +36,7 @@ pub(super) fn kind(file: &Path, text: &str) -> Option<Note> {
         "conf" | "ini" | "env" | "properties" => ("a list of settings", BY_HAND),
         _ => return None,
     };
+
     Some(Note::new(
         format!("this file is {kind}, and the import reads only Elixir"),
         cure,

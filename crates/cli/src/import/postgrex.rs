@@ -49,6 +49,7 @@ fn ours(list: &Data) -> Option<Options> {
         .get("cacerts")
         .and_then(|list| file_of(list, SYSTEM_FILES));
     let has_file = system.is_some() || list.get("cacertfile").is_some();
+
     let mode = |mode: &str| ("sslmode".to_owned(), Data::Text(mode.into()));
     let mut options = vec![if !verifies {
         mode("require")
@@ -58,6 +59,7 @@ fn ours(list: &Data) -> Option<Options> {
     } else {
         ("ssl".to_owned(), Data::atom("true"))
     }];
+
     for (key, value) in list.pairs()? {
         match key {
             "cacertfile" | "cacerts" if !verifies => {}

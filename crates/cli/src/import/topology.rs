@@ -84,6 +84,7 @@ impl Topology {
             refusals: Vec::new(),
             is_live: env.is_some(),
         };
+
         let Some(row) = strategy else {
             let cure = instead(module).unwrap_or(UNKNOWN);
             let what = format!("the strategy {module} is not built in");
@@ -91,6 +92,7 @@ impl Topology {
             topology.note(what, cure);
             return topology;
         };
+
         let mut options = original.options.clone();
         if row.name == "postgres" && module != row.name {
             topology.notes = ecto::translate(row, &mut options, env);
@@ -102,6 +104,7 @@ impl Topology {
             let (key, value) = forms::ours(row.name, key, value);
             topology.take(row, key, &value, variables);
         }
+
         for (key, cure) in FUNCTIONS {
             if original.functions.iter().any(|function| function == key) {
                 topology.refuse(&format!("{key} is not supported: {cure}"), "remove it");
@@ -111,16 +114,19 @@ impl Topology {
         if let Some((what, cure)) = renamed(module) {
             topology.note(what, cure);
         }
+
         if forms::only_reads(module) {
             topology.set("register", false.into(), None);
         } else {
             topology.outlive_polls(row);
         }
+
         topology.settle();
         topology.follow(original);
         if !topology.lost.is_empty() {
             topology.set("enabled", false.into(), None);
         }
+
         let place = |setting: &Setting| {
             row.fields
                 .iter()
@@ -180,6 +186,7 @@ impl Topology {
             let why = forms::in_place_of(&self.module, key).unwrap_or(&unknown);
             return self.note(format!("left out: {key}"), why);
         }
+
         let Some(field) = field(row, key) else {
             let retired = row.retired.iter().find(|(name, _)| *name == key);
             let known = retired
@@ -198,6 +205,7 @@ impl Topology {
             );
             return self.lose(key, what, "check that it finds the same nodes");
         };
+
         self.warn_of_defaults(field, given);
         if field.secret {
             return self.hide(field, given, variables);
@@ -207,6 +215,7 @@ impl Topology {
             let what = format!("left out: {key} comes from a variable ({})", given.code());
             return self.lose(key, what, &format!("set it to {}", field.allowed));
         }
+
         let mut value = match given.toml() {
             Ok(value) => forms::readable(field, value),
             Err(what) => {
@@ -214,6 +223,7 @@ impl Topology {
                 return self.lose(key, what, &format!("set it to {}", field.allowed));
             }
         };
+
         match login::take(&mut value) {
             Ok(Some(login)) => self.log_in(row, key, &login, variables),
             Ok(None) => {}
@@ -222,6 +232,7 @@ impl Topology {
                 return self.lose(key, what, "set it without user and password");
             }
         }
+
         // Beside an address, a default replaces a part of it.
         let replaces = row.name == "postgres" && self.get("url").is_some() && !value.is_bool();
         if replaces || !is_default(field, &value) {
@@ -346,6 +357,7 @@ impl Topology {
                     mistake,
                 ))
             });
+
             let Some((at, mistake)) = wrong else {
                 for missing in mistakes {
                     let key = missing.key.unwrap_or_default();
@@ -360,6 +372,7 @@ impl Topology {
                 }
                 return;
             };
+
             // The variable may still have a good value.
             let table = self.settings[at].value.as_table_mut();
             if table.and_then(|table| table.remove("default")).is_some() {
@@ -370,6 +383,7 @@ impl Topology {
                 self.note(what, "set the variable");
                 continue;
             }
+
             let setting = self.settings.remove(at);
             // The mistake quotes the value, and before an @ there may be a secret.
             let what = match setting.value.to_string().contains('@') {

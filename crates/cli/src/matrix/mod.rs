@@ -116,6 +116,7 @@ impl Matrix {
             write!(out, " {n:>width$}").expect("a String takes everything");
         }
         out.push('\n');
+
         for (n, a) in self.nodes.iter().enumerate() {
             write!(out, "{:>width$} ", n + 1).expect("a String takes everything");
             for b in &self.nodes {
@@ -129,13 +130,17 @@ impl Matrix {
             writeln!(out, "  {}{kind}", name(a)).expect("a String takes everything");
         }
         out.push_str(&legend());
+
         for (from, links) in &self.health {
             for (to, link) in links.iter().filter(|(_, link)| link.state.is_bad()) {
-                let (state, from, to) = (link.state.as_str(), name(from), name(to));
+                let state = link.state.as_str();
+                let from = name(from);
+                let to = name(to);
                 writeln!(out, "{state}: {from} → {to} · {}", phrases(link).join(", "))
                     .expect("a String takes everything");
             }
         }
+
         for [a, b] in &self.missing {
             writeln!(out, "missing: {} - {}", name(a), name(b)).expect("a String takes everything");
         }
@@ -258,10 +263,12 @@ mod tests {
         });
         let matrix = matrix.with_health(serde_json::from_value(health).unwrap());
         let matrix = matrix.with_broken(vec![["b@h".into(), "d@h".into()]]);
+
         let missed = || vec!["c@h".to_owned(), "e@h".to_owned()];
         let matrix = matrix.with_absent("other@h", missed());
         assert_eq!(matrix.absent, None, "that agent serves another cluster");
         let matrix = matrix.with_absent("b@h", missed());
+
         insta::assert_snapshot!(matrix.text(str::to_owned), @r"
        1 2 3 4
     1  · ! ✓ ‖  a@h

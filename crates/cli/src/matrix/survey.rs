@@ -56,7 +56,8 @@ pub(crate) async fn survey(
         Some((node, last.peers().clone(), links, is_rust))
     });
     let mut views: BTreeMap<_, _> = answers.keys().map(|node| (node.clone(), None)).collect();
-    let (mut health, mut rust) = (BTreeMap::new(), Vec::new());
+    let mut health = BTreeMap::new();
+    let mut rust = Vec::new();
     for (node, peers, links, is_rust) in join_all(again).await.into_iter().flatten() {
         rust.extend(is_rust.then(|| node.to_string()));
         for peer in &peers {
@@ -148,7 +149,8 @@ mod tests {
             reading: Err(RpcError::Timeout),
             onward: BTreeSet::new(),
         };
-        let (first_walk, second_walk) = (Answers::new(), [(silent.clone(), answer)].into());
+        let first_walk = Answers::new();
+        let second_walk = [(silent.clone(), answer)].into();
         let good = Hop::default();
         let lacks_eval = Hop {
             lacks_eval: true,

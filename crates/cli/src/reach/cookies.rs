@@ -51,6 +51,7 @@ pub(crate) async fn find_pair(
     let Some(found) = find(asker, &cx.env, files.cookie_file.as_deref(), cx).await? else {
         return Ok(None);
     };
+
     let old = match (&files.old_cookie_file, &found.source) {
         (Some(file), _) => find(asker, &cx.env, Some(file), cx).await?,
         (None, CookieSource::ConfigFile(_) | CookieSource::ConfigVariable(_)) => {
@@ -64,6 +65,7 @@ pub(crate) async fn find_pair(
     if old.is_some() || files.cookie_file.is_some() {
         return Ok(Some(CookiePair::new(found, old)));
     }
+
     let of_agent = match asker {
         Asker::Served(agent)
         | Asker::Member(agent)

@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn delay_doubles_up_to_the_limit_and_resets_after_a_success() {
-        let (dials, now) = (FailedDials::default(), Instant::now());
+        let dials = FailedDials::default();
+        let now = Instant::now();
         let delay_after = |result| {
             dials.record("b@h", &result, now);
             let is_due = |s: &u64| {
@@ -83,7 +84,8 @@ mod tests {
 
     #[test]
     fn cookie_mismatch_is_not_retried_until_the_node_has_left() {
-        let (dials, now) = (FailedDials::default(), Instant::now());
+        let dials = FailedDials::default();
+        let now = Instant::now();
         dials.record("b@h", &Err(Reason::CookieMismatch), now);
         dials.retain(|node| node == "b@h");
         assert!(dials.pending("b@h", now + MAX_DELAY * 100).is_some());

@@ -59,6 +59,7 @@ async fn on_this_host(
     if let [agent] = served[..] {
         return Ok(agent.node.clone());
     }
+
     let timeout = connection.map_or(TIMEOUT, |it| it.timeout);
     let entry = match connection.and_then(|it| it.port) {
         Some(port) => Some(NameEntry {
@@ -77,6 +78,7 @@ async fn on_this_host(
     {
         return Ok(node.name);
     }
+
     // The node may be frozen, or speak TLS. This is its name after `-sname`, and the verb reports what is wrong.
     name::parse(&format!("{alive}@{}", short_host_name()))
 }

@@ -94,6 +94,7 @@ impl Peer {
                 (agent.node.clone(), Some(agent))
             }
         };
+
         let options = cx.node_options()?;
         // A tunnel may lead to another node of the same name.
         let is_direct = args.connection.via.is_none();
@@ -106,6 +107,7 @@ impl Peer {
         let has_build_cookie = cookies
             .as_ref()
             .is_some_and(|pair| agents::is_build_cookie(&pair.new, agent.as_ref(), cx));
+
         let epmd_port = epmd_port(cx, agent.as_ref())?;
         let tls = trunkline_agent::tls::tls(&cx.env, &options);
         let tls = match options.tls {
@@ -116,6 +118,7 @@ impl Peer {
             (Some(agent), None) => trunkline_agent::tls::of_agent(agent).await?,
             (_, tls) => tls,
         };
+
         let port = match args.connection.port {
             Some(port) => Some(port),
             None => own_port(&options, &node, agent.as_ref()),
@@ -125,6 +128,7 @@ impl Peer {
             Some(via) => Some(via.resolve(&*resolver).await?),
             None => None,
         };
+
         Ok(Self {
             node,
             port,

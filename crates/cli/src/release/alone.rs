@@ -61,6 +61,7 @@ pub(super) fn instead_of(
     if !is_refused && !is_foreign {
         return None;
     }
+
     let (wish, own) = without_trunkline(release, cx)?;
     match wish {
         Wish::Cluster { .. } => return None,

@@ -107,6 +107,7 @@ impl NameArgs {
         if is_env {
             cx.warn_of_missing_values();
         }
+
         let mut options = NameOptions {
             flag: self.name.clone(),
             ignore_release_node: force,
@@ -120,19 +121,23 @@ impl NameArgs {
         if let Some(basename) = &self.node_basename {
             options = options.with_basename(basename);
         }
+
         let mut env = cx.env.clone();
         if let (Some(name), None) = (release, env.get("RELEASE_NAME")) {
             env.set("RELEASE_NAME", name);
         }
+
         let mut found = name::find(asker, &options, &env).await;
         if found.is_err() && self.is_off_fly(cx) {
             env.remove("FLY_APP_NAME");
             found = name::find(asker, &options, &env).await.or(found);
         }
         let found = found.map_err(|why| NoName::new(why, is_env, cx))?;
+
         if !force && self.name.is_none() {
             name::warn_of_two_names(options.config.as_ref(), &cx.env, &found.node, "add --force");
         }
+
         let release = env.get("RELEASE_NAME");
         let release = release.filter(|_| !force && !self.names_platform());
         let own = release.and_then(|release| alone::instead_of(&found, release, starts, cx));

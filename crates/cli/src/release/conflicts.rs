@@ -97,6 +97,7 @@ pub(crate) fn warn_of_env_sh(launch: Launch<'_>, cookie: &FoundCookie, env: &Env
     let Some(script) = launch.env_sh(env) else {
         return;
     };
+
     let path = script.path.display();
     if script.sets("RELEASE_NODE") {
         tracing::debug!("{path} names the node for other shells too");
@@ -111,6 +112,7 @@ pub(crate) fn warn_of_env_sh(launch: Launch<'_>, cookie: &FoundCookie, env: &Env
              trunkline env: {line}"
         );
     }
+
     // A cookie of the environment was there before `exec`, and `env.sh` may keep it.
     let is_known = matches!(
         cookie.source,

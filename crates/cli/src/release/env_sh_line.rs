@@ -24,6 +24,7 @@ pub(crate) fn env_sh_line(
             line.push_str(&format!(" {flag} {}", word(value.as_ref())));
         }
     };
+
     add("--platform", naming.platform.map(|p| p.to_string()));
     add(
         "--network",
@@ -36,11 +37,13 @@ pub(crate) fn env_sh_line(
     add("--for", is_relx.then(|| "relx".to_owned()));
     add("--epmd-port", release.epmd_port.map(|p| p.to_string()));
     add("--dist-port", release.dist_port.map(|p| p.to_string()));
+
     // The other shell may have another working directory.
     let file = cookie_file
         .filter(|_| with_cookie)
         .and_then(|path| absolute(path).ok());
     add("--cookie-file", file.map(|path| path.display().to_string()));
+
     let alone = [
         ("--ipv6", naming.ipv6),
         // Without `--name`, `--force` would ignore the name that `exec` got by a flag.
@@ -51,6 +54,7 @@ pub(crate) fn env_sh_line(
         line.push(' ');
         line.push_str(flag);
     }
+
     line + ")\""
 }
 

@@ -71,6 +71,7 @@ impl Plan<'_> {
         if let Some(cookie) = self.cookie {
             always.push(("RELEASE_COOKIE", self.secret_cookie(cookie)?));
         }
+
         if self.tool == Tool::Relx && self.node.is_some_and(|node| self.is_ipv6(node)) {
             // Else the script of relx reaches the node with `erl_call`, which has no IPv6.
             let there = self.env.get("USE_NODETOOL").map(OsStr::to_owned);
@@ -83,6 +84,7 @@ impl Plan<'_> {
                 self.kept("RELX_REPLACE_OS_VARS", "true"),
             ));
         }
+
         if let Some(flags) = erl_flags {
             always.push(("ERL_AFLAGS", flags));
         }
@@ -93,6 +95,7 @@ impl Plan<'_> {
                 self.kept("ERL_EPMD_PORT", &port.to_string()),
             ));
         }
+
         let dist_port = self.args.dist_port;
         let on_start = dist_port.and_then(|port| self.dist_port(port, &always));
         Ok(Exports { always, on_start })
@@ -211,6 +214,7 @@ impl Plan<'_> {
             .map(|(_, value)| value.as_os_str())
             .or_else(|| self.env.get(name))
             .unwrap_or_default();
+
         let otherwise = flags::without(there, &ours).map(OsStr::to_owned);
         let value = match otherwise {
             Some(_) => there.to_owned(),
@@ -218,6 +222,7 @@ impl Plan<'_> {
             None if self.args.force => flags::prepended(there, &ours),
             None => flags::appended(there, &ours),
         };
+
         let commands = match self.tool {
             Tool::Relx => [&relx::BACKGROUND[..], &relx::FOREGROUND].concat(),
             _ => STARTING.into(),
@@ -242,6 +247,7 @@ impl Plan<'_> {
             }
             return true;
         }
+
         let Some(first) = self.flags.find("inet_dist_listen_min") else {
             return false;
         };
@@ -253,6 +259,7 @@ impl Plan<'_> {
         if range == port.to_string() {
             return true;
         }
+
         if self.args.force {
             tracing::info!(
                 "the distribution port is {port}, ignoring {range} · {}",

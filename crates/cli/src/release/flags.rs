@@ -26,7 +26,8 @@ pub(super) fn prepended(text: &OsStr, flags: &str) -> OsString {
 
 /// Undoes [`appended`] or [`prepended`]. `None` when `flags` are neither at the end nor at the start.
 pub(super) fn without<'a>(text: &'a OsStr, flags: &str) -> Option<&'a OsStr> {
-    let (text, flags) = (text.as_bytes(), flags.as_bytes());
+    let text = text.as_bytes();
+    let flags = flags.as_bytes();
     let before = text.strip_suffix(flags);
     let before = before.filter(|rest| rest.is_empty() || rest.ends_with(b" "));
     let behind = || text.strip_prefix(flags)?.strip_prefix(b" ");

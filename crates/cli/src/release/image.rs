@@ -22,6 +22,7 @@ pub(crate) fn exports(
     if args.dist_port.is_some() {
         return Err(no_fixed_port());
     }
+
     if let Some(node) = name {
         refuse_unbootable(node.as_str(), "--name")?;
         let nothing: Env = std::iter::empty::<(OsString, OsString)>().collect();
@@ -38,6 +39,7 @@ pub(crate) fn exports(
         };
         return plan.exports();
     }
+
     let of_platform = platform.map_or(&[][..], Platform::image_variables);
     let of_platform = of_platform
         .iter()
@@ -55,6 +57,7 @@ pub(crate) fn exports(
             on_start: None,
         });
     }
+
     let where_it_runs = match platform {
         Some(platform) => format!("on {platform} every variable depends on the machine"),
         None => "the image's platform is unknown".to_owned(),

@@ -119,6 +119,7 @@ impl<'a> Shell<'a> {
         let variables = language.variables(process.pid(), colours);
         let route = Route::new(me, &peer.node, peer.timeout);
         let args = SHELL.load(route, &variables).await?;
+
         let started = tokio::time::timeout(peer.timeout, async {
             process
                 .spawn_link_at(&peer.node, "erl_eval", "expr", args)
@@ -126,6 +127,7 @@ impl<'a> Shell<'a> {
             process.recv().await.ok_or(RpcError::Disconnected)
         });
         let started = started.await.map_err(|_| RpcError::Timeout)??.into_term();
+
         let pids = match started.as_tuple() {
             Some([tag, leader, shell]) if tag.is_atom("started") => {
                 leader.as_pid().zip(shell.as_pid())
@@ -135,6 +137,7 @@ impl<'a> Shell<'a> {
         let Some((group_leader, pid)) = pids else {
             return Err(RpcError::Exit(started));
         };
+
         Ok(Self {
             me,
             peer,

@@ -53,6 +53,7 @@ impl Call {
             peer.timeout,
         );
         let answer = answer.await;
+
         let is_undefined =
             matches!(&answer, Err(RpcError::Error { reason, .. }) if reason.is_atom("undef"));
         if may_skip && is_undefined && peer.route(me).is_rust().await == Ok(true) {
@@ -62,6 +63,7 @@ impl Call {
                 "this Rust node doesn't export {module}:{function}/{arity}"
             )));
         }
+
         let outcome = match answer {
             Ok(value) => Outcome::Value(value.clone(), value.to_string()),
             Err(RpcError::Error { reason, stack }) => {

@@ -70,6 +70,7 @@ impl Expression<'_> {
             Self::Call(call) => return call.run(me, peer, may_skip).await,
             Self::Code(code) => code,
         };
+
         let route = Route::new(me, &first.node, peer.timeout.saturating_add(GRACE)).to(&peer.node);
         let is_relayed = peer.node != first.node;
         let answer = match code.load(route, peer.timeout, is_relayed).await {
@@ -81,6 +82,7 @@ impl Expression<'_> {
         if answer != Err(RpcError::NotSupported) {
             return code.read(answer, peer);
         }
+
         let what = match route.is_rust().await.map_err(|why| peer.unanswered(&why))? {
             true if may_skip => {
                 return Ok(Evaluated::skipped(format!(
@@ -175,6 +177,7 @@ fn read(answer: Term, peer: &Peer, code: &Code<'_>) -> Result<Evaluated, Failure
     let odd = || peer.unanswered(&RpcError::Exit(Term::atom("no_answer")));
     let [printed, outcome] =
         <[Term; 2]>::try_from(answer.into_tuple().unwrap_or_default()).map_err(|_| odd())?;
+
     let text =
         |term: &Term| String::from_utf8_lossy(term.as_binary().unwrap_or_default()).into_owned();
     let outcome = match outcome.as_tuple() {
@@ -200,6 +203,7 @@ fn read(answer: Term, peer: &Peer, code: &Code<'_>) -> Result<Evaluated, Failure
         )),
         _ => return Err(odd()),
     };
+
     Ok(Evaluated {
         printed: text(&printed),
         outcome,

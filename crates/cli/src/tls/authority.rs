@@ -24,7 +24,8 @@ pub(crate) struct Authority {
 
 /// Writes a new authority and returns when it expires.
 pub(crate) fn create(dir: &Path, days: u16) -> Result<String, Failure> {
-    let (keyfile, certfile) = (dir.join("ca.key"), dir.join("ca.pem"));
+    let keyfile = dir.join("ca.key");
+    let certfile = dir.join("ca.pem");
     if keyfile.exists() || certfile.exists() {
         let cure = "use it with trunkline tls add HOST, or name another --dir";
         return Err(Failure::usage(

@@ -71,6 +71,7 @@ fn chain_and_names(tls: &Tls, host: Option<&str>) -> Vec<Finding> {
             "a node needs one to accept connections",
         )];
     };
+
     let shown = own.shown();
     let first = shown.split(',').next().unwrap_or_default();
     let chain = match tls.self_test(host.filter(|host| own.include(host)).unwrap_or(first)) {
@@ -86,6 +87,7 @@ fn chain_and_names(tls: &Tls, host: Option<&str>) -> Vec<Finding> {
             "set verify_peer at both ends, and fail_if_no_peer_cert",
         ),
     };
+
     let names = match host {
         Some(host) if own.include(host) => NAMES.ok(format!("the certificate is for {host}")),
         Some(host) => NAMES.fail(
@@ -99,6 +101,7 @@ fn chain_and_names(tls: &Tls, host: Option<&str>) -> Vec<Finding> {
             "give --host, or set RELEASE_NODE",
         ),
     };
+
     vec![chain, names]
 }
 

@@ -192,7 +192,8 @@ impl Cluster {
 
     pub(crate) fn answered(&mut self, node: &str, mut sample: Sample) {
         let member = self.members.entry(node.to_owned()).or_default();
-        let (last, read_at) = (member.last.take(), member.read_at.replace(Instant::now()));
+        let last = member.last.take();
+        let read_at = member.read_at.replace(Instant::now());
         let was = std::mem::replace(&mut member.state, State::Up);
         let is_known = last.is_some();
         let last = last.unwrap_or_default();
@@ -289,6 +290,7 @@ impl Cluster {
             .flat_map(|last| last.links.clone())
             .collect();
         let is_blind = self.links(&self.first).is_none();
+
         let mut changes = Vec::new();
         for (name, member) in &mut self.members {
             match (routes.contains_key(name), member.is_gone()) {
@@ -313,6 +315,7 @@ impl Cluster {
         for text in changes {
             self.note(text);
         }
+
         self.members.retain(
             |_, it| !matches!(it.state, State::Gone(since) if since.elapsed() > KEPT_AFTER_LEAVING),
         );

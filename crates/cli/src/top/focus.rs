@@ -119,6 +119,7 @@ impl Poller<'_> {
         let scanner = Scanner::start(me, first, hops).await?;
         let mut earlier = None;
         let mut last_detail: Option<(Pid, Instant)> = None;
+
         loop {
             let open = self.open_process.borrow().clone();
             let is_up = self.cluster.borrow().is_up(node);
@@ -126,6 +127,7 @@ impl Poller<'_> {
                 let last = last_detail.as_ref();
                 last.is_some_and(|(last, at)| last == pid && at.elapsed() < DETAIL_GAP)
             };
+
             match open {
                 Some(pid) if is_up && !is_fresh(&pid) => {
                     let detail = scanner.detail(&pid).await?;

@@ -87,7 +87,8 @@ impl<'a> Poller<'a> {
 
     /// Polls, and connects again when the first node is lost. Returns only if that node has never answered.
     pub(crate) async fn forever(&self, interval: Duration) -> Result<(), Failure> {
-        let (peer, start) = (self.peer, self.cluster.subscribe());
+        let peer = self.peer;
+        let start = self.cluster.subscribe();
         let cookies = peer.cookies()?;
         loop {
             let polled = peer.under_free_name(async |name| {
@@ -116,15 +117,20 @@ impl<'a> Poller<'a> {
     async fn poll(&self, me: &Node, interval: Option<Duration>) -> Result<(), RpcError> {
         let first = self.peer.route(me);
         let mut reads = FuturesUnordered::new();
-        let (mut running, mut asked) = (BTreeSet::new(), BTreeSet::new());
-        let (mut round, mut links_round) = (Instant::now(), Instant::now());
-        let (mut has_links, mut disconnected) = (BTreeSet::new(), BTreeSet::new());
+        let mut running = BTreeSet::new();
+        let mut asked = BTreeSet::new();
+        let mut round = Instant::now();
+        let mut links_round = Instant::now();
+        let mut has_links = BTreeSet::new();
+        let mut disconnected = BTreeSet::new();
+
         loop {
             let routes = self.cluster.borrow().routes();
             self.peer
                 .failed_dials
                 .retain(|node| routes.contains_key(node));
             disconnected.retain(|node| routes.contains_key(node));
+
             for (node, route) in &routes {
                 if asked.insert(node.clone()) && running.insert(node.clone()) {
                     let (node, hops, limit) =
@@ -137,6 +143,7 @@ impl<'a> Poller<'a> {
                     reads.push(sample.map(|it| (node, Answer::Sample(it))).boxed_local());
                 }
             }
+
             let (node, answer) = tokio::select! {
                 Some(read) = reads.next() => read,
                 () = sleep_until(round + interval.unwrap_or_default()), if interval.is_some() => {
@@ -151,6 +158,7 @@ impl<'a> Poller<'a> {
                 else => return Ok(()),
             };
             running.remove(&node);
+
             match answer {
                 Answer::Sample(Ok(sample)) => {
                     if sample.mailboxes.is_some() {
@@ -159,6 +167,7 @@ impl<'a> Poller<'a> {
                     disconnected.remove(&node);
                     let has_figures = !sample.is_rust;
                     self.cluster.send_modify(|it| it.answered(&node, sample));
+
                     let is_shown = matches!(&*self.focus.borrow(), Focus::Links(it) if *it == node);
                     // Only a member that has just answered gets this second request.
                     if let Some(Ok(hops)) = routes.get(&node).map(|route| hop_names(route))

@@ -68,7 +68,8 @@ impl Scan {
         let [all, online, dirty] = counts.as_tuple()? else {
             return None;
         };
-        let (all, at_ms) = (all.as_u64()?, at_ms.as_i64()?);
+        let all = all.as_u64()?;
+        let at_ms = at_ms.as_i64()?;
         let times = times.as_list().unwrap_or_default().iter();
         let times: BTreeMap<_, _> = times.filter_map(scheduler_time).collect();
         // The numbers of the dirty schedulers follow those of all normal ones, online or not.

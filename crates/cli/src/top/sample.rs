@@ -105,6 +105,7 @@ impl Sample {
         else {
             return None;
         };
+
         let kind = |term: &Term| match term.as_tuple()? {
             [kind, bytes] => kind.to_text().zip(bytes.as_u64()),
             _ => None,
@@ -116,6 +117,7 @@ impl Sample {
             }),
             _ => None,
         };
+
         Some(Self {
             is_rust: false,
             is_hidden: false,

@@ -76,11 +76,13 @@ async fn prepare<'a>(
     let tunnel = Arc::new(Tunnel::open(peer).await?);
     let members = tunnel.members().await;
     let members = members.map_err(|why| peer.unanswered(&why))?;
+
     let loopback = local::loopback(&members);
     let me = tunnel.me().name();
     let flags = local::flags(peer, me, loopback, tunnel.tick_time, folder);
-    let unreached = Unreached::default();
     let flags = local::without_repeat(&flags, &program.wrapper_code(), env);
+
+    let unreached = Unreached::default();
     let work = async {
         tokio::join!(
             folder.compile(erl, &flags, env),
@@ -91,10 +93,12 @@ async fn prepare<'a>(
         done = work => done,
         why = tunnel.lost() => return Err(peer.unanswered(&why)),
     };
+
     let start = first_line(&peer.node, speaks_erlang(program), compiled?);
     let mut ports = Ports::new(loopback, peer.tls.is_some(), unreached.clone());
     ports.follow(&tunnel, &members).await?;
     stderr::write(greeting(&reached, &peer.node, &start));
+
     let (sender, numbers) = watch::channel(ports.numbers());
     let control = Control {
         listener: folder.listen()?,

@@ -69,6 +69,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             cure,
         ));
     }
+
     let request = Request {
         nodes: &args.nodes,
         connection: &args.connection,
@@ -76,6 +77,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         senders: args.senders,
     };
     let report = block_on(examine(&request, cx))?;
+
     // The file comes first, because a closed stdout ends the process.
     let written = args.report.as_deref().map(|path| write(&report, path));
     if args.output.json {
@@ -87,6 +89,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     } else {
         output::text(&text(&report))?;
     }
+
     written.transpose()?;
     Ok(ExitCode::from(u8::from(!report.is_ok())))
 }
@@ -120,7 +123,8 @@ fn text(report: &Report) -> String {
         lines.push(subject.as_str().to_owned());
         lines.extend(findings.iter().map(line));
     }
-    let (passed, failed) = (report.count(Status::Ok), report.count(Status::Failed));
+    let passed = report.count(Status::Ok);
+    let failed = report.count(Status::Failed);
     let warnings = counted(report.count(Status::Warning), "warning");
     lines.push(format!("{failed} failed, {warnings}, {passed} passed"));
     lines.iter().map(|line| visible(line) + "\n").collect()

@@ -80,9 +80,11 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     open_files::raise_limit();
     let topologies = args.topologies.then(first_line);
     let mut requests = read_requests()?;
+
     block_on(async {
         let mut terminate = listen(SignalKind::terminate())?;
         let mut hangup = listen(SignalKind::hangup())?;
+
         let agent = match start(args, topologies.as_deref(), cx).await {
             Ok(agent) => agent,
             // The configuration may be that agent's, and name secrets that the node doesn't have.
@@ -92,10 +94,12 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             }
             Err(failure) => return Err(failure),
         };
+
         if cx.env.get(EMPTY_TOPOLOGIES).is_some() && cx.file_with_topologies().is_none() {
             name_default(&agent.status());
         }
         stderr::write_answer(Message::Started.line());
+
         let mut events = agent.events();
         {
             let mut first_round = pin!(agent.first_round().fuse());
@@ -116,6 +120,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 }
             }
         }
+
         agent.shutdown().await;
         output::done()
     })

@@ -118,7 +118,8 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     let agent = agents.pop().filter(|_| agents.is_empty());
 
     let asker = name::Asker::Env(agent.as_ref().map(|agent| &agent.node));
-    let (force, starts) = (args.release.force, args.needs_name(&cx.env));
+    let force = args.release.force;
+    let starts = args.needs_name(&cx.env);
     let mut found = args.naming.find(asker, force, None, starts, cx).await;
     let node = found.as_ref().ok().map(|found| &found.node);
     if !has_agents && ask_release_to_attach(args, node, cx).await? {
@@ -272,7 +273,8 @@ async fn find_cookie(
     agent: Option<&LocalAgent>,
     cx: &Context,
 ) -> Result<Option<Cookie>, Failure> {
-    let (asker, file) = (cookie::Asker::Env(agent), args.cookie_file.as_deref());
+    let asker = cookie::Asker::Env(agent);
+    let file = args.cookie_file.as_deref();
     if agent.is_none() && file.is_none() && is_left_to_release(cx)? {
         return Ok(None);
     }
@@ -283,11 +285,13 @@ async fn find_cookie(
             Ok(None)
         };
     };
+
     // With `-setcookie` in its `vm.args`, a mix release reads the user's file itself. Its script would pass the cookie in an argument.
     let is_users = matches!(found.source, CookieSource::Home(_) | CookieSource::Xdg(_));
     if is_users && starts_node(&cx.env) && has_own_cookie(&cx.env) {
         return Ok(None);
     }
+
     // The agent has logged these lines itself.
     if !matches!(found.source, CookieSource::Agent(_)) {
         let source = &found.source;

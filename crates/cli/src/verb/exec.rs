@@ -78,6 +78,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     if program.starts_no_node() {
         return Err(run_without_agent(prepared, &program, cx));
     }
+
     let Prepared {
         tool,
         named,
@@ -90,6 +91,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     if args.epmd {
         super::epmd::serve_in_background(&env).await?;
     }
+
     let agent = ExecAgent::new(cx, env, cookie.clone(), flags, exports);
     // Before the child, so that a wrong configuration stops both.
     match (naming, named.clone(), cookie) {
@@ -106,13 +108,16 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         (Naming::CmdOrOff, None, _) => {}
         _ => agent.check()?,
     }
+
     let mut env = without_our_state_folder(&agent.env);
     // The hex package then starts no second agent.
     env.set("TRUNKLINE_EXEC", "true");
     let mut dump = CrashDump::new(&env);
     let child = Child::start(&program, &env)?;
+    // After the start: a BEAM would inherit the limit and size its tables by it.
     open_files::raise_limit();
     tracing::info!("started {} · pid {}", program.path.display(), child.pid());
+
     let follower = Follower {
         agent: &agent,
         child: &child,
@@ -128,6 +133,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         ended = forward_signals(&child, &mut signals, &agent, stop, &mut dump) => ended,
         ended = async { follower.follow().await; pending().await } => ended,
     };
+
     // A script without a trap, or a BEAM that has just started, dies of the signal to stop.
     if !agent.is_stopping() || !stop.has_caused(ended) {
         let status = match ended {
@@ -137,6 +143,7 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         let dump = (status != 0).then(|| dump.kind()).flatten();
         agent.node_exited(Exit { status, dump });
     }
+
     if timeout(AGENT_SHUTDOWN_TIMEOUT, agent.shutdown())
         .await
         .is_err()
@@ -188,6 +195,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         true => (None, Naming::CmdOrOff),
         false => find_name(args, program, cx).await?,
     };
+
     let mut env = cx.env.clone();
     if let (Some(release), None) = (&program.release, env.get("RELEASE_ROOT")) {
         // The release's cookie is below this folder. Its script sets the variable, too.
@@ -207,6 +215,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         Ok(None) if typed.is_none() && naming != Naming::CmdOrOff => return Err(cookies::none()),
         found => found?,
     };
+
     let flags = launch.flags(&env);
     let starter = args.release.tool_of(launch, &flags);
     let tool = typed.as_ref().map_or(starter, |_| Tool::Erl);
@@ -227,6 +236,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         args: &args.release,
     };
     let exports = plan.exports()?;
+
     let starts_node = !program.starts_no_node();
     if let Some(cookie) = cookie.as_ref().filter(|_| !is_off) {
         if tool == Tool::Erl {
@@ -246,6 +256,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
     if let Some(named) = named.as_ref().filter(|_| starts_node) {
         conflicts::warn_of_vm_args(&launch.name_flags(&env), &named.node, tool);
     }
+
     exports.apply(&mut env, starts_node);
     Ok(Prepared {
         named,
@@ -264,14 +275,17 @@ async fn find_name(
     program: &Program,
     cx: &Context,
 ) -> Result<(Option<Identity>, Naming), Failure> {
-    let (launch, env) = (program.launch(), &cx.env);
-    let (asker, force) = (name::Asker::Exec(launch), args.release.force);
+    let launch = program.launch();
+    let env = &cx.env;
+    let asker = name::Asker::Exec(launch);
+    let force = args.release.force;
     let release = launch.release_name();
     let starts = !program.starts_no_node();
     let found = args
         .naming
         .find(asker, force, release.as_deref(), starts, cx)
         .await;
+
     let naming = Naming::of(
         program,
         found.as_ref().ok(),
@@ -289,6 +303,7 @@ async fn find_name(
         }
         found => Some(found.map_err(|error| error.failure)?),
     };
+
     conflicts::refuse_unbootable_cmd(
         launch,
         named.as_ref().filter(|_| naming == Naming::Exec),
@@ -324,6 +339,7 @@ async fn forward_signals(
 ) -> Ended {
     let mut repeated_stop = RepeatedStop::new();
     let mut node_is_up = pin!(agent::node_is_up(agent));
+
     loop {
         let action = tokio::select! {
             biased;
@@ -338,6 +354,7 @@ async fn forward_signals(
                 continue;
             }
         };
+
         match action {
             Action::Reap => {
                 if let Some(ended) = child.reap() {

@@ -67,6 +67,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             "run the command on the host that it should protect",
         )?;
     }
+
     let warning = ask_application(args, is_local, cx)?;
     let request = Request {
         backend: args.backend,
@@ -78,6 +79,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         topology: args.topology.as_deref(),
         timeout: args.timeout,
     };
+
     // A failure must not hide the warning, which may be its cause.
     let report = block_on(firewall::run(&request, cx));
     let mut report = report.inspect_err(|_| warning.iter().for_each(Failure::warn))?;
@@ -137,9 +139,11 @@ fn print(args: &Args, report: &Report) -> Result<ExitCode, Failure> {
         text.extend(report.commands.iter().map(|line| format!("{line}\n")));
         output::text(&output::on_terminal(&text))?;
     }
+
     for warning in &report.warnings {
         Failure::operation(output::visible(warning), "", "").warn();
     }
+
     if let Some(refusal) = &report.refusal {
         let closing = match report.would_close.join(", ") {
             none if none.is_empty() => none,

@@ -67,7 +67,8 @@ async fn order(
     cx: &Context,
 ) -> Result<ExitCode, Failure> {
     let peer = Peer::find_to_change(&args.peer, cx).await?;
-    let (me, node) = (peer.open().await?, peer.node.as_str());
+    let me = peer.open().await?;
+    let node = peer.node.as_str();
     let failed = |why: MemberError, cure: &str| match why {
         MemberError::Detached => Failure::operation("the connection was lost", node, "try again"),
         why => Failure::operation(why.to_string(), node, cure),

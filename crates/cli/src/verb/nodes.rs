@@ -132,7 +132,8 @@ impl<'a> Connection<'a> {
     /// Pairs that can't connect. The agent writes them into its node's application environment.
     async fn broken(&self) -> Vec<[String; 2]> {
         let args = vec![Term::atom("trunkline"), Term::atom("broken"), Term::nil()];
-        let (node, limit) = (&self.peer.node, self.peer.timeout);
+        let node = &self.peer.node;
+        let limit = self.peer.timeout;
         let written = self
             .me
             .erpc(node, "application", "get_env", args, limit)

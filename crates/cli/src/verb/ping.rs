@@ -120,7 +120,8 @@ impl CookiesOut {
         }
         let fingerprints = [&self.cookie_fingerprint, &self.old_cookie_fingerprint];
         let each = cookies.each().zip(fingerprints).filter_map(|(it, shown)| {
-            let (source, shown) = (&it.source, shown.as_ref()?);
+            let source = &it.source;
+            let shown = shown.as_ref()?;
             Some(format!(
                 "the cookie in {source} has the fingerprint {shown}, "
             ))
@@ -151,7 +152,9 @@ fn report(
             Ok(None) => format!("{colon}pong{shown}\n"),
             Ok(Some(us)) => format!("{colon}pong ({}.{:03} ms){shown}\n", us / 1000, us % 1000),
             Err(why) => {
-                let (code, text, cure) = (why.code(), peer.describe(why), peer.cure(why));
+                let code = why.code();
+                let text = peer.describe(why);
+                let cure = peer.cure(why);
                 output::escaped_lines([format!("{colon}pang: {code}: {text}{shown} · {cure}")])
             }
         })?;

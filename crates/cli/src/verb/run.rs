@@ -24,7 +24,8 @@ pub(crate) fn run(_: Args, cx: &Context) -> Result<ExitCode, Failure> {
         // Before the configuration is read: an early SIGHUP must not end the process.
         let mut hangup = listen(SignalKind::hangup())?;
         let config = cx.agent_config(&cx.env)?;
-        let (stop, reload) = (CancellationToken::new(), Notify::new());
+        let stop = CancellationToken::new();
+        let reload = Notify::new();
         let mut running = pin!(trunkline_agent::run(config, &cx.env, &reload, stop.clone()));
         loop {
             tokio::select! {

@@ -60,6 +60,7 @@ fn one(row: &Strategy, flag: JsonFlag) -> Result<(), Failure> {
             example: row.example.trim_end(),
         });
     }
+
     let mut text = format!("{}: {}\n", row.name, row.summary);
     if !row.modules.is_empty() {
         line(
@@ -67,6 +68,7 @@ fn one(row: &Strategy, flag: JsonFlag) -> Result<(), Failure> {
             format_args!("also accepted: {}", row.modules.join(", ")),
         );
     }
+
     for field in options(row) {
         text.push('\n');
         describe(&mut text, field);
@@ -74,6 +76,7 @@ fn one(row: &Strategy, flag: JsonFlag) -> Result<(), Failure> {
     for (name, why) in row.retired {
         line(&mut text, format_args!("\n{name}  not supported: {why}"));
     }
+
     let example = row.example.trim_end().replace('\n', "\n  ");
     line(
         &mut text,

@@ -77,10 +77,12 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
             Err(why) => return Err(why.into()),
         }
     }
+
     while let Some(missing) = agent_obstacle(node.as_ref(), args, cx).await? {
         *obstacle = missing;
         sleep(POLL_INTERVAL).await;
     }
+
     let mut peer = Peer::find(&args.peer, cx).await?;
     peer.timeout = peer.timeout.min(ATTEMPT_LIMIT);
     let cookies = peer.cookies()?;
@@ -111,6 +113,7 @@ async fn agent_obstacle(
         Some(node) if args.first_round => LocalAgent::of(node, &folders).await,
         Some(_) => return Ok(None),
     };
+
     let agent = match found {
         Ok(agent) if args.first_round => agent,
         // `Peer::find` reports several agents.
@@ -127,6 +130,7 @@ async fn agent_obstacle(
             )));
         }
     };
+
     let failure = |what, cure| Failure::operation(what, agent.node.to_string(), cure);
     match agent.first_round_ended() {
         Some(true) => Ok(None),

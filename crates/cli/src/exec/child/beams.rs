@@ -13,7 +13,8 @@ impl Child {
             return vec![own];
         }
         let mut others = os::processes();
-        let (mut parents, mut found) = (vec![self.pid()], Vec::new());
+        let mut parents = vec![self.pid()];
+        let mut found = Vec::new();
         while let Some(parent) = parents.pop() {
             for (pid, _) in others.extract_if(.., |(_, its)| *its == parent) {
                 match beam(pid) {

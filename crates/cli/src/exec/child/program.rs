@@ -217,6 +217,7 @@ fn locate(name: &Path, env: &Env) -> Result<PathBuf, Failure> {
             )),
         };
     }
+
     let dirs = env
         .get("PATH")
         .map(|path| std::env::split_paths(path).collect());

@@ -123,6 +123,7 @@ impl Reader<'_, '_> {
         let mut branches: Vec<Branch> = Vec::new();
         let mut line = span.start;
         let mut is_left = Truth::Yes;
+
         for at in source.outer(span) {
             if source.kind(at) == Some(&Kind::Newline) {
                 line = at + 1;
@@ -133,6 +134,7 @@ impl Reader<'_, '_> {
             if let Some(last) = branches.last_mut() {
                 last.body.end = line;
             }
+
             let head = line..at;
             let fits =
                 subject.map_or_else(|| self.truth(&head), |subject| self.fits(&head, subject));
@@ -145,9 +147,11 @@ impl Reader<'_, '_> {
                 truth: is_left.and(&fits),
                 binds: name.map(str::to_owned).zip(subject.cloned()),
             });
+
             is_left = is_left.and(&fits.not());
             line = at + 1;
         }
+
         // A single clause is no choice: it fits, or the code raises.
         if let [only] = branches.as_mut_slice() {
             only.truth = Truth::Yes;

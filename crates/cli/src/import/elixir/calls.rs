@@ -20,9 +20,11 @@ impl Reader<'_, '_> {
             "get_env" | "fetch_env!" if self.names.imports_system => format!("System.{name}"),
             _ => name,
         };
+
         let is_piped = piped.is_some();
         let mut args: Vec<_> = piped.into_iter().collect();
         args.extend(self.arguments(&inside)?);
+
         match (name.as_str(), args.as_slice()) {
             ("config_env" | "Config.config_env" | "Mix.env", []) => Some(Data::atom("prod")),
             ("System.get_env" | "System.fetch_env!", [Data::Text(name), default @ ..]) => {

@@ -136,9 +136,11 @@ impl<'a> Lexer<'a> {
             }
             _ => return Kind::Operator(self.since(start)),
         };
+
         let interpolates = name.starts_with(|c: char| c.is_ascii_lowercase());
         let pieces = self.pieces(end, interpolates, MAX_DEPTH);
         let modifiers = self.take_while(|c| c.is_ascii_alphabetic());
+
         match (name, pieces.as_slice()) {
             ("s" | "S" | "c" | "C", _) => Kind::Text {
                 pieces,

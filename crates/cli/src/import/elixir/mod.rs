@@ -74,12 +74,14 @@ fn judged(source: &Source<'_>, scan: &mut Scan<'_, '_>) -> Vec<Original> {
     let reach = &mut scan.reach;
     let places: Vec<_> = scan.originals.iter().map(|(at, _)| *at).collect();
     reach.finish(reader, &places);
+
     let whole = scan.originals.iter();
     let whole = whole.map(|(at, original)| (*at, &original.name, Some(original)));
     let parts = scan.parts.iter().map(|(at, name)| (*at, name, None));
     let mut settings: Vec<_> = whole.chain(parts).collect();
     settings.retain(|(at, ..)| reach.verdict(reader, *at).truth != Truth::No);
     settings.sort_by_key(|(at, ..)| *at);
+
     let judge = |(at, original): &(usize, Original)| {
         let Verdict { truth, at: choice } = reach.verdict(reader, *at);
         let place = source.place(choice);
@@ -114,6 +116,7 @@ fn notes(source: &Source<'_>, mut scan: Scan<'_, '_>, originals: &[Original]) ->
     {
         notes.append(&mut scan.unread);
     }
+
     for (module, at) in scan.strays {
         let module = module.trim_start_matches("Elixir.");
         if originals.iter().all(|original| original.module != module) {
@@ -124,10 +127,12 @@ fn notes(source: &Source<'_>, mut scan: Scan<'_, '_>, originals: &[Original]) ->
             notes.push((at, Note::new(what, NODE)));
         }
     }
+
     let reader = Reader::new(source, &scan.names);
     let notes = notes.into_iter().take(MAX_TOPOLOGIES);
     let notes = notes.filter(|(at, _)| scan.reach.verdict(reader, *at).truth != Truth::No);
     let mut notes: Vec<_> = notes.map(|(_, note)| note).collect();
+
     if scan.names.is_spent() {
         notes.insert(
             0,

@@ -85,10 +85,12 @@ impl Reach {
 
     /// Records the clause of a function whose `def` is at `at`.
     pub(super) fn function(&mut self, reader: Reader<'_, '_>, at: usize) {
-        let (source, name) = (reader.source, at + 1);
+        let source = reader.source;
+        let name = at + 1;
         let Some(block) = reader.block(at) else {
             return;
         };
+
         let (arity, fits) = match source.kind(name + 1) {
             Some(Kind::Open("(")) if !source.inside(name + 1).is_empty() => {
                 let tokens = source.outer(&source.inside(name + 1));
@@ -100,6 +102,7 @@ impl Reach {
             }
             _ => (0, Truth::Yes),
         };
+
         let key = (source.word(name).to_owned(), arity);
         let clauses = self.functions.entry(key).or_insert(Clauses {
             first: at,
@@ -108,6 +111,7 @@ impl Reach {
         });
         let clause = (block.body.clone(), clauses.is_left.and(&fits));
         clauses.is_left = clauses.is_left.and(&fits.not());
+
         let first = clauses.first;
         if first == at {
             clauses.waiting = Some(clause);
@@ -116,6 +120,7 @@ impl Reach {
                 self.guard(first, body, truth);
             }
         }
+
         self.holders.push(Holder {
             name,
             body: block.body,
@@ -174,6 +179,7 @@ impl Reach {
         if let Some(known) = self.used.get(&index) {
             return known.clone();
         }
+
         let holder = &self.holders[index];
         let unknown = Verdict {
             truth: Truth::Unknown,
@@ -186,6 +192,7 @@ impl Reach {
         let Some(uses) = self.uses(reader, holder).filter(|_| !is_one_of_several) else {
             return unknown;
         };
+
         // A function that calls itself is not used by that.
         self.used.insert(
             index,
@@ -202,6 +209,7 @@ impl Reach {
             _ => 2,
         });
         let best = best.unwrap_or(Verdict::YES);
+
         self.used.insert(index, best.clone());
         best
     }

@@ -75,6 +75,7 @@ impl<'s, 'a> Scan<'s, 'a> {
     fn follow_names(&mut self, at: usize) {
         let source = self.source;
         self.names.leave(at);
+
         match (source.kind(at), source.kind(at + 1)) {
             (Some(Kind::Open(_)), _) => self.names.enter(source.inside(at).end),
             (Some(Kind::Name(name)), Some(Kind::Operator("="))) if source.begins(at) => {
@@ -160,6 +161,7 @@ impl<'s, 'a> Scan<'s, 'a> {
         {
             self.reach.guard(at, all, Truth::Unknown);
         }
+
         match source.kind(at) {
             Some(Kind::Name("def" | "defp")) => self.reach.function(reader, at),
             Some(Kind::Name("if" | "unless" | "case" | "cond" | "with") | Kind::Open("fn")) => {
@@ -349,10 +351,12 @@ impl<'s, 'a> Scan<'s, 'a> {
                 ),
             )
         };
+
         let source = self.source;
         if matches!(source.kind(at), Some(Kind::Key(_))) {
             return;
         }
+
         let value = self.reader().value_at(at);
         // A function of the application's own, whose topologies are in another file.
         let is_elsewhere = source
@@ -363,6 +367,7 @@ impl<'s, 'a> Scan<'s, 'a> {
                 }
                 _ => false,
             });
+
         match &value {
             Data::Code(code) if is_elsewhere => self.notes.push(note(code)),
             Data::Code(code) => self.unread.push(note(code)),

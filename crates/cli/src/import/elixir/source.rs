@@ -134,8 +134,10 @@ impl<'a> Source<'a> {
     /// The expression that begins at `start`.
     pub(super) fn expression(&self, start: usize) -> Span {
         // The keywords that still wait for their `do`, and whether one may get an `else:`.
-        let (mut waiting, mut is_inline) = (0_usize, false);
+        let mut waiting = 0_usize;
+        let mut is_inline = false;
         let mut end = start;
+
         for at in self.outer(&(start..usize::MAX)).take(LONGEST) {
             match self.kind(at) {
                 Some(Kind::Name(word)) if BLOCKS.contains(word) => {
@@ -164,6 +166,7 @@ impl<'a> Source<'a> {
             }
             end = self.behind(at);
         }
+
         start..end
     }
 

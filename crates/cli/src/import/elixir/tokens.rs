@@ -79,11 +79,13 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut tokens: Vec<Token<'_>> = Vec::new();
     // For each open bracket or block, whether it holds statements.
     let mut blocks = Vec::new();
+
     while let Some((start, line)) = lexer.next_start() {
         let Some(kind) = lexer.token() else { break };
         if lexer.at == start {
             lexer.next();
         }
+
         match kind {
             Kind::Open(open) => blocks.push(matches!(open, "do" | "fn")),
             Kind::Close => {
@@ -91,6 +93,7 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
             }
             _ => {}
         }
+
         let last = tokens.last().map(|token| &token.kind);
         let continues = match last {
             // A sigil and a binary are values.
@@ -102,6 +105,7 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
         if kind == Kind::Newline && (blocks.last() == Some(&false) || continues) {
             continue;
         }
+
         if last == Some(&Kind::Newline)
             && matches!(
                 kind,
@@ -111,6 +115,7 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
         {
             tokens.pop();
         }
+
         let span = start..lexer.at;
         tokens.push(Token { kind, line, span });
     }

@@ -47,9 +47,12 @@ impl<'r, 'a> Reader<'r, 'a> {
         if span.is_empty() {
             return None;
         }
+
+        // The operator that binds least comes first.
         if let Some((left, _, right)) = source.split(span, &["||"]) {
             return self.or(self.value(&left), &right);
         }
+
         if self.is_condition(span) {
             return match self.truth(span) {
                 Truth::Yes if source.split(span, &["&&"]).is_none() => Some(Data::atom("true")),
@@ -62,9 +65,11 @@ impl<'r, 'a> Reader<'r, 'a> {
                 _ => None,
             };
         }
+
         if let Some((left, _, right)) = source.split(span, &["|>"]) {
             return self.call(&right, Some(self.value(&left)));
         }
+
         if let Some((left, operator, right)) = source.split(span, &["<>", "++", "*"]) {
             return match (self.value(&left), operator, self.value(&right)) {
                 (Data::List(a), "++", Data::List(b)) => Some(Data::List([a, b].concat())),
@@ -73,6 +78,7 @@ impl<'r, 'a> Reader<'r, 'a> {
                 _ => None,
             };
         }
+
         match source.kind(span.start)? {
             _ if source.behind(span.start) == span.end => self.single(span.start),
             Kind::Operator("%") if source.behind(span.start + 1) == span.end => {
@@ -148,7 +154,8 @@ impl<'r, 'a> Reader<'r, 'a> {
 
     /// The items between commas, and the keys with their values, as tuples, which come last.
     fn items(self, span: &Span) -> Option<(Vec<Data>, Vec<Data>)> {
-        let (mut items, mut pairs) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut pairs = Vec::new();
         let mut at = span.start;
         while at < span.end {
             let key = match self.source.kind(at)? {

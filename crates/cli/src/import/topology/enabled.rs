@@ -47,6 +47,7 @@ impl Topology {
                 "remove the key enabled if it does",
             ),
         };
+
         self.note(format!("switched off: {why}"), cure);
         self.set("enabled", false.into(), None);
     }

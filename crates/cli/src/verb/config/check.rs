@@ -152,6 +152,7 @@ fn text_for_people(
     let Some((config, topologies)) = &checked.understood else {
         return text;
     };
+
     let node = config.own_name_shown(env);
     let names = config.names(env);
     let cookie = config.node.cookie.as_ref().map(|cookie| cookie.source());
@@ -160,6 +161,7 @@ fn text_for_people(
         Some(old) => format!("{cookie}, old cookie from {}", old.source()),
         None => cookie,
     };
+
     let admin = &config.admin;
     let listen = admin
         .listen
@@ -170,6 +172,7 @@ fn text_for_people(
         ""
     };
     let nodes = admin.min_nodes;
+
     let mut line = |args: std::fmt::Arguments<'_>| {
         writeln!(text, "{args}").expect("a String takes everything");
     };
@@ -185,6 +188,7 @@ fn text_for_people(
         line(format_args!("  joins: tested, also before the first dial"));
     }
     line(format_args!("  admin: {listen}{token}, ready with {nodes}"));
+
     for (topology, names) in topologies.iter().zip(names) {
         let what = match &topology.off {
             Some(why) => format!("off, {why}"),

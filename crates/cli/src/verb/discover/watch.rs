@@ -31,12 +31,14 @@ pub(super) async fn run(
     let mut terminate = listen(SignalKind::terminate())?;
     let mut interrupt = listen(SignalKind::interrupt())?;
     output::end_with_reader();
+
     // First, so that this node is marked from the first line on.
     let named = tokio::select! {
         named = own_node(config, env) => named,
         _ = terminate.recv() => return output::done(),
         _ = interrupt.recv() => return output::done(),
     };
+
     let (name, me) = watch::channel(named);
     let changes = async {
         let mut watch = Watch::start(topologies, me);
@@ -50,6 +52,7 @@ pub(super) async fn run(
             }
         }
     };
+
     tokio::select! {
         failed = changes => failed,
         () = follow_name(config, env, &name) => output::done(),

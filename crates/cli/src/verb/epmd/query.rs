@@ -134,6 +134,7 @@ impl Mapper {
     ) -> Result<T, Failure> {
         let target = (host.trim_matches(['[', ']']), self.port.get(env)?);
         let resolved = timeout(self.timeout, lookup_host(target)).await;
+
         let mut failure = Failure::operation(
             format!("cannot resolve {host:?}"),
             "HOST",
@@ -144,6 +145,7 @@ impl Mapper {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
+
             let cure = match error {
                 QueryError::Refused => {
                     "start a node or trunkline epmd serve there, or check --port"

@@ -31,21 +31,26 @@ pub(super) fn run(flags: &Flags, env: &Env) -> Result<(), Failure> {
             "leave --daemon out",
         ));
     }
+
+    // Before any file is opened: the sockets of systemd are known only by number.
     let inherited = flags.systemd.then(|| systemd::listeners(env)).transpose()?;
     let settings = Settings::new(flags, env)?;
     if flags.daemon && env.get(IS_DAEMON).is_none() {
         return start_daemon().map_err(no_daemon);
     }
+
     open_files::raise_limit();
     runtime::block_on_this_thread(async {
         let mut signals = Signals::listen()?;
         let server = Arc::new(start(&settings, inherited)?);
         let metrics = metrics::bind(settings.metrics).await?;
         log_start(&server);
+
         if flags.daemon {
             detach().map_err(no_daemon)?;
             output::text("\n")?;
         }
+
         tokio::select! {
         _ = signals.stop() => {}
         () = server.killed() => tracing::info!("epmd stops at the request of a client"),

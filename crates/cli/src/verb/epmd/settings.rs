@@ -80,17 +80,9 @@ impl Args {
             }
             _ => word.clone(),
         });
-        let last = Flags::try_parse_from(std::iter::once(String::new()).chain(words)).map_err(
-            |error| {
-                let text = error.to_string();
-                let what = text
-                    .lines()
-                    .next()
-                    .unwrap_or_default()
-                    .trim_start_matches("error: ");
-                Failure::usage(what, "epmd serve", "see trunkline epmd serve --help")
-            },
-        )?;
+        let last = Flags::try_parse_from(std::iter::once(String::new()).chain(words))
+            .map_err(|error| wrong_flags(&error))?;
+
         let first = self.flags.clone();
         Ok(Flags {
             address: [first.address, last.address].concat(),
@@ -106,6 +98,16 @@ impl Args {
             debug: first.debug || last.debug,
         })
     }
+}
+
+fn wrong_flags(error: &clap::Error) -> Failure {
+    let text = error.to_string();
+    let what = text
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .trim_start_matches("error: ");
+    Failure::usage(what, "epmd serve", "see trunkline epmd serve --help")
 }
 
 /// Flags and variables together.
@@ -125,6 +127,7 @@ impl Settings {
                 place,
             }),
         };
+
         let port = flags.port.get(env)?;
         let listed = given(&flags.address, "--address", "ERL_EPMD_ADDRESS")
             .map(|given| given.list("an IP address", |word| word.parse().ok()))
@@ -141,6 +144,7 @@ impl Settings {
                 .map_err(|_| given.invalid(&given.text, "an address like 127.0.0.1:9369"))
         })
         .transpose()?;
+
         let mut options = Options::default();
         options.allow = given(&flags.allow, "--allow", "TRUNKLINE_EPMD_ALLOW")
             .map(|given| given.list("a network like 10.0.0.0/8", network))
@@ -150,6 +154,7 @@ impl Settings {
         if let Some(seconds) = flags.packet_timeout {
             options.packet_timeout = Duration::from_secs(seconds.into());
         }
+
         let ips = addresses(listed.unwrap_or_default());
         let addrs = ips.into_iter().map(|ip| (ip, port).into()).collect();
         Ok(Self {

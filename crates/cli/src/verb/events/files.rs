@@ -37,7 +37,8 @@ pub(super) fn read(merged: &mut Merged, files: Vec<Stored>, from_ms: u64) -> Vec
         match merged.take_file(&file) {
             Ok(()) => read.push(file),
             Err(error) => {
-                let (what, place) = (format!("cannot read events: {error}"), file.path.display());
+                let what = format!("cannot read events: {error}");
+                let place = file.path.display();
                 Failure::operation(what, place.to_string(), "").warn();
             }
         }

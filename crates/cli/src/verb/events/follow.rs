@@ -23,9 +23,13 @@ pub(super) async fn run(
     from_ms: u64,
 ) -> Result<ExitCode, Failure> {
     output::end_with_reader();
-    let (mut clock, mut printed) = (Clock::default(), Printed::default());
-    let (mut raw, mut missing, mut is_cut_off) = (BTreeSet::new(), Vec::new(), false);
+    let mut clock = Clock::default();
+    let mut printed = Printed::default();
+    let mut raw = BTreeSet::new();
+    let mut missing = Vec::new();
+    let mut is_cut_off = false;
     let mut asked_ms = now_ms();
+
     loop {
         if args.raw {
             let events = reader.merged.events();
@@ -49,12 +53,15 @@ pub(super) async fn run(
                 }
             }
         }
+
         let before = std::mem::replace(&mut missing, unasked(&reader.merged));
         for line in missing.iter().filter(|line| !before.contains(line)) {
             Failure::operation(line, "", "").warn();
         }
+
         let nodes = reader.merged.members().len().min(1000) as u32;
         sleep(INTERVAL.max(PAUSE_PER_NODE * nodes)).await;
+
         asked_ms = now_ms();
         let obstacle = reader.round().await.err();
         if !std::mem::replace(&mut is_cut_off, obstacle.is_some()) {

@@ -65,6 +65,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     block_on(async {
         let from_ms = now_ms().saturating_sub(millis(args.since));
         let span = args.since.saturating_add(MARGIN);
+
         let peer = match Peer::find(&args.peer, cx).await {
             Ok(peer) => peer,
             Err(failure) => {
@@ -79,9 +80,12 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 return output::done();
             }
         };
-        let (node, is_tunnel) = (peer.node.clone(), peer.via.is_some());
+
+        let node = peer.node.clone();
+        let is_tunnel = peer.via.is_some();
         let mut reader = Reader::new(peer, span);
         let obstacle = reader.round().await.err();
+
         let mut files = Vec::new();
         if !reader.merged.has_answer_of(&node) && !is_tunnel {
             files.extend(Stored::all(&cx.env).into_iter().find(|it| it.node == node));
@@ -91,12 +95,14 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             return Err(obstacle.unwrap_or_else(|| no_agent(&reader.merged)));
         }
         obstacle.inspect(Failure::warn);
+
         if args.follow {
             for line in coverage(&reader.merged, &files, from_ms) {
                 Failure::operation(line, "", "").warn();
             }
             return follow::run(reader, args, from_ms).await;
         }
+
         print(&reader.merged, &files, args, from_ms)?;
         output::done()
     })
@@ -120,6 +126,7 @@ fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result
         .iter_mut()
         .for_each(|all| all.retain(|it| it.last_ms >= from_ms));
     let incomplete = merged.incomplete().into_iter().map(NodeName::as_str);
+
     if args.output.json {
         return output::json(&Out {
             incidents,
@@ -130,6 +137,7 @@ fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result
             incomplete: incomplete.collect(),
         });
     }
+
     let mut clock = Clock::default();
     let mut lines = Vec::from_iter(events.iter().flatten().map(|it| clock.event(it)));
     lines.extend(
@@ -144,6 +152,7 @@ fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result
             duration(millis(args.since))
         ));
     }
+
     let mut notes = coverage(merged, files, from_ms);
     notes.extend(unasked(merged));
     if incomplete.len() > 0 {
@@ -160,7 +169,9 @@ fn coverage(merged: &Merged, files: &[Stored], from_ms: u64) -> Vec<String> {
     let first = merged.first_ms().filter(|first| *first > from_ms);
     let first = first.map(|first| format!("no records before {}", moment(first)));
     let ends = files.iter().map(|file| {
-        let (node, path, end) = (&file.node, file.path.display(), moment(file.written_ms));
+        let node = &file.node;
+        let path = file.path.display();
+        let end = moment(file.written_ms);
         format!("no records of {node} after {end}: its agent did not answer, so {path} was read")
     });
     first.into_iter().chain(ends).collect()

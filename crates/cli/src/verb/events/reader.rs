@@ -67,7 +67,8 @@ impl Reader {
             Some(caller) => caller,
             None => self.entry.open().await?,
         };
-        let (entry, limit) = (&self.entry.node, self.entry.timeout);
+        let entry = &self.entry.node;
+        let limit = self.entry.timeout;
         let route = self.entry.route(&caller.node);
         let ask = |hops: Vec<NodeName>, query| async move {
             events::ask(route.over(&hops), query, limit).await

@@ -60,6 +60,7 @@ async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitC
     let colours = is_terminal
         && cx.env.get("NO_COLOR").is_none_or(|value| value.is_empty())
         && cx.env.get("TERM").is_none_or(|name| name != "dumb");
+
     let unanswered = async |why| match why {
         RpcError::Timeout if !args.erlang => {
             let cure =
@@ -68,6 +69,7 @@ async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitC
         }
         why => peer.did_not_run(me, &why).await,
     };
+
     let started = async {
         let language = if args.erlang {
             Language::Erlang
@@ -81,6 +83,7 @@ async fn open(me: &Node, peer: &Peer, args: &Args, cx: &Context) -> Result<ExitC
         Err(why) => return Err(unanswered(why).await),
     };
     log::follow(&shell).await;
+
     if !is_terminal {
         return in_pipe(shell).await;
     }
@@ -95,7 +98,9 @@ async fn on_terminal(mut shell: Shell<'_>, mut editor: Editor) -> Result<ExitCod
     let mut terminate = signal(SignalKind::terminate()).map_err(no_terminal)?;
     // A closed terminal must not cost the history its last expression.
     let mut hangup = signal(SignalKind::hangup()).map_err(no_terminal)?;
-    let (mut prompt, mut is_asked) = (Prompt::default(), false);
+
+    let mut prompt = Prompt::default();
+    let mut is_asked = false;
     loop {
         tokio::select! {
             request = shell.request() => match request? {
@@ -130,7 +135,9 @@ async fn on_terminal(mut shell: Shell<'_>, mut editor: Editor) -> Result<ExitCod
 
 async fn in_pipe(mut shell: Shell<'_>) -> Result<ExitCode, Failure> {
     let mut pipe = Pipe::start(shell.language);
-    let (mut prompt, mut is_asked) = (Prompt::default(), false);
+    let mut prompt = Prompt::default();
+    let mut is_asked = false;
+
     loop {
         tokio::select! {
             request = shell.request() => match request? {

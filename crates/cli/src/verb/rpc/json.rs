@@ -19,6 +19,7 @@ fn value(term: &Term, depth: usize) -> Value {
         let items = items.iter().map(|item| value(item, depth - 1));
         items.collect()
     };
+
     if let Some(truth) = term.as_bool() {
         return truth.into();
     }
@@ -40,6 +41,7 @@ fn value(term: &Term, depth: usize) -> Value {
             Err(_) => json!({ "base64": STANDARD.encode(bytes) }),
         };
     }
+
     if depth == 0 {
         return json!({ "term": term.to_string() });
     }
@@ -52,6 +54,7 @@ fn value(term: &Term, depth: usize) -> Value {
     if let Some(items) = term.as_tuple() {
         return json!({ "tuple": each(items) });
     }
+
     let Some(map) = term.as_map() else {
         return json!({ "term": term.to_string() });
     };
@@ -64,6 +67,8 @@ fn value(term: &Term, depth: usize) -> Value {
     if object.len() == map.len() {
         return object.into();
     }
+
+    // An object would lose entries: a key is no text, or two keys have the same text.
     let pairs = map.iter();
     let pairs = pairs.map(|(key, item)| json!([value(key, depth - 1), value(item, depth - 1)]));
     json!({ "pairs": pairs.collect::<Value>() })

@@ -80,11 +80,13 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
             "add one, like 'node()'",
         ));
     }
+
     let expression = args.expression(text)?;
     block_on_this_thread(async {
         let peers = args.peers(nodes, cx).await?;
         let answers = if args.connection.via.is_some() {
-            let (first, me) = (&peers[0], peers[0].open().await?);
+            let first = &peers[0];
+            let me = first.open().await?;
             let through = |peer| expression.through(&me.node, first, peer, args.all);
             join_all(peers.iter().map(through)).await
         } else {
@@ -113,6 +115,7 @@ fn print(
             .as_ref()
             .is_ok_and(|it| matches!(it.outcome, Outcome::Skipped(_)))
     });
+
     let mut is_good = true;
     for (peer, answer) in peers.iter().zip(answers) {
         is_good &= match (answer, width) {
@@ -120,7 +123,8 @@ fn print(
             (Ok(answer), _) => text_lines(peer, width, &answer)?,
             (Err(failure), _) if json && !failure.is_usage() => {
                 failure.report();
-                let (printed, outcome) = (String::new(), Outcome::Failed(failure.to_string()));
+                let printed = String::new();
+                let outcome = Outcome::Failed(failure.to_string());
                 json_line(peer, &Evaluated { printed, outcome })?
             }
             (Err(failure), None) => return Err(failure),
@@ -131,6 +135,7 @@ fn print(
             }
         };
     }
+
     if are_all_skipped {
         return Err(Failure::operation(
             "no node could run the expression: all are Rust nodes",
@@ -191,7 +196,8 @@ impl Args {
             }
         }
         if self.all {
-            let (first, me) = (&peers[0], peers[0].open().await?);
+            let first = &peers[0];
+            let me = first.open().await?;
             let seen = me
                 .node
                 .erpc(&first.node, "erlang", "nodes", vec![], first.timeout);
@@ -237,6 +243,7 @@ fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<b
     if !answer.printed.is_empty() && !answer.printed.ends_with('\n') {
         output::text("\n")?;
     }
+
     let skipped;
     let (text, is_good) = match &answer.outcome {
         Outcome::Value(_, text) => (text, true),
@@ -261,6 +268,7 @@ fn text_lines(peer: &Peer, width: Option<usize>, answer: &Evaluated) -> Result<b
             )
         }
     };
+
     if matches!(answer.outcome, Outcome::Value(..)) {
         output::text(&output::on_terminal(&text))?;
     } else {

@@ -35,6 +35,7 @@ pub(super) fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
     if let Some(service) = label("not_headless").filter(|_| peer.state != "missing" && is_cause) {
         return format!("the Service {service} is not headless · use one with clusterIP: None");
     }
+
     match (peer.state.as_str(), &peer.reason) {
         ("missing", _) => "no longer listed, and forgotten unless it comes back".to_owned(),
         ("checking", _) if peer.health == "failing" => {

@@ -77,6 +77,7 @@ fn problems_come_first() {
             json!({"reason": cookie, "failures": 7, "next_attempt_ms": 240_000}),
         ),
     ];
+
     let failing = json!({"id": "far/droplets", "kind": "authoritative", "last_answer_ms": 7_260_000,
         "error": "the API says\n\u{1b}[31m\"no\"", "cure": "wait"});
     let topologies = json!([
@@ -94,6 +95,7 @@ fn problems_come_first() {
         "broken_paths": [["app@10.0.0.6", "app@10.0.0.10"]],
         "unlisted": [peer("app@10.0.0.4", "unlisted_but_connected", json!({}))],
     });
+
     assert_snapshot!(text(&status(&topologies, more), PLAIN), @r#"
     app@10.0.0.5: 2 of 6 peers connected
     topologies:
@@ -248,6 +250,7 @@ fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
             "e@h": {"ago_ms": 60_000, "reason": "connection_closed"},
         },
     });
+
     assert_snapshot!(with_health(&peers, health), @r"
     app@10.0.0.5: 3 of 4 peers connected
     alarms:

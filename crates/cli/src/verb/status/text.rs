@@ -114,6 +114,7 @@ fn head(
         (_, true, 0) => "no peers are listed".to_owned(),
         (_, true, _) => peers_connected(peers, health, syntax),
     };
+
     let says = health.silent_ms.map_or(says, |ms| {
         let time = duration(ms);
         format!("the node has not answered for {time}, so its links are unknown")
@@ -123,6 +124,7 @@ fn head(
         None if health.draining.contains(&node.name) => format!("{says} · a planned stop"),
         None => says,
     };
+
     format!(
         "{}\n",
         visible(&format!("{}: {says}", syntax.node(&node.name)))

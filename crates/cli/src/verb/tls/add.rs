@@ -74,7 +74,9 @@ pub(super) fn run(args: &Args) -> Result<ExitCode, Failure> {
             cure,
         ));
     }
-    let (mut text, mut issued) = (String::new(), Vec::new());
+
+    let mut text = String::new();
+    let mut issued = Vec::new();
     for host in hosts {
         let dir = args.dir.join(host);
         let end = write(args, &authority, host, &dir)?;
@@ -90,6 +92,7 @@ pub(super) fn run(args: &Args) -> Result<ExitCode, Failure> {
         };
         issued.push(json!({"host": host, "dir": dir, "not_after": end, "flags": flags}));
     }
+
     if args.output.json {
         output::json(&json!({"hosts": issued}))?;
     } else {

@@ -52,9 +52,11 @@ async fn examine(args: &Args, cx: &Context) -> Result<Vec<Finding>, Failure> {
             .map_err(|error| error.to_string()),
         None => trunkline_agent::tls::tls(&cx.env, &options).map_err(explained),
     };
+
     let variable = || Some(cx.env.text("RELEASE_NODE")?.split_once('@')?.1);
     let named = options.name.as_ref().map(NodeName::host).or_else(variable);
     let mut host = args.host.as_deref().or(named).map(str::to_owned);
+
     // The flags may be in `env.sh` or in the unit, which this shell doesn't have.
     if matches!(tls, Ok(None))
         && let Some(agent) = agent(args, cx).await?
@@ -62,6 +64,7 @@ async fn examine(args: &Args, cx: &Context) -> Result<Vec<Finding>, Failure> {
         tls = of_agent(&agent).await.map_err(explained);
         host = host.or_else(|| Some(agent.node.host().to_owned()));
     }
+
     let tls = match tls {
         Ok(Some(tls)) => tls,
         Ok(None) => {
@@ -76,6 +79,7 @@ async fn examine(args: &Args, cx: &Context) -> Result<Vec<Finding>, Failure> {
             return Ok(vec![FILES.fail("unusable_file", what, cure)]);
         }
     };
+
     let mut findings = check::files(&tls, host.as_deref());
     if args.node.is_some() {
         let named = PeerArgs {
@@ -104,7 +108,8 @@ async fn agent(args: &Args, cx: &Context) -> Result<Option<LocalAgent>, Failure>
 }
 
 fn report(args: &Args, findings: &[Finding]) -> Result<ExitCode, Failure> {
-    let (mut ok, mut text) = (true, String::new());
+    let mut ok = true;
+    let mut text = String::new();
     for finding in findings {
         let (word, passes) = match finding.status {
             Status::Ok => ("ok", true),

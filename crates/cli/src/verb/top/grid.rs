@@ -92,7 +92,8 @@ impl Grid {
             for ((cell, &width), title) in row.iter().zip(&widths).zip(&self.heading) {
                 let text = shorten(text(cell), width);
                 let padding = " ".repeat(width.saturating_sub(columns(&text)));
-                let (text, padding) = (Span::styled(text, cell.tone.style()), Span::raw(padding));
+                let text = Span::styled(text, cell.tone.style());
+                let padding = Span::raw(padding);
                 line.extend(match title.starts_with('>') {
                     true => [padding, text],
                     false => [text, padding],

@@ -110,6 +110,7 @@ fn mailboxes(members: &Members<'_>, width: u16) -> Lines {
     let mut lines = table::mailboxes(members)
         .map(|grid| grid.lines(width))
         .unwrap_or_default();
+
     let mut notes = Vec::new();
     let mut unread = 0;
     for (name, member) in members {
@@ -125,6 +126,7 @@ fn mailboxes(members: &Members<'_>, width: u16) -> Lines {
             (None, _) => {}
         }
     }
+
     if unread > 0 {
         let all = members.iter().filter(|(_, it)| !it.is_rust()).count();
         notes.push(format!(
@@ -134,6 +136,7 @@ fn mailboxes(members: &Members<'_>, width: u16) -> Lines {
     if members.iter().all(|(_, member)| member.sample().is_none()) {
         notes.push("unknown".to_owned());
     }
+
     lines.extend(notes.iter().map(|note| Tone::Unknown.line(note)));
     section("Fullest mailboxes", lines, width)
 }

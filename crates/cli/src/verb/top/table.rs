@@ -97,34 +97,48 @@ pub(super) fn members(cluster: &Cluster, members: &Members<'_>, has_health: bool
     if has_health {
         heading.insert(3, "<HEALTH");
     }
-    let rows = members.iter().map(|(name, member)| {
-        let tone = tone(member);
-        let mut row = vec![Cell::toned(name, tone), Cell::toned(state(member), tone)];
-        let Some(sample) = member.sample() else {
-            return row;
-        };
-        let (links, missing) = (sample.links.len(), cluster.missing_links(name).len());
-        let tone = Tone::warning_if(missing > 0);
-        row.push(Cell::toned(format!("{links}/{}", links + missing), tone));
-        if sample.is_rust {
-            row.resize_with(heading.len() - 1, || Cell::toned('-', Tone::Unknown));
-            row.push(Cell::new("Rust"));
-            return row;
-        }
-        row.extend(has_health.then(|| health(member.health())));
-        let stale = member.age_of_mailboxes().map_or("", |_| "~");
-        let mailbox = |count| Cell::figure(format!("{stale}{count}"), mailbox_tone(count));
-        row.extend([
-            Cell::known(sample.total_memory().map(bytes)),
-            Cell::figure(sample.run_queue, run_queue_tone(sample)),
-            Cell::figure(sample.processes.count, usage_tone(sample.processes)),
-            sample.fullest_mailbox().map_or_else(Cell::unknown, mailbox),
-            Cell::new(span(sample.uptime_s)),
-            Cell::new(&sample.otp),
-        ]);
-        row
-    });
+
+    let rows = members
+        .iter()
+        .map(|(name, member)| member_row(cluster, name, member, has_health, heading.len()));
     Grid::new(&heading, rows)
+}
+
+fn member_row(
+    cluster: &Cluster,
+    name: &str,
+    member: &Member,
+    has_health: bool,
+    columns: usize,
+) -> Vec<Cell> {
+    let tone = tone(member);
+    let mut row = vec![Cell::toned(name, tone), Cell::toned(state(member), tone)];
+    let Some(sample) = member.sample() else {
+        return row;
+    };
+
+    let links = sample.links.len();
+    let missing = cluster.missing_links(name).len();
+    let tone = Tone::warning_if(missing > 0);
+    row.push(Cell::toned(format!("{links}/{}", links + missing), tone));
+    if sample.is_rust {
+        row.resize_with(columns - 1, || Cell::toned('-', Tone::Unknown));
+        row.push(Cell::new("Rust"));
+        return row;
+    }
+
+    row.extend(has_health.then(|| health(member.health())));
+    let stale = member.age_of_mailboxes().map_or("", |_| "~");
+    let mailbox = |count| Cell::figure(format!("{stale}{count}"), mailbox_tone(count));
+    row.extend([
+        Cell::known(sample.total_memory().map(bytes)),
+        Cell::figure(sample.run_queue, run_queue_tone(sample)),
+        Cell::figure(sample.processes.count, usage_tone(sample.processes)),
+        sample.fullest_mailbox().map_or_else(Cell::unknown, mailbox),
+        Cell::new(span(sample.uptime_s)),
+        Cell::new(&sample.otp),
+    ]);
+    row
 }
 
 /// The sign of a member's worst link, and how many links are in that state unless all are good.

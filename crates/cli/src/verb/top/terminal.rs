@@ -23,9 +23,11 @@ pub(super) async fn show(poller: &Poller<'_>, mut view: View, has_colours: bool)
     let mut terminate = signal(SignalKind::terminate())?;
     let _full_screen = FullScreen::enter()?;
     let mut terminal = Terminal::new(CrosstermBackend::new(io::stdout()))?;
+
     let (sender, mut events) = mpsc::channel(1);
     std::thread::Builder::new()
         .spawn(move || while sender.blocking_send(event::read()).is_ok() {})?;
+
     loop {
         poller.look_at(view.focus());
         terminal.draw(|frame| {
@@ -42,6 +44,7 @@ pub(super) async fn show(poller: &Poller<'_>, mut view: View, has_colours: bool)
                     .set_style(all, Style::new().fg(Color::Reset));
             }
         })?;
+
         let event = tokio::select! {
             Some(event) = events.recv() => event?,
             () = tokio::time::sleep(FRAME) => continue,

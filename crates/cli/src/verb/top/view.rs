@@ -108,6 +108,7 @@ impl View {
         let members = self.selection.of(cluster).into_iter();
         let names: Vec<_> = members.map(|(name, _)| name.clone()).collect();
         let selected = self.members.item(&names);
+
         match (&self.mode, code) {
             (Mode::Filter, KeyCode::Backspace) => {
                 self.selection.filter.pop();
@@ -124,7 +125,8 @@ impl View {
             _ => match step(code) {
                 Some(rows) => self.members.step(&names, rows),
                 None => {
-                    let (node, page) = (selected?, Page::of(code)?);
+                    let node = selected?;
+                    let page = Page::of(code)?;
                     self.mode = Mode::Member {
                         node,
                         page,

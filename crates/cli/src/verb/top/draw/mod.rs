@@ -18,12 +18,14 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
     let [top, body, bottom] = Layout::vertical([Length(2), Fill(1), Length(1)]).areas(frame.area());
     frame.render_widget(Paragraph::new(summary(cluster)), top);
     frame.render_widget(line(&keys::hints(view)).reversed(), bottom);
+
     if let Some(scroll) = &mut view.help {
         return scrolled(frame, body, keys::help(body.width), scroll);
     }
     let Mode::Member { node, page, scroll } = &mut view.mode else {
         return members::overview(frame, body, cluster, view);
     };
+
     let width = body.width;
     // The title, and what is wrong with the figures below it.
     let head = |title: String| {
@@ -42,6 +44,7 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
         .at
         .map(|at| span(at.elapsed().as_secs()))
         .unwrap_or_default();
+
     let (mut head, rows) = match page {
         Page::Detail => (Vec::new(), members::detail(cluster, node, width)),
         Page::Links => {
@@ -108,6 +111,7 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
             (head, rows)
         }
     };
+
     // A low window keeps half of its height for the rows, and the heading of their columns above them.
     let room = usize::from(body.height.div_ceil(2)).max(2);
     if head.len() > room {
@@ -115,6 +119,7 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
     }
     let [above, below] = Layout::vertical([Length(height(head.len())), Fill(1)]).areas(body);
     frame.render_widget(Paragraph::new(head), above);
+
     let is_stale = *page != Page::Detail && trouble(cluster, node, found).is_some();
     let rows = if is_stale { dimmed(rows) } else { rows };
     match (page, &found.scan) {

@@ -26,6 +26,7 @@ impl Desk {
             filter: String::new(),
             is_reversed: false,
         };
+
         let scan = |at_ms: i64, earlier| {
             let row = |name, figures: &str| {
                 let figures = term(figures).into_tuple().unwrap();
@@ -54,6 +55,7 @@ impl Desk {
             ];
             Scan::from_term(&Term::tuple(all), earlier).unwrap()
         };
+
         let first = scan(0, None);
         let found = Found {
             scan: Some(scan(5000, Some(&first))),
