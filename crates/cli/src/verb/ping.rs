@@ -159,6 +159,7 @@ fn report(
             }
         })?;
     }
+
     Ok(match result {
         Ok(_) => ExitCode::SUCCESS,
         Err(_) => ExitCode::from(1),
