@@ -1,6 +1,7 @@
 //! Wrong cookies as they occur in practice: a newline in `exec`'s environment, another file, another build of the
 //! release, and a redeploy with a new random cookie. Both ends report the mismatch, and neither prints a cookie.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
@@ -192,8 +193,11 @@ fn new_cookie_after_a_redeploy_is_reported() -> Result<()> {
         peer.output().find("rejected")
     });
     // The node's own dial, the agent's cookie check, and two pings.
-    let rejected = peer.output().matches("rejected").count();
-    assert!((1..=4).contains(&rejected), "{}", peer.output());
+    // OTP prints a report from its early boot twice, with the same time.
+    let log = peer.output();
+    let reports = log.lines().zip(log.lines().skip(1));
+    let rejected = BTreeSet::from_iter(reports.filter(|(_, text)| text.contains("rejected")));
+    assert!((1..=4).contains(&rejected.len()), "{log}");
     // The node with the new cookie reports the mismatch too.
     let theirs = Place::new(&there, &peer_name, RANDOM);
     theirs.list(&[app.name(), &peer_name])?;
