@@ -26,8 +26,16 @@ defmodule Trunkline.MixProject do
 
   def application do
     [
-      # Only the download needs the optional ones. A release has them when another application does.
-      extra_applications: [:logger, crypto: :optional, inets: :optional, public_key: :optional, ssl: :optional],
+      # A release has the optional ones when another application does. Telemetry then starts first.
+      # Only the download needs the others.
+      extra_applications: [
+        :logger,
+        crypto: :optional,
+        inets: :optional,
+        public_key: :optional,
+        ssl: :optional,
+        telemetry: :optional
+      ],
       mod: {Trunkline.Application, []}
     ]
   end

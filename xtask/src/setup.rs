@@ -48,6 +48,7 @@ const DEBIAN: &[Need] = &[
     ("runc", "runc", PODMAN),
     ("/usr/lib/podman/netavark", "netavark", PODMAN),
     ("/usr/lib/podman/aardvark-dns", "aardvark-dns", PODMAN),
+    ("dialyzer", "erlang-dialyzer", "packaging"),
     ("rebar3", "rebar3", "packaging"),
     ("etcd", "etcd-server", "strategies"),
     ("redis-server", "redis-server", "strategies"),

@@ -1,4 +1,5 @@
 //! The repository's Erlang modules compile without warnings, and its Elixir files are formatted.
+//! The package passes Dialyzer.
 
 use std::fs;
 use std::path::Path;
@@ -28,6 +29,27 @@ fn elixir_files_are_formatted() {
     let checked: Vec<_> = checked.collect();
     assert!(checked.iter().any(|it| it.ends_with("/fleet_app.ex")));
     run(mix_format().args(checked)).unwrap();
+}
+
+/// A module with a wrong `@spec` beside the package shows that the check can fail.
+#[test]
+fn package_passes_dialyzer() {
+    let dir = tempfile::tempdir().unwrap();
+    let wrong = dir.path().join("wrong.ex");
+    let text = "defmodule Wrong do\n@spec f() :: atom()\ndef f, do: System.pid()\nend\n";
+    fs::write(&wrong, text).unwrap();
+
+    let mut dialyzer = Command::new("elixir");
+    dialyzer
+        .current_dir(workspace::root())
+        .env("LANG", "C.UTF-8");
+    dialyzer
+        .arg("interop/fixtures/dialyzer.exs")
+        .arg(dir.path());
+    let said = run(dialyzer.args(files(&["elixir/lib/*.ex"])).arg(wrong)).unwrap();
+
+    assert!(said.contains("wrong.ex:2"), "{said}");
+    assert!(!said.contains("elixir/lib/"), "{said}");
 }
 
 #[test]
