@@ -26,3 +26,15 @@ jobs:
         with:
           cache: ${{ matrix.part }}
       - run: cargo xtask test --all ${{ matrix.part }}
+  # A new advisory needs no commit, so it is checked here and fails no pull request.
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+        with:
+          cache: advisories
+      - run: micromamba create --quiet -y -c conda-forge -p /opt/deny cargo-deny
+      - run: /opt/deny/bin/cargo-deny check advisories
