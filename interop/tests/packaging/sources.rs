@@ -49,7 +49,12 @@ fn package_passes_dialyzer() {
     let said = run(dialyzer.args(files(&["elixir/lib/*.ex"])).arg(wrong)).unwrap();
 
     assert!(said.contains("wrong.ex:2"), "{said}");
-    assert!(!said.contains("elixir/lib/"), "{said}");
+    let mut warnings = said.lines().filter(|it| it.starts_with("elixir/lib/"));
+    // The download calls this function only where Elixir has it.
+    assert!(
+        warnings.all(|it| it.contains("ensure_application!")),
+        "{said}"
+    );
 }
 
 #[test]
