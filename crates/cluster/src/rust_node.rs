@@ -16,7 +16,7 @@ use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::beam::membership;
 use crate::beam::membership::is_stopping;
-use crate::joining::{Greeter, JoinTask, Joining, Native, Own, Programs, Seen, Steps, Turn};
+use crate::joining::{Greeter, JoinTask, Joining, Local, Native, Programs, Seen, Steps, Turn};
 use crate::member::notice::{Detail, Notice, send_from};
 use crate::member::{Board, Joins, Member, MemberError, MemberEvent, MemberEvents};
 use crate::remote::hidden_nodes::HiddenNodes;
@@ -108,7 +108,7 @@ impl RustNode {
             };
 
             let steps = Steps {
-                own: Own::Rust(native),
+                local: Local::Rust(native),
                 hidden,
                 programs: Arc::new(Programs::new()),
                 two_cookies: None,

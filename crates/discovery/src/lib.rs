@@ -1,4 +1,4 @@
-//! Finds peers, and the name and cookie of our own node.
+//! Finds peers, and the name and cookie of the local node.
 //!
 //! A *strategy* is one way to find peers: a cloud's API, DNS, a list of hosts. It builds one or
 //! more *sources*. A source is the smallest unit that can fail alone, and it reports answers or

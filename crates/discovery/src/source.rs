@@ -34,7 +34,7 @@ pub trait Poll: fmt::Debug + Send + Sync {
         Box::pin(std::future::pending())
     }
 
-    /// Whether polls register our own node. Then one follows as soon as the node runs. Default no.
+    /// Whether polls register the local node. Then one follows as soon as the node runs. Default no.
     fn registers(&self) -> bool {
         false
     }
@@ -79,17 +79,17 @@ impl PollCx {
         }
     }
 
-    /// Lets the poll register our own node.
+    /// Lets the poll register the local node.
     pub(crate) fn registering(self, registers: bool) -> Self {
         Self { registers, ..self }
     }
 
-    /// Our own node, if its name is known.
+    /// The local node, if its name is known.
     pub fn me(&self) -> Option<&NodeName> {
         self.me.as_ref()
     }
 
-    /// Our own node, if this poll must register it: the node runs, and this is no mere look, as by
+    /// The local node, if this poll must register it: the node runs, and this is no mere look, as by
     /// `trunkline discover`.
     pub fn me_to_register(&self) -> Option<&NodeName> {
         self.me.as_ref().filter(|_| self.registers)
@@ -155,7 +155,7 @@ impl BuiltSource {
         }
     }
 
-    /// Starts the source as a task that only looks: it writes to no registry. `me` is our own
+    /// Starts the source as a task that only looks: it writes to no registry. `me` is the local
     /// node, `None` until its name is known.
     pub fn start(
         self,
@@ -166,7 +166,7 @@ impl BuiltSource {
         self.run(reports, me, runs, None, false)
     }
 
-    /// Starts the source as a part of a cluster. It registers our own node where the strategy has
+    /// Starts the source as a part of a cluster. It registers the local node where the strategy has
     /// a registry, and shares the answers of an API with other `agents`.
     pub fn start_among(
         self,
@@ -178,7 +178,7 @@ impl BuiltSource {
         self.start_beside_node(reports, me, runs, agents)
     }
 
-    /// The same. `runs` says whether our own node runs. Sources announce it only then.
+    /// The same. `runs` says whether the local node runs. Sources announce it only then.
     pub fn start_beside_node(
         self,
         reports: mpsc::Sender<Report>,
@@ -282,12 +282,12 @@ impl SourceCx {
         }
     }
 
-    /// Our own node's name, if it is known.
+    /// The local node's name, if it is known.
     pub fn me(&self) -> Option<NodeName> {
         self.me.borrow().clone()
     }
 
-    /// Our own node, if others may be told of it: its name is known, it runs, and the source was not
+    /// The local node, if others may be told of it: its name is known, it runs, and the source was not
     /// started for a mere look.
     pub fn me_to_register(&self) -> Option<NodeName> {
         self.me().filter(|_| self.registers && *self.runs.borrow())

@@ -36,7 +36,7 @@ pub enum Action {
         /// The peer and its address.
         target: Dial,
     },
-    /// Make our own node leave gently: `global:disconnect/0`; then
+    /// Make the local node leave gently: `global:disconnect/0`; then
     /// [`crate::Engine::leave_result`].
     Leave {
         /// The topology that no longer lists our node.

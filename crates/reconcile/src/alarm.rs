@@ -1,4 +1,4 @@
-//! Finds answers that can't be right, and decides which of several topologies our own node belongs
+//! Finds answers that can't be right, and decides which of several topologies the local node belongs
 //! to.
 
 use alloc::vec::Vec;

@@ -133,7 +133,7 @@ impl Engine {
         self.settle(name);
     }
 
-    /// Makes a member of each entry with this name that was taken for our own node.
+    /// Makes a member of each entry with this name that was taken for the local node.
     fn end_own_alias(&mut self, listed: &NodeName) {
         for (source, id) in self.sources.clone() {
             if let Some(topology) = self.topologies.get_mut(&id)

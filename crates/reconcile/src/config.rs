@@ -40,7 +40,7 @@ pub struct Config {
     pub removal_misses: u32,
     /// Time between the first answer without a peer and its removal. Default 30 s.
     pub removal_grace: Duration,
-    /// The largest part of a topology, our own node included, that is removed in one step. A step
+    /// The largest part of a topology, the local node included, that is removed in one step. A step
     /// lasts `removal_grace` and can always remove one node. When more than that, or more than a
     /// tenth, is missing at once, the source is doubted: living peers stay and are dialled, and no
     /// node leaves. Default 0.5.
@@ -88,7 +88,7 @@ impl Default for Config {
 /// What to do with a living node that no topology lists any more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum OnRemoved {
-    /// Its link stays until the node leaves by itself. Our own node leaves, too. `"leave"` in the
+    /// Its link stays until the node leaves by itself. The local node leaves, too. `"leave"` in the
     /// file.
     #[default]
     Keep,

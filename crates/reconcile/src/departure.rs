@@ -10,15 +10,15 @@ use trunkline_proto::NodeName;
 use crate::Engine;
 use crate::evidence::{Kind, SourceId, TopologyId};
 
-/// A source that has let a living node depart causes no departure for this time. Meanwhile each
+/// A source that has let a living node depart is distrusted for this time: it causes no departure. Meanwhile each
 /// living node that it skips renews that. One skip alone is an ordinary failed readiness probe.
-const SKIPS: Duration = Duration::from_secs(2 * 60);
+const DISTRUST: Duration = Duration::from_secs(2 * 60);
 
 impl Engine {
     /// A source's answer has this member. Call it before the member's presence is updated.
     pub(crate) fn returns(&mut self, id: &TopologyId, source: &SourceId, listed: &NodeName) {
         let grace = self.config.removal_grace;
-        let until = self.after(SKIPS);
+        let until = self.after(DISTRUST);
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
@@ -38,9 +38,9 @@ impl Engine {
         if let (Some(missed), Some(linked), Some(source)) =
             (missed, linked, topology.sources.get_mut(source))
             && linked <= missed
-            && (had_departed || source.skips_until > self.now)
+            && (had_departed || source.distrusted_until > self.now)
         {
-            source.skips_until = until;
+            source.distrusted_until = until;
         }
     }
 
@@ -63,7 +63,7 @@ impl Engine {
                 .0
                 .keys()
                 .filter_map(|it| topology.sources.get(it));
-            let is_sure = sources.all(|source| source.skips_until <= self.now);
+            let is_sure = sources.all(|source| source.distrusted_until <= self.now);
             Some(member.absent && !member.is_inherited && is_sure)
         };
 

@@ -62,7 +62,7 @@ impl Engine {
     }
 
     /// The alarm for living nodes that have been missing from `removal_misses` answers. It needs
-    /// more of them than `believable` allows, or our own node among them.
+    /// more of them than `believable` allows, or the local node among them.
     pub(crate) fn shrunk(&self, topology: &Topology) -> Option<Alarm> {
         if !topology.doubted {
             return None;

@@ -63,7 +63,7 @@ pub enum Event {
     Foreign {
         /// The topology.
         topology: TopologyId,
-        /// The topology of our own node.
+        /// The topology of the local node.
         home: TopologyId,
     },
     /// More nodes are missing at once than one step removes.
@@ -137,7 +137,7 @@ pub enum Event {
         /// The peer.
         peer: NodeName,
     },
-    /// Our own node is no longer listed.
+    /// The local node is no longer listed.
     Left {
         /// The topology.
         topology: TopologyId,
@@ -146,26 +146,26 @@ pub enum Event {
     },
     /// `on_removed = "keep"`: no node leaves, our own included.
     NobodyLeaves,
-    /// An operator changed the membership of our own node.
+    /// An operator changed the membership of the local node.
     Membership {
-        /// Our own node.
+        /// The local node.
         node: NodeName,
         /// Its new state.
         membership: Membership,
     },
-    /// Our own node has left by an operator's order, and is connected again. No agent did that.
+    /// The local node has left by an operator's order, and is connected again. No agent did that.
     ConnectedAfterLeave {
         /// The first peer that it is connected to.
         peer: NodeName,
     },
-    /// Our own node is no longer listed, and could not leave.
+    /// The local node is no longer listed, and could not leave.
     LeaveFailed {
         /// The topology.
         topology: TopologyId,
         /// Why.
         why: String,
     },
-    /// Our own node is listed again.
+    /// The local node is listed again.
     Returned {
         /// The topology.
         topology: TopologyId,
@@ -182,7 +182,7 @@ pub enum Event {
 pub enum Alarm {
     /// They contain no node.
     Empty,
-    /// They contain peers, but not our own node.
+    /// They contain peers, but not the local node.
     WithoutSelf,
     /// They lack more living nodes than is believable. No node leaves because of it.
     Shrunk {

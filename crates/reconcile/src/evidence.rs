@@ -15,7 +15,7 @@ pub type Labels = BTreeMap<String, String>;
 /// existing link stays.
 pub const NOT_DIALLED: &str = "not_dialled";
 
-/// The note of an answer from a registry that doesn't show the entry which our own node wrote. Such
+/// The note of an answer from a registry that doesn't show the entry which the local node wrote. Such
 /// an answer neither raises nor ends an alarm: the source reports the cause if the entry stays absent.
 pub const OWN_ENTRY_UNSEEN: &str = "the entry of our own node is written, but not listed";
 
@@ -33,7 +33,7 @@ pub struct Peer {
     pub address: Option<IpAddr>,
     /// Its distribution port, if the source knows it. Then EPMD need not be asked.
     pub port: Option<u16>,
-    /// The source recognised it as our own node, by machine id or address.
+    /// The source recognised it as the local node, by machine id or address.
     pub is_self: bool,
     /// What else is known.
     pub labels: Labels,

@@ -16,7 +16,7 @@ use crate::topology::Stays;
 use crate::{Action, Engine, Event, OnRemoved};
 
 impl Engine {
-    /// Our own node leaves when a source with complete answers listed it once and all sources have
+    /// The local node leaves when a source with complete answers listed it once and all sources have
     /// missed it often and long enough. It stays if the source is not believed, and as long as it
     /// can't leave.
     pub(crate) fn judge_self(&mut self, id: &TopologyId) {
@@ -49,14 +49,14 @@ impl Engine {
         }
 
         let may = again.is_none_or(|at| at <= self.now && self.is_settled());
-        // Our own node counts in the removal step like any other.
+        // The local node counts in the removal step like any other.
         if may && self.begin_step(id, 1) > 0 {
             self.leave(id);
         }
     }
 
     /// Whether every peer that was ever connected has been connected for a grace. A database that
-    /// is cut off from its members, or has just started, names none. Our own node would then leave
+    /// is cut off from its members, or has just started, names none. The local node would then leave
     /// although they need it.
     fn is_settled(&self) -> bool {
         let grace = self.config.removal_grace;

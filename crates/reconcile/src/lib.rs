@@ -8,13 +8,13 @@
 //!
 //! | file | rules |
 //! |---|---|
-//! | `observe` | answers of sources: the last good one stands, our own node and helpers are no peers |
+//! | `observe` | answers of sources: the last good one stands, the local node and helpers are no peers |
 //! | `alarm` | answers that can't be right; which of several topologies our node belongs to |
 //! | `sample` | answers with a few of many nodes may lack our own |
 //! | `doubt` | a source that suddenly lists far fewer nodes ends no link |
 //! | `removal` | when unlisted nodes are removed: misses, grace, guard |
 //! | `departure` | which linked nodes libcluster would disconnect |
-//! | `leaving` | our own node or a living peer is no longer listed |
+//! | `leaving` | the local node or a living peer is no longer listed |
 //! | `retries` | concurrent connects, backoff by reason, limited full handshakes |
 //! | `deploy` | what a healthy deploy can cause is reported only when it lasts |
 //! | `incarnation` | an unlisted name is dialled only in the incarnation that was listed |

@@ -1,4 +1,4 @@
-//! The links of our own node.
+//! The links of the local node.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -166,7 +166,7 @@ impl Engine {
         peer.report_at = None;
         peer.incarnation.read = false;
         peer.ever = true;
-        peer.greeted = true;
+        peer.link_reported = true;
 
         if let Some(lost) = self.lost.remove(name) {
             self.retry_companions(lost);

@@ -1,4 +1,4 @@
-//! An operator takes our own node out of the cluster, and back in.
+//! An operator takes the local node out of the cluster, and back in.
 
 use core::time::Duration;
 
@@ -35,12 +35,12 @@ impl Membership {
 }
 
 impl Engine {
-    /// What an operator ordered for our own node.
+    /// What an operator ordered for the local node.
     pub const fn membership(&self) -> Membership {
         self.membership
     }
 
-    /// Sets the membership of our own node. Only a joined node dials. The links of a node that has
+    /// Sets the membership of the local node. Only a joined node dials. The links of a node that has
     /// left are ended by the caller, and their end is not reported.
     pub fn set_membership(&mut self, now: Instant, membership: Membership) {
         self.advance(now);

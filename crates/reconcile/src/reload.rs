@@ -146,10 +146,10 @@ impl Topology {
     fn ask_anew(&mut self, kinds: &BTreeMap<SourceId, Kind>, grace_end: Instant) {
         let new = |(id, kind): (&SourceId, &Kind)| {
             let mut source = Source::new(*kind);
-            source.skips_until = self
+            source.distrusted_until = self
                 .sources
                 .get(id)
-                .map_or(Instant::ZERO, |it| it.skips_until);
+                .map_or(Instant::ZERO, |it| it.distrusted_until);
             (id.clone(), source)
         };
         self.sources = kinds.iter().map(new).collect();

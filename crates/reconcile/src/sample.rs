@@ -1,5 +1,5 @@
 //! Recognises a source that answers with a few of many nodes, as Route 53 and Consul's DNS do. That
-//! such an answer lacks our own node says little.
+//! such an answer lacks the local node says little.
 
 use core::time::Duration;
 
@@ -30,9 +30,9 @@ pub(crate) struct Sample {
     limit: usize,
     /// An answer of that size has replaced peers by as many other nodes.
     rotates: bool,
-    /// Such answers since our own node was last listed.
+    /// Such answers since the local node was last listed.
     without_self: usize,
-    /// Since when the answers are the same and lack our own node.
+    /// Since when the answers are the same and lack the local node.
     since: Option<Instant>,
 }
 
@@ -52,7 +52,7 @@ impl Sample {
         }
     }
 
-    /// Whether the limit can explain why the answers lack our own node, which is one of `nodes`.
+    /// Whether the limit can explain why the answers lack the local node, which is one of `nodes`.
     pub(crate) fn may_hide_self(&self, now: Instant, nodes: usize) -> bool {
         let is_full = self.size == self.limit && (self.rotates || self.size == ROUTE_53);
         let drawn = self.without_self.saturating_mul(self.size);

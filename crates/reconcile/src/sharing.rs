@@ -13,7 +13,7 @@ use trunkline_proto::{Instant, NodeName};
 
 use crate::Engine;
 
-/// What an agent writes into its own node, for the agents of the other nodes.
+/// What an agent writes into its local node, for the agents of the other nodes.
 ///
 /// Times are given as durations before now, so that clocks of different hosts are never compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -17,7 +17,7 @@ use crate::{Alarm, Engine, Membership};
 /// Everything that `status` shows. Durations are relative to the moment when it was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Status {
-    /// Our own node.
+    /// The local node.
     pub me: NodeName,
     /// Whether it is up.
     pub up: bool,
@@ -36,15 +36,15 @@ pub struct Status {
 pub struct TopologyStatus {
     /// Its name.
     pub topology: TopologyId,
-    /// Our own node left it because it was no longer listed.
+    /// The local node left it because it was no longer listed.
     pub left: bool,
-    /// Our own node is listed in it now.
+    /// The local node is listed in it now.
     pub lists_self: bool,
-    /// The last labels that its sources gave our own node.
+    /// The last labels that its sources gave the local node.
     pub own_labels: Labels,
     /// What is wrong with its answers.
     pub alarm: Option<Alarm>,
-    /// Why our own node stays although it is no longer listed: it could not leave, or a database on it needs the
+    /// Why the local node stays although it is no longer listed: it could not leave, or a database on it needs the
     /// others.
     pub stays: Option<String>,
     /// Nodes listed now, self included.

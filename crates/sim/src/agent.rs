@@ -81,7 +81,7 @@ const ATTACH_RETRY: Duration = Duration::from_secs(1);
 /// The same in the first seconds of an agent.
 const START_LOOK: Duration = Duration::from_millis(250);
 
-/// The time for a request to the agent's own node, or for a probe that is answered.
+/// The time for a request to the local node, or for a probe that is answered.
 const LATENCY: Duration = Duration::from_millis(1);
 
 impl Agent {

@@ -19,7 +19,7 @@ pub enum Trouble {
     Busy,
     /// The host that sorts first can't reach one member. Healthy nodes arrive or restart.
     LeftOut,
-    /// A visitor can't reach a new host.
+    /// An unlisted node can't reach a new host.
     Visitor,
     /// A laptop reaches one member, and calls it every second.
     Laptop,
@@ -33,7 +33,7 @@ pub enum Trouble {
     BrokenPath,
     /// Every member is overloaded. A node arrives.
     Overload,
-    /// A member that one agent doesn't list, or a visitor, loses its network for 6 s.
+    /// A member that one agent doesn't list, or an unlisted node, loses its network for 6 s.
     Blip,
     /// Two hosts lose their power and leave the list. A node arrives.
     TwoDeadHosts,
@@ -215,10 +215,10 @@ impl Builder {
                 self.three_arrivals(soon);
             }
             Trouble::Visitor => {
-                let visitor = self.spare();
-                self.add(begins, Fault::Visitor(visitor, member));
+                let unlisted = self.spare();
+                self.add(begins, Fault::Visitor(unlisted, member));
                 let newcomer = self.newcomer(soon + Duration::from_secs(5), TESTED);
-                self.add(begins, Fault::Broken(vec![(visitor, newcomer)]));
+                self.add(begins, Fault::Broken(vec![(unlisted, newcomer)]));
             }
             Trouble::Laptop => self.laptop(begins, member),
             Trouble::Handshake => {
@@ -277,13 +277,13 @@ impl Builder {
 
     /// The blip comes when the knocks at a departed member are over.
     fn blip(&mut self, begins: Duration, member: usize) {
-        let (node, unlisted) = if self.random.once_in(2) {
-            let visitor = self.spare();
-            (visitor, Fault::Visitor(visitor, member))
+        let (node, unlisting) = if self.random.once_in(2) {
+            let unlisted = self.spare();
+            (unlisted, Fault::Visitor(unlisted, member))
         } else {
             (member, Fault::OwnList(self.case.holder, vec![member]))
         };
-        self.add(begins, unlisted);
+        self.add(begins, unlisting);
         self.case.faults.push(TimedFault {
             begins: begins + self.further_misses() + self.random.seconds(20, 25),
             lasts: Duration::from_secs(6),

@@ -92,22 +92,22 @@ pub fn check_with_fallback(
 
     let path = file.map(|(path, _)| path);
     let resolved = references::resolved(&root, env);
-    let mut doubts = suspicious(&resolved, document.as_ref(), path);
-    doubts.retain(|doubt| {
-        let at = doubt.section.clone().zip(doubt.key.clone());
+    let mut suspicions = suspicious(&resolved, document.as_ref(), path);
+    suspicions.retain(|suspicion| {
+        let at = suspicion.section.clone().zip(suspicion.key.clone());
         at.is_none_or(|at| !unknown.contains(&at))
     });
     // In a section with a mistake a warning would only distract.
-    doubts.retain(|doubt| {
+    suspicions.retain(|suspicion| {
         mistakes
             .iter()
-            .all(|mistake| mistake.section != doubt.section)
+            .all(|mistake| mistake.section != suspicion.section)
     });
-    warnings.extend(doubts);
+    warnings.extend(suspicions);
 
     let understood = match written {
         Some(written) if mistakes.is_empty() && !guessed => {
-            let cookie = cookie_doubt(&written.node, &root, env);
+            let cookie = cookie_suspicion(&written.node, &root, env);
             warnings.extend(cookie.map(|error| {
                 let error = OptionError::new("node", Some("cookie"), error.what, error.cure);
                 Finding::option(document.as_ref(), &error)
@@ -140,7 +140,7 @@ pub fn check_with_fallback(
 }
 
 /// Why this host lacks a cookie that `[node]` names.
-fn cookie_doubt(node: &NodeOptions, root: &Table, env: &Env) -> Option<ConfigError> {
+fn cookie_suspicion(node: &NodeOptions, root: &Table, env: &Env) -> Option<ConfigError> {
     let old = node::old_cookie(root);
     match (identity::cookies(env, None, node, old.as_ref()), old) {
         (Err(error), _) => Some(error),

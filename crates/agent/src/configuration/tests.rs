@@ -296,7 +296,7 @@ fn token_without_a_topology_is_warned_of() {
 }
 
 #[test]
-fn own_node_is_named_by_the_topology_of_its_platform_or_by_all_that_agree() {
+fn local_node_is_named_by_the_topology_of_its_platform_or_by_all_that_agree() {
     let dns = |name: &str| {
         format!("[topologies.{name}]\nstrategy = 'dns'\nquery = 'x'\nnode_basename = '{name}'\n")
     };

@@ -28,7 +28,7 @@ use super::LiveEvents;
 use super::record::{Record, newest};
 use super::{Store, now_ms};
 use crate::local_agent::LocalAgent;
-use crate::state::OwnNode;
+use crate::state::LocalNode;
 
 /// No answer has more bytes of records.
 pub(super) const MAX_BYTES: usize = 512 << 10;
@@ -129,16 +129,16 @@ pub(crate) fn answer(live: &LiveEvents, query: &[u8]) -> Vec<u8> {
 /// Answers nodes until `stop`, and returns the route for the unix socket.
 pub(super) fn serve(
     live: &Arc<LiveEvents>,
-    node: &OwnNode,
+    node: &LocalNode,
     tasks: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> Router {
     match node {
-        OwnNode::Attached(node) => {
+        LocalNode::Attached(node) => {
             let serving = serve_attached(Arc::clone(live), node.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(serving).map(drop));
         }
-        OwnNode::Member(node) => {
+        LocalNode::Member(node) => {
             let live = Arc::downgrade(live);
             node.core().export("trunkline", "events", move |args, _| {
                 let query = args.first().and_then(Term::as_binary);

@@ -41,7 +41,7 @@ pub use self::merge::Merged;
 pub(crate) use self::store::Store;
 pub use self::stored::Stored;
 use crate::health::LiveHealth;
-use crate::state::OwnNode;
+use crate::state::LocalNode;
 use crate::status::millis;
 
 /// The records of this agent, and the cluster that they are about.
@@ -67,7 +67,7 @@ impl LiveEvents {
 pub(crate) fn start(
     live: &Arc<LiveEvents>,
     health: Arc<LiveHealth>,
-    node: &OwnNode,
+    node: &LocalNode,
     epmd_port: u16,
     env: &Env,
     tasks: &mut JoinSet<()>,

@@ -412,7 +412,7 @@ const fn timeline_kind(event: &ClusterEvent) -> &'static str {
     }
 }
 
-/// With `mode = "member"` the reasons are in the words of our own node.
+/// With `mode = "member"` the reasons are in the words of the Rust node.
 fn otp_reason(why: &str) -> &str {
     let ours = [
         (DownReason::TickTimeout, TIMEOUT),

@@ -31,10 +31,10 @@ use self::alarms::Alarms;
 pub(crate) use self::alarms::{CODES, NODE_SILENT};
 use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;
-use crate::state::OwnNode;
+use crate::state::LocalNode;
 pub use crate::status::health::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
 
-/// The limit of a request to the own node. The end of the connection ends it sooner. With a short limit, requests would pile up in a
+/// The limit of a request to the local node. The end of the connection ends it sooner. With a short limit, requests would pile up in a
 /// frozen node.
 const UNTIL_ANSWERED: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -77,7 +77,7 @@ impl LiveHealth {
 /// Starts the tasks that watch the node. They end at `stop`.
 pub(crate) fn start(
     health: &Arc<LiveHealth>,
-    node: &OwnNode,
+    node: &LocalNode,
     name: &NodeName,
     tls: Option<Tls>,
     tasks: &mut JoinSet<()>,
@@ -88,7 +88,7 @@ pub(crate) fn start(
     };
     spawn(readings::watch(Arc::clone(health), node.sampler()).boxed());
     // A member runs in this process, so it can't be silent while the agent runs.
-    if let OwnNode::Attached(_) = node {
+    if let LocalNode::Attached(_) = node {
         spawn(link_ages::watch(health.cluster.clone(), node.sampler()).boxed());
         spawn(silence::watch(Arc::clone(health), node.sampler()).boxed());
         spawn(mnesia::watch(Arc::clone(health), node.sampler(), name.clone()).boxed());

@@ -1,4 +1,4 @@
-//! Decides when the own node gets the alarm `node_overloaded`. Each request of the agent starts a process of normal priority, which
+//! Decides when the local node gets the alarm `node_overloaded`. Each request of the agent starts a process of normal priority, which
 //! waits for a scheduler as long as those of the application do.
 
 use std::time::Duration;

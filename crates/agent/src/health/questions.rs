@@ -1,4 +1,4 @@
-//! Asks the own node and its peers for the alarms that are no part of a sample. Requests never pile up on a frozen node or
+//! Asks the local node and its peers for the alarms that are no part of a sample. Requests never pile up on a frozen node or
 //! a full link.
 
 use std::fmt::Display;

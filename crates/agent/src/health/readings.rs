@@ -1,4 +1,4 @@
-//! Reads the links of the agent's own node, for the status and the alarms.
+//! Reads the links of the local node, for the status and the alarms.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

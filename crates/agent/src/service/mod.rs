@@ -35,7 +35,7 @@ use crate::metrics::LinkCounters;
 use crate::names::hosts::HostResolver;
 use crate::release::RemoteFlags;
 use crate::socket::{self, Claim, Folders, Secrets};
-use crate::state::{LiveStatus, OwnNode, first_round, strategies};
+use crate::state::{LiveStatus, LocalNode, first_round, strategies};
 use crate::status::AgentStatus;
 use crate::systemd::{Notifier, READY};
 use crate::view::LiveView;
@@ -47,7 +47,7 @@ const ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 /// what they announced. In both cases the node keeps its links, and the application notices nothing.
 #[derive(Debug)]
 pub struct Agent {
-    node: OwnNode,
+    node: LocalNode,
     cluster: Cluster,
     view: Arc<LiveView>,
     reloader: Arc<Reloader>,
@@ -134,8 +134,8 @@ impl Agent {
             ..ClusterConfig::new(topologies)
         };
         let (node, (cluster, paused)) = match config.node.mode {
-            Mode::Attach => OwnNode::attach(attach, cookie.clone(), cluster).await?,
-            Mode::Member => OwnNode::member(attach, cluster).await?,
+            Mode::Attach => LocalNode::attach(attach, cookie.clone(), cluster).await?,
+            Mode::Member => LocalNode::member(attach, cluster).await?,
         };
         cluster.set_joins(config.joins);
         // FLAME sets it for its runners, which sources need not list.
@@ -174,7 +174,7 @@ impl Agent {
             let refusal = rotation::explain_refusal(cluster.events());
             servers.spawn(stop.clone().run_until_cancelled_owned(refusal).map(drop));
         }
-        if let (OwnNode::Attached(environment), None) = (&node, status.release()) {
+        if let (LocalNode::Attached(environment), None) = (&node, status.release()) {
             servers.spawn(Arc::clone(&status).learn_release(environment.clone(), stop.clone()));
         }
         let health = Arc::clone(&live.health);
@@ -380,13 +380,13 @@ async fn serve(
 
     systemd.tell("STOPPING=1");
     match agent.node {
-        OwnNode::Attached(_) => {
+        LocalNode::Attached(_) => {
             tracing::info!(
                 "stopping, the node's links stay · {}",
                 agent.view.status.node
             )
         }
-        OwnNode::Member(_) => tracing::info!("stopping · {}", agent.view.status.node),
+        LocalNode::Member(_) => tracing::info!("stopping · {}", agent.view.status.node),
     }
     agent.shutdown().await;
     Ok(())

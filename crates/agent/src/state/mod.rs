@@ -2,7 +2,7 @@
 //! of connects. `health` and `events` keep their own data, and `view` combines the three.
 
 pub(crate) mod first_round;
-mod own_node;
+mod local_node;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,7 +17,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::other_image::is_placeholder;
 use trunkline_reconcile::{Membership, PeerState};
 
-pub(crate) use self::own_node::OwnNode;
+pub(crate) use self::local_node::LocalNode;
 use crate::identity::rotation::NodeCookie;
 use crate::status::health::CookieChange;
 use crate::status::{
@@ -182,7 +182,7 @@ impl LiveStatus {
                 reason: status
                     .detached
                     .as_ref()
-                    .map(|why| ReasonStatus::of_own_node(why, &self.cookie_source)),
+                    .map(|why| ReasonStatus::of_local_node(why, &self.cookie_source)),
                 cookie_source: self.cookie_source.clone(),
                 epmd_port: Some(self.epmd_port),
                 port: self.port,

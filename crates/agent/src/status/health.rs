@@ -15,7 +15,7 @@ pub struct Health {
     pub silent_ms: Option<u64>,
     /// The node's links at the latest reading. Empty while the node is silent or the agent isn't attached.
     pub links: Links,
-    /// Peers that are on their way out as planned, or have gone that way and aren't back. The own node is among them
+    /// Peers that are on their way out as planned, or have gone that way and aren't back. The local node is among them
     /// when it stops or has stopped.
     pub draining: BTreeSet<String>,
     /// The last loss of the link to each peer.
@@ -26,7 +26,7 @@ pub struct Health {
     pub cookies: Option<CookieChange>,
 }
 
-/// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The own node is among them. A
+/// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The local node is among them. A
 /// command makes the fingerprints, from [`LocalAgent::cookies`](crate::socket::LocalAgent::cookies).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

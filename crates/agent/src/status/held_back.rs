@@ -50,7 +50,7 @@ impl AgentStatus {
     /// Why a pair of [`broken_paths`](Self::broken_paths) can't connect, if open ports won't fix it.
     pub fn cause_of(&self, pair: &[String; 2]) -> Option<&ReasonStatus> {
         let mut peers = self.absent();
-        // Neither end is a listed peer when a visitor is in the other mesh.
+        // Neither end is a listed peer when an unlisted node is in the other mesh.
         if peers.iter().any(|peer| pair.contains(&peer.node)) {
             peers.retain(|peer| pair.contains(&peer.node));
         }
@@ -124,7 +124,7 @@ mod tests {
         status.with_holds(&holds.map(|(peer, hold)| (name(peer), hold)).into())
     }
 
-    fn visitor() -> Hold {
+    fn unlisted() -> Hold {
         let visitor = name("shell");
         let peer = name("b");
         Hold::Visitor { visitor, peer }
@@ -137,7 +137,7 @@ mod tests {
             Hold::Broken(path.clone()),
             Hold::Refused(path.clone(), Refusal::Cookie),
             Hold::Refused(path.clone(), Refusal::Unknown),
-            visitor(),
+            unlisted(),
             Hold::DeadLink(path.clone()),
             Hold::Larger(path),
             Hold::Silent(name("c")),
@@ -165,7 +165,10 @@ mod tests {
             "pair_cookie_mismatch"
         );
         assert_eq!(cause(&both, ["b@h", "d@h"]), None);
-        let visited = status([("c", visitor()), ("d", broken)]);
-        assert_eq!(cause(&visited, ["b@h", "shell@h"]).unwrap(), "visitor");
+        let with_unlisted = status([("c", unlisted()), ("d", broken)]);
+        assert_eq!(
+            cause(&with_unlisted, ["b@h", "shell@h"]).unwrap(),
+            "visitor"
+        );
     }
 }

@@ -231,7 +231,7 @@ impl From<&Reason> for ReasonStatus {
 
 impl ReasonStatus {
     /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
-    pub(crate) fn of_own_node(reason: &Reason, cookie_source: &str) -> Self {
+    pub(crate) fn of_local_node(reason: &Reason, cookie_source: &str) -> Self {
         let mut shown = Self::from(reason);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);

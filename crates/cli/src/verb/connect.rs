@@ -97,7 +97,7 @@ async fn prepare<'a>(
     let start = first_line(&peer.node, speaks_erlang(program), compiled?);
     let mut ports = Ports::new(loopback, peer.tls.is_some(), unreached.clone());
     ports.follow(&tunnel, &members).await?;
-    stderr::write(greeting(&reached, &peer.node, &start));
+    stderr::write(banner(&reached, &peer.node, &start));
 
     let (sender, numbers) = watch::channel(ports.numbers());
     let control = Control {
@@ -176,7 +176,7 @@ fn speaks_erlang(program: &Program) -> bool {
     tools.any(|tool| program.path.ends_with(tool))
 }
 
-fn greeting(reached: &[&NodeName], entry: &NodeName, start: &str) -> String {
+fn banner(reached: &[&NodeName], entry: &NodeName, start: &str) -> String {
     let names = Vec::from_iter(reached.iter().map(|node| node.as_str()));
     let names = match names.is_empty() {
         true => "none".to_owned(),

@@ -53,7 +53,7 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
         if args.watch {
             return watch::run(topologies, &config, &cx.env, args.output, args.syntax).await;
         }
-        let me = own_node(&config, &cx.env).await;
+        let me = local_node(&config, &cx.env).await;
         let looks = look(topologies, me, args.timeout).await;
         if args.output.json {
             output::json(&Out::new(&looks))?;
@@ -66,7 +66,7 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 /// This node's name. Only some strategies need it, and they report when it is missing.
-async fn own_node(config: &AgentConfig, env: &Env) -> Option<NodeName> {
+async fn local_node(config: &AgentConfig, env: &Env) -> Option<NodeName> {
     match timeout(OWN_NAME_TIMEOUT, Identity::find(config, env)).await {
         Ok(Ok(found)) => found.map(|identity| identity.node),
         Ok(Err(error)) => {

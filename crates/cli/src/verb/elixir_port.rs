@@ -1,4 +1,4 @@
-//! The hidden verb `elixir-port`: the agent as a port of its own node. `elixir/lib/trunkline/agent.ex` is the other end.
+//! The hidden verb `elixir-port`: the agent as a port of its local node. `elixir/lib/trunkline/agent.ex` is the other end.
 //!
 //! The node writes the line `status` to get the status. Any other line ends the agent, and so does the end of the input, as when the
 //! node is killed. The node reads stderr: the log, and between its lines each [`Message`] as `term:` and the Base64 of its external format.

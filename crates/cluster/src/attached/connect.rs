@@ -24,11 +24,11 @@ pub(super) type Probing = ProbeConfig;
 pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> Attempt {
     let Session { beam, probing, .. } = session;
     let target = to_target(dial, probing);
-    if let Err(reason) = session.own.check_form(&target) {
+    if let Err(reason) = session.local.check_form(&target) {
         return Err(reason).into();
     }
 
-    let target = Box::pin(session.own.locate(beam, target)).await;
+    let target = Box::pin(session.local.locate(beam, target)).await;
     let joining = session.joining.as_ref();
     // Of two cookies, it isn't known yet which one the peer has.
     let knows_cookie = !session.two_cookies.is_on();
@@ -133,7 +133,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
 
     let connected = beam.connect_node(&target.name).await;
     let refused = match refused {
-        None if connected == Ok(false) => Box::pin(session.own.unresolved(beam, &target)).await,
+        None if connected == Ok(false) => Box::pin(session.local.unresolved(beam, &target)).await,
         refused => refused,
     };
 
@@ -186,8 +186,8 @@ async fn prove(beam: &Beam, probing: &Probing, target: &Target) -> Result<(), Re
 /// Gets only the peer's greeting.
 pub(super) async fn look(probing: &Probing, session: Option<&Session>, dial: Dial) -> Attempt {
     let mut target = to_target(dial, probing);
-    if let Some(Session { own, beam, .. }) = session {
-        target = Box::pin(own.locate(beam, target)).await;
+    if let Some(Session { local, beam, .. }) = session {
+        target = Box::pin(local.locate(beam, target)).await;
     }
     let seen = Seen::of(probing, &target).await;
     Attempt {

@@ -79,15 +79,15 @@ pub(super) async fn check_listed(
         None => addresses_of(&probing, &listed.name).await,
     };
 
-    let own = &session.own.target;
-    if actual.canonical() != own.name.canonical() {
+    let local = &session.local.target;
+    if actual.canonical() != local.name.canonical() {
         session.suspects.add(actual, addresses);
         return Ok(());
     }
 
     // A name is registered only once on a host.
     let is_here =
-        |ip: &IpAddr| is_own_address(*ip) && listed.port.is_none_or(|it| Some(it) == own.port);
+        |ip: &IpAddr| is_own_address(*ip) && listed.port.is_none_or(|it| Some(it) == local.port);
     if addresses.iter().any(is_here) {
         return Ok(());
     }
@@ -100,7 +100,7 @@ pub(super) async fn check_listed(
         address: Some(address),
         ..listed.clone()
     };
-    match differ(&probing, own, &other).await {
+    match differ(&probing, local, &other).await {
         Ok(true) => {
             let places = ["this host (our own node)".to_owned(), address.to_string()];
             Err(Reason::duplicate_name(actual, places))

@@ -1,4 +1,4 @@
-//! The entry that our agent writes into its own node for the agents of other nodes, and how it
+//! The entry that our agent writes into its local node for the agents of other nodes, and how it
 //! reads theirs.
 //!
 //! ```erlang
@@ -28,7 +28,7 @@ const VERSION: i64 = 1;
 const ENTRY: &str = "agent";
 const TEXTS: &str = "answers";
 
-/// Writes the entry of our agent into its own node.
+/// Writes the entry of our agent into its local node.
 pub(super) async fn write(beam: &Beam, entry: &Entry) -> Result<(), MemberError> {
     let now = beam.ask("erlang", "monotonic_time", clock()).await?;
     let now = now.as_i64().ok_or_else(no_time)?;

@@ -9,8 +9,8 @@ mod duplicate_names;
 mod entry;
 mod environment;
 mod link_changes;
+mod local_node;
 mod other_agent;
-mod own_node;
 mod relay;
 mod resolver;
 mod retries;
@@ -72,7 +72,7 @@ struct Session {
     /// The way to the joiner, if `global` keeps the node's mesh complete.
     joining: Option<Joining>,
     board: Arc<Board>,
-    own: own_node::OwnNode,
+    local: local_node::LocalNode,
     suspects: Arc<duplicate_names::Suspects>,
 }
 
@@ -364,7 +364,7 @@ impl Member for Attached {
     }
 }
 
-/// Whether an agent is attached to `peer`; `None` if the peer does not answer. Our own node has
+/// Whether an agent is attached to `peer`; `None` if the peer does not answer. The local node has
 /// one: us.
 async fn has_agent(beam: &Beam, peer: NodeName) -> Option<(NodeName, bool)> {
     if peer == beam.name {

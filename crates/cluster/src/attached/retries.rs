@@ -1,4 +1,4 @@
-//! How long the agent waits after its own node has refused it.
+//! How long the agent waits after its local node has refused it.
 
 use std::time::Duration;
 

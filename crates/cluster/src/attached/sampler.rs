@@ -74,12 +74,12 @@ impl Sample {
 /// Reads members through the attached node.
 #[derive(Debug)]
 pub struct Sampler {
-    own: Own,
+    local: Local,
     figures: Program,
 }
 
 #[derive(Debug)]
-enum Own {
+enum Local {
     Attached(NodeEnvironment),
     Rust(Node),
 }
@@ -88,7 +88,7 @@ impl Sampler {
     /// Reads through an attached node.
     pub const fn attached(node: NodeEnvironment) -> Self {
         Self {
-            own: Own::Attached(node),
+            local: Local::Attached(node),
             figures: Program::new(FIGURES),
         }
     }
@@ -96,7 +96,7 @@ impl Sampler {
     /// Reads through a node of this program.
     pub const fn rust(node: Node) -> Self {
         Self {
-            own: Own::Rust(node),
+            local: Local::Rust(node),
             figures: Program::new(FIGURES),
         }
     }
@@ -104,13 +104,13 @@ impl Sampler {
     /// Reads the last member of `route`, or the attached node if that is empty. Each member on the route calls the
     /// next. `None` if a link is missing or a member is silent for 3 s.
     pub async fn read(&self, route: &[NodeName]) -> Option<Sample> {
-        match (&self.own, route) {
-            (Own::Attached(node), _) => {
+        match (&self.local, route) {
+            (Local::Attached(node), _) => {
                 let beam = node.beam()?;
                 self.read_via(&beam.node, &beam.name, route).await
             }
-            (Own::Rust(me), [first, rest @ ..]) => self.read_via(me, first, rest).await,
-            (Own::Rust(me), []) => Some(Sample {
+            (Local::Rust(me), [first, rest @ ..]) => self.read_via(me, first, rest).await,
+            (Local::Rust(me), []) => Some(Sample {
                 links: me.nodes(&[NodeKind::Visible]).into_iter().collect(),
                 is_rust: true,
                 ..Sample::default()
@@ -118,7 +118,7 @@ impl Sampler {
         }
     }
 
-    /// Runs `work` with the route to the last member of `hops`, or to the own node if there is none. Each call may take `limit`.
+    /// Runs `work` with the route to the last member of `hops`, or to the local node if there is none. Each call may take `limit`.
     /// `None` while the agent isn't attached.
     #[doc(hidden)]
     pub async fn with_route<T>(
@@ -128,13 +128,13 @@ impl Sampler {
         work: impl AsyncFnOnce(Route<'_>) -> T,
     ) -> Option<T> {
         let beam;
-        let route = match (&self.own, hops) {
-            (Own::Attached(node), _) => {
+        let route = match (&self.local, hops) {
+            (Local::Attached(node), _) => {
                 beam = node.beam()?;
                 Route::new(&beam.node, &beam.name, limit).over(hops)
             }
-            (Own::Rust(me), [first, rest @ ..]) => Route::new(me, first, limit).over(rest),
-            (Own::Rust(me), []) => Route::new(me, me.name(), limit),
+            (Local::Rust(me), [first, rest @ ..]) => Route::new(me, first, limit).over(rest),
+            (Local::Rust(me), []) => Route::new(me, me.name(), limit),
         };
         Some(work(route).await)
     }

@@ -21,13 +21,13 @@ use trunkline_proto::{Creation, Reason, Step};
 
 use super::duplicate_names::{self, Suspects};
 use super::link_changes::{LinkChanges, Refused};
-use super::own_node::OwnNode;
+use super::local_node::LocalNode;
 use super::retries::Retries;
 use super::{Session, other_agent, say};
 use crate::beam::calls::Beam;
 use crate::beam::cookie::AgentCookie;
 use crate::beam::two_cookies::TwoCookies;
-use crate::joining::{JoinTask, Joining, Own, Programs, Steps};
+use crate::joining::{JoinTask, Joining, Local, Programs, Steps};
 use crate::member::{Board, MemberError, MemberEvent};
 use crate::remote::hidden_nodes::HiddenNodes;
 use crate::remote::own_name::probe;
@@ -238,7 +238,7 @@ impl Keeper {
         let Ok(probing) = self.follow(&beam).await else {
             return ended;
         };
-        let Ok(own) = OwnNode::read(&beam, self.target.clone()).await else {
+        let Ok(local) = LocalNode::read(&beam, self.target.clone()).await else {
             return ended;
         };
 
@@ -284,7 +284,7 @@ impl Keeper {
             two_cookies: Arc::clone(&two_cookies),
             joining: joining.clone(),
             board: Arc::clone(&self.board),
-            own,
+            local,
             suspects: Arc::clone(&suspects),
         };
         self.set(Some(session.clone()));
@@ -336,7 +336,7 @@ impl Keeper {
         };
 
         let steps = Steps {
-            own: Own::Beam(beam.clone()),
+            local: Local::Beam(beam.clone()),
             hidden: self.nodes.clone(),
             programs: Arc::new(programs),
             two_cookies: Some(Arc::clone(two_cookies)),

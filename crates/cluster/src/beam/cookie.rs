@@ -96,7 +96,7 @@ impl AgentCookie {
         self.watch_both()?.borrow().clone()
     }
 
-    /// Connects to the agent's own node. Of two cookies, the one that it accepts is used from now on.
+    /// Connects to the local node. Of two cookies, the one that it accepts is used from now on.
     pub(crate) async fn attach(&self, target: &Target) -> Result<&Node, Reason> {
         let Some([new, old]) = self.both() else {
             return self.nodes.connect(target).await;

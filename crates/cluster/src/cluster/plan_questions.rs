@@ -11,14 +11,14 @@ use super::planned::End;
 use crate::member::exit::Exit;
 
 impl Cluster {
-    /// Whether this node, a peer or our own, has left, stops or has stopped on purpose. While our own
+    /// Whether this node, a peer or our own, has left, stops or has stopped on purpose. While the local
     /// node stops or has left, that holds for every peer. Draining doesn't count: it ends no link.
     #[doc(hidden)]
     pub fn is_planned(&self, node: &NodeName) -> bool {
         self.shared.plans().parts_from(node)
     }
 
-    /// Whether an event that was just received is the planned end of a link, or of our own node. It
+    /// Whether an event that was just received is the planned end of a link, or of the local node. It
     /// is then no warning, whatever [`ClusterEvent::is_warning`] says.
     #[doc(hidden)]
     pub fn is_planned_end(&self, event: &ClusterEvent) -> bool {
@@ -30,26 +30,26 @@ impl Cluster {
         }
     }
 
-    /// The plan of this node that has just ended a link. Of our own node it tells only that it has left.
+    /// The plan of this node that has just ended a link. Of the local node it tells only that it has left.
     #[doc(hidden)]
     pub fn planned_end(&self, node: &NodeName) -> Option<End> {
         self.shared.plans().end_of_link(node)
     }
 
-    /// Our own node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it stopped in order.
+    /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it stopped in order.
     #[doc(hidden)]
     pub fn announce_exit(&self, exit: Exit) {
         self.shared.plans().exited(exit);
     }
 
-    /// The peers that are on their way out as planned, or have gone that way and aren't back. Our own
+    /// The peers that are on their way out as planned, or have gone that way and aren't back. The local
     /// node is among them when it stops or has stopped.
     #[doc(hidden)]
     pub fn draining(&self) -> BTreeSet<NodeName> {
         self.shared.plans().shown()
     }
 
-    /// Whether our own node was told to stop, and has not started again.
+    /// Whether the local node was told to stop, and has not started again.
     #[doc(hidden)]
     pub fn was_told_to_stop(&self) -> bool {
         self.shared.plans().was_told_to_stop()

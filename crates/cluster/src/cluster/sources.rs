@@ -30,7 +30,7 @@ pub(crate) struct Sources {
     /// The other agents, with which the sources share the answers of an API.
     agents: Arc<Agents>,
     me: watch::Sender<Option<NodeName>>,
-    /// Whether our own node runs.
+    /// Whether the local node runs.
     runs: watch::Sender<bool>,
 }
 
@@ -60,7 +60,7 @@ impl Sources {
         self.running.insert(topology.name, started.collect());
     }
 
-    /// Tells the sources whether our own node runs. They announce it only while it does.
+    /// Tells the sources whether the local node runs. They announce it only while it does.
     pub(crate) fn node_runs(&self, runs: bool) {
         self.runs.send_replace(runs);
     }

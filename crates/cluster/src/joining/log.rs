@@ -50,9 +50,9 @@ pub(super) fn event(
     })
 }
 
-pub(super) fn visitor(node: &NodeName, visitor: &NodeName, me: &NodeName) -> MemberEvent {
+pub(super) fn unlisted(node: &NodeName, unlisted: &NodeName, me: &NodeName) -> MemberEvent {
     MemberEvent::Alert(format!(
-        "{node} can't connect to the visible node {visitor}, which no source lists, so OTP may cut links between \
+        "{node} can't connect to the visible node {unlisted}, which no source lists, so OTP may cut links between \
          members · {me} · start that node with -hidden, or stop it"
     ))
 }

@@ -31,5 +31,5 @@ pub(crate) use greeting::{Greeter, Seen};
 pub(crate) use native::Native;
 pub(crate) use programs::Programs;
 pub(crate) use request::{Joining, Turn};
-pub(crate) use steps::{Own, Steps};
+pub(crate) use steps::{Local, Steps};
 pub(crate) use task::JoinTask;

@@ -15,7 +15,7 @@ use trunkline_reconcile::healing::{Ask, Path};
 
 use super::request::{Greeted, Request, Requests};
 use super::terms::findings;
-use super::{Own, Steps, log};
+use super::{Local, Steps, log};
 use crate::lock::lock;
 use crate::member::{Board, MemberEvent};
 
@@ -111,7 +111,7 @@ impl JoinTask {
             }
             Output::HangUp(peer) => return self.steps.disconnect(&peer),
             Output::Event(event) => log::event(event, me, &lock(&self.steps.unresolved)),
-            Output::Visitor(node, visitor) => Some(log::visitor(&node, &visitor, me)),
+            Output::Visitor(node, unlisted) => Some(log::unlisted(&node, &unlisted, me)),
             Output::Dropped(node) => Some(MemberEvent::Dropped(node)),
         };
         // If the driver is gone, it has dropped us too, and the line is not needed.
@@ -120,7 +120,7 @@ impl JoinTask {
 
     fn start(&mut self, number: u64, job: Job) {
         // A Rust node dials the address and port that a source gave.
-        if let Own::Rust(native) = &self.steps.own {
+        if let Local::Rust(native) = &self.steps.local {
             native.set_targets(self.waiting.values().map(|(peer, _)| &peer.target));
         }
         let peer = match &job {

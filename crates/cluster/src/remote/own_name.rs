@@ -109,7 +109,7 @@ fn refusals() -> MutexGuard<'static, BTreeMap<Pair, Instant>> {
 const MAX_REFUSALS: usize = 4096;
 
 /// A node that refuses both names is offered the new one again after this time, because an operator
-/// may have allowed it. It is the agent's first pause after its own node refused it.
+/// may have allowed it. It is the agent's first pause after its local node refused it.
 const RETRY_NEW_NAME: Duration = Duration::from_secs(20);
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::source::PollCx;
 /// The basenames of the nodes of one source.
 #[derive(Debug)]
 pub(crate) enum Basenames {
-    /// All nodes have our own node's basename, because the nodes of one application share it.
+    /// All nodes have the local node's basename, because the nodes of one application share it.
     Own,
     /// All nodes have this basename.
     Fixed(String),
@@ -100,7 +100,7 @@ impl Rule<'_> {
     }
 }
 
-/// The peer with this name. Our own node is recognised by its name.
+/// The peer with this name. The local node is recognised by its name.
 pub(crate) fn peer(node: &NodeName, labels: Labels, cx: &PollCx) -> Peer {
     let mut peer = Peer::named(node.canonical());
     peer.is_self = cx.me().is_some_and(|me| me.canonical() == peer.node);
@@ -121,7 +121,7 @@ pub(crate) async fn learned(
     }
 }
 
-/// The address for a node's name. OTP uses one family (`-proto_dist`), so it is that of our own node.
+/// The address for a node's name. OTP uses one family (`-proto_dist`), so it is that of the local node.
 /// If our own name has no address, the family is IPv4.
 pub(crate) fn of_own_family(ips: &[IpAddr], me: Option<&NodeName>) -> Option<IpAddr> {
     of_family(
@@ -136,7 +136,7 @@ pub(crate) fn of_family(ips: &[IpAddr], family: Family) -> Option<IpAddr> {
     same.or_else(|| ips.first()).copied()
 }
 
-/// The basename that the option `key` sets, else that of our own node.
+/// The basename that the option `key` sets, else that of the local node.
 pub(crate) fn or_own<'a>(
     basename: Option<&'a str>,
     key: &str,

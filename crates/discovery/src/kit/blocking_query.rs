@@ -142,7 +142,7 @@ fn index(reply: &Reply, api: &Api) -> u64 {
 }
 
 /// The name of a node of which only the address is known: its basename is the configured one, else
-/// that of our own node.
+/// that of the local node.
 pub(crate) fn name_at(
     address: &str,
     basename: Option<&str>,

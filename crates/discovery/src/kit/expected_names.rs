@@ -1,4 +1,4 @@
-//! The names that a topology expects, so that our own node gets a name that the others look for.
+//! The names that a topology expects, so that the local node gets a name that the others look for.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use crate::platform::{Network, OwnAddress, Platform, PodHost};
 pub struct Names {
     /// The names of each source, if the topology has several. The other fields are then empty.
     pub sources: Vec<Self>,
-    /// The platform of the topology's nodes. There, no other topology decides our own node's name.
+    /// The platform of the topology's nodes. There, no other topology decides the local node's name.
     pub platform: Option<Platform>,
     /// The nodes that the topology lists by name.
     pub listed: Vec<NodeName>,
@@ -23,7 +23,7 @@ pub struct Names {
     pub own_address: Option<OwnAddress>,
     /// The part before the `@`, if the topology sets one.
     pub basename: Option<Naming>,
-    /// Whether every node is assumed to have our own node's basename, if none is set.
+    /// Whether every node is assumed to have the local node's basename, if none is set.
     pub as_own: bool,
     /// The host's network whose address is in its node's name.
     pub network: Network,
@@ -41,7 +41,7 @@ pub struct Names {
 
 impl Names {
     /// The names of a topology that finds hosts. `basename` is the option `node_basename`, a
-    /// template of which may have these `labels`. By default it is that of our own node.
+    /// template of which may have these `labels`. By default it is that of the local node.
     pub(crate) fn on_hosts(basename: Option<&str>, labels: &[&str]) -> Self {
         Self {
             basename: basename.and_then(|text| Naming::parse(text, labels).ok()),

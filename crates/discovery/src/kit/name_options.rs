@@ -1,4 +1,4 @@
-//! Derives the options for our own node's name from its topologies, so that both ends agree.
+//! Derives the options for the local node's name from its topologies, so that both ends agree.
 
 use trunkline_proto::Basename;
 

@@ -1,4 +1,4 @@
-//! Finds our own node's name, its cookie, and its platform.
+//! Finds the local node's name, its cookie, and its platform.
 //!
 //! Everything is read through [`Env`], so that tests and embedding programs can replace it. Start
 //! with [`name`] and [`cookie`]. [`detect`] finds the platform, and [`default_strategy`] the

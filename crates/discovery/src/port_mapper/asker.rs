@@ -43,7 +43,7 @@ pub(crate) struct Asker {
 /// A request, with what is known before it.
 #[derive(Clone, Debug)]
 pub(crate) struct Question {
-    /// Our own node.
+    /// The local node.
     pub(crate) me: Option<NodeName>,
     /// The part after the `@` of the names on this host.
     pub(crate) host: String,

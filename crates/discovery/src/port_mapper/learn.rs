@@ -21,7 +21,7 @@ pub struct Learner(Roster);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Learned {
     /// A peer `alive@host` for each wanted name, sorted. It has the address if the host is one, and
-    /// [`Peer::is_self`] is set for our own node. It has no port, because restarted nodes have a
+    /// [`Peer::is_self`] is set for the local node. It has no port, because restarted nodes have a
     /// new one, which the dial asks for.
     pub peers: Vec<Peer>,
     /// The hosts that don't answer, one sentence each.
@@ -50,7 +50,7 @@ impl Learner {
     }
 
     /// Every name registered at `addresses` for which `wanted` holds. Helpers (`rem-…`,
-    /// `trunkline-…`) and invalid names are always left out. `cx` has our own node's name.
+    /// `trunkline-…`) and invalid names are always left out. `cx` has the local node's name.
     pub async fn learn(
         &self,
         cx: &PollCx,

@@ -177,7 +177,7 @@ fn is_here(question: &Question) -> bool {
 
 impl Seen {
     /// Marks the hosts that are due as asked. Returns each with its last good answer, and whether
-    /// it failed to answer last time. `own` is our own node's host.
+    /// it failed to answer last time. `own` is the local node's host.
     fn begin(&mut self, hosts: &[String], own: Option<&str>) -> Vec<(String, Vec<Known>, bool)> {
         let now = Instant::now();
         self.round += 1;
@@ -193,7 +193,7 @@ impl Seen {
                 failures: 0,
                 asking: false,
                 next: now,
-                // `trunkline discover` asks once and reports everything. Our own node may still be
+                // `trunkline discover` asks once and reports everything. The local node may still be
                 // starting.
                 patience: match first && own != Some(name) {
                     true => now,

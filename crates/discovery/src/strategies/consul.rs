@@ -120,13 +120,13 @@ struct Consul {
     service: String,
     basename: Option<String>,
     ttl: Duration,
-    /// The name under which our own node is registered.
+    /// The name under which the local node is registered.
     registered: Mutex<Option<NodeName>>,
     own: OwnEntry,
 }
 
 impl Consul {
-    /// Renews the check of our own node, or registers it.
+    /// Renews the check of the local node, or registers it.
     async fn announce(&self, node: &NodeName) -> Result<(), DiscoverError> {
         let mut registered = self.registered.lock().await;
         if let Some(last) = registered.as_ref() {

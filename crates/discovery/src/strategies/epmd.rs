@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn own_node_is_always_in_the_list() {
+    fn local_node_is_always_in_the_list() {
         let names = |texts: &[&str]| texts.iter().map(|t| t.parse().unwrap()).collect::<Vec<_>>();
         let me: NodeName = "app@10.0.0.5".parse().unwrap();
         for list in [&["app@10.0.0.6"][..], &["app@10.0.0.5", "app@10.0.0.6"]] {

@@ -61,7 +61,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         before: Mutex::default(),
     };
     // EPMD's list is complete until EPMD restarts. Then it is empty, although the nodes live on.
-    // With an authoritative source our own node would then leave the others. With a sample, a
+    // With an authoritative source the local node would then leave the others. With a sample, a
     // missing node is only removed if it is found dead.
     let polling = Polling::new(local, Kind::Sampling, interval);
     Ok(Sources::one(place, "names", polling))
@@ -139,7 +139,7 @@ impl Local {
     }
 }
 
-/// All names here have the host part of our own node.
+/// All names here have the host part of the local node.
 fn nameless() -> DiscoverError {
     DiscoverError::NotReady {
         what: "the part of the nodes' names after the @ is not known: our own node has no name yet"

@@ -145,7 +145,7 @@ pub struct Strategy {
     /// What the options say about the names of nodes; `None` if they have a mistake.
     pub names: fn(&Table, &Env) -> Option<Names>,
     /// Finds settings that are allowed but probably a mistake. The arguments are the place, the
-    /// options and our own node's name.
+    /// options and the local node's name.
     pub suspicious: fn(&str, &Table, Option<&str>) -> Vec<ConfigError>,
     /// A warning if only the environment chose this strategy: what it means, and what to do.
     pub unconfigured: Option<(&'static str, &'static str)>,

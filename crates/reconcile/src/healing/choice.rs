@@ -69,8 +69,8 @@ impl Healing {
         }
 
         if let Some(other) = chosen {
-            let visitors = |side: &Side, rest: &Side| (side.via.clone(), rest.visitors.clone());
-            self.visitors = [visitors(mine, other), visitors(other, mine)].into();
+            let unlisted = |side: &Side, rest: &Side| (side.via.clone(), rest.unlisted.clone());
+            self.unlisted = [unlisted(mine, other), unlisted(other, mine)].into();
             return self.test(Trial::of_join(mine, other));
         }
 

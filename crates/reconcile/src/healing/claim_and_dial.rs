@@ -208,7 +208,7 @@ impl Healing {
         for path in &trial.paths {
             let (lesser, greater) = path.ends();
             let is_one_way = !trial.reaches(greater, lesser);
-            // Our own node's results don't depend on a link that `global` may cut.
+            // The local node's results don't depend on a link that `global` may cut.
             let is_ours = *lesser == self.me && trial.reaches(lesser, greater);
             let (from, to) = match is_one_way || is_ours {
                 true => (lesser, greater),

@@ -114,7 +114,7 @@ impl Findings {
         self.report_current(tested.into_iter().filter(is_ours).collect(), now);
     }
 
-    /// No peer waits. Only paths of our own node can be broken, which other agents tell us.
+    /// No peer waits. Only paths of the local node can be broken, which other agents tell us.
     pub(super) fn adopt_own<'a>(&mut self, views: impl Iterator<Item = &'a View>, now: Instant) {
         let paths = views.flat_map(|view| &view.mesh.broken);
         let own: BTreeSet<_> = paths.filter(|it| it.has(&self.me)).cloned().collect();

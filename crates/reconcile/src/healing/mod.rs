@@ -7,7 +7,7 @@
 //!
 //! | file | step |
 //! |---|---|
-//! | `round` | reads our own mesh and those of the waiting peers; silent members and visitors have no say |
+//! | `round` | reads our own mesh and those of the waiting peers; silent members and unlisted nodes have no say |
 //! | `choice` | picks the largest mesh that ours can join, if it is our agent's turn |
 //! | `trial` | tests every member of one mesh against every member of the other |
 //! | `claim_and_dial` | claims both meshes against concurrent joins, and has every pair dialled |
@@ -81,8 +81,8 @@ pub struct Healing {
     /// Whether the driver dials a peer directly when no round waits for it any more.
     has_queue: bool,
     findings: Findings,
-    /// The visitors of the last join, by the node of the other mesh that should test them.
-    visitors: BTreeMap<NodeName, BTreeSet<NodeName>>,
+    /// The unlisted nodes of the last join, by the node of the other mesh that should test them.
+    unlisted: BTreeMap<NodeName, BTreeSet<NodeName>>,
     asks: VecDeque<Ask>,
 }
 
@@ -114,7 +114,7 @@ impl Healing {
             phase: Phase::Idle(None),
             claims: None,
             has_queue: false,
-            visitors: BTreeMap::new(),
+            unlisted: BTreeMap::new(),
             asks: VecDeque::new(),
         }
     }
@@ -193,7 +193,7 @@ impl Healing {
         }
     }
 
-    /// What the sources list now. Without it no node is a visitor. A driver that calls this carries
+    /// What the sources list now. Without it no node counts as unlisted. A driver that calls this carries
     /// out every [`Ask`].
     pub fn listed(&mut self, now: Instant, listing: Listing) {
         self.now = now;

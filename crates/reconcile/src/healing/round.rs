@@ -25,12 +25,12 @@ pub(super) const CROWD: usize = 16;
 pub(super) struct Side {
     /// The node that was asked. Its members are asked through it.
     pub(super) via: NodeName,
-    /// The members that answer, without the visitors.
+    /// The members that answer, without the unlisted nodes.
     pub(super) nodes: BTreeSet<NodeName>,
     pub(super) silent: BTreeSet<NodeName>,
     pub(super) agents: BTreeSet<NodeName>,
     /// The members that answer, are not listed and have no agent. `global` connects them.
-    pub(super) visitors: BTreeSet<NodeName>,
+    pub(super) unlisted: BTreeSet<NodeName>,
 }
 
 impl Side {
@@ -39,7 +39,7 @@ impl Side {
     }
 
     pub(super) fn has(&self, node: &NodeName) -> bool {
-        self.nodes.contains(node) || self.silent.contains(node) || self.visitors.contains(node)
+        self.nodes.contains(node) || self.silent.contains(node) || self.unlisted.contains(node)
     }
 
     /// The member whose agent acts for the mesh, or else its first one. It keeps the claims.
@@ -68,8 +68,8 @@ impl Side {
 
     /// The best mesh has the lowest rank.
     pub(super) fn rank(&self) -> (Reverse<usize>, bool, &NodeName) {
-        let has_visitors = !self.visitors.is_empty();
-        (Reverse(self.size()), has_visitors, self.leader())
+        let has_unlisted = !self.unlisted.is_empty();
+        (Reverse(self.size()), has_unlisted, self.leader())
     }
 }
 
@@ -248,17 +248,21 @@ impl Healing {
     /// The mesh that `via` reported.
     fn side(&self, via: &NodeName) -> Option<Side> {
         let View { mesh, silent, .. } = self.views.get(via)?;
-        let is_visitor = |it: &NodeName| {
+        let is_unlisted = |it: &NodeName| {
             it != via && *it != self.me && !mesh.agents.contains(it) && self.listing.lacks(it)
         };
-        let (visitors, nodes) = mesh.nodes.difference(silent).cloned().partition(is_visitor);
+        let (unlisted, nodes) = mesh
+            .nodes
+            .difference(silent)
+            .cloned()
+            .partition(is_unlisted);
 
         Some(Side {
             via: via.clone(),
             agents: mesh.agents.intersection(&nodes).cloned().collect(),
             silent: silent.clone(),
             nodes,
-            visitors,
+            unlisted,
         })
     }
 

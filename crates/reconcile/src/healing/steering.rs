@@ -28,9 +28,9 @@ impl Healing {
         self.listing.departed.remove(peer);
     }
 
-    /// Returns the visitors of the last join once, by the node that should test them.
-    pub(super) fn take_visitors(&mut self) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
-        core::mem::take(&mut self.visitors)
+    /// Returns the unlisted nodes of the last join once, by the node that should test them.
+    pub(super) fn take_unlisted(&mut self) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
+        core::mem::take(&mut self.unlisted)
     }
 
     /// Keeps the broken paths known while the meshes change.

@@ -174,20 +174,20 @@ pub enum Ask {
     /// Have all sources answer again.
     #[deprecated = "no longer asked for: unlisted nodes are not sent off"]
     List,
-    /// Call `global:disconnect/0` on a visitor.
+    /// Call `global:disconnect/0` on an unlisted node.
     #[deprecated = "no longer asked for: unlisted nodes are not sent off"]
     SendOff {
         /// As in [`Ask::Test`].
         via: NodeName,
-        /// The visitor.
+        /// The unlisted node.
         visitor: NodeName,
         /// A node that it can't connect to.
         peer: NodeName,
     },
-    /// Call `global:disconnect/0` on our own node.
+    /// Call `global:disconnect/0` on the local node.
     #[deprecated = "no longer asked for: no node takes itself out for an unlisted node"]
     StayOut {
-        /// The visitor.
+        /// The unlisted node.
         visitor: NodeName,
     },
     /// Have each of `members` disconnect `node`, if its host answers none of them.

@@ -118,7 +118,7 @@ impl JoinTask {
         }
     }
 
-    /// The queue goes on. Its own node must run for that.
+    /// The queue goes on. Its local node must run for that.
     fn check_queue(&self, shared: &Shared) -> Result<Duration, String> {
         let since = match shared.otp.responds(self.node) {
             true => self.waits.moved.max(shared.truth.resumed[self.node]),

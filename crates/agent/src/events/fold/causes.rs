@@ -11,7 +11,7 @@ use super::{All, Draft, SKEW, Seen, silence, stops, words};
 use crate::events::record::{CLOSED, DISCONNECT, Kind};
 
 /// `global` gives up on a node after OTP's `net_setuptime` of 7 s for each of two steps.
-pub(super) const GUEST: u64 = 15_000;
+pub(super) const GLOBAL_GIVES_UP: u64 = 15_000;
 /// How long an incident waits for its links to come back, before it counts as settled.
 const PATIENCE: u64 = 6000;
 
@@ -26,8 +26,8 @@ pub(super) fn explain<'a>(mut losses: Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<
     };
     if losses.iter().any(|it| it.tick().is_some()) {
         drafts.push(silence::explain(&losses, all));
-    } else if let Some(came) = guest(&losses, all) {
-        drafts.push(torn_by_guest(came, &losses, all));
+    } else if let Some(came) = unlisted_arrival(&losses, all) {
+        drafts.push(torn_by_unlisted(came, &losses, all));
     } else if let Some(cause) = drafts.iter_mut().min_by_key(|it| it.at)
         && cause.at <= first.at() + SKEW
         && are_cuts(&Vec::from_iter(&losses))
@@ -187,7 +187,7 @@ fn take_gone<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<(&'a str, V
 
 /// A node that closed its links and left no record, where nothing else explains that.
 fn seems_to_go<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<&'a str> {
-    if losses.iter().any(|it| it.tick().is_some()) || guest(losses, all).is_some() {
+    if losses.iter().any(|it| it.tick().is_some()) || unlisted_arrival(losses, all).is_some() {
         return None;
     }
     let are_all_closed = losses.iter().all(Loss::is_closed_by_peer);
@@ -254,11 +254,11 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
 }
 
 /// The `nodeup` of a visible node that no source lists, if links between other nodes fell just after it.
-fn guest<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
+fn unlisted_arrival<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
     let at = losses.first()?.at();
-    let near = || all.around(GUEST, at, CASCADE);
+    let near = || all.around(GLOBAL_GIVES_UP, at, CASCADE);
     let is_listed = |node: &str| near().any(|it| it.peer() == node && it.record.is_about_member());
-    // `global` cuts the guest too. A new member that the sources don't list yet keeps its links.
+    // `global` cuts the unlisted node too. A new member that the sources don't list yet keeps its links.
     let is_cause = |came: &Seen<'a>| {
         came.at <= at + SKEW
             && losses.iter().any(|it| it.has(came.peer()))
@@ -269,21 +269,21 @@ fn guest<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
     ups.find(is_cause)
 }
 
-fn torn_by_guest<'a>(came: Seen<'a>, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
-    let guest = came.peer();
+fn torn_by_unlisted<'a>(came: Seen<'a>, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
+    let unlisted = came.peer();
     let mut draft = bare_draft("guest", String::new(), losses, all);
     let ups = all.during(came.at..=draft.at + SKEW);
     let ups: Vec<_> = ups
-        .filter(|it| it.is(Kind::LinkUp) && it.peer() == guest)
+        .filter(|it| it.is(Kind::LinkUp) && it.peer() == unlisted)
         .collect();
-    let others: Vec<_> = losses.iter().filter(|it| !it.has(guest)).collect();
+    let others: Vec<_> = losses.iter().filter(|it| !it.has(unlisted)).collect();
     let links = words::links(others.len(), "");
     let fell = match are_cuts(&others) {
         true => format!("`global` cut {links} between other nodes"),
         false => format!("{links} between other nodes fell"),
     };
     draft.text = format!(
-        "the visible node {guest}, which no source lists, connected to {}; {} later {fell}",
+        "the visible node {unlisted}, which no source lists, connected to {}; {} later {fell}",
         words::nodes(ups.iter().map(|it| it.node)),
         words::time(draft.at.saturating_sub(came.at)),
     );

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::absence::AFTERMATH;
-use super::causes::{self, GUEST, are_cuts, bare_draft, outcome};
+use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::Kind;
@@ -101,7 +101,7 @@ impl<'a> Fault<'a> {
         };
         // A known path costs links again only when a node dials, as an application may.
         let follows = |loss: &Loss<'_>| {
-            loss.nodes().into_iter().any(is_reported) || at <= loss.since() + GUEST
+            loss.nodes().into_iter().any(is_reported) || at <= loss.since() + GLOBAL_GIVES_UP
         };
         if burst.iter().all(is_cut) && burst.iter().any(follows) && lacks_cause(burst, all) {
             self.paths.extend(paths);
@@ -143,7 +143,7 @@ impl<'a> Fault<'a> {
 
         // A warning well after the repair is news.
         let end = repaired.unwrap_or(horizon);
-        let near = all.during(draft.at.saturating_sub(GUEST)..=end + REPORTED);
+        let near = all.during(draft.at.saturating_sub(GLOBAL_GIVES_UP)..=end + REPORTED);
         let near = near.filter(|seen| !seen.record.warning || seen.at <= end + CASCADE);
         draft.explained.extend(near.filter(|it| self.explains(*it)));
         draft

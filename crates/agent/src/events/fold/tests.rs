@@ -102,7 +102,7 @@ const C_RETURNS: &str =
 const FREEZE: &str = "57647 a timeout b; 63679 c timeout b; 66584 d timeout b
     85014 b closed a; 85014 b disconnect c; 85014 b disconnect d";
 const B_RETURNS: &str = "88000 a link_up b; 88000 c link_up b; 88000 d link_up b";
-const GUEST: &str = "373 a link_up x unlisted; 583 a closed c; 583 b closed c; 583 c disconnect a; 583 c disconnect b
+const UNLISTED: &str = "373 a link_up x unlisted; 583 a closed c; 583 b closed c; 583 c disconnect a; 583 c disconnect b
     584 a closed d; 584 a closed x unlisted; 584 b closed d; 584 c closed d; 584 d disconnect a; 584 d disconnect b; 584 d disconnect c";
 const DISCONNECT: &str = "458 c disconnect b; 460 b disconnect a; 460 b closed c; 460 b disconnect d; 461 a closed b; 462 a closed c
     462 c disconnect a; 462 d closed b; 463 c disconnect d; 463 d closed c";
@@ -239,17 +239,17 @@ fn isolated_node_and_split_are_one_incident_each() {
 }
 
 #[test]
-fn recorded_guest_is_named() {
+fn recorded_unlisted_node_is_named() {
     let came = "! the visible node x, which no source lists, connected to a; 0.2 s later";
     check(
-        GUEST,
+        UNLISTED,
         &[&format!(
             "{came} `global` cut 5 links between other nodes; 5 links are not back"
         )],
     );
     check_from(
         "a",
-        GUEST,
+        UNLISTED,
         &[&format!(
             "{came} 2 links between other nodes fell; 2 links are not back"
         )],
@@ -257,7 +257,7 @@ fn recorded_guest_is_named() {
 }
 
 #[test]
-fn recorded_guest_that_costs_no_other_link_is_no_warning() {
+fn recorded_unlisted_node_that_costs_no_other_link_is_no_warning() {
     check(
         "493 a link_up x unlisted; 7701 a closed x unlisted",
         &[
@@ -287,13 +287,13 @@ fn node_that_was_listed_during_its_link_is_a_member() {
 }
 
 #[test]
-fn guest_is_not_blamed_if_it_is_listed_came_long_before_or_kept_its_link() {
+fn unlisted_node_is_not_blamed_if_it_is_listed_came_long_before_or_kept_its_link() {
     let blames = |records: &str| texts(&parse(records)).iter().any(|it| it.contains("later"));
-    assert!(blames(GUEST));
-    assert!(!blames(&format!("{GUEST}; 400 b link_up x")));
-    assert!(!blames(&GUEST.replace(" 58", " 6058")));
-    assert!(!blames(&GUEST.replace("584 a closed x unlisted;", "")));
-    assert!(!blames(&format!("{GUEST}; 580 c timeout d")));
+    assert!(blames(UNLISTED));
+    assert!(!blames(&format!("{UNLISTED}; 400 b link_up x")));
+    assert!(!blames(&UNLISTED.replace(" 58", " 6058")));
+    assert!(!blames(&UNLISTED.replace("584 a closed x unlisted;", "")));
+    assert!(!blames(&format!("{UNLISTED}; 580 c timeout d")));
 }
 
 #[test]
@@ -489,7 +489,7 @@ fn cascade_of_200_nodes_is_one_line() {
 #[test]
 fn odd_records_cause_no_panic_and_steer_no_terminal() {
     let all = format!(
-        "{CUT_PATH}; {FREEZE}; {GUEST}; {KILL}; 5 b paused 7; 9 a closed a; 9 a shutdown \u{1b}[2J"
+        "{CUT_PATH}; {FREEZE}; {UNLISTED}; {KILL}; 5 b paused 7; 9 a closed a; 9 a shutdown \u{1b}[2J"
     );
     for (at_ms, ms) in [(0, 0), (0, u64::MAX), (u64::MAX, 0), (u64::MAX, u64::MAX)] {
         for step in 1..4 {

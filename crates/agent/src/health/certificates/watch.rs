@@ -19,7 +19,7 @@ use crate::health::{ActiveAlarm, CertificateEnds};
 
 const ROUND: Duration = Duration::from_secs(5);
 
-/// How often the own node is asked while nothing is wrong, and how often a peer.
+/// How often the local node is asked while nothing is wrong, and how often a peer.
 const OWN_EVERY: Duration = Duration::from_secs(60);
 const PEER_EVERY: Duration = Duration::from_secs(60 * 60);
 
@@ -62,7 +62,7 @@ struct Known {
     own: NodeName,
     /// Of the agent's files, which may differ from those of its node.
     files: Option<Earliest>,
-    /// The own node and its peers.
+    /// The local node and its peers.
     nodes: BTreeMap<NodeName, Entry>,
 }
 

@@ -1,4 +1,4 @@
-//! Raises the alarm while the own node's Mnesia is apart from that of a connected member.
+//! Raises the alarm while the local node's Mnesia is apart from that of a connected member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
     }
 }
 
-/// Returns how the own node answered.
+/// Returns how the local node answered.
 async fn look(known: &mut Known, questions: &Questions<'_>) -> Answer<()> {
     let own = known.own.clone();
     if !questions.may_ask(&own) {
@@ -80,7 +80,7 @@ async fn look(known: &mut Known, questions: &Questions<'_>) -> Answer<()> {
 struct Known {
     own: NodeName,
     database: Option<Database>,
-    /// The members that are connected and not running with the own node.
+    /// The members that are connected and not running with the local node.
     missing: BTreeMap<NodeName, Missing>,
 }
 
@@ -106,7 +106,7 @@ impl Known {
         }
     }
 
-    /// Takes the own node's answers. Returns the members to ask now, those that have waited longest first.
+    /// Takes the local node's answers. Returns the members to ask now, those that have waited longest first.
     fn update(&mut self, own: Option<Database>, connected: &BTreeSet<NodeName>) -> Vec<NodeName> {
         let now = Instant::now();
         let mut before = std::mem::take(&mut self.missing);
@@ -150,7 +150,7 @@ impl Known {
         }
     }
 
-    /// Takes how the own node answered. One that has ended or left is in no partition; a silent one may be.
+    /// Takes how the local node answered. One that has ended or left is in no partition; a silent one may be.
     fn end_round(&mut self, answered: &Answer<()>, is_silent: bool) {
         if matches!(answered, Answer::NotConnected) && !is_silent {
             self.update(None, &BTreeSet::new());
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn alarm_ends_with_the_own_node_and_outlasts_its_silence() {
+    async fn alarm_ends_with_the_local_node_and_outlasts_its_silence() {
         let known = &mut Known::new(name('a'));
         assert!(rounds(known, 3, split()).await);
         known.end_round(&Answer::Silence, false);

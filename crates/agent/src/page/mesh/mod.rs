@@ -61,7 +61,7 @@ pub(super) struct Mesh {
 #[derive(Default)]
 struct Known {
     row: Option<Row>,
-    /// Takes about 1 KiB for each link, so it is kept for one round, and only for rates that are shown or to settle a doubt.
+    /// Takes about 1 KiB for each link, so it is kept for one round, and only for rates that are shown or for a second look.
     reading: Option<Reading>,
     /// The member answered, but its links weren't read yet.
     waits_for_row: bool,

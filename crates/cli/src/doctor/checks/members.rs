@@ -69,7 +69,7 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
 }
 
 fn of_silence(silence: Silence, nodes: &str) -> Finding {
-    let (evidence, cure) = match silence {
+    let (symptom, cure) = match silence {
         Silence::Frozen => (
             ": its host acknowledges packets, so the node is frozen",
             "look on its host for a stopped process, swapping or a CPU limit, or give a longer --timeout",
@@ -116,7 +116,7 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
         }
     };
 
-    let text = format!("connected, but no answer from {nodes}{evidence}");
+    let text = format!("connected, but no answer from {nodes}{symptom}");
     MEMBERS.fail("no_answer", text, cure)
 }
 

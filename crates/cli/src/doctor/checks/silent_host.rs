@@ -32,16 +32,16 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
     let survey = &exam.survey;
     let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
     if finding.is_host_silent
-        && let Some(evidence) = of_survey(node, survey).or_else(by_agent)
+        && let Some(symptom) = of_survey(node, survey).or_else(by_agent)
     {
-        evidence.rewrite(finding);
+        symptom.rewrite(finding);
     } else {
         balancer::explain(node, finding, exam);
     }
 }
 
 #[derive(Debug, PartialEq)]
-enum Evidence {
+enum Symptom {
     /// It is still connected, and nothing passes.
     Stalled,
     /// Its link timed out this many milliseconds ago.
@@ -50,7 +50,7 @@ enum Evidence {
     Ended(u64),
 }
 
-impl Evidence {
+impl Symptom {
     fn rewrite(&self, finding: &mut Finding) {
         const DOWN: &str = "check whether that host is down or cut off";
         let stopped = format!("the host has stopped answering: {}", finding.text);
@@ -80,7 +80,7 @@ impl Evidence {
 }
 
 /// What our messages over the members' links to `node` have shown.
-fn of_survey(node: &NodeName, survey: &Survey) -> Option<Evidence> {
+fn of_survey(node: &NodeName, survey: &Survey) -> Option<Symptom> {
     let mut faults = survey
         .faults
         .iter()
@@ -90,20 +90,19 @@ fn of_survey(node: &NodeName, survey: &Survey) -> Option<Evidence> {
         Silence::BadLinks => faults.all(|it| it.kind == Kind::Stalled),
         _ => false,
     };
-    is_stalled.then_some(Evidence::Stalled)
+    is_stalled.then_some(Symptom::Stalled)
 }
 
-fn of_agent(node: &NodeName, health: &Health) -> Option<Evidence> {
+fn of_agent(node: &NodeName, health: &Health) -> Option<Symptom> {
     if let Some(link) = health.links.get(node.as_str()) {
         // The kernel of a frozen node still acknowledges our ticks. They go out at least twice in the time that makes its tick overdue.
         let is_unacknowledged = link.last_ack_ms? >= OLD_ACK_MS.max(link.last_input_ms? / 2);
-        return (link.state == LinkState::Stalled && is_unacknowledged)
-            .then_some(Evidence::Stalled);
+        return (link.state == LinkState::Stalled && is_unacknowledged).then_some(Symptom::Stalled);
     }
     let loss = health.last_losses.get(node.as_str())?;
     Some(match loss.reason.as_str() {
-        "net_tick_timeout" if loss.ago_ms < RECENT_MS => Evidence::TimedOut(loss.ago_ms),
-        _ => Evidence::Ended(loss.ago_ms),
+        "net_tick_timeout" if loss.ago_ms < RECENT_MS => Symptom::TimedOut(loss.ago_ms),
+        _ => Symptom::Ended(loss.ago_ms),
     })
 }
 
@@ -113,7 +112,7 @@ mod tests {
 
     use super::*;
 
-    fn evidence(health: Value) -> Option<Evidence> {
+    fn symptom(health: Value) -> Option<Symptom> {
         let health = serde_json::from_value(health).unwrap();
         of_agent(&"b@h".parse().unwrap(), &health)
     }
@@ -121,22 +120,22 @@ mod tests {
     #[test]
     fn only_a_link_that_went_silent_shows_that_the_host_has_stopped() {
         let loss = |reason| json!({"b@h": {"ago_ms": 5, "reason": reason}});
-        let lost = |reason| evidence(json!({"last_losses": loss(reason)}));
-        assert_eq!(lost("net_tick_timeout"), Some(Evidence::TimedOut(5)));
-        assert_eq!(lost("connection_closed"), Some(Evidence::Ended(5)));
-        assert_eq!(evidence(json!({})), None);
+        let lost = |reason| symptom(json!({"last_losses": loss(reason)}));
+        assert_eq!(lost("net_tick_timeout"), Some(Symptom::TimedOut(5)));
+        assert_eq!(lost("connection_closed"), Some(Symptom::Ended(5)));
+        assert_eq!(symptom(json!({})), None);
         let old = json!({"b@h": {"ago_ms": 3_600_000, "reason": "net_tick_timeout"}});
         assert_eq!(
-            evidence(json!({"last_losses": old})),
-            Some(Evidence::Ended(3_600_000))
+            symptom(json!({"last_losses": old})),
+            Some(Symptom::Ended(3_600_000))
         );
         let back = |state, input_ms: u64, ack_ms: u64| {
             let link = json!({"state": state, "last_input_ms": input_ms, "last_ack_ms": ack_ms});
             let links = json!({"b@h": link});
-            evidence(json!({"links": links, "last_losses": loss("net_tick_timeout")}))
+            symptom(json!({"links": links, "last_losses": loss("net_tick_timeout")}))
         };
         assert_eq!(back("good", 14_000, 14_000), None);
-        assert_eq!(back("stalled", 20_000, 12_000), Some(Evidence::Stalled));
+        assert_eq!(back("stalled", 20_000, 12_000), Some(Symptom::Stalled));
         // A frozen node, and a link that carries data only towards us.
         assert_eq!(back("stalled", 40_000, 14_000), None);
         assert_eq!(back("stalled", 100, 100), None);

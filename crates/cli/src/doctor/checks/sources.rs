@@ -247,7 +247,7 @@ impl Sources {
                     self.findings.push(finding);
                 }
                 // The cause is in the agent's node, so a dial from here doesn't meet it.
-                Some(why) if of_own_node(&why.code).is_some() => {
+                Some(why) if of_local_node(&why.code).is_some() => {
                     let (_, peers) = misnamed.entry(&why.text).or_insert((why, Vec::new()));
                     peers.push(&peer.node);
                 }
@@ -266,7 +266,7 @@ impl Sources {
                 why.text
             );
             let finding =
-                of_own_node(&why.code).map(|(check, code)| check.fail(code, text, &why.cure));
+                of_local_node(&why.code).map(|(check, code)| check.fail(code, text, &why.cure));
             self.findings.extend(finding);
         }
 
@@ -330,7 +330,7 @@ fn asks_dns(strategy: &str) -> bool {
 }
 
 /// The check and the code for a reason that depends on the name or the flags of the node that dials.
-fn of_own_node(code: &str) -> Option<(Check, &'static str)> {
+fn of_local_node(code: &str) -> Option<(Check, &'static str)> {
     let known = [
         (NAME, "name_form"),
         (NAME, "duplicate_name"),

@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let unread = unread.filter(|_| cx.file_with_topologies().is_none());
     let warned = args.strict && !checked.warnings.is_empty();
     let ok = checked.mistakes.is_empty() && !warned;
-    // This warning is no doubt about the configuration, so `--strict` doesn't count it.
+    // This warning is not about the configuration, so `--strict` doesn't count it.
     let warning = unread.as_ref().map(|unread| unread.failure(unread.cure()));
     checked.warnings.extend(warning.map(finding));
 

@@ -16,7 +16,7 @@ use trunkline_discovery::strategies::Topology;
 use trunkline_proto::NodeName;
 
 use super::super::run::listen;
-use super::{PeerOut, ReasonOut, explained, own_node, shown, word};
+use super::{PeerOut, ReasonOut, explained, local_node, shown, word};
 use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag, SyntaxFlag};
 
@@ -34,7 +34,7 @@ pub(super) async fn run(
 
     // First, so that this node is marked from the first line on.
     let named = tokio::select! {
-        named = own_node(config, env) => named,
+        named = local_node(config, env) => named,
         _ = terminate.recv() => return output::done(),
         _ = interrupt.recv() => return output::done(),
     };
@@ -65,7 +65,7 @@ pub(super) async fn run(
 async fn follow_name(config: &AgentConfig, env: &Env, name: &watch::Sender<Option<NodeName>>) {
     while name.borrow().is_none() {
         sleep(NAME_INTERVAL).await;
-        name.send_replace(own_node(config, env).await);
+        name.send_replace(local_node(config, env).await);
     }
     pending().await
 }

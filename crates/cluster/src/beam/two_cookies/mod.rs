@@ -309,7 +309,7 @@ impl TwoCookies {
         }
     }
 
-    /// Reads who has which cookie, and corrects the own node's entries. Returns the number of members.
+    /// Reads who has which cookie, and corrects the local node's entries. Returns the number of members.
     async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
         let caller = &self.beam.node;
         let me = &self.beam.name;

@@ -36,7 +36,7 @@ impl Driver {
         if let Event::Connected { peer } = &event {
             self.telling.inform(peer);
             if held.is_arriving() {
-                self.telling.greet(peer);
+                self.telling.hail(peer);
             }
         }
         let event = held.admit(event, &plans, || shared.engine_status());
@@ -154,7 +154,7 @@ impl Driver {
         self.tell(Engine::me_down);
     }
 
-    /// Drops the events that wait for the first list of links. Our own node's notice still counts,
+    /// Drops the events that wait for the first list of links. The local node's notice still counts,
     /// because it explains why the node is gone.
     fn end_attaching(&mut self) {
         let me = self.shared.engine().me().clone();

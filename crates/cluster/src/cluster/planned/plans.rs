@@ -35,9 +35,9 @@ const MAX_RELAYS: usize = 3;
 pub(crate) struct Plans {
     me: NodeName,
     membership: Membership,
-    /// Until when our own node's stop explains anything. It is set when that stop begins.
+    /// Until when the local node's stop explains anything. It is set when that stop begins.
     own_stop: Option<Instant>,
-    /// Whether our own node got the signal to stop. A node that is still starting attaches after that.
+    /// Whether the local node got the signal to stop. A node that is still starting attaches after that.
     is_signalled: bool,
     peers: BTreeMap<NodeName, Plan>,
     /// Nodes that came back, and the end of their [`WARM_UP`].
@@ -47,7 +47,7 @@ pub(crate) struct Plans {
     ends: Ends,
     /// The listed peers that were connected in this run of our node, and have not failed since.
     met: BTreeSet<NodeName>,
-    /// How our own node ended.
+    /// How the local node ended.
     exit: Option<Exit>,
 }
 
@@ -121,12 +121,12 @@ impl Plans {
         }
     }
 
-    /// Whether an operator's order stands for our own node.
+    /// Whether an operator's order stands for the local node.
     pub(crate) fn drains_or_has_left(&self) -> bool {
         self.membership != Membership::Joined
     }
 
-    /// Whether our own node stops, or has stopped on purpose.
+    /// Whether the local node stops, or has stopped on purpose.
     pub(crate) fn is_stopping(&self) -> bool {
         self.own_stop.is_some_and(is_ahead)
     }
@@ -175,7 +175,7 @@ impl Plans {
         known.filter(|node| self.excuses(node)).collect()
     }
 
-    /// The peers to show as draining, and our own node if it stops.
+    /// The peers to show as draining, and the local node if it stops.
     pub(crate) fn shown(&self) -> BTreeSet<NodeName> {
         let mut plans: Vec<_> = self.peers.iter().collect();
         plans.retain(|(_, plan)| plan.holds() && plan.place != Place::Forgotten);
@@ -247,18 +247,18 @@ impl Plans {
         self.membership = membership;
     }
 
-    /// Records that our own node begins to stop.
+    /// Records that the local node begins to stop.
     pub(crate) fn stop(&mut self) {
         self.own_stop.get_or_insert_with(limit);
     }
 
-    /// Records that our own node got the signal to stop, and won't start again.
+    /// Records that the local node got the signal to stop, and won't start again.
     pub(crate) fn signalled(&mut self) {
         self.is_signalled = true;
         self.stop();
     }
 
-    /// Records that our own node runs, perhaps again.
+    /// Records that the local node runs, perhaps again.
     pub(crate) fn attached(&mut self) {
         self.met.clear();
         if self.own_stop.take().is_some() {
@@ -266,13 +266,13 @@ impl Plans {
         }
     }
 
-    /// Records that the absence of our own node needs a person.
+    /// Records that the absence of the local node needs a person.
     pub(crate) fn stays_away(&mut self) {
         self.own_stop = None;
         self.detached();
     }
 
-    /// Records that our own node is gone, and its links with it.
+    /// Records that the local node is gone, and its links with it.
     pub(crate) fn detached(&mut self) {
         self.membership = Membership::Joined;
         self.own_stop = self.own_stop.filter(|at| is_ahead(*at)).map(|_| limit());
@@ -280,7 +280,7 @@ impl Plans {
         peers.iter().for_each(|peer| self.link_ended(peer, ""));
     }
 
-    /// Takes a notice. `links` are those of our own node.
+    /// Takes a notice. `links` are those of the local node.
     pub(crate) fn hear(&mut self, notice: &Notice, links: &BTreeSet<NodeName>) {
         let Notice {
             from,

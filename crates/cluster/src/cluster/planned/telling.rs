@@ -36,7 +36,7 @@ const RELAY_LIMIT: Duration = Duration::from_millis(800);
 pub(crate) struct Telling {
     member: Arc<dyn Member>,
     /// Peers that wait for our hello, and for our news.
-    to_greet: BTreeSet<NodeName>,
+    to_hail: BTreeSet<NodeName>,
     to_inform: BTreeSet<NodeName>,
     repeat_at: Option<Instant>,
     /// The task that sends notices. There is at most one, so that no requests pile up on a frozen node.
@@ -52,7 +52,7 @@ impl Telling {
     pub(crate) fn new(member: Arc<dyn Member>) -> Self {
         Self {
             member,
-            to_greet: BTreeSet::new(),
+            to_hail: BTreeSet::new(),
             to_inform: BTreeSet::new(),
             repeat_at: None,
             sending: JoinSet::new(),
@@ -63,8 +63,8 @@ impl Telling {
     }
 
     /// Asks the peer's agent for its news.
-    pub(crate) fn greet(&mut self, peer: &NodeName) {
-        self.to_greet.insert(peer.clone());
+    pub(crate) fn hail(&mut self, peer: &NodeName) {
+        self.to_hail.insert(peer.clone());
     }
 
     /// Sends the peer our news, if there is any.
@@ -132,12 +132,12 @@ impl Telling {
             self.repeat_at.get_or_insert(now + REPEAT);
         }
 
-        if !self.sending.is_empty() || self.to_greet.is_empty() && self.to_inform.is_empty() {
+        if !self.sending.is_empty() || self.to_hail.is_empty() && self.to_inform.is_empty() {
             return;
         }
-        let greeted = std::mem::take(&mut self.to_greet);
+        let hailed = std::mem::take(&mut self.to_hail);
         let informed = std::mem::take(&mut self.to_inform);
-        let hello = [(plans.hello(), greeted)];
+        let hello = [(plans.hello(), hailed)];
         let notices = hello.into_iter().chain(plans.news().zip(Some(informed)));
         let notices: Vec<_> = notices.filter(|(_, peers)| !peers.is_empty()).collect();
         if notices.is_empty() {

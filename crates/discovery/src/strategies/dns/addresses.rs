@@ -19,7 +19,7 @@ pub(super) struct Addresses {
     family: Family,
     names: Basenames,
     resolver: Resolver,
-    /// Whether the name had addresses of our own node's family at the last lookup.
+    /// Whether the name had addresses of the local node's family at the last lookup.
     has_own: AtomicBool,
 }
 
@@ -73,7 +73,7 @@ impl Addresses {
         Ok(Answer { peers, notes })
     }
 
-    /// A host with both families is one node, and its name has the family that our own node uses.
+    /// A host with both families is one node, and its name has the family that the local node uses.
     /// If the name has addresses of our own family, those of the other one are assumed to be the
     /// same hosts. If it has none, they are listed, and the error `family_mismatch` explains the
     /// problem.

@@ -305,7 +305,7 @@ fn is_host(ip: &IpAddr) -> bool {
     !ip.is_unspecified() && !ip.is_multicast() && !broadcast
 }
 
-/// The family of our own node, if its name contains an address. OTP uses only one of the two
+/// The family of the local node, if its name contains an address. OTP uses only one of the two
 /// (`-proto_dist`).
 fn own_family(cx: &PollCx) -> Option<Family> {
     cx.me()?.ip().map(Family::of)

@@ -1,4 +1,4 @@
-//! Finds our own node's address with the name servers and the record types of the topology.
+//! Finds the local node's address with the name servers and the record types of the topology.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -220,8 +220,8 @@ impl Services {
         }
     }
 
-    /// The addresses that our own node can dial. If there are none, the others, so that the error
-    /// `family_mismatch` explains the problem. Both while our own node is not known.
+    /// The addresses that the local node can dial. If there are none, the others, so that the error
+    /// `family_mismatch` explains the problem. Both while the local node is not known.
     async fn addresses(
         &self,
         host: &Host,

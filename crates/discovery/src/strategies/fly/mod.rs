@@ -35,7 +35,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     unconfigured: None,
 };
 
-/// A query for another app says nothing about our own node's name.
+/// A query for another app says nothing about the local node's name.
 fn own_names(table: &Table, env: &Env) -> Option<Names> {
     let other_app = ["app", "query"].iter().any(|key| table.contains_key(*key));
     let place = Place {

@@ -33,7 +33,7 @@ pub(super) struct Question {
 /// How the nodes on the machines are named.
 #[derive(Debug)]
 pub(super) enum Naming {
-    /// Like our own node, which has the same image.
+    /// Like the local node, which has the same image.
     Own,
     /// As configured.
     Fixed(Basename),
@@ -204,7 +204,7 @@ impl Question {
         }
     }
 
-    /// Recognises our own node by its machine, if each has one node, or by its name, if names were
+    /// Recognises the local node by its machine, if each has one node, or by its name, if names were
     /// learned.
     fn is_self(&self, peer: &Peer, addresses: &[IpAddr], me: Option<&NodeName>) -> bool {
         if me.is_some_and(|me| me.canonical() == peer.node) {
@@ -226,7 +226,7 @@ impl Question {
         }
     }
 
-    /// Adds our own node if these names can list it, whether or not it is running yet.
+    /// Adds the local node if these names can list it, whether or not it is running yet.
     fn add_self(
         &self,
         peers: &mut Vec<Peer>,

@@ -16,12 +16,12 @@ use crate::platform::kubernetes::PodFacts;
 /// How the nodes are named.
 #[derive(Clone, Debug)]
 pub(super) struct PodNames {
-    /// `None` for that of our own node.
+    /// `None` for that of the local node.
     pub(super) basename: Option<String>,
     pub(super) host: PodHost,
     /// The pod that we run in, if this is one.
     pub(super) own_pod: String,
-    /// The family of our own node, unless its name has an address.
+    /// The family of the local node, unless its name has an address.
     pub(super) family: Family,
 }
 

@@ -1,4 +1,4 @@
-//! Browses for services and announces our own node.
+//! Browses for services and announces the local node.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -144,7 +144,7 @@ impl Settings {
         Ok(answer)
     }
 
-    /// Replaces the service of our own node.
+    /// Replaces the service of the local node.
     fn announce(
         &self,
         daemon: &ServiceDaemon,

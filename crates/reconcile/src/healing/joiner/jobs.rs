@@ -101,7 +101,7 @@ impl Joiner {
             jobs.add(Job::Ask(ask));
         }
 
-        for (from, to) in healing.take_visitors() {
+        for (from, to) in healing.take_unlisted() {
             if !to.is_empty() {
                 let via = from.clone();
                 let to = to.into_iter().collect();
@@ -150,7 +150,7 @@ impl Joiner {
             }
             (Job::Links(node), Outcome::Reached(Some(links))) => healing.links_read(&node, &links),
             (Job::Ask(Ask::Test { from, to, .. }), Outcome::Reached(Some(reached))) if is_aside => {
-                self.visitors_tested(&from, &to, &reached);
+                self.unlisted_tested(&from, &to, &reached);
             }
             (Job::Ask(ask), outcome) if !is_aside => match (ask, outcome) {
                 (Ask::Look { node }, Outcome::Looked(seen)) => self.looked(&node, seen),

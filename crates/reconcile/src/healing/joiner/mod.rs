@@ -84,7 +84,7 @@ pub enum Output {
     HangUp(NodeName),
     /// Log this.
     Event(HealingEvent),
-    /// Log that the first node can't open a connection to the second, a visitor.
+    /// Log that the first node can't open a connection to the second, an unlisted node.
     Visitor(NodeName, NodeName),
     /// Log that this departed node is disconnected.
     Dropped(NodeName),
@@ -104,7 +104,7 @@ pub enum Answer {
 pub enum Job {
     /// A step of a round. For [`Ask::Look`] the agent first connects to the peer.
     Ask(Ask),
-    /// Find out which of `members` and our own node keep `node`: they reach it or its host, or
+    /// Find out which of `members` and the local node keep `node`: they reach it or its host, or
     /// share a database with it.
     Knock {
         /// A departed node.
@@ -149,8 +149,8 @@ pub struct Joiner {
     changed: Option<BTreeSet<NodeName>>,
     /// The peers that the agent has connected to, to call them.
     called: BTreeSet<NodeName>,
-    /// The broken paths to visitors, and when each is forgotten.
-    visitors: BTreeMap<Path, Instant>,
+    /// The broken paths to unlisted nodes, and when each is forgotten.
+    unlisted_paths: BTreeMap<Path, Instant>,
     /// No [`Job::Links`] begins before this.
     next_settling: Instant,
     outputs: VecDeque<Output>,
@@ -174,7 +174,7 @@ impl Joiner {
             alone: Alone::No,
             changed: None,
             called: BTreeSet::new(),
-            visitors: BTreeMap::new(),
+            unlisted_paths: BTreeMap::new(),
             next_settling: Instant::ZERO,
             outputs: VecDeque::new(),
         }
@@ -223,7 +223,7 @@ impl Joiner {
         self.check_alone();
         self.start_jobs();
         self.hang_up();
-        self.visitors.retain(|_, until| *until > now);
+        self.unlisted_paths.retain(|_, until| *until > now);
     }
 
     /// The next thing to do.
@@ -241,7 +241,7 @@ impl Joiner {
             self.next_unsettled(),
             self.relinks.next(),
             self.next_alone(),
-            self.visitors.values().copied().min(),
+            self.unlisted_paths.values().copied().min(),
         ];
         times.into_iter().flatten().min()
     }
@@ -256,9 +256,13 @@ impl Joiner {
         &self.called
     }
 
-    /// All paths that are known to be broken, those to visitors included.
+    /// All paths that are known to be broken, those to unlisted nodes included.
     pub fn broken(&self) -> BTreeSet<Path> {
-        let paths = self.healing.findings.shown().chain(self.visitors.keys());
+        let paths = self
+            .healing
+            .findings
+            .shown()
+            .chain(self.unlisted_paths.keys());
         paths.cloned().collect()
     }
 
@@ -278,7 +282,7 @@ impl Joiner {
             self.unsettle();
             self.note_link(peer);
             self.healing.link_up(self.healing.now, peer);
-            self.visitors
+            self.unlisted_paths
                 .remove(&Path::new(self.healing.me.clone(), peer.clone()));
             self.answer(peer, Ok(()));
         }
@@ -295,17 +299,17 @@ impl Joiner {
         }
     }
 
-    /// A broken path to a visitor holds no join back. It is reported once, while it is seen again.
-    fn visitors_tested(&mut self, from: &NodeName, to: &[NodeName], reached: &BTreeSet<NodeName>) {
+    /// A broken path to an unlisted node holds no join back. It is reported once, while it is seen again.
+    fn unlisted_tested(&mut self, from: &NodeName, to: &[NodeName], reached: &BTreeSet<NodeName>) {
         let until = later(self.healing.now, REMEMBERED);
-        for visitor in to {
-            let path = Path::new(from.clone(), visitor.clone());
-            let is_linked = *from == self.healing.me && self.healing.links.contains(visitor);
-            if reached.contains(visitor) || is_linked {
-                self.visitors.remove(&path);
-            } else if self.visitors.insert(path, until).is_none() {
+        for unlisted in to {
+            let path = Path::new(from.clone(), unlisted.clone());
+            let is_linked = *from == self.healing.me && self.healing.links.contains(unlisted);
+            if reached.contains(unlisted) || is_linked {
+                self.unlisted_paths.remove(&path);
+            } else if self.unlisted_paths.insert(path, until).is_none() {
                 self.outputs
-                    .push_back(Output::Visitor(from.clone(), visitor.clone()));
+                    .push_back(Output::Visitor(from.clone(), unlisted.clone()));
             }
         }
     }

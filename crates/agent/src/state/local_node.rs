@@ -15,12 +15,12 @@ use crate::error::AgentError;
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub(crate) enum OwnNode {
+pub(crate) enum LocalNode {
     Attached(NodeEnvironment),
     Member(Node),
 }
 
-impl OwnNode {
+impl LocalNode {
     /// Attaches to a BEAM node, now or when it starts.
     pub(crate) async fn attach(
         settings: AttachConfig,

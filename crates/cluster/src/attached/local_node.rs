@@ -12,7 +12,7 @@ static LOCATE: Program = Program::new(include_str!("locate.erl"));
 
 /// What doesn't change while the node runs.
 #[derive(Clone, Debug)]
-pub(super) struct OwnNode {
+pub(super) struct LocalNode {
     /// Where the agent reaches the node.
     pub(super) target: Target,
     /// Whether the node was started with `-name` and its host has no dot.
@@ -20,7 +20,7 @@ pub(super) struct OwnNode {
     has_epmd_module: bool,
 }
 
-impl OwnNode {
+impl LocalNode {
     /// A node that doesn't know a function counts as an ordinary one.
     pub(super) async fn read(beam: &Beam, target: Target) -> Result<Self, MemberError> {
         let ask = async |function| match beam.ask("net_kernel", function, vec![]).await {
