@@ -41,7 +41,6 @@ impl Engine {
         let name = member.name().clone();
         self.say_health(topology, peer, &name, verdict);
 
-        // Every node checks every other, so checks that hold no dial back are made less often.
         let is_settled = self.is_beyond_gate(&name) && streak == 0;
         let interval = if is_settled {
             rule.interval.saturating_mul(SLOW_CHECKS)

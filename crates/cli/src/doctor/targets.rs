@@ -71,7 +71,6 @@ impl Targets {
             }
         }
 
-        // Nodes that only share a host may belong to different applications.
         targets.is_one_cluster = !request.nodes.is_empty() || targets.nodes.len() <= 1;
         Ok(targets)
     }

@@ -174,7 +174,7 @@ pub async fn name_preferring(
     let found = on_platform(platform, env, options).await;
 
     // A guess can be wrong: a container on a Droplet has another address than the Droplet, and
-    // a token or `FLY_APP_NAME` may be set for another use.
+    // DigitalOcean's token may be set on a host that is no Droplet.
     if guess::is_guess(platform, options) {
         let better = match &found {
             Ok(node) => guess::corrected(node, platform, options, preferred).await,

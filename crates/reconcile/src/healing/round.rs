@@ -204,7 +204,7 @@ impl Healing {
             self.hold([peer], &Hold::Silent(peer.clone()));
         }
 
-        // The peers of a cold start go to the queue: their tests would time out and look like
+        // The peers of a cold start go to the queue: time-outs of their tests would look like
         // broken paths.
         let others = self.others(&mine);
         let unread = self.waiting.keys().filter(|it| self.is_unread(it)).count();
