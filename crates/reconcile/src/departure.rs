@@ -29,6 +29,8 @@ impl Engine {
         };
         had_departed |= self.departed.remove(member.name());
 
+        // A link that is older than the first miss shows that the node ran all the time. A node
+        // that has restarted since is no reason to distrust the source.
         let seen = member.presence.0.get(source);
         let missed = seen
             .filter(|it| it.kind == Kind::Sampling)

@@ -22,6 +22,8 @@ impl Topology {
             .chain(own)
             .filter(|it| it.is_missing() && it.any(Kind::Authoritative))
             .count();
+        // If the doubt ended sooner, a running node that was unlisted with many others would leave
+        // as soon as those have died.
         self.doubted = missing > self.believable(guard) || (self.doubted && missing > 0);
     }
 

@@ -121,6 +121,8 @@ impl Engine {
             return;
         };
 
+        // The cause may pass, as with a timeout or a database that still has other members. So the
+        // node is asked again.
         let stays = Stays {
             why: why.clone(),
             ask_at,

@@ -69,6 +69,8 @@ impl Engine {
         // Once our node has left, it dials no peer, so no peer can be found dead.
         let believed = topology.left || self.believes(topology);
         let overdue = topology.members.iter().filter(|(_, member)| {
+            // A doubted list may be an API's short answer, and a sample may omit any node. Neither
+            // alone removes a peer (ADR 4).
             let gone = if member.presence.any(Kind::Authoritative) {
                 believed || self.is_dead(member.name())
             } else {

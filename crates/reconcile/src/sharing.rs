@@ -153,6 +153,8 @@ impl Sharing {
         };
         let before = || others().take_while(|node| **node < self.me).take(READS);
         if self.read.len() < READS {
+            // A host that can't reach the API takes the answer of any agent, also of one that comes
+            // after it (ADR 15).
             let mut wanted = others().filter(|node| self.failing || **node < self.me);
             if let Some(node) = wanted.find(|node| !self.read.contains(*node)) {
                 return Step::Read(node.clone());

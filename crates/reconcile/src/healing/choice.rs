@@ -121,6 +121,8 @@ impl Healing {
         let waited = waited.unwrap_or_default();
         let place = self.place(mine, other);
         if self.claims.is_some() {
+            // Each agent has its own deadline, and needs evidence or a running test by then. So it
+            // leaves the join to a leader only briefly.
             let is_theirs = other.size() < mine.size() && !other.agents.is_empty();
             return place == 0 && !is_theirs || waited >= TURN;
         }

@@ -164,6 +164,8 @@ impl Healing {
             join.trial.add(&self.me, node);
         }
 
+        // An earlier claim may bring in a node that our test didn't cover. If a path to that node
+        // is broken, `global` cuts the joined mesh.
         let is_foreign = |node: &&NodeName| !join.trial.has(node);
         let at_theirs = theirs.earlier.iter().flatten().filter(|it| !is_reached(it));
         let conflict = ours
@@ -172,6 +174,7 @@ impl Healing {
             .flatten()
             .chain(at_theirs)
             .find(is_foreign);
+        // A node that connects too many others at once misses the time limits of OTP's handshakes.
         let limit = SIDE_BY_SIDE.max(other.nodes.len().wrapping_div(4));
         let batches = theirs.earlier.len().checked_div(limit).unwrap_or(0);
         if conflict.is_none() && batches == 0 {
@@ -282,12 +285,15 @@ impl Healing {
                 continue;
             }
 
+            // Any further link would join the meshes although this pair may be unable to connect,
+            // and `global` would then cut healthy links.
             next.clear();
             let (one, other) = path.ends();
             if let (Some(false), Some(one), Some(other)) =
                 (is_linked, trial.vias.get(one), trial.vias.get(other))
             {
                 self.findings.dial_failed(&path, now);
+                // TCP can pass where the handshake fails, as with another cookie for one pair.
                 let vias = [one.clone(), other.clone()];
                 self.asks.push_back(Ask::CompareCookies { path, vias });
             }

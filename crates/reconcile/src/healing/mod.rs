@@ -188,6 +188,7 @@ impl Healing {
         self.now = now;
         if !is_helper(peer) {
             self.links.remove(peer);
+            // `global` may be cutting more links, which outdates any mesh that is read now.
             self.calm = self.calm.max(later(now, self.jitter.spread(CALM)));
             self.findings.link_down(peer);
         }
@@ -284,6 +285,8 @@ impl Healing {
         let until = later(self.now, self.scaled(EVIDENCE));
         for node in nodes {
             if let Some(waiting) = self.waiting.get_mut(node) {
+                // Silence and slow answers don't move the deadline: a healthy node that is
+                // overloaded shows both (ADR 14).
                 if hold.is_evidence() {
                     waiting.held_until = until;
                 }

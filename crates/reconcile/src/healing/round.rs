@@ -251,6 +251,8 @@ impl Healing {
         let is_unlisted = |it: &NodeName| {
             it != via && *it != self.me && !mesh.agents.contains(it) && self.listing.lacks(it)
         };
+        // A frozen member or a remote shell must not keep a healthy node out, so a join waits for
+        // no test of the paths to them.
         let (unlisted, nodes) = mesh
             .nodes
             .difference(silent)

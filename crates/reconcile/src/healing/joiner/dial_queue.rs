@@ -160,6 +160,8 @@ impl Joiner {
         let dials = &mut self.dials;
         let is_testing = healing.is_testing() || healing.is_joining();
         dials.withheld.retain(|peer, (greeted, due)| {
+            // A path that drops packets fails its test only after 1.5 s, which may be too late for
+            // the first deadline.
             if is_testing {
                 *due = later(*greeted, DEADLINE_TESTING).max(*due);
             }

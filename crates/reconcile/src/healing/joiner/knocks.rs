@@ -63,6 +63,8 @@ impl Joiner {
     pub(super) fn knocked(&mut self, node: NodeName, keeps: &BTreeMap<NodeName, bool>) {
         let me = &self.healing.me;
         let listing = &self.healing.listing;
+        // Being unlisted is not enough: a node that drains still answers, and dropping it would
+        // make `global` cut healthy links (ADR 3).
         let is_dead = keeps.contains_key(me) && !keeps.values().any(|keeps| *keeps);
         // If no remaining member answers, our node may be the one that is cut off. `listed` can't
         // tell who remains, because it still has the nodes that a doubted answer lacks.

@@ -267,6 +267,8 @@ impl Joiner {
     }
 
     fn audit(&mut self, links: &BTreeSet<NodeName>) {
+        // The list may be older than these events. A new link that it lacks would be forgotten
+        // until the next audit, and left to OTP's tick if its host died meanwhile.
         let changed = self.changed.take().unwrap_or_default();
         let known = self.healing.links.clone();
         for peer in links.difference(&known).filter(|it| !changed.contains(*it)) {
