@@ -125,6 +125,8 @@ impl LinkChanges<'_> {
                         if !std::mem::replace(&mut told, true) {
                             self.ended(&why);
                         }
+                        // No event tells of a change between two watchers, so the list is read once
+                        // the new one runs.
                         watcher = self.start().await;
                         say(self.events, MemberEvent::LinksUnseen);
                         continue;
@@ -174,6 +176,7 @@ impl LinkChanges<'_> {
             Some(Seen::Notice(notice)) => return say(self.events, MemberEvent::Notice(notice)),
             Some(Seen::Watching) | None => return,
         };
+        // Hidden nodes take no part in `global`. One that comes and goes must not delay a join.
         if !watcher::is_of_hidden_node(term) {
             self.suspects.link_event(&event);
             self.board.tell_visible(&event);

@@ -104,6 +104,8 @@ impl Keeper {
                         self.attached(node).await
                     }
                     Ok(Some(other)) => {
+                        // The node has an agent under the other form of our name. A second agent
+                        // gives way to the first.
                         node.disconnect(&self.target.name);
                         self.detached(&mut told, Reason::AlreadyConnected);
                         other_agent::wait_until_gone(other, &self.probing, &self.target).await;
@@ -114,6 +116,8 @@ impl Keeper {
                 Err(reason) => reason,
             };
 
+            // The node may have restarted with a new cookie, so its source is read again before the
+            // refusal is reported.
             let refused_cookie = reason == Reason::CookieMismatch;
             if self.is_respelt(&reason) || refused_cookie && self.cookie.follow_source() {
                 continue;
@@ -198,6 +202,8 @@ impl Keeper {
     async fn wait_for_change(&self, retries: &mut Retries, refused_cookie: bool) {
         let now = Instant::now();
         let before = self.creation().await;
+        // An application may set its cookie while it starts, so a refused cookie is retried sooner
+        // at first.
         let pause = match refused_cookie {
             true => retries.after_refused_cookie(before, now),
             false => retries.back_off(),

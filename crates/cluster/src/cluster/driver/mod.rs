@@ -149,6 +149,8 @@ impl Driver {
             return;
         }
         let Report { source, answer } = report;
+        // A registry that lacks our own entry is failing, but the peers that it shows are still
+        // worth a dial.
         let shown = answer
             .as_ref()
             .err()
