@@ -383,6 +383,8 @@ fn is_full(link: &LinkHealth) -> bool {
 async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Read, RpcError> {
     way.open(plan.dial).await?;
     let way = way.clone().with_overload(false);
+    // The run queue is read at high priority, so an overloaded node tells it even when the other
+    // requests time out.
     let load = Load::read(way.route(Duration::ZERO)).await?;
     let answer = read_state(&way.with_overload(load.is_some()), plan, challenge).await;
     let is_late = match &answer {

@@ -29,6 +29,8 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         );
         for lock in &facts.locks {
             let holder = processes.on_node(&lock.holder, &lock.pid);
+            // `global`'s own lock blocks every registration. An application may hold its lock on
+            // purpose, so that is only a warning.
             match lock.resource.as_str() {
                 "global" => own_lock.insert(holder),
                 "" => locks.insert(format!("a lock by {holder}")),

@@ -122,6 +122,7 @@ fn of_lone_node(cause: Option<Cause>) -> Finding {
         None => (String::new(), "name both: trunkline doctor NODE PEER"),
     };
     let text = format!("the node has no peer{why}");
+    // Only a warning, because the node may be the only replica.
     PATHS.warn("alone", text, format!("if it should have one, {fix}"))
 }
 

@@ -116,6 +116,7 @@ impl Survey {
     /// Finds the links that carry small packets and no large ones. Such a link relays no question afterwards.
     pub(super) async fn send_large(&mut self, cluster: &Cluster, limit: Duration) {
         self.has_sent_large = true;
+        // Small messages pass an MTU black hole, so only a large one on the real link shows it.
         let mut waiting = directions(self.sound.iter().cloned());
         let before = read(cluster, &waiting).await;
         let sent = send(cluster, &waiting, LARGE).await;

@@ -242,6 +242,8 @@ pub(super) fn silence(node: &NodeName, ends: &Ends, faults: &mut Vec<Fault>) -> 
         .filter_map(|([peer, _], end)| Some((kind(peer), end.traffic?)))
         .collect();
 
+    // OTP's tick can't tell a frozen node from a dead host. The peer's kernel can: it acknowledges
+    // packets while the node is frozen.
     let is_answered = |kind: Option<Kind>, traffic: Traffic| match kind {
         None => traffic.acked_bytes > 0,
         Some(kind) => kind == Kind::Unread,
