@@ -313,23 +313,26 @@ impl TopologyOptions {
 
     /// Builds it. It sends nothing.
     pub(crate) fn build(&self, cx: &BuildCx) -> Result<Topology, options::ConfigError> {
-        strategies::build(&self.name, &self.table, cx).map_err(|error| {
-            match self.origin {
-                Origin::Environment => return environment::explain(error, &cx.env),
-                Origin::Elixir => return error.reworded(in_elixir),
-                Origin::File => {}
+        strategies::build(&self.name, &self.table, cx).map_err(|error| self.explain(error, cx))
+    }
+
+    /// Puts an error in the words that the user wrote, or suggests the strategy that was meant.
+    fn explain(&self, error: options::ConfigError, cx: &BuildCx) -> options::ConfigError {
+        match self.origin {
+            Origin::Environment => return environment::explain(error, &cx.env),
+            Origin::Elixir => return error.reworded(in_elixir),
+            Origin::File => {}
+        }
+        let written = self.table.get("strategy").and_then(Value::as_str);
+        let is_unknown = error.key.as_deref() == Some("strategy")
+            && written.is_some_and(|name| strategies::instead(name).is_none());
+        match written.and_then(nearest_strategy).filter(|_| is_unknown) {
+            Some(near) => {
+                let cure = format!("did you mean \"{near}\"?");
+                options::ConfigError::new(&error.place, Some("strategy"), error.what(), cure)
             }
-            let written = self.table.get("strategy").and_then(Value::as_str);
-            let is_unknown = error.key.as_deref() == Some("strategy")
-                && written.is_some_and(|name| strategies::instead(name).is_none());
-            match written.and_then(nearest_strategy).filter(|_| is_unknown) {
-                Some(near) => {
-                    let cure = format!("did you mean \"{near}\"?");
-                    options::ConfigError::new(&error.place, Some("strategy"), error.what(), cure)
-                }
-                None => error,
-            }
-        })
+            None => error,
+        }
     }
 }
 
@@ -472,7 +475,12 @@ fn decode(bytes: Vec<u8>) -> Result<String, usize> {
 
 fn topologies(tables: Table) -> Result<Vec<TopologyOptions>, options::ConfigError> {
     let each = tables.into_iter();
-    each.map(|(name, value)| match value {
+    each.map(|(name, value)| named_topology(name, value))
+        .collect()
+}
+
+fn named_topology(name: String, value: Value) -> Result<TopologyOptions, options::ConfigError> {
+    match value {
         _ if name.trim().is_empty() || name.contains(char::is_control) => {
             Err(options::ConfigError::new(
                 "topologies",
@@ -492,8 +500,7 @@ fn topologies(tables: Table) -> Result<Vec<TopologyOptions>, options::ConfigErro
             "a topology needs a name",
             "write [topologies.NAME] above its keys, like [topologies.web]",
         )),
-    })
-    .collect()
+    }
 }
 
 /// Adds the file and the line to an error.

@@ -86,22 +86,24 @@ impl Survey<'_> {
     /// The first walk has no `earlier` answers, and takes only good hops. The second one keeps the readings of the first, and tries
     /// the other nodes over any link that hasn't failed yet.
     async fn walk(&self, earlier: &Answers) -> Answers {
-        let ask = async |hops: Vec<NodeName>| {
-            let node = hops.last().unwrap_or(self.entry).clone();
-            let (hops, reading) = match earlier.get(&node) {
-                Some(known) if known.reading.is_ok() => (known.hops.clone(), known.reading.clone()),
-                // A frozen node is silent on every route, so its second chance is short.
-                Some(_) => (hops.clone(), self.read(&hops, self.limit / 2).await),
-                None => (hops.clone(), self.read(&hops, self.limit).await),
-            };
-            let onward = reading.as_ref().map(|it| self.onward(&node, it, earlier));
-            Answer {
-                hops,
-                onward: onward.unwrap_or_default(),
-                reading,
-            }
-        };
+        let ask = |hops: Vec<NodeName>| self.ask(hops, earlier);
         walk(self.entry, WalkLimits::NONE, ask, |it| Some(&it.onward)).await
+    }
+
+    async fn ask(&self, hops: Vec<NodeName>, earlier: &Answers) -> Answer {
+        let node = hops.last().unwrap_or(self.entry).clone();
+        let (hops, reading) = match earlier.get(&node) {
+            Some(known) if known.reading.is_ok() => (known.hops.clone(), known.reading.clone()),
+            // A frozen node is silent on every route, so its second chance is short.
+            Some(_) => (hops.clone(), self.read(&hops, self.limit / 2).await),
+            None => (hops.clone(), self.read(&hops, self.limit).await),
+        };
+        let onward = reading.as_ref().map(|it| self.onward(&node, it, earlier));
+        Answer {
+            hops,
+            onward: onward.unwrap_or_default(),
+            reading,
+        }
     }
 
     fn onward(&self, node: &NodeName, reading: &Reading, earlier: &Answers) -> BTreeSet<NodeName> {

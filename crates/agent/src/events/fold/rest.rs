@@ -31,7 +31,15 @@ pub(super) fn of_pause<'a>(pause: Seen<'a>, all: All<'a>) -> impl Iterator<Item 
 
 /// Pauses that cost no link. An agent that did not run can't know whether its node did.
 pub(super) fn pauses<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
-    let draft = |&pause: &Seen<'a>| Draft {
+    unused
+        .iter()
+        .filter(|it| it.is(Kind::Paused) || it.is(Kind::Suspended))
+        .map(|&pause| pause_draft(pause, all))
+        .collect()
+}
+
+fn pause_draft<'a>(pause: Seen<'a>, all: All<'a>) -> Draft<'a> {
+    Draft {
         at: pause.at.saturating_sub(pause.record.ms),
         kind: "other",
         cause: "pause",
@@ -47,12 +55,7 @@ pub(super) fn pauses<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
         core: vec![pause],
         explained: of_pause(pause, all).collect(),
         ..Draft::default()
-    };
-    unused
-        .iter()
-        .filter(|it| it.is(Kind::Paused) || it.is(Kind::Suspended))
-        .map(draft)
-        .collect()
+    }
 }
 
 /// Links that are not the return of a lost one.

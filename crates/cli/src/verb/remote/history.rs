@@ -75,31 +75,32 @@ pub(super) fn path(env: &Env, language: Language) -> Option<PathBuf> {
 
 /// Reads the file, or creates it. Warns and returns false when it can't be used.
 fn load(history: &mut FileHistory, path: &Path) -> bool {
-    let mut load = || {
-        if let Some(folder) = path.parent() {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(folder)?;
-        }
-        let file = File::options()
-            .create(true)
-            .append(true)
-            .mode(0o600)
-            .open(path)?;
-        // A link to /dev/null turns the history off. The editor would change that device's mode.
-        if !file.metadata()?.is_file() {
-            return Ok(false);
-        }
-        file.set_permissions(Permissions::from_mode(0o600))?;
-        history.load(path).map(|()| true)
-    };
-    load().unwrap_or_else(|error| {
+    try_load(history, path).unwrap_or_else(|error| {
         let cure = "set XDG_STATE_HOME to a folder that you can write to, or give --no-history";
         let what = format!("the history is not kept: {error}");
         Failure::operation(what, path.display().to_string(), cure).warn();
         false
     })
+}
+
+fn try_load(history: &mut FileHistory, path: &Path) -> rustyline::Result<bool> {
+    if let Some(folder) = path.parent() {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)?;
+    }
+    let file = File::options()
+        .create(true)
+        .append(true)
+        .mode(0o600)
+        .open(path)?;
+    // A link to /dev/null turns the history off. The editor would change that device's mode.
+    if !file.metadata()?.is_file() {
+        return Ok(false);
+    }
+    file.set_permissions(Permissions::from_mode(0o600))?;
+    history.load(path).map(|()| true)
 }
 
 #[cfg(test)]

@@ -87,22 +87,31 @@ impl Grid {
             cells.map(|cell| columns(&text(cell))).max()
         };
         let widths = self.fit((0..self.heading.len()).filter_map(widest).collect(), width);
-        let line = |row: &Vec<Cell>| {
-            let mut line = Line::default();
-            for ((cell, &width), title) in row.iter().zip(&widths).zip(&self.heading) {
-                let text = shorten(text(cell), width);
-                let padding = " ".repeat(width.saturating_sub(columns(&text)));
-                let text = Span::styled(text, cell.tone.style());
-                let padding = Span::raw(padding);
-                line.extend(match title.starts_with('>') {
-                    true => [padding, text],
-                    false => [text, padding],
-                });
-                line.push_span(GAP);
-            }
-            line
-        };
-        self.rows.iter().map(line).collect()
+        self.rows
+            .iter()
+            .map(|row| self.align_row(row, &widths, text))
+            .collect()
+    }
+
+    fn align_row(
+        &self,
+        row: &[Cell],
+        widths: &[usize],
+        text: fn(&Cell) -> String,
+    ) -> Line<'static> {
+        let mut line = Line::default();
+        for ((cell, &width), title) in row.iter().zip(widths).zip(&self.heading) {
+            let text = shorten(text(cell), width);
+            let padding = " ".repeat(width.saturating_sub(columns(&text)));
+            let text = Span::styled(text, cell.tone.style());
+            let padding = Span::raw(padding);
+            line.extend(match title.starts_with('>') {
+                true => [padding, text],
+                false => [text, padding],
+            });
+            line.push_span(GAP);
+        }
+        line
     }
 
     /// A number that the screen's edge cuts would be misread, so its whole column goes.
