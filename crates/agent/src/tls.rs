@@ -65,6 +65,7 @@ impl TlsFiles {
             Some(optfile) => Self::Both {
                 optfile,
                 words,
+                // Before OTP 26 the flags apply only to a role that has no section in the file.
                 is_before_26: flags.erts().is_some_and(|erts| erts < ERTS_OF_26),
             },
         };

@@ -304,6 +304,8 @@ impl Records {
                 record.is_about_member() || record.event == Kind::LinkFound;
         } else {
             let was_listed = self.linked.remove(&peer) == Some(true);
+            // Agents end the links of a dead host that has left the list. OTP reports that as a
+            // disconnect, which alone would blame the healthy node.
             record.was_listed = was_listed && record.listed == Some(false);
             if let Some(last) = self.health.last_of_link(peer.as_str()) {
                 let waited = now_ms().saturating_sub(record.at_ms);
@@ -329,6 +331,8 @@ impl Records {
                     Some(End::Stopped) => (record::STOPPED.into(), 0),
                     Some(End::Disconnected) => (record::DISCONNECTED.into(), 0),
                     Some(End::Unfinished(time)) => (record::UNFINISHED.into(), millis(time)),
+                    // A planned loss without a code is read as an older agent's, and may be a
+                    // leave.
                     _ if record.planned => (record::STOPPING.into(), 0),
                     _ => Default::default(),
                 };

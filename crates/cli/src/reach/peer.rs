@@ -115,6 +115,7 @@ impl Peer {
             None => tls?,
         };
         let tls = match (&agent, tls) {
+            // An operator's shell may lack the release's environment (ADR 5).
             (Some(agent), None) => trunkline_agent::tls::of_agent(agent).await?,
             (_, tls) => tls,
         };

@@ -25,6 +25,7 @@ pub(crate) fn exports(
 
     if let Some(node) = name {
         refuse_unbootable(node.as_str(), "--name")?;
+        // The builder's own variables and flags must not get into the image (ADR 9).
         let nothing: Env = std::iter::empty::<(OsString, OsString)>().collect();
         let plan = Plan {
             env: &nothing,

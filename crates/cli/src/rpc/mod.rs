@@ -184,6 +184,7 @@ fn read(answer: Term, peer: &Peer, code: &Code<'_>) -> Result<Evaluated, Failure
         Some([_, value, written]) => {
             let written = match written.as_binary() {
                 Some(_) => text(written),
+                // A large value is formatted here, to spare the node.
                 None if matches!(code, Code::Elixir(_)) => value.elixir().to_string(),
                 None => value.to_string(),
             };

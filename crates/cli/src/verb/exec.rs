@@ -363,6 +363,8 @@ async fn forward_signals(
             }
             Action::Stop(signal) => {
                 child.signal(signal);
+                // A starting BEAM loses SIGTERM until `erl_signal_server` runs, so the signal may
+                // have to be repeated.
                 repeated_stop.sent(signal);
                 agent.stop_dialling();
             }

@@ -75,6 +75,8 @@ async fn order(
     };
 
     let ordering = async {
+        // For a database a node that leaves is a partition. The check comes first, because
+        // afterwards Mnesia lists only itself (ADR 3).
         if to == Membership::Left && !force {
             let checked = membership::check_databases(&me.node, &peer.node).await;
             let cure = "stop the database on this node first, or give --force and repair the partition later";
@@ -97,6 +99,7 @@ async fn order(
         Err(failure) => return Err(peer.needs_beam(&me.node).await.unwrap_or(failure)),
     };
 
+    // `global` can undo a leave that comes just after a join.
     let still_connected = match to {
         Membership::Left => links(&me.node, &peer).await?,
         _ => Vec::new(),

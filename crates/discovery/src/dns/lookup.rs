@@ -84,6 +84,8 @@ impl Upstream {
             {
                 return if absent { Ok(none) } else { outcome };
             }
+            // The search goes on after a failure, so that one broken search domain can't hide the
+            // cluster (ADR 8).
             outcomes.push(outcome);
         }
 

@@ -91,6 +91,7 @@ pub(super) async fn run<R: Receive>(
 
         if timer.has_fired() {
             inbound.set_tick_time(connection.tick_time());
+            // A silent peer that reads what waits for it is alive.
             inbound.lives(connection.peer_read());
             inbound.handle_timeout(connection.now());
         }

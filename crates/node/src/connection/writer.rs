@@ -26,6 +26,7 @@ async fn write(connection: &Connection, stream: WriteHalf) -> DownReason {
     timer.set(connection.tick_due());
 
     loop {
+        // Checked in every turn, because the loop never waits while the peer keeps up with a flood.
         if timer.has_fired() {
             connection.queue.lock().out.handle_timeout(connection.now());
             connection.output.release();

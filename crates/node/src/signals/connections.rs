@@ -29,6 +29,7 @@ impl<E: Effects> Signals<E> {
 
     /// The connection to a node is lost, or none came to be: everything there has ended.
     pub(crate) fn node_down(&mut self, node: &Atom, fx: &mut E) {
+        // A shutdown reports the signals that still waited for a connection.
         if let Some(Node::Dialled(waiting)) = self.nodes.remove(node)
             && self.closed
             && !waiting.is_empty()

@@ -116,6 +116,8 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         Some(_) => Kind::Sampling,
         None => Kind::Authoritative,
     };
+    // Agents share one answer. A token has 250 requests a minute, which 21 agents would use up at
+    // one request every 5 s (ADR 15).
     let question = droplets.api.question(interval);
     let polling = Polling::new(droplets, kind, interval)
         .timeout(LISTING)

@@ -36,6 +36,7 @@ impl Addresses {
 
     async fn ask(&self, cx: &PollCx) -> Result<Answer, DiscoverError> {
         let rule = self.names.rule(cx)?;
+        // The engine counts answers before it forgets a peer, so none may be cached (ADR 8).
         let found = self.resolver.fresh().lookup(&self.query, self.family).await;
         let found = found.map_err(|why| DiscoverError::Dns {
             name: self.query.clone(),

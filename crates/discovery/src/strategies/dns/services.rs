@@ -67,6 +67,7 @@ impl Services {
 
     async fn ask(&self, cx: &PollCx) -> Result<Answer, DiscoverError> {
         let rule = self.names.rule(cx)?;
+        // The engine counts answers before it forgets a peer, so none may be cached (ADR 8).
         let found = self.resolver.fresh().srv_with_addresses(&self.query).await;
         let found = found.map_err(|why| failure(&self.query, why))?;
 

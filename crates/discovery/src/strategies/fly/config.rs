@@ -149,6 +149,7 @@ fn query(path: &str, config: &Config, env: &Env) -> Result<Option<String>, Confi
             ));
         }
         (Some(query), None) => ("query", query.clone()),
+        // An empty variable counts too: it switches discovery off, as for dns_cluster (ADR 9).
         (None, None) if config.app.is_none() => match env.given(VARIABLE) {
             Some(query) => (VARIABLE, query.to_string_lossy().into_owned()),
             None => return Ok(None),

@@ -63,6 +63,7 @@ pub(crate) async fn accept(
                 return Err(Reason::NotAllowed { here: true });
             };
             let (status, next) = nameless.accept(name, creation);
+            // The status leaves together with the challenge, which saves a system call.
             framed.hold(&status);
             next
         }
