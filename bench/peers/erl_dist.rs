@@ -1,9 +1,10 @@
-//! A node of the crates `erl_dist` and `eetf` that is measured, on smol as in their examples. The commands are those of
-//! `bench/README.md`. There are no processes and no mailbox, so a message counts as received when `recv` gives it, and there is one
-//! sender.
+//! A node of the crates `erl_dist` and `eetf` that is measured, on smol as in their examples. The
+//! commands are those of `bench/README.md`. There are no processes and no mailbox, so a message
+//! counts as received when `recv` gives it, and there is one sender.
 //!
-//! `erl_dist` writes and reads a message in several small pieces. Unbuffered, that would be three system calls each, so it runs over
-//! a buffer of 64 KiB either way, and one-way senders flush that when it is full.
+//! `erl_dist` writes and reads a message in several small pieces. Unbuffered, that would be three
+//! system calls each, so it runs over a buffer of 64 KiB either way, and one-way senders flush that
+//! when it is full.
 
 use std::cell::RefCell;
 use std::io::{self, BufRead as _, Write as _};
@@ -95,8 +96,8 @@ impl Link {
         }
     }
 
-    /// The other side may not have seen yet that the connection before has ended, and refuse. With the time that the attempt that
-    /// succeeded took.
+    /// The other side may not have seen yet that the connection before has ended, and refuse. With
+    /// the time that the attempt that succeeded took.
     async fn dial(node: &Node, to: &str) -> Result<(Self, Duration)> {
         let deadline = Instant::now() + Duration::from_secs(5);
         loop {

@@ -1,5 +1,6 @@
-//! A node of `ractor_cluster` that is measured. The commands are those of `bench/README.md`; a node is found by its port, its actors
-//! by their process groups. `ping` and `call` are ractor's own calls.
+//! A node of `ractor_cluster` that is measured. The commands are those of `bench/README.md`; a node
+//! is found by its port, its actors by their process groups. `ping` and `call` are ractor's own
+//! calls.
 
 use std::io::{BufRead as _, Write as _};
 use std::sync::mpsc;

@@ -1,5 +1,5 @@
-//! How many bytes our node writes, by the protocol's own encoder, so that bare sockets move as many. A test below compares them with those
-//! of a real node.
+//! How many bytes our node writes, by the protocol's own encoder, so that bare sockets move as
+//! many. A test below compares them with those of a real node.
 
 use std::fmt::{self, Display};
 use std::str::FromStr;
@@ -29,7 +29,8 @@ pub(crate) struct Script(pub(crate) Vec<Exchange>);
 /// Most numbers of a run take four bytes, as this one.
 const SEQ: u64 = 1_000;
 
-/// Bytes of one message of a stream, `{msg, Sender, Seq}` or `{msg, Sender, Seq, Binary}` with a binary of `size`.
+/// Bytes of one message of a stream, `{msg, Sender, Seq}` or `{msg, Sender, Seq, Binary}` with a
+/// binary of `size`.
 pub(crate) fn message(from: &NodeName, to: &NodeName, size: usize) -> Result<usize> {
     let (tag, sender, seq) = (Term::atom("msg"), Term::from(1), Term::from(SEQ));
     let message = match size {

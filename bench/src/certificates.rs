@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 
-/// An authority and one certificate for the loopback, which both ends show and verify; the option file is OTP's own
-/// (`-ssl_dist_optfile`). TLS 1.3 with elliptic keys.
+/// An authority and one certificate for the loopback, which both ends show and verify; the option
+/// file is OTP's own (`-ssl_dist_optfile`). TLS 1.3 with elliptic keys.
 pub(crate) fn make(folder: &Path) -> Result<PathBuf> {
     let file = |name: &str| folder.join(name);
     std::fs::write(

@@ -1,5 +1,6 @@
-//! Counts the instructions of one side, and those that lock the bus: valgrind's `callgrind` runs that side, and `objdump` tells which
-//! instructions lock. Other programs on the machine don't change these figures.
+//! Counts the instructions of one side, and those that lock the bus: valgrind's `callgrind` runs
+//! that side, and `objdump` tells which instructions lock. Other programs on the machine don't
+//! change these figures.
 //!
 //! The cost of a message is the difference between a longer and a shorter run.
 
@@ -20,7 +21,8 @@ struct Count {
     figure: Figure,
     sends: bool,
     instructions: f64,
-    /// Locked instructions, by the function in which they stand. Those of inlined functions count for the caller.
+    /// Locked instructions, by the function in which they stand. Those of inlined functions count
+    /// for the caller.
     locked: BTreeMap<String, f64>,
 }
 
@@ -176,7 +178,8 @@ fn disassembled(object: &Path) -> Result<HashSet<u64>> {
     Ok(text.lines().filter_map(locked).collect())
 }
 
-/// The address of a disassembled instruction if it locks the bus. `xchg` with memory does so without a prefix.
+/// The address of a disassembled instruction if it locks the bus. `xchg` with memory does so
+/// without a prefix.
 fn locked(line: &str) -> Option<u64> {
     let (address, instruction) = line.split_once(':')?;
     let instruction = instruction.trim_start();

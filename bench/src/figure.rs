@@ -158,7 +158,8 @@ impl Figure {
         }
     }
 
-    /// Messages or round trips of the first run, from which the length of the others follows, and the most of any run.
+    /// Messages or round trips of the first run, from which the length of the others follows, and
+    /// the most of any run.
     pub(crate) const fn counts(self) -> (u64, u64) {
         match self {
             Self::OneWay => (40_000, 4_000_000),

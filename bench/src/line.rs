@@ -1,4 +1,5 @@
-//! Commands and answers between the harness and a peer: a word, then `key=value` fields, on one line.
+//! Commands and answers between the harness and a peer: a word, then `key=value` fields, on one
+//! line.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};

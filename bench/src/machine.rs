@@ -15,7 +15,8 @@ pub(crate) fn processor() -> String {
     format!("{model}, {cores} cores, Linux {}", kernel.trim())
 }
 
-/// The machine, its TCP congestion control (`bbr` paces even on loopback, which large messages feel), and versions.
+/// The machine, its TCP congestion control (`bbr` paces even on loopback, which large messages
+/// feel), and versions.
 pub(crate) fn describe() -> Vec<String> {
     let congestion = fs::read_to_string("/proc/sys/net/ipv4/tcp_congestion_control");
     let erlang = "io:put_chars([erlang:system_info(otp_release), \", erts \", erlang:system_info(version)]), halt().";

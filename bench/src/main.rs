@@ -1,6 +1,8 @@
-//! Trunkline measured side by side with OTP and others: `bench/README.md` says how it is run and by which rules.
+//! Trunkline measured side by side with OTP and others: `bench/README.md` says how it is run and by
+//! which rules.
 //!
-//! `cargo xtask bench` writes the tables of `docs/performance.md` from its report and those of `bench/codec` and `bench/agent`.
+//! `cargo xtask bench` writes the tables of `docs/performance.md` from its report and those of
+//! `bench/codec` and `bench/agent`.
 //!
 //! One program has both sides: the harness starts peers, each an OS process of its own, and itself
 //! as one (`trunkline-bench peer rust …`).

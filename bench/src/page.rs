@@ -11,7 +11,8 @@ use crate::{agent_page, codec_page, machine, wire_page};
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/performance.md");
 const END: &str = "<!-- end -->";
 
-/// Prints the page with new tables from this report. It runs where the report was measured, because the page names this machine.
+/// Prints the page with new tables from this report. It runs where the report was measured, because
+/// the page names this machine.
 pub(crate) fn run(section: &str, report: &str) -> Result<()> {
     let (measured_on, table) = match section {
         "wire" => wire_page::tables(&read(report)?),

@@ -12,9 +12,11 @@ pub(crate) fn median(values: &[f64]) -> f64 {
     }
 }
 
-/// The least and the most, without the lowest and the highest tenth of the values. `NaN` of nothing.
+/// The least and the most, without the lowest and the highest tenth of the values. `NaN` of
+/// nothing.
 ///
-/// Fewer than ten values all stay. Of thousands of runs, the extremes would show only the machine's hiccups.
+/// Fewer than ten values all stay. Of thousands of runs, the extremes would show only the machine's
+/// hiccups.
 pub(crate) fn spread(values: &[f64]) -> (f64, f64) {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);

@@ -11,7 +11,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::figure::{Figure, Kind};
 use crate::turn::Turn;
 
-/// For 1,000 messages, or round trips, the sender's and the receiver's. `None` for figures where they mean nothing.
+/// For 1,000 messages, or round trips, the sender's and the receiver's. `None` for figures where
+/// they mean nothing.
 pub(crate) fn count(turn: &mut Turn, figure: Figure) -> Result<Option<(f64, f64)>> {
     let senders = match figure.kind() {
         Kind::Stream { senders, .. } => senders,

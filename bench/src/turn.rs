@@ -314,7 +314,8 @@ impl Turn {
         self.sender.ask(&overload)?;
         let answer = self.sender.answer("overloaded", LIMIT)?;
         let nanos: u64 = answer.number("ns")?;
-        // A sleep lasts longer than asked, so the capacity follows from the measured time of the work.
+        // A sleep lasts longer than asked, so the capacity follows from the measured time of the
+        // work.
         Ok(Sample {
             value: answer.number::<f64>("useful")? / (THREADS * nanos) as f64,
             more: vec![("calls failed", answer.number("failed")?)],

@@ -1,4 +1,5 @@
-//! Runs `trunkline run` and `trunkline ping` on a lab host, and reads what they report about each peer.
+//! Runs `trunkline run` and `trunkline ping` on a lab host, and reads what they report about each
+//! peer.
 
 use std::fs;
 use std::process::Command;
@@ -128,8 +129,8 @@ impl Agent {
         Self { process }
     }
 
-    /// Its log lines so far, without timestamps: `WARN what · where · fix`. The application's lines and
-    /// [pauses](Self::pauses) are left out.
+    /// Its log lines so far, without timestamps: `WARN what · where · fix`. The application's lines
+    /// and [pauses](Self::pauses) are left out.
     pub fn lines(&self) -> Vec<String> {
         self.output().lines().filter_map(line).collect()
     }
@@ -190,7 +191,8 @@ impl Agent {
     }
 }
 
-/// With these settings a peer that may be starting is reported after 4 s, and an own node that was never listed after 12 s.
+/// With these settings a peer that may be starting is reported after 4 s, and an own node that was
+/// never listed after 12 s.
 pub const SHORT_WAITS: &str = "\n[engine]\nbackoff_min = '500ms'\nbackoff_max = '500ms'\n";
 
 const PAUSE: &str = "INFO the node did not answer for ";

@@ -19,7 +19,8 @@ use crate::process::run;
 /// An expiry year far in the future.
 const NEVER: i32 = 2100;
 
-/// A folder with `ca.pem`, with `NAME.pem` and `NAME.key` for each certificate that is issued, and with option files.
+/// A folder with `ca.pem`, with `NAME.pem` and `NAME.key` for each certificate that is issued, and
+/// with option files.
 #[derive(Debug)]
 pub struct Certificates {
     dir: TempDir,
@@ -136,8 +137,8 @@ impl Certificates {
         Ok(())
     }
 
-    /// An OTP option file for mutual TLS: both ends present the certificate `name` and require one from the peer.
-    /// `more` adds options to both ends.
+    /// An OTP option file for mutual TLS: both ends present the certificate `name` and require one
+    /// from the peer. `more` adds options to both ends.
     pub fn mutual(&self, name: &str, more: &str) -> Result<PathBuf> {
         let shown = self.shown(name);
         let text = format!(
@@ -147,7 +148,8 @@ impl Certificates {
         self.options(&format!("{name}.mutual.conf"), &text)
     }
 
-    /// An option file for the common one-sided setup: the client verifies the server and presents no certificate.
+    /// An option file for the common one-sided setup: the client verifies the server and presents
+    /// no certificate.
     pub fn one_sided(&self, name: &str) -> Result<PathBuf> {
         let (shown, ca) = (self.shown(name), self.ca());
         let text = format!(
@@ -183,8 +185,8 @@ impl Certificates {
     }
 }
 
-/// The alternative names for a host. An address appears twice: OTP 25 compares it with DNS names, OTP 27 with
-/// addresses.
+/// The alternative names for a host. An address appears twice: OTP 25 compares it with DNS names,
+/// OTP 27 with addresses.
 fn names(host: &str) -> Result<Vec<SanType>> {
     let mut names = vec![SanType::DnsName(host.try_into()?)];
     if let Ok(address) = host.parse() {
@@ -193,7 +195,8 @@ fn names(host: &str) -> Result<Vec<SanType>> {
     Ok(names)
 }
 
-/// The flags that make an OTP node on `host` require TLS, and the authority whose folder holds the files.
+/// The flags that make an OTP node on `host` require TLS, and the authority whose folder holds the
+/// files.
 pub fn requiring_tls(host: &str) -> Result<(Certificates, Vec<String>)> {
     let authority = Certificates::new("fleet")?;
     authority.issue("node", host)?;

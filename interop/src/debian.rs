@@ -8,8 +8,8 @@ use anyhow::Result;
 use crate::process::run;
 use crate::workspace;
 
-/// What a release needs of `debian:bookworm-slim`, and `hostname`. That image has these and more. `bin/my_app remote` needs `awk` and a terminal's
-/// description.
+/// What a release needs of `debian:bookworm-slim`, and `hostname`. That image has these and more.
+/// `bin/my_app remote` needs `awk` and a terminal's description.
 const SLIM: &str =
     "dash,coreutils,sed,grep,mawk,hostname,libstdc++6,libsystemd0,libtinfo6,ncurses-base";
 
@@ -33,22 +33,23 @@ pub fn elixir() -> Result<PathBuf> {
     Ok(tar)
 }
 
-/// Unpacks `packages`, with what they depend on, into the folder or `.tar` file `to`. No script of a package runs, which takes seconds
-/// instead of a minute.
+/// Unpacks `packages`, with what they depend on, into the folder or `.tar` file `to`. No script of
+/// a package runs, which takes seconds instead of a minute.
 pub(crate) fn unpack(suite: &str, packages: &str, to: &Path) -> Result<()> {
     let mut unpack = Command::new("mmdebstrap");
     unpack
         .args(["--variant=extract", "--include", packages])
         // The index of unstable expires after a week, and a mirror may be older.
         .arg("--aptopt=Acquire::Check-Valid-Until \"false\"")
-        // Creates the links of a merged /usr before the files are unpacked. Also links `awk`, which mawk's install
-        // script would do.
+        // Creates the links of a merged /usr before the files are unpacked. Also links `awk`, which
+        // mawk's install script would do.
         .args(["--setup-hook", "for d in bin sbin lib lib64; do mkdir -p \"$1/usr/$d\"; [ -e \"$1/$d\" ] || ln -s usr/$d \"$1/$d\"; done; \
                                 ln -s mawk \"$1/usr/bin/awk\""]);
     make(unpack, suite, to)
 }
 
-/// A Debian 12 with `packages` as `apt install` leaves them, made once: with their users, keys and settings. Nothing in it has been started.
+/// A Debian 12 with `packages` as `apt install` leaves them, made once: with their users, keys and
+/// settings. Nothing in it has been started.
 ///
 /// # Errors When `mmdebstrap` is missing or a package cannot be downloaded.
 pub fn installed(name: &str, packages: &str) -> Result<PathBuf> {

@@ -1,4 +1,5 @@
-//! A fleet of Droplets: hosts with metadata services, the account's API, and a release under `trunkline exec` on each host.
+//! A fleet of Droplets: hosts with metadata services, the account's API, and a release under
+//! `trunkline exec` on each host.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -27,14 +28,16 @@ pub const COOKIE: &str = "interop-0123456789-abcdefghij";
 pub struct Settings {
     /// Which Erlang.
     pub otp: Otp,
-    /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every link.
+    /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every
+    /// link.
     pub connect_all: bool,
-    /// Public IPv6 addresses instead of private IPv4, and a metadata service that writes them in capitals.
+    /// Public IPv6 addresses instead of private IPv4, and a metadata service that writes them in
+    /// capitals.
     pub ipv6: bool,
     /// `net_ticktime` of each node in seconds; OTP's default when `None`.
     pub tick: Option<u32>,
-    /// `polling_interval`, or `None` for the default. Setting it turns the API's burst limit off, because tests poll
-    /// fast to stay short.
+    /// `polling_interval`, or `None` for the default. Setting it turns the API's burst limit off,
+    /// because tests poll fast to stay short.
     pub polling: Option<&'static str>,
     /// Lines of `[engine]`.
     pub engine: &'static str,
@@ -127,7 +130,8 @@ impl Fleet {
         droplet.map_or_else(|| panic!("there is no member {n}"), |(droplet, _)| droplet)
     }
 
-    /// Creates the Droplet `web-N.example.com` with the tag `web`; its release is installed and not started.
+    /// Creates the Droplet `web-N.example.com` with the tag `web`; its release is installed and not
+    /// started.
     pub fn create(&mut self, n: u8, naming: Naming) -> Result<()> {
         let host = self.lab.host(n)?;
         let name = match naming {
@@ -151,7 +155,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Starts `trunkline exec -- bin/fleet_app start` on a member, and waits until its application answers.
+    /// Starts `trunkline exec -- bin/fleet_app start` on a member, and waits until its application
+    /// answers.
     pub fn boot(&mut self, n: u8) -> Result<()> {
         self.boot_all(&[n])
     }
@@ -161,8 +166,8 @@ impl Fleet {
         self.boot_in(Turn::of(numbers.len())?, numbers)
     }
 
-    /// Like [`Fleet::boot_all`], in a turn that the caller already holds. Agents would warn about a listed node that
-    /// waits 30 s for its turn.
+    /// Like [`Fleet::boot_all`], in a turn that the caller already holds. Agents would warn about a
+    /// listed node that waits 30 s for its turn.
     pub fn boot_in(&mut self, turn: Turn, numbers: &[u8]) -> Result<()> {
         let mut commands = Vec::new();
         for n in numbers {
@@ -193,7 +198,8 @@ impl Fleet {
         member.host.start(run, "agent.log")
     }
 
-    /// A `trunkline` command on a member, in its folder, with the account's token and the fleet's cookie.
+    /// A `trunkline` command on a member, in its folder, with the account's token and the fleet's
+    /// cookie.
     pub fn trunkline(&self, n: u8, args: &[&str]) -> Result<Command> {
         let mut command = self.member(n).release.command("trunkline")?;
         command
@@ -287,7 +293,8 @@ impl Fleet {
     }
 }
 
-/// The script of libcluster-droplet's README, with our cookie. For IPv6 the node needs an extra flag.
+/// The script of libcluster-droplet's README, with our cookie. For IPv6 the node needs an extra
+/// flag.
 fn seed_script(ipv6: bool) -> String {
     let (network, family) = if ipv6 {
         ("public", "ipv6")

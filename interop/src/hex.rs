@@ -10,7 +10,8 @@ use crate::process::run;
 use crate::release::text_of;
 use crate::workspace;
 
-/// A folder for `TRUNKLINE_RELEASE`: the binary under test, named as in the release files, and `SHA256SUMS`.
+/// A folder for `TRUNKLINE_RELEASE`: the binary under test, named as in the release files, and
+/// `SHA256SUMS`.
 pub fn release_files() -> Result<PathBuf> {
     let binary = workspace::trunkline();
     let folder = workspace::target().join("interop/release_files");
@@ -32,8 +33,8 @@ pub fn release_files() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// The release of a project in `interop/fixtures/` that has the package. It is built again when the project, the package or the binary
-/// has changed.
+/// The release of a project in `interop/fixtures/` that has the package. It is built again when the
+/// project, the package or the binary has changed.
 pub fn release(project: &str) -> Result<PathBuf> {
     let source = workspace::root().join("interop/fixtures").join(project);
     let files = release_files()?;

@@ -6,8 +6,9 @@ use anyhow::Result;
 
 use crate::pty::Pty;
 
-/// Starts `command`, which ends up in a remote IEx, and types one of `lines` at each prompt. Returns what the screen
-/// showed after each line. It leaves with Ctrl-\, which ends the shell and not the node.
+/// Starts `command`, which ends up in a remote IEx, and types one of `lines` at each prompt.
+/// Returns what the screen showed after each line. It leaves with Ctrl-\, which ends the shell and
+/// not the node.
 ///
 /// # Errors
 /// When a prompt or the end does not come. The message shows the screen.
@@ -28,7 +29,8 @@ pub fn remote(command: &Command, lines: &[&str]) -> Result<Vec<String>> {
         answers.push(answer.to_owned());
     }
     pty.press("\x1c")?;
-    // The terminal stays open until the shell has ended: IEx of OTP 27 halts the node when its input closes.
+    // The terminal stays open until the shell has ended: IEx of OTP 27 halts the node when its
+    // input closes.
     pty.wait()?;
     Ok(answers)
 }

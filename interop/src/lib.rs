@@ -1,14 +1,16 @@
 //! The interop laboratory: support code for the tests against real OTP releases.
 //!
-//! Start with [`netns::Lab`]: hosts with their own network namespaces and addresses. On them run the stand-in for
-//! DigitalOcean's API and metadata service ([`digitalocean`]), real name servers ([`dns`]), real `mix release`s
-//! ([`release`]) under OTP 25 of this system or OTP 27 and 29 from later Debian suites ([`newer_otp`]), and the
-//! `trunkline` binary. [`fleet`] combines them into a fleet of Droplets, and [`fly`] into a network of Fly Machines.
-//! [`reliability`] breaks paths, nodes and sources of a fleet and counts what that costs.
+//! Start with [`netns::Lab`]: hosts with their own network namespaces and addresses. On them run
+//! the stand-in for DigitalOcean's API and metadata service ([`digitalocean`]), real name servers
+//! ([`dns`]), real `mix release`s ([`release`]) under OTP 25 of this system or OTP 27 and 29 from
+//! later Debian suites ([`newer_otp`]), and the `trunkline` binary. [`fleet`] combines them into a
+//! fleet of Droplets, and [`fly`] into a network of Fly Machines. [`reliability`] breaks paths,
+//! nodes and sources of a fleet and counts what that costs.
 //!
-//! Everything here needs Linux, root, and Debian's `iproute2`, `nftables`, `erlang`, `elixir`, `mmdebstrap`, `openssl`, `knot`, `unbound`, `podman`; a test says which one
-//! is missing. Nothing outlives a test: namespaces, their processes and files go when the [`netns::Lab`] is dropped, and
-//! those of a test process that was killed go when the next one starts.
+//! Everything here needs Linux, root, and Debian's `iproute2`, `nftables`, `erlang`, `elixir`,
+//! `mmdebstrap`, `openssl`, `knot`, `unbound`, `podman`; a test says which one is missing. Nothing
+//! outlives a test: namespaces, their processes and files go when the [`netns::Lab`] is dropped,
+//! and those of a test process that was killed go when the next one starts.
 
 pub mod agent;
 pub mod certificates;

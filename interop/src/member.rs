@@ -42,7 +42,8 @@ impl Member {
         }
     }
 
-    /// Starts `command` (made by [`Release::command`]) as the member's process, with its output in the member's log.
+    /// Starts `command` (made by [`Release::command`]) as the member's process, with its output in
+    /// the member's log.
     pub(crate) fn start(&mut self, command: Command) -> Result<()> {
         self.process = Some(self.host.start(command, LOG)?);
         Ok(())

@@ -53,8 +53,8 @@ impl Members {
         )
     }
 
-    /// Starts members with these commands in one turn, all at once, and waits until the application of each answers or its process has
-    /// ended.
+    /// Starts members with these commands in one turn, all at once, and waits until the application
+    /// of each answers or its process has ended.
     ///
     /// # Errors
     /// When a command cannot be started.
@@ -114,7 +114,8 @@ impl Members {
         }
     }
 
-    /// Compares each member's new records of visible nodes with `expected`, in any order, and marks them as checked.
+    /// Compares each member's new records of visible nodes with `expected`, in any order, and marks
+    /// them as checked.
     ///
     /// # Panics
     /// When a list differs.

@@ -1,6 +1,7 @@
 //! Hosts without hardware: network namespaces joined by a bridge that is itself in a namespace.
 //!
-//! Labs are isolated, so every lab uses the same addresses, and several may run side by side. Host `n` has
+//! Labs are isolated, so every lab uses the same addresses, and several may run side by side. Host
+//! `n` has
 //!
 //! | address | stands for |
 //! |---|---|
@@ -30,10 +31,12 @@ use tempfile::TempDir;
 use crate::process::{Process, run};
 use crate::wait;
 
-/// The host number of the stand-in API, which `/etc/hosts` of every host calls `api.digitalocean.com`.
+/// The host number of the stand-in API, which `/etc/hosts` of every host calls
+/// `api.digitalocean.com`.
 pub const API_HOST: u8 = 250;
 
-/// The prefix of each namespace's name. The process id follows, which identifies the leftovers of a killed test.
+/// The prefix of each namespace's name. The process id follows, which identifies the leftovers of a
+/// killed test.
 const PREFIX: &str = "tl";
 
 /// A network of hosts. Dropping it ends every process on every host and removes all that it made.
@@ -149,8 +152,9 @@ impl Host {
         &self.namespace.name
     }
 
-    /// A command that will run on this host, with its own `/run`, and an environment that holds nothing of the test's own but `PATH`
-    /// and `ERL_ZFLAGS`, in which `cargo xtask test` turns busy waiting off.
+    /// A command that will run on this host, with its own `/run`, and an environment that holds
+    /// nothing of the test's own but `PATH` and `ERL_ZFLAGS`, in which `cargo xtask test` turns
+    /// busy waiting off.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
         let mut command = Command::new("ip");
         command
@@ -173,7 +177,8 @@ impl Host {
         run(self.command(program).args(args))
     }
 
-    /// Starts a command made by [`Host::command`], its output in the file `log` of the host's folder.
+    /// Starts a command made by [`Host::command`], its output in the file `log` of the host's
+    /// folder.
     pub fn start(&self, command: Command, log: &str) -> Result<Process> {
         Process::start(command, self.dir.join(log))
     }
@@ -204,7 +209,8 @@ impl Host {
         self.nft("add table inet lab\ndelete table inet lab\n")
     }
 
-    /// Disconnects or reconnects the host's cable. A disconnected host drops packets silently, like a lost machine.
+    /// Disconnects or reconnects the host's cable. A disconnected host drops packets silently, like
+    /// a lost machine.
     pub fn cable(&self, joined: bool) -> Result<()> {
         let state = if joined { "up" } else { "down" };
         self.namespace.ip(&format!("link set eth0 {state}\n"))
@@ -237,7 +243,8 @@ impl Host {
         self.namespace.pids()
     }
 
-    /// Suspends or resumes all processes on this host. The kernel keeps accepting packets, but no process answers.
+    /// Suspends or resumes all processes on this host. The kernel keeps accepting packets, but no
+    /// process answers.
     pub fn stand_still(&self, still: bool) {
         let signal = if still { Signal::STOP } else { Signal::CONT };
         for pid in self.pids().into_iter().filter_map(Pid::from_raw) {
@@ -246,16 +253,16 @@ impl Host {
         }
     }
 
-    /// Simulates a power cut. Disconnects the cable first, so that peers see no connection close, then kills all
-    /// processes.
+    /// Simulates a power cut. Disconnects the cable first, so that peers see no connection close,
+    /// then kills all processes.
     pub fn pull_the_plug(&self) -> Result<()> {
         self.cable(false)?;
         self.namespace.kill_all();
         Ok(())
     }
 
-    /// From now on programs on this host ask these name servers (port 53), with these search domains. A new host has no
-    /// working name server.
+    /// From now on programs on this host ask these name servers (port 53), with these search
+    /// domains. A new host has no working name server.
     pub fn resolve_with(&self, servers: &[IpAddr], search: &[&str]) -> Result<()> {
         let mut text = String::new();
         for server in servers {

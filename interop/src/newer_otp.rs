@@ -1,4 +1,5 @@
-//! Newer OTP releases beside this system's own: the packages of later Debian suites, unpacked into folders and used by chroot.
+//! Newer OTP releases beside this system's own: the packages of later Debian suites, unpacked into
+//! folders and used by chroot.
 //!
 //! Each is made once (some ten seconds, 130 MB) and kept in `target/`.
 
@@ -11,7 +12,8 @@ use anyhow::{Context, Result};
 use crate::netns::Host;
 use crate::{debian, workspace};
 
-/// What goes in, besides what these depend on: a shell for release scripts, `curl` for the ones that ask the metadata service.
+/// What goes in, besides what these depend on: a shell for release scripts, `curl` for the ones
+/// that ask the metadata service.
 const PACKAGES: &str = "dash,coreutils,sed,grep,mawk,curl,elixir,erlang-base,erlang-crypto,erlang-ssl,erlang-public-key,\
      erlang-asn1,erlang-inets,erlang-runtime-tools,erlang-tools,erlang-syntax-tools,erlang-parsetools";
 
@@ -24,7 +26,8 @@ pub const OTP27: NewerOtp = NewerOtp {
     suite: "trixie",
 };
 
-/// OTP 29 with Elixir 1.20. No stable Debian has it, so this is the release that unstable has today.
+/// OTP 29 with Elixir 1.20. No stable Debian has it, so this is the release that unstable has
+/// today.
 pub const OTP29: NewerOtp = NewerOtp {
     folder: "otp29",
     suite: "sid",
@@ -56,7 +59,8 @@ impl NewerOtp {
         Ok(command)
     }
 
-    /// A command for one of its programs on a lab host. The target folder and temporary files are visible to it.
+    /// A command for one of its programs on a lab host. The target folder and temporary files are
+    /// visible to it.
     pub fn command_on(self, host: &Host, program: impl AsRef<OsStr>) -> Result<Command> {
         let prefix = inside(&self.root()?, &[workspace::target(), std::env::temp_dir()]);
         let mut command = host.command(&prefix[0]);
@@ -65,10 +69,12 @@ impl NewerOtp {
     }
 }
 
-/// A command line that runs what follows it inside `root`, in the same working directory, with the same files below `shared`
-/// and the same `/proc`, `/dev`, `/run`, `/etc/hosts` and `/etc/resolv.conf`.
+/// A command line that runs what follows it inside `root`, in the same working directory, with the
+/// same files below `shared` and the same `/proc`, `/dev`, `/run`, `/etc/hosts` and
+/// `/etc/resolv.conf`.
 ///
-/// It has to be started in a mount namespace of its own (`ip netns exec` makes one), which takes the mounts with it when it ends.
+/// It has to be started in a mount namespace of its own (`ip netns exec` makes one), which takes
+/// the mounts with it when it ends.
 fn inside(root: &Path, shared: &[PathBuf]) -> Vec<String> {
     let root = root.display();
     let mut script = String::from("set -e\n");

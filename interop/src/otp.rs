@@ -1,5 +1,5 @@
-//! Real OTP nodes and port mappers. They run on a lab host, or on this host's loopback with a separate EPMD port for
-//! each test.
+//! Real OTP nodes and port mappers. They run on a lab host, or on this host's loopback with a
+//! separate EPMD port for each test.
 
 mod calls;
 
@@ -35,11 +35,11 @@ const EPMD_PORT: u16 = 4369;
 /// How long an expression may take.
 const EVAL: Duration = Duration::from_secs(120);
 
-/// Evaluates one expression per connection, outside the distribution, so that a test's questions don't disturb what it
-/// measures.
+/// Evaluates one expression per connection, outside the distribution, so that a test's questions
+/// don't disturb what it measures.
 ///
-/// Another test may connect by accident, to check that a port it has just released is closed. That must not cause an
-/// error report.
+/// Another test may connect by accident, to check that a port it has just released is closed. That
+/// must not cause an error report.
 const CONTROL: &str = r#"spawn(fun() ->
     {ok, L} = gen_tcp:listen(0, [{ip, {127,0,0,1}}, binary, {packet, line}, {active, false}, {recbuf, 65536}]),
     {ok, P} = inet:port(L),
@@ -141,7 +141,8 @@ pub struct Otp {
 }
 
 impl Otp {
-    /// Starts `erl -name NAME -setcookie COOKIE ARGS…` (`-sname` for a host without a dot or colon), registered with `epmd`.
+    /// Starts `erl -name NAME -setcookie COOKIE ARGS…` (`-sname` for a host without a dot or
+    /// colon), registered with `epmd`.
     ///
     /// # Errors When there is no `erl`, or the node does not come up. The message includes its output.
     pub fn start(epmd: &Epmd, name: &str, cookie: &str, args: &[&str]) -> Result<Self> {
@@ -192,8 +193,8 @@ impl Otp {
         })
     }
 
-    /// Starts `erl -name NAME ARGS…` on a host of a lab, where an `epmd` on the usual port is started with the first node. The
-    /// cookie is in the file of its home, where OTP looks for it.
+    /// Starts `erl -name NAME ARGS…` on a host of a lab, where an `epmd` on the usual port is
+    /// started with the first node. The cookie is in the file of its home, where OTP looks for it.
     ///
     /// # Errors
     /// As [`Otp::start`].
@@ -207,7 +208,8 @@ impl Otp {
         Self::on_host(host, release, name, cookie, args, true)
     }
 
-    /// As [`Otp::on`], but it doesn't wait for a [`Turn`]: for a node that must start at a given time.
+    /// As [`Otp::on`], but it doesn't wait for a [`Turn`]: for a node that must start at a given
+    /// time.
     ///
     /// # Errors
     /// As [`Otp::start`].
@@ -323,7 +325,8 @@ pub fn epmd_on(host: &Host) -> Result<()> {
     Ok(())
 }
 
-/// A free port below the kernel's ephemeral range, so that no other socket gets it by chance before the test uses it.
+/// A free port below the kernel's ephemeral range, so that no other socket gets it by chance before
+/// the test uses it.
 ///
 /// # Errors
 /// When there is none.
@@ -332,7 +335,8 @@ pub fn free_port() -> Result<u16> {
     const BLOCKS: u32 = 89;
     static NEXT: AtomicU32 = AtomicU32::new(0);
     static BLOCK: OnceLock<Option<(u32, UdpSocket)>> = OnceLock::new();
-    // Test programs run side by side. Each claims a block of TCP ports by holding the UDP port with the block's first number.
+    // Test programs run side by side. Each claims a block of TCP ports by holding the UDP port with
+    // the block's first number.
     let block = BLOCK.get_or_init(|| {
         (0..BLOCKS).find_map(|n| {
             let first = 12_000 + (std::process::id() + n) % BLOCKS * EACH;
@@ -344,7 +348,8 @@ pub fn free_port() -> Result<u16> {
     for _ in 0..EACH {
         let port = first + NEXT.fetch_add(1, Ordering::Relaxed) % EACH;
         let port = u16::try_from(port)?;
-        // The probe must not listen: a child that another thread starts keeps a copy of it until its `exec`.
+        // The probe must not listen: a child that another thread starts keeps a copy of it until
+        // its `exec`.
         let probe = TcpSocket::new_v4()?;
         probe.set_reuseaddr(true)?;
         if probe.bind((Ipv4Addr::UNSPECIFIED, port).into()).is_ok() {

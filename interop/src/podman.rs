@@ -129,8 +129,8 @@ impl Podman {
 
 impl Drop for Podman {
     fn drop(&mut self) {
-        // Containers end with the namespaces, but only this removes their control groups. Failures don't matter to the
-        // test.
+        // Containers end with the namespaces, but only this removes their control groups. Failures
+        // don't matter to the test.
         self.run(&["rm", "--all", "--force", "--time", "0"]).ok();
     }
 }

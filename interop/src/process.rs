@@ -19,7 +19,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `command` with its output in `log` (appended, so that a restarted program continues its log) and no input.
+    /// Starts `command` with its output in `log` (appended, so that a restarted program continues
+    /// its log) and no input.
     pub fn start(mut command: Command, log: impl Into<PathBuf>) -> Result<Self> {
         let log = log.into();
         let out = File::options()
@@ -88,7 +89,8 @@ impl Drop for Process {
     }
 }
 
-/// Runs a short command to its end and gives its standard output, or an error that contains its output.
+/// Runs a short command to its end and gives its standard output, or an error that contains its
+/// output.
 pub fn run(command: &mut Command) -> Result<String> {
     let program = command.get_program().to_string_lossy().into_owned();
     let output = command

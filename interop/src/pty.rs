@@ -24,7 +24,8 @@ pub struct Pty {
 }
 
 impl Pty {
-    /// Starts `command` on 30 rows of 100 columns. Its environment has only `TERM` and the variables set on it.
+    /// Starts `command` on 30 rows of 100 columns. Its environment has only `TERM` and the
+    /// variables set on it.
     pub fn start(command: &Command) -> Result<Self> {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let master = File::from(openpt(flags)?);
@@ -84,7 +85,8 @@ impl Pty {
         lock(&self.parser).screen().clone()
     }
 
-    /// Waits until the text on the screen is as `wanted`, and returns it. The error shows the screen.
+    /// Waits until the text on the screen is as `wanted`, and returns it. The error shows the
+    /// screen.
     pub fn until(&self, what: &str, wanted: impl Fn(&str) -> bool) -> Result<String> {
         let text = || {
             self.screen()

@@ -1,4 +1,5 @@
-//! The Raft library of RabbitMQ, from Debian's package: unpacked, not installed, so that no server starts.
+//! The Raft library of RabbitMQ, from Debian's package: unpacked, not installed, so that no server
+//! starts.
 
 use std::path::PathBuf;
 use std::process::Command;

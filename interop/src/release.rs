@@ -81,7 +81,8 @@ impl Release {
         self.root.join("bin/fleet_app")
     }
 
-    /// A command on this host that sees the release, its Erlang and the `trunkline` binary; nothing else is in its environment.
+    /// A command on this host that sees the release, its Erlang and the `trunkline` binary; nothing
+    /// else is in its environment.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Result<Command> {
         let binary = workspace::trunkline();
         let folder = binary.parent().context("a program is in a folder")?;
@@ -100,8 +101,8 @@ impl Release {
         run(self.command(self.script())?.args(args))
     }
 
-    /// Evaluates an Elixir expression in the running application without using the distribution, and returns the
-    /// inspected value.
+    /// Evaluates an Elixir expression in the running application without using the distribution,
+    /// and returns the inspected value.
     pub fn eval(&self, expression: &str) -> Result<String> {
         let socket = self.host.dir().join("console");
         let mut stream = UnixStream::connect(&socket)

@@ -1,4 +1,5 @@
-//! Fake peers: each is registered with a host's real port mapper, and its port behaves as the test scripts it.
+//! Fake peers: each is registered with a host's real port mapper, and its port behaves as the test
+//! scripts it.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};

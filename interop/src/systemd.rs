@@ -28,7 +28,8 @@ const PACKAGES: &str = "systemd,base-files,procps,dash,coreutils,sed,grep";
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Makes the system from `$1`, a folder that stays as it is, and boots it in `$2`. The binary `$3` is its `trunkline`, where there is one.
+/// Makes the system from `$1`, a folder that stays as it is, and boots it in `$2`. The binary `$3`
+/// is its `trunkline`, where there is one.
 const BOOT: &str = r#"
 set -e
 mount --make-rprivate /
@@ -55,7 +56,8 @@ exec chroot . /usr/bin/env -i container=trunkline PATH=/usr/bin:/usr/sbin /usr/l
 "#;
 
 impl Systemd {
-    /// A small Debian without a network, with the `trunkline` that users install. Returns when it has booted.
+    /// A small Debian without a network, with the `trunkline` that users install. Returns when it
+    /// has booted.
     ///
     /// # Errors When a package cannot be downloaded, or this system allows no namespaces.
     pub fn boot() -> Result<Self> {
@@ -69,7 +71,8 @@ impl Systemd {
         Self::start(&unshare, &base, Some(&workspace::dist()))
     }
 
-    /// A host of a lab with what is installed in `base`, and without `trunkline`. Returns when it has booted.
+    /// A host of a lab with what is installed in `base`, and without `trunkline`. Returns when it
+    /// has booted.
     ///
     /// # Errors
     /// When this system allows no namespaces.

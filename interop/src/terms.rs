@@ -11,8 +11,8 @@ use std::{
 
 use trunkline_etf::{Atom, Export, Limits, Pid, Port, Reference, Term, View};
 
-/// The term in a form that Erlang's parser can produce. Pids, ports and references have no literal, so both sides spell
-/// them out.
+/// The term in a form that Erlang's parser can produce. Pids, ports and references have no literal,
+/// so both sides spell them out.
 pub fn plain(term: &Term) -> Term {
     let all = |terms: &[Term]| terms.iter().map(plain).collect::<Vec<_>>();
     match term.view() {

@@ -1,7 +1,8 @@
 //! Limits how many BEAMs start at once, across all running test programs.
 //!
-//! A BEAM needs seconds of processor time to start. If twenty start at once on two cores, none is up for twenty
-//! seconds, and tests time out. With turns each one starts quickly, and the last one is up no later.
+//! A BEAM needs seconds of processor time to start. If twenty start at once on two cores, none is
+//! up for twenty seconds, and tests time out. With turns each one starts quickly, and the last one
+//! is up no later.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,23 +20,25 @@ use crate::workspace;
 /// How often a waiting test checks for a free slot.
 const STEP: Duration = Duration::from_millis(20);
 
-/// Permission to start BEAMs, held until it is dropped. The kernel releases it if the test is killed.
+/// Permission to start BEAMs, held until it is dropped. The kernel releases it if the test is
+/// killed.
 #[derive(Debug)]
 pub struct Turn {
     _places: Vec<File>,
 }
 
 impl Turn {
-    /// Waits for permission to start this many BEAMs at once. There is one slot per core. A larger group takes all
-    /// slots.
+    /// Waits for permission to start this many BEAMs at once. There is one slot per core. A larger
+    /// group takes all slots.
     ///
     /// # Errors When the files of the slots cannot be opened or locked.
     pub fn of(count: usize) -> Result<Self> {
         Self::in_queue("turns", count)
     }
 
-    /// A turn for one bare `erl`, which needs a fifth of a release's time. It has a queue of its own: behind fleets of releases a node
-    /// that a test restarts would be away for so long that its agent warns.
+    /// A turn for one bare `erl`, which needs a fifth of a release's time. It has a queue of its
+    /// own: behind fleets of releases a node that a test restarts would be away for so long that
+    /// its agent warns.
     ///
     /// # Errors
     /// As [`Turn::of`].
@@ -55,7 +58,8 @@ impl Turn {
     fn among(folder: &Path, places: usize, count: usize) -> Result<Self> {
         let wanted = count.clamp(1, places);
         fs::create_dir_all(folder)?;
-        // Only one test takes slots at a time. That prevents deadlock, and keeps large groups from starving.
+        // Only one test takes slots at a time. That prevents deadlock, and keeps large groups from
+        // starving.
         let gate = File::create(folder.join("gate"))?;
         flock(&gate, FlockOperation::LockExclusive)?;
         let mut taken: BTreeMap<usize, File> = BTreeMap::new();

@@ -1,4 +1,5 @@
-//! The `trunkline` command on this host's loopback, with an environment that holds only what the test puts there.
+//! The `trunkline` command on this host's loopback, with an environment that holds only what the
+//! test puts there.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -97,7 +98,8 @@ impl Desk {
 }
 
 impl Said {
-    /// Runs `command` and captures its result. A command that does not end is killed, so that its test fails.
+    /// Runs `command` and captures its result. A command that does not end is killed, so that its
+    /// test fails.
     pub fn of(command: &mut Command) -> Result<Self> {
         command.stdin(Stdio::null()).stdout(Stdio::piped());
         let child = command.stderr(Stdio::piped()).spawn();

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 /// The polling interval. It is short because tests measure how long a change takes.
 const STEP: Duration = Duration::from_millis(20);
 
-/// Polls `look` until it gives a value, and panics with `what` and the time waited when `limit` is over.
+/// Polls `look` until it gives a value, and panics with `what` and the time waited when `limit` is
+/// over.
 ///
 /// # Panics
 /// When `limit` passes without a value: a test has failed, and this is its message.

@@ -1,4 +1,5 @@
-//! Where things are: the target directory, the command under test, and what is built once for all tests.
+//! Where things are: the target directory, the command under test, and what is built once for all
+//! tests.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -24,7 +25,8 @@ pub fn target() -> PathBuf {
         .to_owned()
 }
 
-/// The `trunkline` binary under test: the one that `TRUNKLINE_BINARY` names, else that of the tests' profile.
+/// The `trunkline` binary under test: the one that `TRUNKLINE_BINARY` names, else that of the
+/// tests' profile.
 ///
 /// # Panics
 /// When it does not build.
@@ -52,8 +54,8 @@ pub fn example(name: &str) -> PathBuf {
     built().join("examples").join(name)
 }
 
-/// Builds the workspace's programs and examples in the tests' profile, and returns their folder. This selection has the features
-/// of `cargo test`, so no dependency is compiled again.
+/// Builds the workspace's programs and examples in the tests' profile, and returns their folder.
+/// This selection has the features of `cargo test`, so no dependency is compiled again.
 fn built() -> PathBuf {
     let profile = profile_dir();
     let mut build = cargo();
@@ -65,7 +67,8 @@ fn built() -> PathBuf {
     profile
 }
 
-/// The static binary from `cargo xtask dist --debug`, with its release files beside it. With `REAL_DIST` set it is [`optimized`].
+/// The static binary from `cargo xtask dist --debug`, with its release files beside it. With
+/// `REAL_DIST` set it is [`optimized`].
 ///
 /// # Panics
 /// When it does not build.
@@ -79,7 +82,8 @@ pub fn dist() -> PathBuf {
     target().join("dist-debug/trunkline")
 }
 
-/// The static binary that users run, from `cargo xtask dist`. The build takes many minutes, so only the long tier asks for it.
+/// The static binary that users run, from `cargo xtask dist`. The build takes many minutes, so only
+/// the long tier asks for it.
 ///
 /// # Panics
 /// When it does not build.
@@ -108,8 +112,8 @@ pub fn hex_tarballs() -> PathBuf {
 fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(root()).env("CARGO_TARGET_DIR", target());
-    // Cargo sets these for a test. A build that inherits them runs ring's build script again, and then compiles half of the
-    // workspace a second time.
+    // Cargo sets these for a test. A build that inherits them runs ring's build script again, and
+    // then compiles half of the workspace a second time.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
@@ -119,7 +123,8 @@ fn cargo() -> Command {
     cargo
 }
 
-/// Runs `command` once for all tests of this run. Nextest starts a process for each test, and gives all the same ID.
+/// Runs `command` once for all tests of this run. Nextest starts a process for each test, and gives
+/// all the same ID.
 fn once_in_this_run(name: &str, mut command: Command) -> Result<()> {
     static RUN: LazyLock<String> = LazyLock::new(|| {
         std::env::var("NEXTEST_RUN_ID").unwrap_or_else(|_| format!("{:?}", SystemTime::now()))
@@ -154,7 +159,8 @@ pub(crate) fn once(file: &Path, stamp: &str, build: impl FnOnce() -> Result<()>)
     std::fs::write(file, stamp).with_context(|| format!("write {}", file.display()))
 }
 
-/// `target/debug`, from where we run: a test is `target/debug/deps/test-0123`, a program `target/debug/bench`.
+/// `target/debug`, from where we run: a test is `target/debug/deps/test-0123`, a program
+/// `target/debug/bench`.
 fn profile_dir() -> PathBuf {
     let program = std::env::current_exe().expect("the system knows the running program");
     let folder = program.parent().expect("a program is in a folder");

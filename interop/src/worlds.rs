@@ -4,7 +4,8 @@
 
 use crate::release::Otp;
 
-/// The release and `connect_all` of a world of [`in_worlds!`](crate::in_worlds). With `connect_all false` Trunkline has to make every link.
+/// The release and `connect_all` of a world of [`in_worlds!`](crate::in_worlds). With
+/// `connect_all false` Trunkline has to make every link.
 ///
 /// # Panics
 /// When there is no such world.
@@ -18,7 +19,8 @@ pub fn named(name: &str) -> (Otp, bool) {
     }
 }
 
-/// Generates a test for each [named](crate::worlds::named) world from a scenario `fn scenario(otp: Otp, connect_all: bool)`.
+/// Generates a test for each [named](crate::worlds::named) world from a scenario
+/// `fn scenario(otp: Otp, connect_all: bool)`.
 #[macro_export]
 macro_rules! in_worlds {
     ($scenario:ident: $($name:ident),+) => {
@@ -31,9 +33,9 @@ macro_rules! in_worlds {
     };
 }
 
-/// Generates four tests from a scenario `fn scenario(settings: fly::Settings)`. They cover every pair of these choices:
-/// OTP 25 or 27, OTP's defaults or `connect_all false`, the guide's `env.sh` or `trunkline env`, and the authoritative
-/// name server or unbound.
+/// Generates four tests from a scenario `fn scenario(settings: fly::Settings)`. They cover every
+/// pair of these choices: OTP 25 or 27, OTP's defaults or `connect_all false`, the guide's `env.sh`
+/// or `trunkline env`, and the authoritative name server or unbound.
 #[macro_export]
 macro_rules! in_every_fly_world {
     ($scenario:ident) => {
@@ -46,7 +48,8 @@ macro_rules! in_every_fly_world {
     };
 }
 
-/// Generates a test from each line: its name, OTP, `connect_all`, `env.sh`, and whether it uses unbound.
+/// Generates a test from each line: its name, OTP, `connect_all`, `env.sh`, and whether it uses
+/// unbound.
 #[macro_export]
 macro_rules! in_fly_worlds {
     ($scenario:ident: $($name:ident: $otp:ident, $connect_all:literal, $env_sh:ident, $unbound:literal;)+) => {

@@ -1,6 +1,8 @@
-//! `cargo xtask book`: builds the manual into `target/book/html/` with mdBook, and checks the links of the result.
+//! `cargo xtask book`: builds the manual into `target/book/html/` with mdBook, and checks the links
+//! of the result.
 //!
-//! The links of the pages are written for the repository. mdBook reads one folder only, so it gets copies with other links.
+//! The links of the pages are written for the repository. mdBook reads one folder only, so it gets
+//! copies with other links.
 
 use std::fs;
 use std::path::{Path, PathBuf};

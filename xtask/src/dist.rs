@@ -22,7 +22,8 @@ use crate::run::{find, output, root};
 pub(crate) enum Profile {
     /// For users. Link-time optimization takes many minutes.
     Dist,
-    /// For the tests of the packages. Its files go to `target/dist-debug`, so that no release takes them by mistake.
+    /// For the tests of the packages. Its files go to `target/dist-debug`, so that no release takes
+    /// them by mistake.
     Debug,
 }
 
@@ -38,14 +39,16 @@ impl Profile {
 
 /// Makes `dist/trunkline` and the release files for this machine, and returns the binary's path.
 ///
-/// The release files of other machines may be in `dist/release` already. The checksums and the install script cover all.
+/// The release files of other machines may be in `dist/release` already. The checksums and the
+/// install script cover all.
 pub(crate) fn run(profile: Profile) -> Result<PathBuf> {
     let dist = profile.folder()?;
     let binary = binary::build(profile, &dist)?;
     let processor = processor();
     let release = dist.join("release");
     fs::create_dir_all(&release)?;
-    // Tests run this command side by side, so each run works in a folder of its own and moves finished files.
+    // Tests run this command side by side, so each run works in a folder of its own and moves
+    // finished files.
     let work = tempfile::tempdir_in(&dist)?;
     let is_mac = cfg!(target_os = "macos");
     let system = if is_mac { "macos-" } else { "" };
@@ -94,8 +97,8 @@ fn processor() -> &'static str {
     }
 }
 
-/// When the last commit was made, in seconds since 1970: files with this date are the same whenever they are packed. 0 where there is no
-/// repository.
+/// When the last commit was made, in seconds since 1970: files with this date are the same whenever
+/// they are packed. 0 where there is no repository.
 fn date() -> String {
     let mut log = Command::new("git");
     log.args(["log", "-1", "--format=%ct"]).current_dir(root());

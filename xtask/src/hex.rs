@@ -1,4 +1,5 @@
-//! `cargo xtask hex`: the Hex packages. One holds the binary for each platform, and `trunkline` from `elixir/` depends on them.
+//! `cargo xtask hex`: the Hex packages. One holds the binary for each platform, and `trunkline`
+//! from `elixir/` depends on them.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -22,7 +23,8 @@ pub(crate) const BINARIES: [(&str, &str, &str); 3] = [
 /// The limit of hex.pm, and of Hex 2.2.0, which the README names as the oldest.
 const LARGEST: u64 = 16 * 1024 * 1024;
 
-/// Packs all packages into `hex/tarballs`, and returns their folders in the order in which they are published.
+/// Packs all packages into `hex/tarballs`, and returns their folders in the order in which they are
+/// published.
 pub(crate) fn pack(profile: Profile) -> Result<Vec<PathBuf>> {
     let dist = profile.folder()?;
     let (release, hex) = (dist.join("release"), dist.join("hex"));
@@ -97,7 +99,8 @@ fn stage_project(folder: &Path, name: &str, platform: &str) -> Result<()> {
     Ok(())
 }
 
-/// Hex resolves `trunkline` only with all three packages, so a platform without a binary gets an empty one. Publishing refuses that.
+/// Hex resolves `trunkline` only with all three packages, so a platform without a binary gets an
+/// empty one. Publishing refuses that.
 fn stage_binary(folder: &Path, binary: &Path, profile: Profile) -> Result<()> {
     fs::create_dir(folder)?;
     if !binary.exists() {

@@ -351,7 +351,8 @@ fn uses<'a>(code: &'a str, own: &[&'a str]) -> Vec<Vec<&'a str>> {
     used
 }
 
-/// The paths at the start of `tree`: `a::b` and `a::c` in `a::{b, c}`. The name after `as` ends its path.
+/// The paths at the start of `tree`: `a::b` and `a::c` in `a::{b, c}`. The name after `as` ends its
+/// path.
 fn paths(tree: &str) -> Vec<Vec<&str>> {
     if tree.starts_with('{') {
         return group_members(tree).into_iter().flat_map(paths).collect();

@@ -1,4 +1,5 @@
-//! `cargo xtask test --all [PART…]`: every test, with a new seed. It includes those that take too long for each change.
+//! `cargo xtask test --all [PART…]`: every test, with a new seed. It includes those that take too
+//! long for each change.
 
 use std::env;
 use std::hash::{BuildHasher as _, RandomState};

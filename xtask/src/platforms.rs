@@ -1,4 +1,5 @@
-//! `cargo xtask platforms`: checks that the code compiles for macOS, and the libraries with their oldest Rust, with and without features.
+//! `cargo xtask platforms`: checks that the code compiles for macOS, and the libraries with their
+//! oldest Rust, with and without features.
 
 use std::fs;
 use std::process::Command;
@@ -16,7 +17,8 @@ const MACOS_RUST: &str = "1.96";
 /// `rust-version` in `Cargo.toml`.
 const OLDEST_RUST: &str = env!("CARGO_PKG_RUST_VERSION");
 
-/// The agent depends on all other library crates, with all their features except the two named here.
+/// The agent depends on all other library crates, with all their features except the two named
+/// here.
 const LIBRARIES: &[&[&str]] = &[
     &[
         "--package",
@@ -71,8 +73,9 @@ fn check_with(version: &str, further_package: Option<&str>) -> Result<Option<Com
     Ok(Some(check))
 }
 
-/// Overrides the build script of `ring`, which needs Apple's C compiler. A check links nothing. See "Overriding build scripts" in the
-/// Cargo book; the key is `links` in the manifest of `ring`, which has its version.
+/// Overrides the build script of `ring`, which needs Apple's C compiler. A check links nothing. See
+/// "Overriding build scripts" in the Cargo book; the key is `links` in the manifest of `ring`,
+/// which has its version.
 fn without_c_code() -> Result<String> {
     let lock = fs::read_to_string(root().join("Cargo.lock"))?;
     let entry = lock.split_once("name = \"ring\"\nversion = \"");

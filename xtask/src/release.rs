@@ -1,4 +1,5 @@
-//! `cargo xtask release`: makes and checks what a release publishes, or publishes it. `RELEASING.md` has the steps around it.
+//! `cargo xtask release`: makes and checks what a release publishes, or publishes it.
+//! `RELEASING.md` has the steps around it.
 
 mod notes;
 mod publish;
@@ -47,7 +48,8 @@ fn dry_run(profile: Profile, is_built: bool) -> Result<()> {
     }
     let packages = hex::pack(profile)?;
     docs(packages.last().context("no Hex package")?)?;
-    // Cargo finds the order, and builds each crate from its archive and from those of the crates before it.
+    // Cargo finds the order, and builds each crate from its archive and from those of the crates
+    // before it.
     let mut package = cargo();
     package.args(["package", "--locked", "--allow-dirty"]);
     shown(package.args(crates()?.iter().flat_map(|name| ["--package", name])))?;
@@ -59,7 +61,8 @@ fn dry_run(profile: Profile, is_built: bool) -> Result<()> {
     Ok(())
 }
 
-/// Builds the documentation of a staged package. Only in CI is it a failure that ex_doc can't be fetched.
+/// Builds the documentation of a staged package. Only in CI is it a failure that ex_doc can't be
+/// fetched.
 fn docs(package: &Path) -> Result<()> {
     match output(mix(package).env("MIX_ENV", "docs").arg("deps.get")) {
         Ok(_) => shown(mix(package).env("MIX_ENV", "docs").arg("docs")),

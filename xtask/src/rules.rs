@@ -166,7 +166,8 @@ fn first_heavy(tree: &str) -> Option<&str> {
     names.find(|name| HEAVY.contains(name))
 }
 
-/// The cores in a program that has no `std`: what a compiler for a machine without an operating system would object to.
+/// The cores in a program that has no `std`: what a compiler for a machine without an operating
+/// system would object to.
 fn bare() -> Result<()> {
     shown(cargo().args([
         "build",

@@ -17,8 +17,8 @@ pub(crate) fn cargo() -> Command {
     let cargo = std::env::var_os("CARGO").map_or_else(|| PathBuf::from("cargo"), PathBuf::from);
     let mut command = Command::new(cargo);
     command.current_dir(root());
-    // Cargo sets these for the program that it runs. A build that inherits them runs ring's build script again, and then
-    // compiles half of the workspace a second time.
+    // Cargo sets these for the program that it runs. A build that inherits them runs ring's build
+    // script again, and then compiles half of the workspace a second time.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {

@@ -1,4 +1,5 @@
-//! `cargo xtask setup [TOPIC]`: installs what the tests need beside Rust, from Debian's packages and conda-forge.
+//! `cargo xtask setup [TOPIC]`: installs what the tests need beside Rust, from Debian's packages
+//! and conda-forge.
 
 use std::fs;
 use std::path::Path;
@@ -94,7 +95,8 @@ const CONDA: &[Conda] = &[
     Conda { folder: "mdbook", program: "lychee", package: "lychee=0.23", topic: "book", tests: "the book's links" },
 ];
 
-/// Installs what `topic` needs, or what all topics need. Returns the tests that can't run, because micromamba is missing.
+/// Installs what `topic` needs, or what all topics need. Returns the tests that can't run, because
+/// micromamba is missing.
 pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
     debian(|topics| match topic {
         Some(topic) => topics == "all" || topics.split(' ').any(|it| it == topic),
@@ -169,7 +171,8 @@ pub(crate) fn conda(topic: Option<&str>) -> Result<Vec<&'static str>> {
 
 /// Installs packages of conda-forge into `folder`, in place of what it holds.
 pub(crate) fn micromamba<'a>(folder: &Path, packages: impl Iterator<Item = &'a str>) -> Result<()> {
-    // Micromamba refuses a folder that it doesn't know. An interrupted run or a pruned cache leaves one.
+    // Micromamba refuses a folder that it doesn't know. An interrupted run or a pruned cache leaves
+    // one.
     if folder.exists() {
         fs::remove_dir_all(folder)?;
     }

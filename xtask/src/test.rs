@@ -1,4 +1,5 @@
-//! `cargo xtask test [TOPIC]`: the tests that `cargo test` leaves out, because they need OTP, servers or namespaces.
+//! `cargo xtask test [TOPIC]`: the tests that `cargo test` leaves out, because they need OTP,
+//! servers or namespaces.
 
 use std::env;
 use std::process::Command;
@@ -9,7 +10,8 @@ use crate::dist::{self, Profile};
 use crate::run::{cargo, output, report_not_run, shown};
 use crate::setup;
 
-/// `system` is the ignored tests of the crates, `lab` the unit tests of `interop/`. Each other topic is a program in `interop/tests/`.
+/// `system` is the ignored tests of the crates, `lab` the unit tests of `interop/`. Each other
+/// topic is a program in `interop/tests/`.
 const TOPICS: &[&str] = &[
     "agent",
     "conformance",
@@ -23,7 +25,8 @@ const TOPICS: &[&str] = &[
     "verbs",
 ];
 
-/// A scheduler that runs out of work spins before it sleeps. With a hundred nodes on two cores that starves those that have work.
+/// A scheduler that runs out of work spins before it sleeps. With a hundred nodes on two cores that
+/// starves those that have work.
 const NO_BUSY_WAIT: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";
 
 /// Installs what the tests need and runs them. The arguments after the topic go to the test runner.
@@ -73,7 +76,8 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     if output(cargo().args(["nextest", "--version"])).is_err() {
         shown(cargo().args(["install", "--locked", "cargo-nextest"]))?;
     }
-    // Otherwise the first test that needs a program compiles it, beside tests whose nodes must answer in time.
+    // Otherwise the first test that needs a program compiles it, beside tests whose nodes must
+    // answer in time.
     shown(cargo().args(["build", "--bins", "--examples"]))?;
     if matches!(topic, None | Some("packaging")) {
         dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
@@ -90,14 +94,17 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
 fn nextest() -> Command {
     let mut nextest = cargo();
     nextest.env("ERL_ZFLAGS", NO_BUSY_WAIT);
-    // With this variable the Hex package would download a release, and not take the binary under test.
+    // With this variable the Hex package would download a release, and not take the binary under
+    // test.
     nextest.env_remove(dist::RELEASE_SETTING);
-    // With the whole workspace the dependencies have the features that `cargo test` built them with.
+    // With the whole workspace the dependencies have the features that `cargo test` built them
+    // with.
     nextest.args(["nextest", "run", "--workspace"]);
     nextest
 }
 
-/// The tests of the packages that `cargo test` leaves out, without those whose names begin with one of `skipped`.
+/// The tests of the packages that `cargo test` leaves out, without those whose names begin with one
+/// of `skipped`.
 fn filter(skipped: &[&str]) -> String {
     let all = "(package(trunkline-interop) or package(trunkline-bench-agent))".to_owned();
     let without = |filter, tests| format!("{filter} and not test(/^{tests}/)");

@@ -1,4 +1,5 @@
-//! `cargo xtask setup` on a machine that has nothing, with an `apt-get` that only writes down its arguments.
+//! `cargo xtask setup` on a machine that has nothing, with an `apt-get` that only writes down its
+//! arguments.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -28,14 +29,16 @@ fn setup(path: &Path, args: &[&str]) -> (bool, String) {
     (output.status.success(), String::from_utf8(text).unwrap())
 }
 
-/// A folder with an `apt-get` that appends its arguments to `asked`, and runs `install` when it is told to install.
+/// A folder with an `apt-get` that appends its arguments to `asked`, and runs `install` when it is
+/// told to install.
 fn with_apt_get(install: &str) -> TempDir {
     let path = TempDir::new().unwrap();
     let here = path.path().display();
     let script = format!(
         "#!/bin/sh\ncd {here}\necho \"$@\" >>asked\ncase \"$*\" in *install*) {install};; esac"
     );
-    // A shell writes it: a file that this process has open while another test forks can't be executed.
+    // A shell writes it: a file that this process has open while another test forks can't be
+    // executed.
     let mut write = Command::new("/bin/sh");
     write.args([
         "-c",

@@ -55,7 +55,8 @@ pub(crate) fn measure() -> Result<Vec<Case>> {
         .map(|((program, names), port)| Mapper::start(&host, program, names, port));
     let mut mappers = mappers.collect::<Result<Vec<_>>>()?;
     for round in 0..ROUNDS {
-        // The order changes, so that each case follows each other one. The number of cases is prime.
+        // The order changes, so that each case follows each other one. The number of cases is
+        // prime.
         let step = 1 + round % (CASES.len() - 1);
         let mut order = (0..CASES.len()).map(|n| (round + n * step) % CASES.len());
         host.inside(|| order.try_for_each(|case| mappers[case].round()))??;

@@ -16,7 +16,8 @@ const NODE: &str = "fleet_app@127.0.0.1";
 const COOKIE: &str = "bench-0123456789-abcdefghij";
 const EXPRESSION: &str = "X = 1, X + 2.\n";
 
-/// Milliseconds of each run, of our command and of the other one. Each command adds two numbers on the same node.
+/// Milliseconds of each run, of our command and of the other one. Each command adds two numbers on
+/// the same node.
 #[derive(Debug, Serialize)]
 pub(crate) struct Rpc {
     call: [Vec<f64>; 2],
@@ -67,7 +68,8 @@ pub(crate) fn measure() -> Result<Rpc> {
     fs::write(&input, EXPRESSION)?;
     let measure = |commands, runs| host.inside(|| times(commands, &input, runs))?;
 
-    // A binary that has just been written starts faster than an installed one, because the kernel has cached it in larger pages.
+    // A binary that has just been written starts faster than an installed one, because the kernel
+    // has cached it in larger pages.
     let binary = File::open(workspace::trunkline())?;
     binary.sync_all()?;
     fadvise(binary, 0, None, Advice::DontNeed)?;

@@ -1,6 +1,7 @@
 //! The data of the codec's bench, each shape exactly once, as the bytes that OTP writes for it.
 //!
-//! Every peer reads these bytes, from files that [`write_all`] makes. What is random comes from a seed that never changes.
+//! Every peer reads these bytes, from files that [`write_all`] makes. What is random comes from a
+//! seed that never changes.
 
 mod walk;
 mod writer;
@@ -73,8 +74,8 @@ fn shape(
     }
 }
 
-/// Of all sizes up to 64 bits: counters, ids, times in microseconds, hashes, some negative. Runs of a column's
-/// length have about the same size, as columns of a table or samples of a series have.
+/// Of all sizes up to 64 bits: counters, ids, times in microseconds, hashes, some negative. Runs of
+/// a column's length have about the same size, as columns of a table or samples of a series have.
 fn integers(out: &mut Writer, random: &mut Random, count: usize) {
     out.list(count);
     let mut bits = 0;
@@ -227,7 +228,8 @@ fn calls(out: &mut Writer, random: &mut Random, count: usize) {
     out.nil();
 }
 
-/// One small message, as processes send them to each other: what a call of the codec costs by itself.
+/// One small message, as processes send them to each other: what a call of the codec costs by
+/// itself.
 fn message(out: &mut Writer, random: &mut Random, _: usize) {
     out.tuple(3);
     out.atom("msg");

@@ -1,7 +1,8 @@
 //! Measures several codecs on the same bytes: see README.md.
 //!
-//! `trunkline-bench-codec` prints the figures as JSON, and `--json FILE` writes them to a file. `spin OPERATION SHAPE TIMES` repeats one
-//! operation for a profiler. `typed` compares decoding into structs.
+//! `trunkline-bench-codec` prints the figures as JSON, and `--json FILE` writes them to a file.
+//! `spin OPERATION SHAPE TIMES` repeats one operation for a profiler. `typed` compares decoding
+//! into structs.
 
 mod peers;
 mod typed;

@@ -1,5 +1,6 @@
-//! What the other side can take: the bytes that our node writes for a stream of small messages, encoded before and written
-//! many at a time. Of a frame only the number changes, its last four bytes.
+//! What the other side can take: the bytes that our node writes for a stream of small messages,
+//! encoded before and written many at a time. Of a frame only the number changes, its last four
+//! bytes.
 
 use std::io::{BufRead as _, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpStream};

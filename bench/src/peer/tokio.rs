@@ -1,5 +1,5 @@
-//! Bare tokio over TCP, for messages of the same size: no protocol can be faster. There are three strategies for reading, and the best of
-//! them counts.
+//! Bare tokio over TCP, for messages of the same size: no protocol can be faster. There are three
+//! strategies for reading, and the best of them counts.
 
 mod transfer;
 

@@ -1,4 +1,5 @@
-//! Counts the log lines that this process has dropped. For Trunkline's own crates, and no part of the stable API.
+//! Counts the log lines that this process has dropped. For Trunkline's own crates, and no part of
+//! the stable API.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

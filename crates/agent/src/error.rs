@@ -11,7 +11,8 @@ pub struct AgentError {
     pub place: String,
     /// What to do about it, one clause.
     pub cure: String,
-    /// Whether the configuration or the environment is wrong (exit code 2). Other failures may pass (exit code 1).
+    /// Whether the configuration or the environment is wrong (exit code 2). Other failures may pass
+    /// (exit code 1).
     pub usage: bool,
 }
 

@@ -18,8 +18,8 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trunkline_proto::FileLimit;
 
-/// The most connections at once on one listener. A new one closes the oldest, so that idle clients never
-/// lock out others.
+/// The most connections at once on one listener. A new one closes the oldest, so that idle clients
+/// never lock out others.
 const MAX_CONNECTIONS: usize = 32;
 
 /// How long a client may take for the head of a request, and how long a connection may be idle.

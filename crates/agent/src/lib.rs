@@ -1,8 +1,8 @@
-//! The agent of Trunkline. It serves one BEAM node: it finds the node's peers, has the node connect to
-//! them, and reports the state.
+//! The agent of Trunkline. It serves one BEAM node: it finds the node's peers, has the node connect
+//! to them, and reports the state.
 //!
-//! `trunkline-discovery` finds peers, `trunkline-node` probes them, and the crate `trunkline` connects
-//! them. This crate adds the configuration, the admin address and the unix socket.
+//! `trunkline-discovery` finds peers, `trunkline-node` probes them, and the crate `trunkline`
+//! connects them. This crate adds the configuration, the admin address and the unix socket.
 //!
 //! | module | holds |
 //! |---|---|

@@ -1,9 +1,10 @@
 //! The agent's unix socket. Other commands on this host find the agent by it.
 //!
-//! It is `<node>.sock`, mode 0600, in the first of these folders that the agent can write. It speaks HTTP
-//! with the routes of [`crate::admin`]:
+//! It is `<node>.sock`, mode 0600, in the first of these folders that the agent can write. It
+//! speaks HTTP with the routes of [`crate::admin`]:
 //! - `$XDG_RUNTIME_DIR/trunkline`
-//! - `$RUNTIME_DIRECTORY/trunkline-<uid>`, mode 0700, for a systemd unit with a `RuntimeDirectory=` of its own
+//! - `$RUNTIME_DIRECTORY/trunkline-<uid>`, mode 0700, for a systemd unit with a `RuntimeDirectory=`
+//!   of its own
 //! - `/run/trunkline`
 //! - `/tmp/trunkline-<uid>`, mode 0700
 //! - `$RELEASE_TMP/trunkline-<uid>`, mode 0700
@@ -11,9 +12,10 @@
 //! Other commands find the second and the last in `/proc/net/unix`.
 //!
 //! Further routes are `GET /api/v1/records` for `events`, `GET /api/v1/flags` for `env`,
-//! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`, `GET /api/v1/cookies` and
-//! `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie nor TLS options in their environment. Only the socket's
-//! owner and root can open it. These users could also read the agent's environment in `/proc`.
+//! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`,
+//! `GET /api/v1/cookies` and `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie
+//! nor TLS options in their environment. Only the socket's owner and root can open it. These users
+//! could also read the agent's environment in `/proc`.
 
 use std::sync::Arc;
 use std::task::Context;
@@ -33,8 +35,8 @@ use crate::release::RemoteFlags;
 use crate::tls::{KNOWS_BOTH, TlsFiles};
 use crate::view::View;
 
-/// Answers on the socket until `stop`. `orders` are routes that change something. At most 32 connections
-/// are open at once: a new one closes the oldest.
+/// Answers on the socket until `stop`. `orders` are routes that change something. At most 32
+/// connections are open at once: a new one closes the oldest.
 ///
 /// # Errors
 /// Never. After a failed accept it tries again.

@@ -22,8 +22,8 @@ pub struct Notifier {
 /// How long one notification may take.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// When the node isn't there yet, the agent reports itself as ready after this time. Mistakes in the configuration show earlier, so that
-/// `systemctl start` fails for them.
+/// When the node isn't there yet, the agent reports itself as ready after this time. Mistakes in
+/// the configuration show earlier, so that `systemctl start` fails for them.
 const READY_WITHOUT_NODE: Duration = Duration::from_secs(2);
 
 impl Notifier {

@@ -34,7 +34,8 @@ const ERTS_OF_26: u32 = 14;
 pub(crate) const KNOWS_BOTH: &str = "both";
 
 impl TlsFiles {
-    /// The files and the place that names them: `[node.tls]`, else the node's flags. `None`: plain TCP.
+    /// The files and the place that names them: `[node.tls]`, else the node's flags. `None`: plain
+    /// TCP.
     fn find<'a>(node: &NodeOptions, flags: &'a ErlFlags) -> Option<(Self, &'a str)> {
         if let Some(options) = &node.tls {
             return Some((Self::Named(options.clone()), "[node.tls]"));
@@ -132,8 +133,9 @@ impl TlsFiles {
     }
 }
 
-/// TLS for connections to the node, from `[node.tls]`, else from the flags in the environment and the release's `vm.args`:
-/// `-proto_dist inet_tls` with `-ssl_dist_optfile FILE`, `-ssl_dist_opt OPTIONS` or both. `None`: plain TCP.
+/// TLS for connections to the node, from `[node.tls]`, else from the flags in the environment and
+/// the release's `vm.args`: `-proto_dist inet_tls` with `-ssl_dist_optfile FILE`,
+/// `-ssl_dist_opt OPTIONS` or both. `None`: plain TCP.
 ///
 /// # Errors
 /// When the files cannot be used.
@@ -187,8 +189,8 @@ pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
     tls.map_err(|error| unusable(&error, &place))
 }
 
-/// Whether a word contains a variable of a script, or a relative path that doesn't exist here: the node may have another working
-/// directory.
+/// Whether a word contains a variable of a script, or a relative path that doesn't exist here: the
+/// node may have another working directory.
 fn is_unclear(word: &str) -> bool {
     let path = Path::new(word);
     word.contains('$') || word.contains('/') && path.is_relative() && !path.exists()

@@ -1,4 +1,5 @@
-//! What the admin address, the page and the unix socket report: the node's state, its health and its events, combined.
+//! What the admin address, the page and the unix socket report: the node's state, its health and
+//! its events, combined.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,7 +17,8 @@ use crate::status::{AgentStatus, FullStatus};
 pub trait View: Send + Sync + 'static {
     /// The agent as it is now.
     fn status(&self) -> AgentStatus;
-    /// Whether the first round of connects has ended. The status has it as `first_round_ended`, unless it is `None`.
+    /// Whether the first round of connects has ended. The status has it as `first_round_ended`,
+    /// unless it is `None`.
     fn first_round_ended(&self) -> Option<bool> {
         None
     }
@@ -114,7 +116,8 @@ impl View for LiveView {
     fn metrics(&self) -> String {
         let mut status = self.status.cluster.status();
         let planned = metrics::PlannedAway::count(&status.engine, &self.status.cluster);
-        // No metric counts the other peers. The texts of their reasons take megabytes when thousands are dead.
+        // No metric counts the other peers. The texts of their reasons take megabytes when
+        // thousands are dead.
         let counted = |peer: &PeerStatus| peer.state == PeerState::Connected || peer.missing;
         status.engine.peers.retain(counted);
         let health = self.health().unwrap_or_default();

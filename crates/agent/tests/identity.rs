@@ -251,7 +251,8 @@ async fn each_verb_takes_cookies_in_its_order() {
     }
 }
 
-/// Each expected value is what `erlang:get_cookie/0` returns on OTP 25. The script of a mix release adds `-setcookie $RELEASE_COOKIE`.
+/// Each expected value is what `erlang:get_cookie/0` returns on OTP 25. The script of a mix release
+/// adds `-setcookie $RELEASE_COOKIE`.
 #[tokio::test]
 async fn setcookie_is_read_as_otp_reads_it() {
     for (tool, vm_args, erl_flags, expected) in [

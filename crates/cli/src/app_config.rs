@@ -1,10 +1,12 @@
-//! Recognises the configuration of an Elixir or Erlang application where Trunkline's own is expected.
+//! Recognises the configuration of an Elixir or Erlang application where Trunkline's own is
+//! expected.
 
 use std::path::Path;
 
 use crate::console::failure::Failure;
 
-/// Fails when `text`, the content of `file`, is such a configuration. A file in TOML may have any name.
+/// Fails when `text`, the content of `file`, is such a configuration. A file in TOML may have any
+/// name.
 pub(crate) fn refuse(file: &Path, text: &str) -> Result<(), Failure> {
     if text.parse::<toml::Table>().is_ok() {
         return Ok(());

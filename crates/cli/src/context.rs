@@ -28,11 +28,13 @@ const VARIABLE: &str = "TRUNKLINE_CONFIG";
 #[derive(clap::Args, Debug, Default)]
 pub(crate) struct Globals {
     /// Configuration file [env: TRUNKLINE_CONFIG; default: the first of ./trunkline.toml,
-    /// that of the release that has this program, /etc/trunkline/trunkline.toml and /etc/trunkline.toml]
+    /// that of the release that has this program, /etc/trunkline/trunkline.toml and
+    /// /etc/trunkline.toml]
     #[arg(long, value_name = "FILE", global = true)]
     pub(crate) config: Option<PathBuf>,
     /// What is logged on stderr: error, warn, info, debug, trace, or a filter like
-    /// `info,trunkline_node=debug` [env: TRUNKLINE_LOG; default: info for run, exec and epmd serve, else warn]
+    /// `info,trunkline_node=debug`
+    /// [env: TRUNKLINE_LOG; default: info for run, exec and epmd serve, else warn]
     #[arg(long, value_name = "LEVEL", global = true)]
     pub(crate) log_level: Option<String>,
     /// How a line of the log is written [env: TRUNKLINE_LOG_FORMAT; default: text]
@@ -40,7 +42,8 @@ pub(crate) struct Globals {
     pub(crate) log_format: Option<LogFormat>,
 }
 
-/// The input of a verb. Verbs don't read the process's environment themselves, so that tests can replace it.
+/// The input of a verb. Verbs don't read the process's environment themselves, so that tests can
+/// replace it.
 pub(crate) struct Context {
     globals: Globals,
     /// The environment of this process.
@@ -65,8 +68,8 @@ enum Place {
 }
 
 impl Context {
-    /// `lenient` verbs only warn when a file in `/etc` or the release can't be used. That file is written for the agent, and may name
-    /// secrets that this user can't read.
+    /// `lenient` verbs only warn when a file in `/etc` or the release can't be used. That file is
+    /// written for the agent, and may name secrets that this user can't read.
     pub(crate) fn new(globals: Globals, env: Env, lenient: bool) -> Self {
         let file = find(&globals, &env);
         let is_agents = matches!(file, Some((_, Place::Release | Place::System)));
@@ -85,7 +88,8 @@ impl Context {
         self.lenient.set(true);
     }
 
-    /// From now on a mistake in the release's own file is an error, because its node would start with another name or cookie.
+    /// From now on a mistake in the release's own file is an error, because its node would start
+    /// with another name or cookie.
     pub(crate) fn be_strict_in_release(&self) {
         if matches!(self.file, Some((_, Place::Release))) {
             self.lenient.set(false);
@@ -166,7 +170,8 @@ impl Context {
             env.set("RELEASE_NAME", name);
         }
         let config = match self.or_warn(self.config_file())?.flatten() {
-            // The environment may choose a strategy that isn't built. That is an error only for the agent.
+            // The environment may choose a strategy that isn't built. That is an error only for the
+            // agent.
             None => AgentConfig::load(None, &env).ok(),
             Some(file) if self.lenient.get() => {
                 self.or_warn(AgentConfig::load_for_name(file, &env))?
@@ -177,8 +182,8 @@ impl Context {
         Ok(config.map_or_else(NameOptions::default, |config| config.own_name(&env)))
     }
 
-    /// Warns of a variable or a file that the configuration names and this environment lacks. The agent may have it,
-    /// and then derive another name.
+    /// Warns of a variable or a file that the configuration names and this environment lacks. The
+    /// agent may have it, and then derive another name.
     pub(crate) fn warn_of_missing_values(&self) {
         if let Some(missing) = self.missing_value() {
             self.warn_once(missing);
@@ -301,7 +306,8 @@ pub(crate) fn not_found() -> String {
     format!("no ./{HERE}, {release}/{} or /{}", SYSTEM[0], SYSTEM[1])
 }
 
-/// The error for a path that isn't a file. Docker creates a folder when the file of a bind mount is missing.
+/// The error for a path that isn't a file. Docker creates a folder when the file of a bind mount is
+/// missing.
 fn no_file(path: &Path, place: &str) -> Failure {
     let what = if path.is_dir() {
         "a directory"

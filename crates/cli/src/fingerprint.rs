@@ -4,9 +4,9 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use trunkline_discovery::platform::Weakness;
 use trunkline_proto::Cookie;
 
-/// Memory in KiB, passes, lanes. A fingerprint is safe to paste into a ticket, because weak cookies have none, and
-/// each guess costs five times what OWASP recommends for passwords (19 MiB and two passes). More memory may not be
-/// free beside a release on a machine with 256 MiB.
+/// Memory in KiB, passes, lanes. A fingerprint is safe to paste into a ticket, because weak cookies
+/// have none, and each guess costs five times what OWASP recommends for passwords (19 MiB and two
+/// passes). More memory may not be free beside a release on a machine with 256 MiB.
 const PARAMS: (u32, u32, u32) = (19 * 1024, 10, 1);
 
 /// The length of a fingerprint. Two cookies have the same one by chance once in 4 billion.

@@ -1,8 +1,10 @@
-//! The command `trunkline`, with the flags and the output of each verb in [`verb`]. The work of a large verb is in a module of its name.
+//! The command `trunkline`, with the flags and the output of each verb in [`verb`]. The work of a
+//! large verb is in a module of its name.
 //!
-//! Exit codes are a public interface: 0 done, 1 the operation failed, 2 usage or configuration error.
-//! Data goes to stdout, everything else to stderr. A failure is one line: `trunkline: what · where · fix`.
-//! When the reader of stdout closes the pipe early, the command succeeds.
+//! Exit codes are a public interface: 0 done, 1 the operation failed, 2 usage or configuration
+//! error. Data goes to stdout, everything else to stderr. A failure is one line:
+//! `trunkline: what · where · fix`. When the reader of stdout closes the pipe early, the command
+//! succeeds.
 
 mod app_config;
 mod connect;

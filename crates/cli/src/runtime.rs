@@ -10,7 +10,8 @@ use crate::console::failure::Failure;
 /// Two workers, so that a long computation in one task doesn't delay signals and ticks.
 const WORKERS: usize = 2;
 
-/// Runs `future` on a new runtime. At its end all other tasks are dropped, without waiting for blocking ones.
+/// Runs `future` on a new runtime. At its end all other tasks are dropped, without waiting for
+/// blocking ones.
 pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = build(Builder::new_multi_thread().worker_threads(WORKERS))?;
     let result = runtime.block_on(future);
@@ -18,8 +19,8 @@ pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Failure>>) -> R
     result
 }
 
-/// As [`block_on`], without workers: for a verb so short that starting and waking threads is much of its time.
-/// Other tasks are not dropped, so the process must end afterwards.
+/// As [`block_on`], without workers: for a verb so short that starting and waking threads is much
+/// of its time. Other tasks are not dropped, so the process must end afterwards.
 pub(crate) fn block_on_this_thread<T>(
     future: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {

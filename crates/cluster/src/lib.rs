@@ -54,7 +54,8 @@
 //! | `gossip` | UDP multicast | AES |
 //! | `mdns` | multicast DNS | a responder |
 //!
-//! Two features are off by default. They let [`elixir`] convert the types of the crate of that name.
+//! Two features are off by default. They let [`elixir`] convert the types of the crate of that
+//! name.
 //!
 //! | feature | converts Elixir's |
 //! |---|---|

@@ -1,9 +1,10 @@
-//! The parts that the agent is built from. A program that is a node needs only [`Node`](crate::Node).
+//! The parts that the agent is built from. A program that is a node needs only
+//! [`Node`](crate::Node).
 //!
 //! A [`Member`] is a node of the cluster: an [`Attached`] BEAM node that we did not start, or a
 //! [`RustNode`] of this program. [`Cluster::start`] gives it sources, which find peers, and the
-//! engine of `trunkline-reconcile`, which decides which nodes should be connected. The cluster keeps
-//! the member connected until it is stopped.
+//! engine of `trunkline-reconcile`, which decides which nodes should be connected. The cluster
+//! keeps the member connected until it is stopped.
 //!
 //! `trunkline-discovery` builds the sources. `trunkline-node`, here `core_node`, is the node
 //! underneath: it works with plain terms and finds no peers.

@@ -27,13 +27,15 @@ pub struct RustNode {
     node: Node,
     probing: ProbeConfig,
     board: Arc<Board>,
-    /// The way to the joiner. Only a visible node has one, because `global` keeps its mesh complete.
+    /// The way to the joiner. Only a visible node has one, because `global` keeps its mesh
+    /// complete.
     joining: Option<Joining>,
     _stop: Arc<DropGuard>,
 }
 
 impl RustNode {
-    /// Takes a started node. `probing` sets how peers are probed. Joins are faster when its name isn't the node's own.
+    /// Takes a started node. `probing` sets how peers are probed. Joins are faster when its name
+    /// isn't the node's own.
     ///
     /// A visible node then [serves calls](Node::serve_calls), because the agents of its peers ask
     /// it before they join its mesh.
@@ -151,8 +153,9 @@ impl RustNode {
         }
     }
 
-    /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor does
-    /// it dial another incarnation than the one that greeted, or a peer that is too slow to be dialled twice.
+    /// A visible node dials no peer that has left, which it would bring back into its mesh. Nor
+    /// does it dial another incarnation than the one that greeted, or a peer that is too slow to be
+    /// dialled twice.
     async fn dial(&self, target: &Target, mut turn: Option<Turn<'_>>) -> Attempt {
         if self.is_visible() {
             let checked = match &mut turn {

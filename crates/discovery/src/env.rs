@@ -1,4 +1,5 @@
-//! The environment that options and platform detection read: variables, and the root of fixed paths.
+//! The environment that options and platform detection read: variables, and the root of fixed
+//! paths.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -20,7 +21,8 @@ impl Env {
         std::env::vars_os().collect()
     }
 
-    /// The value of a variable. An empty value is treated as unset, as in a shell's `${NAME:-default}`.
+    /// The value of a variable. An empty value is treated as unset, as in a shell's
+    /// `${NAME:-default}`.
     pub fn get(&self, name: &str) -> Option<&OsStr> {
         let value = self.vars.get(OsStr::new(name))?;
         (!value.is_empty()).then_some(value)

@@ -154,7 +154,8 @@ pub enum DiscoverError {
     },
 }
 
-/// This phrase is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the server.
+/// This phrase is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the
+/// server.
 pub(crate) const CLIENT_CERTIFICATE: &str = "client certificate";
 
 /// This phrase is in the text of a TLS error that names an algorithm which we lack.
@@ -235,7 +236,8 @@ impl DiscoverError {
         }
     }
 
-    /// The nodes that a source lists although it fails. See [`OwnEntryHidden`](Self::OwnEntryHidden).
+    /// The nodes that a source lists although it fails. See
+    /// [`OwnEntryHidden`](Self::OwnEntryHidden).
     pub fn shown(&self) -> Option<&Answer> {
         match self {
             Self::OwnEntryHidden { shown, .. } => Some(shown),

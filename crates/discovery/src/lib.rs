@@ -7,9 +7,9 @@
 //!
 //! Start with [`strategies`], the table of all strategies. A new strategy implements [`Poll`].
 //!
-//! A strategy that brings a dependency is a Cargo feature of the same name; `docker_swarm` is part of
-//! `docker`. All are on by default. [`http`] and [`platform::name()`] need the feature `http-client`,
-//! which every strategy that asks an API switches on.
+//! A strategy that brings a dependency is a Cargo feature of the same name; `docker_swarm` is part
+//! of `docker`. All are on by default. [`http`] and [`platform::name()`] need the feature
+//! `http-client`, which every strategy that asks an API switches on.
 //!
 //! | module | holds |
 //! |---|---|
@@ -50,7 +50,8 @@
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(example()).unwrap();
 //! ```
 
-// Each strategy uses another part of the shared code. The build with all of them finds what none uses.
+// Each strategy uses another part of the shared code. The build with all of them finds what none
+// uses.
 #![cfg_attr(not(feature = "default"), allow(dead_code, unused_imports))]
 
 mod clip;

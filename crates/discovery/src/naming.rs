@@ -15,7 +15,8 @@ const LEARN: &str = "learn";
 pub enum Naming {
     /// All nodes have the same basename: `"app"`.
     Fixed(Basename),
-    /// The labels that the source has for a node make its basename: `"{name}"`, `"app-{tags.role}"`.
+    /// The labels that the source has for a node make its basename: `"{name}"`,
+    /// `"app-{tags.role}"`.
     Template(Template),
     /// The EPMD of each host lists the basenames: `"learn"`.
     Learn,

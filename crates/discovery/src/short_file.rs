@@ -60,8 +60,8 @@ pub(crate) fn read(path: &Path, most: u64) -> io::Result<ShortFile> {
     })
 }
 
-/// Waits until there may be something to read, or the end of the file. macOS doesn't report the end of a FIFO, so a read that
-/// `has_begun` waits only briefly.
+/// Waits until there may be something to read, or the end of the file. macOS doesn't report the end
+/// of a FIFO, so a read that `has_begun` waits only briefly.
 fn wait(file: &File, end: Instant, has_begun: bool) -> io::Result<()> {
     let left = end.saturating_duration_since(Instant::now());
     let is_brief = has_begun && left > RETRY;

@@ -34,7 +34,8 @@ pub trait Poll: fmt::Debug + Send + Sync {
         Box::pin(std::future::pending())
     }
 
-    /// Whether polls register the local node. Then one follows as soon as the node runs. Default no.
+    /// Whether polls register the local node. Then one follows as soon as the node runs. Default
+    /// no.
     fn registers(&self) -> bool {
         false
     }
@@ -89,8 +90,8 @@ impl PollCx {
         self.me.as_ref()
     }
 
-    /// The local node, if this poll must register it: the node runs, and this is no mere look, as by
-    /// `trunkline discover`.
+    /// The local node, if this poll must register it: the node runs, and this is no mere look, as
+    /// by `trunkline discover`.
     pub fn me_to_register(&self) -> Option<&NodeName> {
         self.me.as_ref().filter(|_| self.registers)
     }
@@ -287,8 +288,8 @@ impl SourceCx {
         self.me.borrow().clone()
     }
 
-    /// The local node, if others may be told of it: its name is known, it runs, and the source was not
-    /// started for a mere look.
+    /// The local node, if others may be told of it: its name is known, it runs, and the source was
+    /// not started for a mere look.
     pub fn me_to_register(&self) -> Option<NodeName> {
         self.me().filter(|_| self.registers && *self.runs.borrow())
     }
@@ -301,8 +302,8 @@ impl SourceCx {
         }
     }
 
-    /// Returns when [`me_to_register`](Self::me_to_register) differs from `last`. Never returns if it
-    /// can't change.
+    /// Returns when [`me_to_register`](Self::me_to_register) differs from `last`. Never returns if
+    /// it can't change.
     pub async fn registered_changed_from(&self, last: Option<&NodeName>) {
         let mut me = self.me.clone();
         let mut runs = self.runs.clone();

@@ -108,7 +108,8 @@ impl ShortBig {
         (self.negative, &self.bytes, self.length)
     }
 
-    /// From the words of [`text::padded`]; `length` is at most [`MAX`](Self::MAX) and has no zeros at the end.
+    /// From the words of [`text::padded`]; `length` is at most [`MAX`](Self::MAX) and has no zeros
+    /// at the end.
     pub(crate) fn from_words(negative: bool, words: [u64; 3], length: u8) -> Self {
         let [bytes @ .., _, _, _] = text::unpacked(words);
         Self {

@@ -1,9 +1,10 @@
 //! The External Term Format of Erlang/OTP, in both directions, as OTP 25 to 29 send it.
 //!
-//! A [`Term`] is any Erlang value. [`Term::decode`] and [`Term::encode`] are `binary_to_term` and `term_to_binary`;
-//! [`Decoder`], [`RawTerm`] and [`Term::encode_bare`] serve the frames of a distribution connection, where terms have no
-//! version byte and atoms may come from the frame's header. `Display` prints in Erlang's syntax,
-//! [`Term::elixir`] in Elixir's; `FromStr` and [`Consult`] read Erlang's.
+//! A [`Term`] is any Erlang value. [`Term::decode`] and [`Term::encode`] are `binary_to_term` and
+//! `term_to_binary`; [`Decoder`], [`RawTerm`] and [`Term::encode_bare`] serve the frames of a
+//! distribution connection, where terms have no version byte and atoms may come from the frame's
+//! header. `Display` prints in Erlang's syntax, [`Term::elixir`] in Elixir's; `FromStr` and
+//! [`Consult`] read Erlang's.
 //!
 //! ```
 //! use trunkline_etf::{Limits, Term, atom};

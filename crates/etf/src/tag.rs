@@ -1,4 +1,5 @@
-//! The tags of the format, with the names of the [specification](https://www.erlang.org/doc/apps/erts/erl_ext_dist).
+//! The tags of the format, with the names of the
+//! [specification](https://www.erlang.org/doc/apps/erts/erl_ext_dist).
 #![allow(missing_docs, reason = "the specification explains them")]
 
 pub const VERSION: u8 = 131;

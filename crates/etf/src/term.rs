@@ -93,7 +93,8 @@ impl Term {
         Self(Repr::Nil)
     }
 
-    /// An atom from a string that is known to be valid. For a constant use `atom!`, which is checked at compile time.
+    /// An atom from a string that is known to be valid. For a constant use `atom!`, which is
+    /// checked at compile time.
     ///
     /// # Panics
     /// If the text has more than 255 characters. For text from outside use [`Atom::new`].

@@ -145,7 +145,8 @@ pub fn __literal_term(literal: impl Literal) -> Term {
     literal.term()
 }
 
-/// With this function a type error points at the value. With `Term::from` it covers the whole macro.
+/// With this function a type error points at the value. With `Term::from` it covers the whole
+/// macro.
 #[doc(hidden)]
 pub fn __value_term<T>(value: T) -> Term
 where

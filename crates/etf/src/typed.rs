@@ -1,7 +1,7 @@
 //! Rust values as terms, through serde.
 //!
-//! The table in `docs/rust/terms.md` lists the terms that each type is read from. Wrappers and the types of other crates are in
-//! `crates/cluster/src/library/elixir/`.
+//! The table in `docs/rust/terms.md` lists the terms that each type is read from. Wrappers and the
+//! types of other crates are in `crates/cluster/src/library/elixir/`.
 
 mod containers;
 mod de;
@@ -31,7 +31,8 @@ const UNLIMITED: Limits = Limits {
     inflated: 0,
 };
 
-/// The key under which an Elixir struct names its module. An enum of this name is one of several structs.
+/// The key under which an Elixir struct names its module. An enum of this name is one of several
+/// structs.
 const STRUCT_KEY: &str = "__struct__";
 
 fn is_elixir_module(name: &str) -> bool {

@@ -146,8 +146,8 @@ impl<N> NodeBuilder<WantsCookie, N> {
 }
 
 impl<C> NodeBuilder<C> {
-    /// Listens on these addresses, all on one `port`; 0 takes a free one. Default: the node does not listen, and
-    /// registers nothing.
+    /// Listens on these addresses, all on one `port`; 0 takes a free one. Default: the node does
+    /// not listen, and registers nothing.
     #[must_use]
     pub fn listen(self, addrs: impl Into<Vec<IpAddr>>, port: u16) -> Self {
         self.listen_range(addrs, port..=port)
@@ -169,20 +169,21 @@ impl<C> NodeBuilder<C> {
         self
     }
 
-    /// Makes the node a full member of its cluster: `nodes()` lists it, and it takes part in [`global`](crate::global)
-    /// and [`pg`](crate::pg). Default: hidden.
+    /// Makes the node a full member of its cluster: `nodes()` lists it, and it takes part in
+    /// [`global`](crate::global) and [`pg`](crate::pg). Default: hidden.
     ///
     /// A visible node connects to every visible node that its peers know, even without
-    /// [`auto_connect`](Self::auto_connect), and they connect to it. So it has to [`listen`](Self::listen), and all
-    /// nodes have to find each other by name: through EPMD, or on one [`peer_port`](Self::peer_port).
+    /// [`auto_connect`](Self::auto_connect), and they connect to it. So it has to
+    /// [`listen`](Self::listen), and all nodes have to find each other by name: through EPMD, or on
+    /// one [`peer_port`](Self::peer_port).
     #[must_use]
     pub const fn visible(mut self) -> Self {
         self.options.visible = true;
         self
     }
 
-    /// The port mapper that a listening node registers with. Default: that on 127.0.0.1. `None`: it does not register,
-    /// so its peers have to know the port.
+    /// The port mapper that a listening node registers with. Default: that on 127.0.0.1. `None`: it
+    /// does not register, so its peers have to know the port.
     #[must_use]
     pub fn epmd(mut self, address: Option<IpAddr>) -> Self {
         self.options.epmd = address;
@@ -198,9 +199,10 @@ impl<C, N> NodeBuilder<C, N> {
         self
     }
 
-    /// The port of all other nodes, unless a [`Target`](crate::Target) names another one. No port mapper is asked then.
-    /// With `.listen(addrs, port).epmd(None)` this is OTP's `-start_epmd false -erl_epmd_port N`, a cluster without
-    /// EPMD. Default: port mappers are asked.
+    /// The port of all other nodes, unless a [`Target`](crate::Target) names another one. No port
+    /// mapper is asked then. With `.listen(addrs, port).epmd(None)` this is OTP's
+    /// `-start_epmd false -erl_epmd_port N`, a cluster without EPMD. Default: port mappers are
+    /// asked.
     #[must_use]
     pub const fn peer_port(mut self, port: u16) -> Self {
         self.options.settings.route.peer_port = Some(port);
@@ -221,16 +223,16 @@ impl<C, N> NodeBuilder<C, N> {
         self
     }
 
-    /// OTP's `net_ticktime`: a peer that is silent for this long is disconnected. The node sends four ticks in this
-    /// time. Default: 60 s, as OTP. Should be the same on all nodes.
+    /// OTP's `net_ticktime`: a peer that is silent for this long is disconnected. The node sends
+    /// four ticks in this time. Default: 60 s, as OTP. Should be the same on all nodes.
     #[must_use]
     pub const fn tick_time(mut self, tick_time: Duration) -> Self {
         self.options.settings.tick_time = tick_time;
         self
     }
 
-    /// OTP's `net_tickintensity`: how many ticks are sent in a tick time. Default: 4. Clamped to OTP's range, 4 to
-    /// 1,000.
+    /// OTP's `net_tickintensity`: how many ticks are sent in a tick time. Default: 4. Clamped to
+    /// OTP's range, 4 to 1,000.
     #[must_use]
     pub fn tick_intensity(mut self, parts: u32) -> Self {
         self.options.settings.tick_intensity = parts.clamp(4, 1000);
@@ -244,38 +246,42 @@ impl<C, N> NodeBuilder<C, N> {
         self
     }
 
-    /// Fails with [`Reason::AlreadyConnected`](trunkline_proto::Reason::AlreadyConnected) when a peer still has a
-    /// connection to a node of this name. Default: replaces that connection, as one of an earlier run.
+    /// Fails with [`Reason::AlreadyConnected`](trunkline_proto::Reason::AlreadyConnected) when a
+    /// peer still has a connection to a node of this name. Default: replaces that connection, as
+    /// one of an earlier run.
     #[must_use]
     pub const fn respect_existing(mut self) -> Self {
         self.options.settings.on_alive = OnAlive::GiveUp;
         self
     }
 
-    /// The limit for an attempt to connect to a node. Default: 5 s. A caller has 7 s for each step of its handshake, as
-    /// in OTP, or this limit if it is longer.
+    /// The limit for an attempt to connect to a node. Default: 5 s. A caller has 7 s for each step
+    /// of its handshake, as in OTP, or this limit if it is longer.
     #[must_use]
     pub const fn connect_timeout(mut self, limit: Duration) -> Self {
         self.options.settings.connect_timeout = limit;
         self
     }
 
-    /// The flags that the node announces. Default: [`Flags::hidden_default`]. With fewer flags it talks like an older
-    /// node. `PUBLISHED` is ignored here: [`visible`](NodeBuilder::visible) sets it.
+    /// The flags that the node announces. Default: [`Flags::hidden_default`]. With fewer flags it
+    /// talks like an older node. `PUBLISHED` is ignored here: [`visible`](NodeBuilder::visible)
+    /// sets it.
     #[must_use]
     pub const fn flags(mut self, flags: Flags) -> Self {
         self.options.settings.flags = flags.without(Flags::PUBLISHED);
         self
     }
 
-    /// The size from which messages are sent in fragments, and whether atoms are cached. Default: [`Sending::default`].
+    /// The size from which messages are sent in fragments, and whether atoms are cached. Default:
+    /// [`Sending::default`].
     #[must_use]
     pub const fn sending(mut self, sending: Sending) -> Self {
         self.options.settings.sending = sending;
         self
     }
 
-    /// Uses TLS for all connections, as a node started with `-proto_dist inet_tls`. Default: plain TCP.
+    /// Uses TLS for all connections, as a node started with `-proto_dist inet_tls`. Default: plain
+    /// TCP.
     #[must_use]
     pub fn tls(mut self, tls: Tls) -> Self {
         self.options.settings.route.tls = Some(tls);
@@ -290,23 +296,25 @@ impl<C, N> NodeBuilder<C, N> {
         self
     }
 
-    /// Allows connections with `peer`. With the first call all other nodes are refused: `net_kernel:allow/1`.
-    /// [`Node::allow`](crate::Node::allow) does the same later. Default: every node that has the cookie is allowed.
+    /// Allows connections with `peer`. With the first call all other nodes are refused:
+    /// `net_kernel:allow/1`. [`Node::allow`](crate::Node::allow) does the same later. Default:
+    /// every node that has the cookie is allowed.
     #[must_use]
     pub fn allow(mut self, peer: NodeName) -> Self {
         self.options.allowed.push(peer);
         self
     }
 
-    /// Allows connections with every node of a host, the part of its name after the `@`. With the first call all others
-    /// are refused.
+    /// Allows connections with every node of a host, the part of its name after the `@`. With the
+    /// first call all others are refused.
     #[must_use]
     pub fn allow_host(mut self, host: impl Into<String>) -> Self {
         self.options.allowed_hosts.push(host.into());
         self
     }
 
-    /// Whether the node connects to another one in order to send, link, monitor or call. Default: yes, as OTP.
+    /// Whether the node connects to another one in order to send, link, monitor or call. Default:
+    /// yes, as OTP.
     #[must_use]
     pub const fn auto_connect(mut self, auto: bool) -> Self {
         self.options.settings.auto_connect = auto;
@@ -323,12 +331,13 @@ impl<C, N> NodeBuilder<C, N> {
 
     /// How many bytes of messages from other nodes may wait in this node. Default: 1 GiB.
     ///
-    /// Above it, nodes that exceed their fair share are throttled: to 25 MiB a second at first, and to half of that
-    /// with each further eighth of the limit. Their connections stay. Reading never stops, because a program may wait
-    /// for a message behind the flood, so a node can hold about twice the limit.
+    /// Above it, nodes that exceed their fair share are throttled: to 25 MiB a second at first, and
+    /// to half of that with each further eighth of the limit. Their connections stay. Reading never
+    /// stops, because a program may wait for a message behind the flood, so a node can hold about
+    /// twice the limit.
     ///
-    /// Such a message also waits behind the bytes in the sockets, which can be tens of MiB. So calls to a node time out
-    /// if its flood goes on above the limit.
+    /// Such a message also waits behind the bytes in the sockets, which can be tens of MiB. So
+    /// calls to a node time out if its flood goes on above the limit.
     #[must_use]
     pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
         self.options.settings.mailboxes = bytes;
@@ -337,9 +346,9 @@ impl<C, N> NodeBuilder<C, N> {
 
     /// The largest encoded message that the node accepts from another node. Default: 128 MiB.
     ///
-    /// A larger one is dropped and logged, and its call fails with `system_limit`. The decoded lists, tuples and maps
-    /// of a message may take half of this size, and at least 64 MiB. Unless this is set, a message above 64 MiB for which
-    /// OTP had to connect first ends the connection.
+    /// A larger one is dropped and logged, and its call fails with `system_limit`. The decoded
+    /// lists, tuples and maps of a message may take half of this size, and at least 64 MiB. Unless
+    /// this is set, a message above 64 MiB for which OTP had to connect first ends the connection.
     #[must_use]
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.options.settings.messages = MessageLimits::new(bytes);

@@ -19,8 +19,8 @@ impl Node {
     /// long as it does; [`Process::call`] calls for a process.
     ///
     /// # Errors
-    /// How the call failed. After [`CallError::Timeout`] the server may still do what was asked; its
-    /// reply vanishes.
+    /// How the call failed. After [`CallError::Timeout`] the server may still do what was asked;
+    /// its reply vanishes.
     ///
     /// ```no_run
     /// # async fn f(node: trunkline_node::Node) -> Result<(), Box<dyn std::error::Error>> {
@@ -45,7 +45,8 @@ impl Node {
 }
 
 impl Process {
-    /// Calls a server for this process, as [`Node::call`]. The reply does not go through the mailbox.
+    /// Calls a server for this process, as [`Node::call`]. The reply does not go through the
+    /// mailbox.
     ///
     /// # Errors
     /// How the call failed.
@@ -143,8 +144,8 @@ pub enum CallError {
     /// There is no such process: `noproc`.
     #[error("there is no such process (noproc)")]
     NoProcess,
-    /// Its node cannot be reached, or the connection was lost: `{nodedown, Node}`. The call may have
-    /// been carried out.
+    /// Its node cannot be reached, or the connection was lost: `{nodedown, Node}`. The call may
+    /// have been carried out.
     #[error("its node is not connected (nodedown)")]
     NodeDown,
     /// No reply in time. The call may still be carried out.

@@ -101,8 +101,8 @@ pub enum DownReason {
     /// The other end did not read what was queued for it.
     #[error("the other side does not read what is sent to it")]
     Overflow,
-    /// Code of this program panicked while a message was delivered: the waker of a receiver, or a subscriber of the
-    /// log.
+    /// Code of this program panicked while a message was delivered: the waker of a receiver, or a
+    /// subscriber of the log.
     #[error("this program panicked while it handled the peer's messages")]
     Panicked,
 }
@@ -121,8 +121,8 @@ impl DownReason {
     }
 }
 
-/// All events since the call of [`Node::monitor_nodes`](crate::Node::monitor_nodes), in order. Ends when the node is
-/// dropped.
+/// All events since the call of [`Node::monitor_nodes`](crate::Node::monitor_nodes), in order. Ends
+/// when the node is dropped.
 #[derive(Debug)]
 pub struct NodeEvents(Arc<Inbox>);
 
@@ -151,8 +151,8 @@ pub(crate) struct Subscribers {
 /// Runs for each event, under the locks of peers and signals.
 pub(crate) type Hook = dyn Fn(&NodeEvent, &mut Wakers) + Send + Sync;
 
-/// The events that a subscriber has not taken. Not a channel of tokio, which would wake the subscriber under the lock
-/// that keeps events in order.
+/// The events that a subscriber has not taken. Not a channel of tokio, which would wake the
+/// subscriber under the lock that keeps events in order.
 #[derive(Debug)]
 struct Inbox {
     of: NodeType,

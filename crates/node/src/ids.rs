@@ -6,11 +6,12 @@ use trunkline_proto::{Creation, NodeName};
 /// The process that everything spawned from here has as its group leader.
 pub(crate) const GROUP_LEADER: u64 = 1;
 
-/// Calls that no process makes come from these pids. There are several because everything that one process sends waits
-/// behind its large messages.
+/// Calls that no process makes come from these pids. There are several because everything that one
+/// process sends waits behind its large messages.
 pub(crate) const CALLERS: std::ops::Range<u64> = 2..17;
 
-/// The first number of a real process. Those below it live as long as the node: see [`crate::system`].
+/// The first number of a real process. Those below it live as long as the node: see
+/// [`crate::system`].
 pub(crate) const FIRST_PROCESS: u64 = CALLERS.end;
 
 /// Some peers know ids of 28 bits only; the rest of the number goes into the serial.
@@ -33,7 +34,8 @@ impl Identity {
         }
     }
 
-    /// The number of a pid of this node. A pid of an earlier incarnation has none: its process is gone.
+    /// The number of a pid of this node. A pid of an earlier incarnation has none: its process is
+    /// gone.
     pub(crate) fn process(&self, pid: &Pid) -> Option<u64> {
         let is_ours = self.is_ours(pid.creation) && pid.node == self.node;
         is_ours.then(|| u64::from(pid.id) | u64::from(pid.serial) << PID_BITS)
@@ -69,7 +71,8 @@ pub(crate) fn atom_of(node: &NodeName) -> Atom {
     Atom::new(node.as_str()).expect("a node name has at most 255 characters, as an atom")
 }
 
-/// A creation for a node without a port mapper, which would hand them out. 0 means "any", and 1 to 3 are those of old nodes.
+/// A creation for a node without a port mapper, which would hand them out. 0 means "any", and 1 to
+/// 3 are those of old nodes.
 pub(crate) fn random_creation() -> Creation {
     Creation(rand::random_range(4..=u32::MAX))
 }

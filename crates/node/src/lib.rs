@@ -1,13 +1,14 @@
 //! A live node of a distributed-Erlang cluster.
 //!
 //! To OTP 25 and newer a [`Node`] is a peer: it dials and listens over TCP or TLS ([`Tls`]),
-//! IPv4 and IPv6, with EPMD or without, keeps its connections alive, calls servers ([`Node::call`]) and
-//! functions ([`Node::erpc`]), and runs processes ([`Node::spawn`]) that send, receive, link, monitor
-//! and end as Erlang's do. [`probe`] says why a node cannot be reached. [`epmd`] asks port mappers,
-//! and can be one.
+//! IPv4 and IPv6, with EPMD or without, keeps its connections alive, calls servers ([`Node::call`])
+//! and functions ([`Node::erpc`]), and runs processes ([`Node::spawn`]) that send, receive, link,
+//! monitor and end as Erlang's do. [`probe`] says why a node cannot be reached. [`epmd`] asks port
+//! mappers, and can be one.
 //!
-//! A node is hidden unless it is built with [`visible`](NodeBuilder::visible). A visible node is in its peers' `nodes()`,
-//! and shares names and locks ([`global`]) and process groups ([`pg`]) with them.
+//! A node is hidden unless it is built with [`visible`](NodeBuilder::visible). A visible node is in
+//! its peers' `nodes()`, and shares names and locks ([`global`]) and process groups ([`pg`]) with
+//! them.
 //!
 //! Two nodes that talk, in one program:
 //!
@@ -58,15 +59,17 @@
 //! | `gen_server:call`, `reply`, `erpc:call` | [`Node::call`], [`Process::call`], [`Process::reply`], [`Node::erpc`] |
 //! | `nodes()`, `net_kernel:monitor_nodes` | [`Node::list`], [`Node::monitor_nodes`] |
 //!
-//! A message has a sender, which a pid alone cannot name: hence `process.send(&pid, …)`, not `pid.send(…)`. Code that
-//! is no process uses [`Node::send`].
+//! A message has a sender, which a pid alone cannot name: hence `process.send(&pid, …)`, not
+//! `pid.send(…)`. Code that is no process uses [`Node::send`].
 //!
-//! It does not discover nodes: the crate `trunkline` adds sources and the engine. Other nodes can call the functions
-//! of [`Node::export`]. Without that or [`Node::serve_calls`], their requests are answered with `notsup`.
+//! It does not discover nodes: the crate `trunkline` adds sources and the engine. Other nodes can
+//! call the functions of [`Node::export`]. Without that or [`Node::serve_calls`], their requests
+//! are answered with `notsup`.
 //!
-//! The map: `establish` finds and dials nodes and takes their calls, `connection` runs a connection. `peers` decides which
-//! connection to a node exists, `signals` what links, monitors and exits do; `router` carries out what both decide. `process` is
-//! what processes are, `mailbox` what waits for them, and `system` plays the processes that every node has.
+//! The map: `establish` finds and dials nodes and takes their calls, `connection` runs a
+//! connection. `peers` decides which connection to a node exists, `signals` what links, monitors
+//! and exits do; `router` carries out what both decide. `process` is what processes are, `mailbox`
+//! what waits for them, and `system` plays the processes that every node has.
 
 mod budget;
 mod builder;

@@ -20,7 +20,8 @@ pub(crate) struct Lifetime {
     pub(crate) processes: TaskTracker,
     /// The tasks run here, whichever runtime starts them.
     runtime: Handle,
-    /// What the tasks do, for a shutdown that has to name them. Each task holds its name until it ends.
+    /// What the tasks do, for a shutdown that has to name them. Each task holds its name until it
+    /// ends.
     names: Arc<Mutex<Vec<Weak<str>>>>,
 }
 
@@ -38,7 +39,8 @@ impl Lifetime {
         }
     }
 
-    /// Starts a task that ends when the node makes no new connections any more. `name` says what it does.
+    /// Starts a task that ends when the node makes no new connections any more. `name` says what it
+    /// does.
     pub(crate) fn spawn(
         &self,
         name: impl Into<Arc<str>>,

@@ -21,8 +21,8 @@ pub enum NodeKind {
 }
 
 impl Node {
-    /// The visible nodes that this one is connected to, sorted: `nodes()` in Erlang, `Node.list()` in
-    /// Elixir. [`Node::nodes`] also lists hidden ones, which nodes of this crate are by default.
+    /// The visible nodes that this one is connected to, sorted: `nodes()` in Erlang, `Node.list()`
+    /// in Elixir. [`Node::nodes`] also lists hidden ones, which nodes of this crate are by default.
     pub fn list(&self) -> Vec<NodeName> {
         self.nodes(&[NodeKind::Visible])
     }
@@ -59,8 +59,8 @@ impl Node {
         self.nodes(&[NodeKind::Connected])
     }
 
-    /// Reports visible nodes from now on, as `net_kernel:monitor_nodes(true)`. Call [`Node::list`] after this for those
-    /// that are connected already.
+    /// Reports visible nodes from now on, as `net_kernel:monitor_nodes(true)`. Call [`Node::list`]
+    /// after this for those that are connected already.
     ///
     /// An [`Up`](crate::NodeEvent::Up) comes before the first message of that node, and a
     /// [`Down`](crate::NodeEvent::Down) after the last one.
@@ -78,22 +78,23 @@ impl Node {
         self.router.peers(|peers, _| peers.disconnect(peer));
     }
 
-    /// Changes the cookie for all peers without one of their own: `erlang:set_cookie(Cookie)`. Existing connections
-    /// stay.
+    /// Changes the cookie for all peers without one of their own: `erlang:set_cookie(Cookie)`.
+    /// Existing connections stay.
     pub fn set_default_cookie(&self, cookie: Cookie) {
         let mut admission = self.router.admission_mut();
         *admission = admission.clone().with_cookie(cookie);
     }
 
-    /// Changes the cookie for one peer, in both directions: `erlang:set_cookie(Peer, Cookie)`. An existing connection
-    /// stays.
+    /// Changes the cookie for one peer, in both directions: `erlang:set_cookie(Peer, Cookie)`. An
+    /// existing connection stays.
     pub fn set_cookie(&self, peer: NodeName, cookie: Cookie) {
         let mut admission = self.router.admission_mut();
         *admission = admission.clone().with_cookie_of(peer, cookie);
     }
 
-    /// Allows connections with `peer`, in both directions. With the first call all other nodes are refused:
-    /// `net_kernel:allow([Peer])`. Connecting fails with `not_allowed` then, here and there. Existing connections stay.
+    /// Allows connections with `peer`, in both directions. With the first call all other nodes are
+    /// refused: `net_kernel:allow([Peer])`. Connecting fails with `not_allowed` then, here and
+    /// there. Existing connections stay.
     pub fn allow(&self, peer: NodeName) {
         let mut admission = self.router.admission_mut();
         *admission = admission.clone().allow(peer);

@@ -13,8 +13,8 @@ const FRAME_HEAD: usize = 1 << 20;
 pub(crate) struct MessageLimits {
     /// The encoded size: `max_message_size`.
     pub(crate) bytes: usize,
-    /// The size of a message that comes without fragments. OTP sends none for a message that waited for the
-    /// connection.
+    /// The size of a message that comes without fragments. OTP sends none for a message that waited
+    /// for the connection.
     frame: usize,
     /// The limits of the decoder.
     pub(crate) term: Limits,

@@ -15,8 +15,8 @@ use crate::ids::atom_of;
 use crate::router::Router;
 use crate::{Nameless, NodeBuilder, Target, WantsCookie};
 
-/// A node of an Erlang cluster, hidden unless it was built [`visible`](NodeBuilder::visible). A cheap handle;
-/// the node stops, and its connections end, with the last one.
+/// A node of an Erlang cluster, hidden unless it was built [`visible`](NodeBuilder::visible). A
+/// cheap handle; the node stops, and its connections end, with the last one.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) router: Arc<Router>,
@@ -92,7 +92,8 @@ impl Node {
         }
     }
 
-    /// A handle for the node's own servers. It does not keep the node running, and has no access to [`Services`].
+    /// A handle for the node's own servers. It does not keep the node running, and has no access to
+    /// [`Services`].
     pub(crate) fn unowned(&self) -> Self {
         Self {
             router: Arc::clone(&self.router),
@@ -142,8 +143,8 @@ impl Node {
         }
     }
 
-    /// Gives a process of this node a name. `false` when it has one already or is not there, or another
-    /// process has the name; `undefined` is no name.
+    /// Gives a process of this node a name. `false` when it has one already or is not there, or
+    /// another process has the name; `undefined` is no name.
     pub fn register(&self, name: &Atom, pid: &Pid) -> bool {
         let found = self.router.processes.find(pid);
         found.is_some_and(|process| self.router.register(name, &process))

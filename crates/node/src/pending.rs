@@ -13,8 +13,8 @@ use crate::process_table::Inner;
 use crate::router::Router;
 use crate::{Dest, Message, SendError};
 
-/// Waits for what comes by one reference: it goes past the mailbox of the process. When this is dropped, what still comes
-/// vanishes.
+/// Waits for what comes by one reference: it goes past the mailbox of the process. When this is
+/// dropped, what still comes vanishes.
 pub(crate) struct Pending<'a> {
     pub(crate) router: &'a Arc<Router>,
     /// `None` if the answer comes from a process of this node.
@@ -76,8 +76,8 @@ impl<'a> Pending<'a> {
         Ok(())
     }
 
-    /// The next answer. [`Message::Exit`] says that there is none, because the process that was to answer has ended. Cancel
-    /// safe.
+    /// The next answer. [`Message::Exit`] says that there is none, because the process that was to
+    /// answer has ended. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Message, DecodeError> {
         let next = poll_fn(|cx| {
             loop {

@@ -1,5 +1,5 @@
-//! Finds out why a node cannot be reached: takes the steps to a connection one by one, and stops at the first that
-//! fails.
+//! Finds out why a node cannot be reached: takes the steps to a connection one by one, and stops at
+//! the first that fails.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,16 +30,16 @@ pub enum Depth {
     /// The node shows its name, flags and challenge. Needs no cookie; the name that we show
     /// becomes an atom there.
     Greeting,
-    /// The whole handshake. The connection is closed at once. Only this depth finds a wrong cookie, and then the peer
-    /// logs a line.
+    /// The whole handshake. The connection is closed at once. Only this depth finds a wrong cookie,
+    /// and then the peer logs a line.
     Handshake,
 }
 
 /// How to probe.
 #[derive(Clone, Debug)]
 pub struct ProbeConfig {
-    /// The name that the peer sees. It becomes an atom there, which is never freed: use one stable name, and one probe
-    /// at a time for each peer.
+    /// The name that the peer sees. It becomes an atom there, which is never freed: use one stable
+    /// name, and one probe at a time for each peer.
     pub me: NodeName,
     /// The cookie, for [`Depth::Handshake`]. Without one the probe ends at the greeting.
     pub cookie: Option<Cookie>,
@@ -49,8 +49,8 @@ pub struct ProbeConfig {
     pub timeout: Duration,
     /// The port of all port mappers. Default: 4369.
     pub epmd_port: u16,
-    /// The port of all nodes whose target names none, as with `-erl_epmd_port` in OTP. EPMD is not asked then. Default:
-    /// EPMD is asked.
+    /// The port of all nodes whose target names none, as with `-erl_epmd_port` in OTP. EPMD is not
+    /// asked then. Default: EPMD is asked.
     pub peer_port: Option<u16>,
     /// The address family to dial: that of the node for which this probe asks. Default: both.
     pub family: Option<Family>,
@@ -99,8 +99,8 @@ pub struct Found {
     pub greeting: Option<Greeting>,
 }
 
-/// How often `nok` and `alive` are retried. A peer gives these answers while it still closes the connection of the last
-/// probe. They are no race, as no node dials the name of a probe.
+/// How often `nok` and `alive` are retried. A peer gives these answers while it still closes the
+/// connection of the last probe. They are no race, as no node dials the name of a probe.
 const RETRIES: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -119,7 +119,8 @@ pub async fn probe(config: &ProbeConfig, target: &Target) -> Probe {
     }
 }
 
-/// The certificate that `target` shows; `None` without `config.tls`. The connection is closed after the TLS handshake.
+/// The certificate that `target` shows; `None` without `config.tls`. The connection is closed after
+/// the TLS handshake.
 ///
 /// # Errors
 /// When a step up to the TLS handshake fails.

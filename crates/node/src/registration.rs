@@ -16,8 +16,8 @@ const LIMIT: Duration = Duration::from_secs(5);
 /// The pause before the next attempt to register, as in OTP's `erl_epmd`.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// How long a node that ends waits until its name is free, so that it can be started again at once. Less than a
-/// shutdown gives its tasks.
+/// How long a node that ends waits until its name is free, so that it can be started again at once.
+/// Less than a shutdown gives its tasks.
 const RELEASE_LIMIT: Duration = Duration::from_millis(500);
 
 /// The name to hold, and where.
@@ -30,8 +30,8 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    /// Registers, and keeps the name until the node closes. Returns the creation that the port mapper gives. `None`: it
-    /// cannot be reached. The node works without it, and registers later.
+    /// Registers, and keeps the name until the node closes. Returns the creation that the port
+    /// mapper gives. `None`: it cannot be reached. The node works without it, and registers later.
     ///
     /// # Errors
     /// [`QueryError::NameTaken`] only.
@@ -59,8 +59,8 @@ impl Claim {
         Ok(creation)
     }
 
-    /// Holds the name, and registers again when the port mapper is back. The new creation is ignored, as the node has
-    /// one.
+    /// Holds the name, and registers again when the port mapper is back. The new creation is
+    /// ignored, as the node has one.
     async fn keep(&self, held: &mut Option<Held>) {
         let mut taken = false;
         loop {

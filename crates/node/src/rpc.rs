@@ -37,7 +37,8 @@ impl Node {
             .await
     }
 
-    /// As [`erpc`](Self::erpc), with further options of `spawn_opt/4` for the process that runs the call. For Trunkline's own crates.
+    /// As [`erpc`](Self::erpc), with further options of `spawn_opt/4` for the process that runs the
+    /// call. For Trunkline's own crates.
     #[doc(hidden)]
     pub async fn erpc_with(
         &self,
@@ -64,8 +65,9 @@ impl Node {
         answer.unwrap_or(Err(RpcError::Timeout))
     }
 
-    /// Why the last dial of `peer` failed: the cause of [`SendError::NotConnected`], [`CallError::NodeDown`]
-    /// or [`RpcError::Disconnected`]. `None` if no dial has failed since it was last connected.
+    /// Why the last dial of `peer` failed: the cause of [`SendError::NotConnected`],
+    /// [`CallError::NodeDown`] or [`RpcError::Disconnected`]. `None` if no dial has failed since it
+    /// was last connected.
     ///
     /// The node remembers this for at most 1,024 peers.
     pub fn last_failure(&self, peer: &NodeName) -> Option<Reason> {
@@ -98,8 +100,8 @@ async fn call_here(
     })
 }
 
-/// Asks a peer that has just been connected for its `net_ticktime`, and uses that with it. Over this connection only: a peer
-/// that has gone is not dialled for it.
+/// Asks a peer that has just been connected for its `net_ticktime`, and uses that with it. Over
+/// this connection only: a peer that has gone is not dialled for it.
 pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connection>) {
     sleep(ASKED_AFTER).await;
     let from = router.processes.caller();
@@ -128,7 +130,8 @@ pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connec
     }
 }
 
-/// Two nodes that follow each other would swap their tick times. So the one with the smaller name keeps its own.
+/// Two nodes that follow each other would swap their tick times. So the one with the smaller name
+/// keeps its own.
 async fn leads_tick_time(router: &Arc<Router>, connection: &Arc<Connection>, seconds: u64) -> bool {
     let differs = router.settings.tick_time != Duration::from_secs(seconds);
     if !(differs && router.processes.is_serving() && router.id.node < connection.node) {

@@ -1,7 +1,8 @@
-//! A registered process that talks to the process of the same name on other nodes, as `global` and `pg` do.
+//! A registered process that talks to the process of the same name on other nodes, as `global` and
+//! `pg` do.
 //!
-//! It learns of connections in order with their messages. It never dials and never waits for a peer. What it sends in
-//! reaction to an old connection never reaches a newer one.
+//! It learns of connections in order with their messages. It never dials and never waits for a
+//! peer. What it sends in reaction to an old connection never reaches a newer one.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -31,8 +32,8 @@ pub(crate) enum Input {
     Down(Pid),
 }
 
-/// For each [`Message::NodeDown`] in the mailbox, the node's new connection, or `None` if it lost one. A peer can forge
-/// any term, but not this message.
+/// For each [`Message::NodeDown`] in the mailbox, the node's new connection, or `None` if it lost
+/// one. A peer can forge any term, but not this message.
 type Changes = Mutex<VecDeque<Option<Arc<Connection>>>>;
 
 pub(crate) struct Service {
@@ -47,8 +48,8 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    /// Creates and registers the process. Existing connections are its first inputs. `None`: the name is taken, or the
-    /// node has stopped.
+    /// Creates and registers the process. Existing connections are its first inputs. `None`: the
+    /// name is taken, or the node has stopped.
     pub(crate) fn start(router: &Arc<Router>, name: &Atom) -> Option<(Self, Process)> {
         let inner = router.new_process(None);
         let process = Process::new(Arc::clone(router), Arc::clone(&inner));

@@ -13,26 +13,29 @@ use crate::connection::Connection;
 use crate::establish::deadline::deadline;
 use crate::router::Router;
 
-/// How long after the limit the node may take to end. Only a waker that does not return takes this long.
+/// How long after the limit the node may take to end. Only a waker that does not return takes this
+/// long.
 const GRACE: Duration = Duration::from_secs(4);
 
-/// How long the node's tasks may take after they were told to end. A [`Resolve`](crate::Resolve) that blocks its thread takes
-/// longer.
+/// How long the node's tasks may take after they were told to end. A [`Resolve`](crate::Resolve)
+/// that blocks its thread takes longer.
 const GRACE_OF_TASKS: Duration = Duration::from_millis(700);
 
 /// How a shutdown went.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Shutdown {
-    /// The connections that were cut at the limit, and those that were lost before everything was sent.
+    /// The connections that were cut at the limit, and those that were lost before everything was
+    /// sent.
     pub cut: Vec<Cut>,
-    /// The nodes that were still being dialled, and the signals (links, monitors, exits) that waited for them. Messages
-    /// do not count: their senders wait, and get an error.
+    /// The nodes that were still being dialled, and the signals (links, monitors, exits) that
+    /// waited for them. Messages do not count: their senders wait, and get an error.
     pub unreached: Vec<Unreached>,
-    /// The processes that still run, because their futures do not await anything. Nothing else can end them.
+    /// The processes that still run, because their futures do not await anything. Nothing else can
+    /// end them.
     pub processes: Vec<Pid>,
-    /// Other tasks that still run, in words (`dialling app@10.0.0.1`): a resolver or a waker of the program does not
-    /// return.
+    /// Other tasks that still run, in words (`dialling app@10.0.0.1`): a resolver or a waker of the
+    /// program does not return.
     pub tasks: Vec<String>,
 }
 
@@ -42,7 +45,8 @@ pub struct Shutdown {
 pub struct Cut {
     /// The node at the other end.
     pub peer: NodeName,
-    /// Bytes of messages to it that were not sent. 0: everything was sent, and it did not close the connection.
+    /// Bytes of messages to it that were not sent. 0: everything was sent, and it did not close the
+    /// connection.
     pub unsent: usize,
 }
 
@@ -57,22 +61,25 @@ pub struct Unreached {
 }
 
 impl Shutdown {
-    /// Whether everything was sent, every peer has closed its connection, and nothing runs any more.
+    /// Whether everything was sent, every peer has closed its connection, and nothing runs any
+    /// more.
     pub fn is_clean(&self) -> bool {
         self.cut.is_empty() && self.processes.is_empty() && self.tasks.is_empty()
     }
 }
 
 impl Node {
-    /// Ends the node without loss. It makes no new connections, gives its name back to the port mapper, ends its
-    /// processes for the reason `shutdown`, sends everything that is queued, and closes its connections. At half the
-    /// limit it closes them even if a process has not ended. At the limit it cuts them.
+    /// Ends the node without loss. It makes no new connections, gives its name back to the port
+    /// mapper, ends its processes for the reason `shutdown`, sends everything that is queued, and
+    /// closes its connections. At half the limit it closes them even if a process has not ended. At
+    /// the limit it cuts them.
     ///
-    /// Returns at most about 1 s after the limit, or 4 s if a waker does not return. The result and the log name what
-    /// was cut or still runs.
+    /// Returns at most about 1 s after the limit, or 4 s if a waker does not return. The result and
+    /// the log name what was cut or still runs.
     ///
-    /// Nothing else of the node is left then: no task, no port, no registration. Other handles are those of a node
-    /// without connections. Cancel safe: the shutdown goes on, also if a process of this node has called it.
+    /// Nothing else of the node is left then: no task, no port, no registration. Other handles are
+    /// those of a node without connections. Cancel safe: the shutdown goes on, also if a process of
+    /// this node has called it.
     ///
     /// # Panics
     /// Outside of a tokio runtime.

@@ -38,8 +38,9 @@ pub(crate) async fn dial(addr: SocketAddr, limit: Duration) -> Result<TcpStream,
 
 /// Opens a connection without a limit, and sends `first`.
 ///
-/// A connection within one host is open when `connect(2)` returns, although it reports `EINPROGRESS`. So `first` is
-/// written at once, and the peer handles it while this side registers the socket with the runtime.
+/// A connection within one host is open when `connect(2)` returns, although it reports
+/// `EINPROGRESS`. So `first` is written at once, and the peer handles it while this side registers
+/// the socket with the runtime.
 pub(crate) async fn connect(addr: SocketAddr, first: &[u8]) -> Result<TcpStream, DialError> {
     let opened = async {
         let (stream, sent) = begin(addr, first)?;
@@ -88,8 +89,9 @@ pub(crate) async fn ended(stream: &mut TcpStream) {
     while !matches!(stream.read(&mut ignored).await, Ok(0) | Err(_)) {}
 }
 
-/// Accepts the next connection. `place` names the listener in the log, and `make_room` is called when no file descriptor is
-/// left. After an error it pauses, because an immediate retry would fail again.
+/// Accepts the next connection. `place` names the listener in the log, and `make_room` is called
+/// when no file descriptor is left. After an error it pauses, because an immediate retry would fail
+/// again.
 pub(crate) async fn accept(
     listener: &TcpListener,
     place: &str,
@@ -123,8 +125,8 @@ pub(crate) fn set_up(socket: &Socket) {
     limit_unsent(socket, true);
 }
 
-/// Limits the unsent bytes in the socket buffer (`TCP_NOTSENT_LOWAT`), so that small frames can overtake large ones, or
-/// removes the limit. socket2 has this option only for Linux.
+/// Limits the unsent bytes in the socket buffer (`TCP_NOTSENT_LOWAT`), so that small frames can
+/// overtake large ones, or removes the limit. socket2 has this option only for Linux.
 #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
 pub(crate) fn limit_unsent(socket: &Socket, limited: bool) {
     let unsent = if limited { UNSENT } else { 0 };
@@ -134,8 +136,8 @@ pub(crate) fn limit_unsent(socket: &Socket, limited: bool) {
     }
 }
 
-/// At most this many unsent bytes are in the socket buffer. They last for 50 µs at 10 Gbit/s, while the writing task
-/// wakes up.
+/// At most this many unsent bytes are in the socket buffer. They last for 50 µs at 10 Gbit/s, while
+/// the writing task wakes up.
 pub(crate) const UNSENT: u32 = 64 << 10;
 
 /// Turns on keepalive for connections that have neither ticks nor a limit.
@@ -146,8 +148,9 @@ pub(crate) fn keep_alive(stream: &TcpStream) {
     }
 }
 
-/// Listens on every one of `addrs`. Port 0 in the first takes a free one, and 0 in another takes the first one's. An IPv6
-/// socket takes IPv6 only, so that `0.0.0.0` and `::` can be bound side by side on one port.
+/// Listens on every one of `addrs`. Port 0 in the first takes a free one, and 0 in another takes
+/// the first one's. An IPv6 socket takes IPv6 only, so that `0.0.0.0` and `::` can be bound side by
+/// side on one port.
 pub(crate) fn listen(addrs: impl IntoIterator<Item = SocketAddr>) -> io::Result<Vec<TcpListener>> {
     let mut listeners: Vec<TcpListener> = Vec::new();
     for mut addr in addrs {

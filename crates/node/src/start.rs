@@ -23,8 +23,8 @@ use crate::router::{Router, accept_all};
 use crate::{Node, NodeBuilder, Target, TlsError, socket};
 
 impl NodeBuilder<Cookie> {
-    /// Starts the node, which listens and registers if it is configured so. Without a port mapper it works too, and
-    /// registers later.
+    /// Starts the node, which listens and registers if it is configured so. Without a port mapper
+    /// it works too, and registers later.
     ///
     /// # Errors
     /// When an address cannot be listened on, or another node has the name, or there is no
@@ -87,9 +87,9 @@ impl NodeBuilder<Cookie> {
 }
 
 impl NodeBuilder<Cookie, Nameless> {
-    /// Connects to `giver`, which gives the node its name and creation. The node is hidden and does not listen. It has
-    /// the name as long as that connection exists. Then all other connections end too, and the node cannot connect any
-    /// more: start a new one.
+    /// Connects to `giver`, which gives the node its name and creation. The node is hidden and does
+    /// not listen. It has the name as long as that connection exists. Then all other connections
+    /// end too, and the node cannot connect any more: start a new one.
     ///
     /// # Errors When `giver` cannot be reached, or gives no name.
     pub async fn start_through(self, giver: &Target) -> Result<Node, StartError> {

@@ -2,7 +2,8 @@
 
 use std::task::Waker;
 
-/// Tasks to wake. A waker may be any code of the program and call the node again, so none is woken, or dropped, under a lock.
+/// Tasks to wake. A waker may be any code of the program and call the node again, so none is woken,
+/// or dropped, under a lock.
 #[derive(Debug, Default)]
 #[must_use]
 pub(crate) struct Wakers {

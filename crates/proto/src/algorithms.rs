@@ -5,8 +5,8 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-/// `ECDSA with SHA-512 by a key of type P-521, which is not supported`. The arguments are the contents
-/// of an `AlgorithmIdentifier` (RFC 5280, section 4.1.1.2).
+/// `ECDSA with SHA-512 by a key of type P-521, which is not supported`. The arguments are the
+/// contents of an `AlgorithmIdentifier` (RFC 5280, section 4.1.1.2).
 pub fn unsupported(signature: &[u8], key: Option<&[u8]>) -> String {
     let key = key.map(|key| format!(" by a key of type {}", name(key)));
     let signature = name(signature);

@@ -1,11 +1,12 @@
-//! Keeps text from outside from forging a log line, steering a terminal or reversing what follows it.
+//! Keeps text from outside from forging a log line, steering a terminal or reversing what follows
+//! it.
 //!
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use alloc::string::String;
 
-/// Like [`char::is_control`], and also true for Unicode's `Bidi_Control` (UAX #9, section 2) and for
-/// the separators of lines and paragraphs.
+/// Like [`char::is_control`], and also true for Unicode's `Bidi_Control` (UAX #9, section 2) and
+/// for the separators of lines and paragraphs.
 pub fn is_control(c: char) -> bool {
     c.is_control()
         || matches!(

@@ -141,8 +141,8 @@ pub enum NameForm {
     Long,
 }
 
-/// The part of a node's name that its operator chooses. The node and the agents that look for it use the same function
-/// to make it from a string, so they agree.
+/// The part of a node's name that its operator chooses. The node and the agents that look for it
+/// use the same function to make it from a string, so they agree.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Basename(String);
 

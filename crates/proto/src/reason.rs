@@ -20,7 +20,8 @@ pub enum Reason {
         /// What is wrong with it.
         detail: String,
     },
-    /// One side uses short names, the other long ones. With equal forms, a host doesn't fit that form.
+    /// One side uses short names, the other long ones. With equal forms, a host doesn't fit that
+    /// form.
     NameForm {
         /// The form that this side uses.
         ours: NameForm,
@@ -121,7 +122,8 @@ pub enum Reason {
     Left,
 }
 
-/// Causes that share a variant with another one, because `Reason` can't gain variants. No part of the stable API.
+/// Causes that share a variant with another one, because `Reason` can't gain variants. No part of
+/// the stable API.
 #[doc(hidden)]
 impl Reason {
     /// The nodes have short names, and the requested name has an address or a full host name.

@@ -61,7 +61,8 @@ pub enum Action {
         /// The peer.
         peer: NodeName,
     },
-    /// Read the list of all links; then [`crate::Engine::audit`], or [`crate::Engine::audit_failed`].
+    /// Read the list of all links; then [`crate::Engine::audit`], or
+    /// [`crate::Engine::audit_failed`].
     Audit,
 }
 

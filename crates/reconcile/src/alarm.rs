@@ -1,5 +1,5 @@
-//! Finds answers that can't be right, and decides which of several topologies the local node belongs
-//! to.
+//! Finds answers that can't be right, and decides which of several topologies the local node
+//! belongs to.
 
 use alloc::vec::Vec;
 

@@ -1,5 +1,6 @@
 //! Recognises a node in a container that answers at its host's published ports, but is named after
-//! its address on the container bridge. OTP dials the address in a name, so other hosts can't connect.
+//! its address on the container bridge. OTP dials the address in a name, so other hosts can't
+//! connect.
 //!
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
@@ -36,8 +37,8 @@ pub fn is_published(listed: &NodeName, actual: &NodeName) -> bool {
     listed.ip().is_some_and(|ip| !ip.is_loopback()) && may_be_published(listed, actual)
 }
 
-/// The default networks of Docker and Podman. Docker's later ones, 172.31.0.0/16 and 192.168.0.0/16,
-/// are left out: the default VPC of AWS and most LANs use them.
+/// The default networks of Docker and Podman. Docker's later ones, 172.31.0.0/16 and
+/// 192.168.0.0/16, are left out: the default VPC of AWS and most LANs use them.
 pub const fn is_bridge(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => matches!(ip.octets(), [172, 17..=30, ..] | [10, 88 | 89, ..]),
@@ -71,8 +72,8 @@ impl Engine {
         Some((listed.clone(), Reason::NameMismatch { actual }))
     }
 
-    /// The node at `listed` has our own name. The first container of every host gets the same bridge
-    /// address, so it may be another node.
+    /// The node at `listed` has our own name. The first container of every host gets the same
+    /// bridge address, so it may be another node.
     pub(crate) fn note_own_bridge_address(&mut self, id: &TopologyId, listed: &NodeName) {
         let member = self.topologies.get(id).and_then(|t| t.members.get(listed));
         let source = member.and_then(|member| member.presence.now().next());

@@ -5,9 +5,9 @@ use core::time::Duration;
 /// The options. `Default` has the documented defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Config {
-    /// How many dials our node makes at once, to hidden peers or in a partial mesh. Others go one at
-    /// a time. A dial inside a BEAM lasts until the peer answers. The engine only passes this value
-    /// on to the driver. Default 64.
+    /// How many dials our node makes at once, to hidden peers or in a partial mesh. Others go one
+    /// at a time. A dial inside a BEAM lasts until the peer answers. The engine only passes this
+    /// value on to the driver. Default 64.
     pub max_connects: usize,
     /// How many attempts run at once. Most are our own probes that wait for dead peers. The limit
     /// is high so that dead peers don't delay live ones, and is half of the 1024 sockets that a
@@ -92,8 +92,8 @@ pub enum OnRemoved {
     /// file.
     #[default]
     Keep,
-    /// No node leaves, our own included, and living peers are dialled as if they were listed. `"keep"` in
-    /// the file.
+    /// No node leaves, our own included, and living peers are dialled as if they were listed.
+    /// `"keep"` in the file.
     KeepAll,
     /// `disconnect_node`. With `prevent_overlapping_partitions` (default since OTP 25) this can cut
     /// other links of the mesh for a moment.

@@ -1,7 +1,7 @@
 //! Finds the linked nodes that have *departed*: a source listed them, and no source lists them now.
 //!
-//! libcluster would disconnect such a node. The agent [knocks](crate::healing::joiner) first. A failed
-//! or empty answer, the first answer after a pause, and a reload are no departure.
+//! libcluster would disconnect such a node. The agent [knocks](crate::healing::joiner) first. A
+//! failed or empty answer, the first answer after a pause, and a reload are no departure.
 
 use core::time::Duration;
 
@@ -10,8 +10,9 @@ use trunkline_proto::NodeName;
 use crate::Engine;
 use crate::evidence::{Kind, SourceId, TopologyId};
 
-/// A source that has let a living node depart is distrusted for this time: it causes no departure. Meanwhile each
-/// living node that it skips renews that. One skip alone is an ordinary failed readiness probe.
+/// A source that has let a living node depart is distrusted for this time: it causes no departure.
+/// Meanwhile each living node that it skips renews that. One skip alone is an ordinary failed
+/// readiness probe.
 const DISTRUST: Duration = Duration::from_secs(2 * 60);
 
 impl Engine {

@@ -46,7 +46,8 @@ pub enum Event {
         /// How many are listed, self included.
         total: usize,
     },
-    /// Good answers that can't be right. If a deploy can explain them, the status shows them earlier.
+    /// Good answers that can't be right. If a deploy can explain them, the status shows them
+    /// earlier.
     Alarm {
         /// The topology.
         topology: TopologyId,

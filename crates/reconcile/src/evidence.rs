@@ -15,8 +15,9 @@ pub type Labels = BTreeMap<String, String>;
 /// existing link stays.
 pub const NOT_DIALLED: &str = "not_dialled";
 
-/// The note of an answer from a registry that doesn't show the entry which the local node wrote. Such
-/// an answer neither raises nor ends an alarm: the source reports the cause if the entry stays absent.
+/// The note of an answer from a registry that doesn't show the entry which the local node wrote.
+/// Such an answer neither raises nor ends an alarm: the source reports the cause if the entry stays
+/// absent.
 pub const OWN_ENTRY_UNSEEN: &str = "the entry of our own node is written, but not listed";
 
 /// The start of the note of a source that polls because it may not watch. Nothing is wrong, so the

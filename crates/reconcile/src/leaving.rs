@@ -16,9 +16,9 @@ use crate::topology::Stays;
 use crate::{Action, Engine, Event, OnRemoved};
 
 impl Engine {
-    /// The local node leaves when a source with complete answers listed it once and all sources have
-    /// missed it often and long enough. It stays if the source is not believed, and as long as it
-    /// can't leave.
+    /// The local node leaves when a source with complete answers listed it once and all sources
+    /// have missed it often and long enough. It stays if the source is not believed, and as long as
+    /// it can't leave.
     pub(crate) fn judge_self(&mut self, id: &TopologyId) {
         let misses = self.config.removal_misses;
         let Some(topology) = self.topologies.get_mut(id) else {
@@ -56,8 +56,8 @@ impl Engine {
     }
 
     /// Whether every peer that was ever connected has been connected for a grace. A database that
-    /// is cut off from its members, or has just started, names none. The local node would then leave
-    /// although they need it.
+    /// is cut off from its members, or has just started, names none. The local node would then
+    /// leave although they need it.
     fn is_settled(&self) -> bool {
         let grace = self.config.removal_grace;
         let lasts = |since: &Instant| self.now.saturating_since(*since) >= grace;

@@ -40,8 +40,8 @@ impl Engine {
         self.membership
     }
 
-    /// Sets the membership of the local node. Only a joined node dials. The links of a node that has
-    /// left are ended by the caller, and their end is not reported.
+    /// Sets the membership of the local node. Only a joined node dials. The links of a node that
+    /// has left are ended by the caller, and their end is not reported.
     pub fn set_membership(&mut self, now: Instant, membership: Membership) {
         self.advance(now);
         if self.membership == membership {
@@ -54,8 +54,9 @@ impl Engine {
         self.say(Event::Membership { node, membership });
     }
 
-    /// Reports a new link to a listed peer. After our node has left, only the first one is reported:
-    /// `global` makes the others. That report waits, because `leave` may still end the link.
+    /// Reports a new link to a listed peer. After our node has left, only the first one is
+    /// reported: `global` makes the others. That report waits, because `leave` may still end the
+    /// link.
     pub(crate) fn say_connected(&mut self, peer: NodeName) {
         if self.membership != Membership::Left {
             self.say(Event::Connected { peer });

@@ -20,10 +20,11 @@ pub const FIX: &str = "node_basename = \"learn\" in the topology joins all image
 /// The first 16 bits of every address in Fly's private networks.
 const FLY_PREFIX: u16 = 0xfdaa;
 
-/// The part before the `@` of the node that runs in place of `peer`, if `reason` shows another image.
+/// The part before the `@` of the node that runs in place of `peer`, if `reason` shows another
+/// image.
 ///
-/// Nodes on Fly are called `<app>-<release>`. Both parts may contain a `-`, so only the first word is
-/// compared. `<app>` beside `<app>-<release>` is a wrong basename, which no deploy ends.
+/// Nodes on Fly are called `<app>-<release>`. Both parts may contain a `-`, so only the first word
+/// is compared. `<app>` beside `<app>-<release>` is a wrong basename, which no deploy ends.
 pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
     let (Reason::NotRegistered { alive, registered }, Some(IpAddr::V6(ip))) = (reason, peer.ip())
     else {

@@ -10,8 +10,8 @@ use crate::timer::rebased;
 /// Route 53 answers with at most this many records, which it chooses at random.
 const ROUTE_53: usize = 8;
 
-/// Our node is missing once random samples should have contained it this many times. Chance does that
-/// less than once in 400 million times.
+/// Our node is missing once random samples should have contained it this many times. Chance does
+/// that less than once in 400 million times.
 const EXPECTED: usize = 20;
 
 /// A cache repeats one sample for its TTL, which is seldom above 300 s. An answer that lasts longer

@@ -44,8 +44,8 @@ pub struct TopologyStatus {
     pub own_labels: Labels,
     /// What is wrong with its answers.
     pub alarm: Option<Alarm>,
-    /// Why the local node stays although it is no longer listed: it could not leave, or a database on it needs the
-    /// others.
+    /// Why the local node stays although it is no longer listed: it could not leave, or a database
+    /// on it needs the others.
     pub stays: Option<String>,
     /// Nodes listed now, self included.
     pub listed: usize,

@@ -1,5 +1,5 @@
-//! Checks invariant B of ADR 14 at each disconnect. It reads the source's answers a second time, apart
-//! from the engine. No node here has a database, so that guard isn't checked.
+//! Checks invariant B of ADR 14 at each disconnect. It reads the source's answers a second time,
+//! apart from the engine. No node here has a database, so that guard isn't checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -76,7 +76,8 @@ pub enum Fault {
     Visitor(usize, usize),
     /// The same, but it calls the second node every second.
     Laptop(usize, usize),
-    /// These nodes start as a mesh of another cluster with the same cookie. They end with the fault.
+    /// These nodes start as a mesh of another cluster with the same cookie. They end with the
+    /// fault.
     Foreign(Vec<usize>),
 }
 

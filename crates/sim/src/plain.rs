@@ -1,8 +1,8 @@
 //! Plain dialling: the node connects each listed name every five seconds.
 //!
-//! With complete answers it models libcluster, which disconnects what has left the list, and takes a
-//! failed DNS lookup for an empty list. With samples half of libcluster's clusters never become whole,
-//! so there it models dns_cluster, which never disconnects.
+//! With complete answers it models libcluster, which disconnects what has left the list, and takes
+//! a failed DNS lookup for an empty list. With samples half of libcluster's clusters never become
+//! whole, so there it models dns_cluster, which never disconnects.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,8 +25,8 @@ pub(crate) struct Dialler {
 }
 
 impl Dialler {
-    /// It starts with its node, and asks the source at once. The first nodes of a world are spread over
-    /// one interval: real ones don't poll in the same instant.
+    /// It starts with its node, and asks the source at once. The first nodes of a world are spread
+    /// over one interval: real ones don't poll in the same instant.
     pub(crate) fn start(node: usize, shared: &mut Shared) -> Self {
         let life = shared.number();
         let spread = shared.interval * u32::from(shared.now == Instant::ZERO);

@@ -96,7 +96,8 @@ impl Generator {
         }
     }
 
-    /// A healthy node looks faulty: it is overloaded, or some list lacks it or lags. A blip follows.
+    /// A healthy node looks faulty: it is overloaded, or some list lacks it or lags. A blip
+    /// follows.
     fn lookalike(&mut self, nodes: usize) -> [TimedFault; 2] {
         let (agent, node) = self.pair(nodes);
         let mut first = self.timed(nodes);

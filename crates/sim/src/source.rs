@@ -31,7 +31,8 @@ impl Source {
         }
     }
 
-    /// Cuts an answer down to a sample, if the source gives those. `below` draws a number below its argument.
+    /// Cuts an answer down to a sample, if the source gives those. `below` draws a number below its
+    /// argument.
     pub(crate) fn sample(self, answer: &mut Answer, below: impl Fn(usize) -> usize) {
         while self == Self::Samples && answer.peers.len() > SAMPLE {
             answer.peers.remove(below(answer.peers.len()));

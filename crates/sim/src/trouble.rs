@@ -74,8 +74,8 @@ const ARRIVAL: Duration = Duration::from_secs(2);
 /// The margin for an arrival without an agent: one polling interval more.
 const BARE_ARRIVAL: Duration = Duration::from_secs(7);
 
-/// The margin for an arrival beside overloaded members: the deadline of a join that is being tested,
-/// and one call.
+/// The margin for an arrival beside overloaded members: the deadline of a join that is being
+/// tested, and one call.
 const OVERLOADED: Duration = Duration::from_secs(6);
 
 /// The margin where a path that drops packets has to be tested, or OTP throws a node out.

@@ -70,11 +70,13 @@ impl fmt::Display for Line {
 pub enum Rule {
     /// Each node dials every listed one that it has no link to.
     Redial,
-    /// `joins = "auto"`: only a peer with a known fault is tested ([`trunkline_reconcile::healing`]).
+    /// `joins = "auto"`: only a peer with a known fault is tested
+    /// ([`trunkline_reconcile::healing`]).
     Auto,
     /// `joins = "tested"`: two meshes are joined only if the join will hold.
     Tested,
-    /// There are no agents. Each node dials every listed one every five seconds, as the libraries do.
+    /// There are no agents. Each node dials every listed one every five seconds, as the libraries
+    /// do.
     Plain,
 }
 
@@ -98,7 +100,8 @@ impl World {
         Self::beside(Otp::new(otp, seed), config, rule, Source::Api, seed)
     }
 
-    /// The same for existing nodes and any source, at time zero. Nodes that don't run are not listed.
+    /// The same for existing nodes and any source, at time zero. Nodes that don't run are not
+    /// listed.
     pub fn beside(otp: Otp, config: Config, rule: Rule, source: Source, seed: u64) -> Self {
         let nodes = otp.len();
         let mut world = Self {
@@ -131,7 +134,8 @@ impl World {
         self.shared.interval = interval;
     }
 
-    /// Changes each input of the joiners from now on, to show that the checks notice a faulty agent.
+    /// Changes each input of the joiners from now on, to show that the checks notice a faulty
+    /// agent.
     pub fn falsify_inputs(&mut self, falsify: fn(Input) -> Input) {
         self.shared.falsify = falsify;
     }

@@ -1,4 +1,5 @@
-//! Finds the certificate that ends first in a node's chains. For Trunkline's own crates, and no part of the stable API.
+//! Finds the certificate that ends first in a node's chains. For Trunkline's own crates, and no
+//! part of the stable API.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -76,8 +77,9 @@ impl Held {
         list.as_list()?.iter().map(read).collect()
     }
 
-    /// Of the node's own certificates and their issuers, the one that ends first. If a CA ends at the same time it is the
-    /// CA, because it has to be renewed first. `None` without an own certificate, or when one is malformed.
+    /// Of the node's own certificates and their issuers, the one that ends first. If a CA ends at
+    /// the same time it is the CA, because it has to be renewed first. `None` without an own
+    /// certificate, or when one is malformed.
     #[must_use]
     pub fn earliest(all: &[Self]) -> Option<Earliest> {
         let each: Option<Vec<_>> = chains(all).map(Self::end).collect();

@@ -108,8 +108,9 @@ fn identity(
 /// ring's suites. The order decides which common suite is used, on both ends.
 fn provider(role: &Role) -> Result<Arc<CryptoProvider>, Failed> {
     let mut provider = ring::default_provider();
-    // TLS 1.2 never changes a connection's keys, and rustls ends the connection after 2^24 records under one key of
-    // AES-GCM, which a busy pair of nodes reaches within hours. ChaCha20 has no such limit. TLS 1.3 changes keys.
+    // TLS 1.2 never changes a connection's keys, and rustls ends the connection after 2^24 records
+    // under one key of AES-GCM, which a busy pair of nodes reaches within hours. ChaCha20 has no
+    // such limit. TLS 1.3 changes keys.
     provider
         .cipher_suites
         .sort_by_key(|suite| suite.tls13().is_none() && !name(*suite).contains("CHACHA20"));
@@ -132,8 +133,8 @@ fn name(suite: SupportedCipherSuite) -> String {
     format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
 }
 
-/// OpenSSL's name of a suite, `ECDHE-RSA-AES256-GCM-SHA384`, from that or from IANA's. OpenSSL has no other names for those
-/// of TLS 1.3, which differ here from both in their dashes.
+/// OpenSSL's name of a suite, `ECDHE-RSA-AES256-GCM-SHA384`, from that or from IANA's. OpenSSL has
+/// no other names for those of TLS 1.3, which differ here from both in their dashes.
 fn openssl(name: &str) -> String {
     let name = name.replace("TLS_ECDHE", "ECDHE").replace("_WITH", "");
     let name = name.replace("AES_", "AES").replace('_', "-");

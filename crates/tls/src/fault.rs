@@ -20,7 +20,8 @@ pub enum Side {
     Called,
 }
 
-/// The reason in the error of a read or write that rustls refused; `None` for an error of the socket.
+/// The reason in the error of a read or write that rustls refused; `None` for an error of the
+/// socket.
 ///
 /// With TLS 1.3 a caller learns only after its handshake that the other node refuses it.
 #[must_use]

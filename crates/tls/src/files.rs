@@ -14,7 +14,8 @@ use zeroize::Zeroizing;
 use crate::TlsError;
 use crate::names::issuer_and_subject;
 
-/// Many times the size of a file with all public authorities. A wrong path (`/dev/zero`) must not fill memory.
+/// Many times the size of a file with all public authorities. A wrong path (`/dev/zero`) must not
+/// fill memory.
 const MAX_FILE: u64 = 4 << 20;
 
 /// Certificates in the chain that this node shows.
@@ -54,7 +55,8 @@ pub(crate) fn authorities(path: &Path) -> Result<RootCertStore, TlsError> {
     Ok(roots)
 }
 
-/// The certificate that this node shows, with its chain, and its key. As in OTP, `cacertfile` completes the chain.
+/// The certificate that this node shows, with its chain, and its key. As in OTP, `cacertfile`
+/// completes the chain.
 pub(crate) fn identity(
     certfile: &Path,
     keyfile: &Path,

@@ -9,7 +9,8 @@ use trunkline_proto::{Reason, TlsFault};
 use crate::options::HostCheck;
 use crate::{Names, Side, Tls};
 
-/// Begins a call to the node on `host`, the part of its name after the `@`. [`explain`](crate::explain) needs the side.
+/// Begins a call to the node on `host`, the part of its name after the `@`.
+/// [`explain`](crate::explain) needs the side.
 ///
 /// # Errors
 /// When the options or their files are unusable.
@@ -35,8 +36,9 @@ pub fn called(tls: &Tls) -> Result<ServerConnection, Reason> {
     ServerConnection::new(config).map_err(setup)
 }
 
-/// `inet_tls_dist:verify_client/3`: the certificate of a caller must contain its address or a host of the allow-list.
-/// Without that option, without a certificate and without an allow-list every caller passes.
+/// `inet_tls_dist:verify_client/3`: the certificate of a caller must contain its address or a host
+/// of the allow-list. Without that option, without a certificate and without an allow-list every
+/// caller passes.
 ///
 /// # Errors
 /// When the certificate is for other hosts.

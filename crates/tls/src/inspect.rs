@@ -54,7 +54,8 @@ impl Tls {
         })
     }
 
-    /// Runs a handshake in memory between two nodes with these options. The called one is on `host`.
+    /// Runs a handshake in memory between two nodes with these options. The called one is on
+    /// `host`.
     ///
     /// # Errors
     /// When one of them refuses the other.

@@ -1,8 +1,9 @@
 //! Distribution over TLS as `-proto_dist inet_tls` speaks it, without the connection.
 //!
-//! [`Tls`] holds the certificates that a node shows and those that it trusts. [`calling`] and [`called`] begin a handshake
-//! with it, which the caller carries out over a socket; [`explain`] names the reason when that fails. Ciphers, versions and
-//! the check of host names are OTP's: see `docs/guides/tls.md`.
+//! [`Tls`] holds the certificates that a node shows and those that it trusts. [`calling`] and
+//! [`called`] begin a handshake with it, which the caller carries out over a socket; [`explain`]
+//! names the reason when that fails. Ciphers, versions and the check of host names are OTP's: see
+//! `docs/guides/tls.md`.
 
 #[doc(hidden)]
 pub mod chain;
@@ -31,8 +32,8 @@ use self::reload::Reloaded;
 
 /// The certificates that a node shows and the authorities that it trusts, for both directions.
 ///
-/// The files are read for each connection: one made after a renewal shows the new certificate. While new files are
-/// unusable, the last good ones stay in use.
+/// The files are read for each connection: one made after a renewal shows the new certificate.
+/// While new files are unusable, the last good ones stay in use.
 #[derive(Clone)]
 pub struct Tls(Arc<Inner>);
 
@@ -68,8 +69,8 @@ impl TlsError {
     }
 }
 
-/// Options for [`Tls`], with one certificate for both directions. Relative paths start at the current directory. For
-/// further options of OTP use [`Tls::from_optfile`].
+/// Options for [`Tls`], with one certificate for both directions. Relative paths start at the
+/// current directory. For further options of OTP use [`Tls::from_optfile`].
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct TlsBuilder {
@@ -78,14 +79,15 @@ pub struct TlsBuilder {
 }
 
 impl TlsBuilder {
-    /// The authorities (PEM) that sign the peers' certificates. Required unless [`verify`](Self::verify) is `false`.
+    /// The authorities (PEM) that sign the peers' certificates. Required unless
+    /// [`verify`](Self::verify) is `false`.
     pub fn cacertfile(mut self, path: impl Into<PathBuf>) -> Self {
         self.role.cacertfile = Some(path.into());
         self
     }
 
-    /// The certificate (PEM) that this node shows, with its chain. Required to accept calls, and to call nodes that
-    /// demand a certificate.
+    /// The certificate (PEM) that this node shows, with its chain. Required to accept calls, and to
+    /// call nodes that demand a certificate.
     pub fn certfile(mut self, path: impl Into<PathBuf>) -> Self {
         self.role.certfile = Some(path.into());
         self
@@ -97,22 +99,22 @@ impl TlsBuilder {
         self
     }
 
-    /// Whether a called node must show a certificate of the authorities that contains the host part of its name.
-    /// Default: yes.
+    /// Whether a called node must show a certificate of the authorities that contains the host part
+    /// of its name. Default: yes.
     pub fn verify(mut self, verify: bool) -> Self {
         self.role.verify = Some(verify);
         self
     }
 
-    /// Whether callers must show a certificate of the authorities. Default: no, as in OTP, where the cookie admits
-    /// them.
+    /// Whether callers must show a certificate of the authorities. Default: no, as in OTP, where
+    /// the cookie admits them.
     pub fn mutual(mut self, mutual: bool) -> Self {
         self.mutual = mutual;
         self
     }
 
-    /// The name that certificates of called nodes must contain, also sent as SNI. Default: the host part of the called
-    /// node's name. `None`: any name.
+    /// The name that certificates of called nodes must contain, also sent as SNI. Default: the host
+    /// part of the called node's name. `None`: any name.
     pub fn server_name(mut self, name: Option<&str>) -> Self {
         self.role.host = match name {
             Some(name) => HostCheck::Name(name.to_owned()),
@@ -150,18 +152,19 @@ impl Tls {
     }
 
     /// OTP's own options, from the file that `-ssl_dist_optfile` names:
-    /// `[{server, […]}, {client, […]}].` It is read once; the files that it names are read for each connection.
+    /// `[{server, […]}, {client, […]}].` It is read once; the files that it names are read for each
+    /// connection.
     ///
     /// # Errors
-    /// When the file has another form, names unusable files, or contains an option that is unknown or whose absence would
-    /// weaken a check.
+    /// When the file has another form, names unusable files, or contains an option that is unknown
+    /// or whose absence would weaken a check.
     pub fn from_optfile(path: impl AsRef<Path>) -> Result<Self, TlsError> {
         let path = path.as_ref();
         Self::of_roles(path.display().to_string(), options::read(path)?)
     }
 
-    /// OTP's own options, from the words after `-ssl_dist_opt`: `server_certfile /path client_verify verify_peer`.
-    /// `origin` names their place in errors.
+    /// OTP's own options, from the words after `-ssl_dist_opt`:
+    /// `server_certfile /path client_verify verify_peer`. `origin` names their place in errors.
     ///
     /// # Errors
     /// As [`Tls::from_optfile`].

@@ -1,7 +1,8 @@
 //! The hosts that a certificate is for, by OTP's rules.
 //!
-//! rustls reads subject alternative names only and accepts wildcards there. OTP falls back to the common name, and
-//! accepts wildcards only in that. A probe explains why two OTP nodes don't connect, so it follows their rules.
+//! rustls reads subject alternative names only and accepts wildcards there. OTP falls back to the
+//! common name, and accepts wildcards only in that. A probe explains why two OTP nodes don't
+//! connect, so it follows their rules.
 //!
 //! `x509-parser` would replace [`Der`] and add 18 crates to the binary.
 
@@ -48,9 +49,9 @@ impl Names {
 
     /// Whether the certificate is for this host, the part of a node's name after the `@`.
     ///
-    /// The host must be one of the DNS names. Without alternative names it must match the common name, whose first label
-    /// may contain a wildcard. An address may be among the DNS names, where OTP 25 looks for it, or among the addresses,
-    /// where OTP 27 does.
+    /// The host must be one of the DNS names. Without alternative names it must match the common
+    /// name, whose first label may contain a wildcard. An address may be among the DNS names, where
+    /// OTP 25 looks for it, or among the addresses, where OTP 27 does.
     #[must_use]
     pub fn include(&self, host: &str) -> bool {
         let address: Option<IpAddr> = host.parse().ok();

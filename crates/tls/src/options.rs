@@ -1,8 +1,8 @@
 //! What OTP's option file means: `[{server, Options}, {client, Options}].`, as `-ssl_dist_optfile`
 //! names it.
 //!
-//! Options that only concern OTP's own implementation are skipped. Options without an effect here are logged once. An
-//! option whose absence would weaken a check is an error.
+//! Options that only concern OTP's own implementation are skipped. Options without an effect here
+//! are logged once. An option whose absence would weaken a check is an error.
 
 mod set;
 
@@ -30,7 +30,8 @@ pub(crate) struct Role {
     pub(crate) ciphers: Vec<String>,
     /// A caller's certificate must name a host of the allow-list, or its address.
     pub(crate) verify_client: bool,
-    /// The number of authorities allowed between a certificate and a trusted one. `None`: rustls' limit, six.
+    /// The number of authorities allowed between a certificate and a trusted one. `None`: rustls'
+    /// limit, six.
     pub(crate) depth: Option<usize>,
 }
 

@@ -14,7 +14,8 @@ impl<T> Default for Reloaded<T> {
 }
 
 impl<T> Reloaded<T> {
-    /// Makes the value of the files as they are now. While `make` fails, the last good value stays in use.
+    /// Makes the value of the files as they are now. While `make` fails, the last good value stays
+    /// in use.
     pub(crate) fn get(
         &self,
         make: impl FnOnce() -> Result<T, TlsError>,

@@ -116,7 +116,8 @@ fn refusal(why: webpki::Error) -> rustls::Error {
     }
 }
 
-/// The methods that both traits have. The signature of a certificate that wasn't verified proves nothing.
+/// The methods that both traits have. The signature of a certificate that wasn't verified proves
+/// nothing.
 macro_rules! signatures {
     ($($name:ident)*) => {
         $(fn $name(

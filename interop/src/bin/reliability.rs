@@ -1,4 +1,5 @@
-//! Runs the faults of the reliability laboratory and writes what they cost into `docs/reliability.md`. `cargo xtask reliability` calls it.
+//! Runs the faults of the reliability laboratory and writes what they cost into
+//! `docs/reliability.md`. `cargo xtask reliability` calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -116,7 +117,8 @@ impl Wanted {
         (wanted.only_print || wanted.settings == Settings::default()).then_some(wanted)
     }
 
-    /// A trial that fails doesn't stop the others. Each row is written when it is complete, so that an interrupted run keeps it.
+    /// A trial that fails doesn't stop the others. Each row is written when it is complete, so that
+    /// an interrupted run keeps it.
     fn run(&self) -> Result<()> {
         let rows = self.rows();
         ensure!(!rows.is_empty(), "this table has none of these faults");
@@ -233,7 +235,8 @@ fn complete<'a>(
     })
 }
 
-/// Each trial of these rows once. The runs of a player are far apart, so that a burst of load spoils only one of them.
+/// Each trial of these rows once. The runs of a player are far apart, so that a burst of load
+/// spoils only one of them.
 fn trials(rows: &[Row]) -> Vec<&Trial> {
     let players = rows.iter().flat_map(|row| &row.trials);
     let mut trials = Vec::from_iter(players.flat_map(|(_, trials)| trials));

@@ -1,4 +1,5 @@
-//! A stand-in for `GET /v2/droplets` that follows the published API, injects faults on demand and logs requests.
+//! A stand-in for `GET /v2/droplets` that follows the published API, injects faults on demand and
+//! logs requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -95,7 +96,8 @@ struct Account {
 }
 
 impl Api {
-    /// Serves on port 443 of `host`, with a certificate for `api.digitalocean.com` and the host's private address.
+    /// Serves on port 443 of `host`, with a certificate for `api.digitalocean.com` and the host's
+    /// private address.
     pub fn start(host: &Host, authority: &Certificates) -> Result<Self> {
         let account = Arc::new(Mutex::new(Account {
             droplets: Vec::new(),
@@ -218,7 +220,8 @@ impl Api {
     }
 }
 
-/// The query of `GET /v2/droplets`. A key that the API does not know is an error here, to catch misspelt ones.
+/// The query of `GET /v2/droplets`. A key that the API does not know is an error here, to catch
+/// misspelt ones.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Listing {
@@ -277,7 +280,8 @@ async fn list(
     query: Result<Query<Listing>, axum::extract::rejection::QueryRejection>,
 ) -> Response {
     let listing = query.ok().map(|Query(listing)| listing);
-    // One lock covers the request and its answer, so the log lacks a status only if no answer will come.
+    // One lock covers the request and its answer, so the log lacks a status only if no answer will
+    // come.
     let response = respond(
         &mut lock(&account),
         remote.ip(),

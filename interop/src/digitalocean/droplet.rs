@@ -102,7 +102,8 @@ impl Droplet {
         })
     }
 
-    /// Lists the private address first, as the API does. The API writes `nil` for a private network without a gateway.
+    /// Lists the private address first, as the API does. The API writes `nil` for a private network
+    /// without a gateway.
     fn v4(&self) -> Vec<Value> {
         let private = self.private.map(|address| {
             json!({ "ip_address": address, "netmask": "255.255.255.0", "gateway": "nil", "type": "private" })

@@ -1,4 +1,5 @@
-//! A stand-in for the Cloud Firewalls of the API: `firewalls_list`, `firewalls_add_rules` and `droplets_get` of its OpenAPI description.
+//! A stand-in for the Cloud Firewalls of the API: `firewalls_list`, `firewalls_add_rules` and
+//! `droplets_get` of its OpenAPI description.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;

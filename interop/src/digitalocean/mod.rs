@@ -1,4 +1,5 @@
-//! Stand-ins for what a Droplet talks to: the API ([`Api`]) and its own metadata service ([`metadata`]).
+//! Stand-ins for what a Droplet talks to: the API ([`Api`]) and its own metadata service
+//! ([`metadata`]).
 
 mod api;
 mod droplet;

@@ -75,7 +75,8 @@ impl Drop for Server {
     }
 }
 
-/// Yields connections after their TLS handshake. A slow or failed handshake doesn't delay the others.
+/// Yields connections after their TLS handshake. A slow or failed handshake doesn't delay the
+/// others.
 struct TlsListener {
     address: SocketAddr,
     ready: mpsc::Receiver<(TlsStream<TcpStream>, SocketAddr)>,

@@ -91,7 +91,8 @@ impl Knot {
         }
     }
 
-    /// Makes the running daemon serve these zones, each with a new serial, and waits until its answers show them.
+    /// Makes the running daemon serve these zones, each with a new serial, and waits until its
+    /// answers show them.
     pub(super) fn publish(&mut self, zones: &[Zone]) -> Result<()> {
         self.write(zones)?;
         for zone in zones.iter().filter(|zone| zone.state == State::Expired) {

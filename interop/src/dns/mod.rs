@@ -1,4 +1,5 @@
-//! The DNS of a lab: Knot as a real authoritative server, unbound as a caching resolver, and the faults of both.
+//! The DNS of a lab: Knot as a real authoritative server, unbound as a caching resolver, and the
+//! faults of both.
 //!
 //! Start with [`NameServer`]. A test can put a [`Recursor`] between it and the hosts.
 //! [`Host::resolve_with`](crate::netns::Host::resolve_with) sets which servers a host queries.

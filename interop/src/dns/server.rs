@@ -11,7 +11,8 @@ use crate::netns::Host;
 /// The daemon whose answers [`NameServer::alternate`] mixes in.
 const OTHER_PORT: u16 = 5353;
 
-/// Knot on port 53 of all addresses of a host, over UDP and TCP. Every change is in effect when its call returns.
+/// Knot on port 53 of all addresses of a host, over UDP and TCP. Every change is in effect when its
+/// call returns.
 #[derive(Debug)]
 pub struct NameServer {
     host: Host,
@@ -22,8 +23,8 @@ pub struct NameServer {
 }
 
 impl NameServer {
-    /// Starts a server without zones. A [`Recursor`](super::Recursor) caches its records and negative answers for `ttl`
-    /// seconds.
+    /// Starts a server without zones. A [`Recursor`](super::Recursor) caches its records and
+    /// negative answers for `ttl` seconds.
     pub fn start(host: &Host, ttl: u32) -> Result<Self> {
         let mut knot = Knot::new(host, PORT, ttl)?;
         knot.start(&[])?;
@@ -41,7 +42,8 @@ impl NameServer {
         &self.host
     }
 
-    /// Replaces the records of the zone `origin` (without the final dot), and ends any fault of that zone.
+    /// Replaces the records of the zone `origin` (without the final dot), and ends any fault of
+    /// that zone.
     pub fn serve(&mut self, origin: &str, records: Vec<Record>) -> Result<()> {
         self.set(origin, Some(records), State::Served)
     }
@@ -59,7 +61,8 @@ impl NameServer {
         zone.map_or(&[], |zone| &zone.records)
     }
 
-    /// From now on queries for the zone get SERVFAIL, as when a secondary server has lost its primary for too long.
+    /// From now on queries for the zone get SERVFAIL, as when a secondary server has lost its
+    /// primary for too long.
     pub fn fail(&mut self, origin: &str) -> Result<()> {
         self.set(origin, None, State::Expired)
     }
@@ -94,8 +97,9 @@ impl NameServer {
         self.host.open_firewall()
     }
 
-    /// From now on every second UDP query from one of `clients` for `name` and `kind` (such as `AAAA`) is answered from
-    /// `records` instead of the zone. The first is answered from the zone. Each client and kind is counted separately.
+    /// From now on every second UDP query from one of `clients` for `name` and `kind` (such as
+    /// `AAAA`) is answered from `records` instead of the zone. The first is answered from the zone.
+    /// Each client and kind is counted separately.
     pub fn alternate(
         &mut self,
         origin: &str,
@@ -185,9 +189,9 @@ impl Kind {
     }
 }
 
-/// Redirects every second matching query of this client to the other daemon. The question follows a UDP header of 8
-/// bytes and a DNS header of 12. Its name ends in a zero byte, followed by its type. A name is two bytes longer on the
-/// wire than as a string.
+/// Redirects every second matching query of this client to the other daemon. The question follows a
+/// UDP header of 8 bytes and a DNS header of 12. Its name ends in a zero byte, followed by its
+/// type. A name is two bytes longer on the wire than as a string.
 fn rule(client: IpAddr, name: &str, kind: Kind) -> String {
     let family = if client.is_ipv4() { "ip" } else { "ip6" };
     let end = (8 + 12 + name.len() + 1) * 8;

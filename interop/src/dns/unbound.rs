@@ -15,7 +15,8 @@ use crate::wait;
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// unbound on a host, on port 53 of all its addresses. While its server does not answer it gives SERVFAIL.
+/// unbound on a host, on port 53 of all its addresses. While its server does not answer it gives
+/// SERVFAIL.
 #[derive(Debug)]
 pub struct Recursor {
     host: Host,

@@ -10,7 +10,8 @@ pub const REGIONS: [(&str, u16); 2] = [("sea", 0xac2), ("ewr", 0xab2)];
 pub struct App {
     /// `FLY_APP_NAME`.
     pub name: &'static str,
-    /// The end of the image's tag: `01H3N1Z2K0` of `registry.fly.io/hello-elixir:deployment-01H3N1Z2K0`.
+    /// The end of the image's tag: `01H3N1Z2K0` of
+    /// `registry.fly.io/hello-elixir:deployment-01H3N1Z2K0`.
     pub release: &'static str,
     /// The secret `RELEASE_COOKIE`.
     pub cookie: &'static str,

@@ -1,5 +1,5 @@
-//! A stand-in for Fly.io: machines with `fdaa:` addresses in two regions, each with Fly's environment, and `internal.` in a real name
-//! server, kept in step with the machines that run.
+//! A stand-in for Fly.io: machines with `fdaa:` addresses in two regions, each with Fly's
+//! environment, and `internal.` in a real name server, kept in step with the machines that run.
 //!
 //! Start with [`Fly`]. [`zone`] builds the DNS zone, and [`machine`] describes one machine.
 
@@ -55,7 +55,8 @@ pub const TRUNKLINE: &str = "#!/bin/sh\neval \"$(trunkline env)\"\n";
 pub struct Settings {
     /// Which Erlang.
     pub otp: Otp,
-    /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every link.
+    /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every
+    /// link.
     pub connect_all: bool,
     /// The release's `env.sh`.
     pub env_sh: &'static str,
@@ -83,7 +84,8 @@ impl Default for Settings {
 /// An organization's private network. [`Members`] has the checks that span all machines.
 #[derive(Debug)]
 pub struct Fly {
-    /// The authoritative server of `internal.`, for injecting faults. The network manages its records.
+    /// The authoritative server of `internal.`, for injecting faults. The network manages its
+    /// records.
     pub server: NameServer,
     /// unbound, if the settings ask for it.
     pub recursor: Option<Recursor>,
@@ -137,7 +139,8 @@ impl Fly {
         })
     }
 
-    /// `fly machine clone`: a machine of this app, not started yet. Odd numbers are in one region, even ones in the other.
+    /// `fly machine clone`: a machine of this app, not started yet. Odd numbers are in one region,
+    /// even ones in the other.
     pub fn create(&mut self, n: u8, app: &App) -> Result<()> {
         let host = self.lab.host(n)?;
         let region = REGIONS[usize::from(n + 1) % REGIONS.len()];
@@ -158,15 +161,16 @@ impl Fly {
         Ok(())
     }
 
-    /// Starts machines: they are in the DNS at once, and run `trunkline exec -- bin/fleet_app start`. Waits until their applications answer.
+    /// Starts machines: they are in the DNS at once, and run
+    /// `trunkline exec -- bin/fleet_app start`. Waits until their applications answer.
     pub fn start(&mut self, numbers: &[u8]) -> Result<()> {
-        // Waits for the turn before the machines enter the DNS. Agents would warn about a listed machine whose node
-        // doesn't start.
+        // Waits for the turn before the machines enter the DNS. Agents would warn about a listed
+        // machine whose node doesn't start.
         self.start_in(Turn::of(numbers.len())?, numbers)
     }
 
-    /// Starts machines in a turn that the caller already holds, so that a restarting machine is out of the DNS only
-    /// briefly.
+    /// Starts machines in a turn that the caller already holds, so that a restarting machine is out
+    /// of the DNS only briefly.
     pub fn start_in(&mut self, turn: Turn, numbers: &[u8]) -> Result<()> {
         for n in numbers {
             self.machine_mut(*n).runs = true;
@@ -185,8 +189,9 @@ impl Fly {
         self.members.start(turn, commands)
     }
 
-    /// Stops machines all at once, with the signal that `fly.toml` of a Phoenix app names. They leave the DNS when they
-    /// have ended. The `nodedown`s that they record of each other are skipped, because their order is random.
+    /// Stops machines all at once, with the signal that `fly.toml` of a Phoenix app names. They
+    /// leave the DNS when they have ended. The `nodedown`s that they record of each other are
+    /// skipped, because their order is random.
     ///
     /// # Panics When a machine does not exit cleanly, or recorded any other event first.
     pub fn stop(&mut self, numbers: &[u8]) -> Result<()> {
@@ -221,8 +226,8 @@ impl Fly {
         self.start(numbers)
     }
 
-    /// `fly deploy` in place, as its rolling strategy does: the machine stops and starts with another image and the same address.
-    /// It does not start yet.
+    /// `fly deploy` in place, as its rolling strategy does: the machine stops and starts with
+    /// another image and the same address. It does not start yet.
     pub fn update(&mut self, n: u8, app: &App) {
         let machine = self.machine_mut(n);
         machine.app = app.clone();
@@ -275,8 +280,8 @@ impl Fly {
         self.server.serve(zone::ORIGIN, records)
     }
 
-    /// Warnings and errors of a machine's application, except those that OTP logs about a machine that the test is
-    /// stopping.
+    /// Warnings and errors of a machine's application, except those that OTP logs about a machine
+    /// that the test is stopping.
     pub fn warnings(&self, n: u8) -> Vec<String> {
         stop::warnings(&self.member(n).log(), n, &self.stops)
     }

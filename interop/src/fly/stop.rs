@@ -1,4 +1,5 @@
-//! Recognises the warnings that OTP logs when a node stops, which a test must not count as failures.
+//! Recognises the warnings that OTP logs when a node stops, which a test must not count as
+//! failures.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +35,9 @@ impl Stop {
         }
     }
 
-    /// Whether this stop explains the line that begins at byte `at` of member `n`'s log. Nodes lose a stopping node one
-    /// after the other, and `global` on the first one makes the others drop it too.
+    /// Whether this stop explains the line that begins at byte `at` of member `n`'s log. Nodes lose
+    /// a stopping node one after the other, and `global` on the first one makes the others drop it
+    /// too.
     fn allows(&self, n: u8, at: usize, line: &str) -> bool {
         let begun = self.begun.get(&n).is_some_and(|begun| *begun <= at);
         let ended = self.ended.get(&n).is_some_and(|ended| *ended <= at);
@@ -90,7 +92,8 @@ mod tests {
         let dropped = line("app@one", "app@three");
         assert!(warnings(&dropped, 1, &[stop(0, None)]).is_empty());
         assert!(warnings(&dropped, 1, &[stop(0, Some(dropped.len()))]).is_empty());
-        // Not explained: before the stop, after it, in the log of a later member, and without any stop.
+        // Not explained: before the stop, after it, in the log of a later member, and without any
+        // stop.
         assert_eq!(warnings(&dropped, 1, &[stop(1, None)]).len(), 1);
         assert_eq!(warnings(&dropped, 1, &[stop(0, Some(0))]).len(), 1);
         assert_eq!(warnings(&dropped, 2, &[stop(0, None)]).len(), 1);

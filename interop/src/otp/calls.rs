@@ -19,8 +19,9 @@ pub enum Evaluator {
 }
 
 impl Otp {
-    /// A node like that of [`Otp::of_release`], but [`Otp::eval`] takes calls only: `mod:fun(args)`, whose arguments are terms or
-    /// calls again. `calls:recorded()` are the links that came and went.
+    /// A node like that of [`Otp::of_release`], but [`Otp::eval`] takes calls only:
+    /// `mod:fun(args)`, whose arguments are terms or calls again. `calls:recorded()` are the links
+    /// that came and went.
     ///
     /// # Errors
     /// As [`Otp::start`]; and when there is no `erlc`.
@@ -47,7 +48,8 @@ impl Otp {
         Self::on_loopback(command, epmd, name, cookie, dir)
     }
 
-    /// Removes `erl_eval` from a running node of [`Otp::of_calls`]. Processes that run its code are killed.
+    /// Removes `erl_eval` from a running node of [`Otp::of_calls`]. Processes that run its code are
+    /// killed.
     ///
     /// # Errors
     /// When the node does not answer.

@@ -1,4 +1,5 @@
-//! What the applications on the nodes of a [`Mesh`] do: their start, load, Mnesia, `global` locks and dials.
+//! What the applications on the nodes of a [`Mesh`] do: their start, load, Mnesia, `global` locks
+//! and dials.
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::ops::Range;
@@ -21,7 +22,8 @@ const LOAD_PORT: u16 = 7000;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 impl Mesh {
-    /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and runs no process of normal priority.
+    /// A process of high priority holds the only scheduler of a node. The node keeps ticking, and
+    /// runs no process of normal priority.
     ///
     /// # Errors
     /// When the node does not answer.
@@ -41,7 +43,8 @@ impl Mesh {
         self.signal_load(n)
     }
 
-    /// On these hosts a process of normal priority waits half a second for each turn. The nodes still count as responding.
+    /// On these hosts a process of normal priority waits half a second for each turn. The nodes
+    /// still count as responding.
     ///
     /// # Errors
     /// When a node does not answer.
@@ -61,7 +64,8 @@ impl Mesh {
         hosts.iter().try_for_each(|n| self.signal_load(*n))
     }
 
-    /// The node on this host takes a `global` lock, which needs every connected node. The trial reports that time like the wait for a name.
+    /// The node on this host takes a `global` lock, which needs every connected node. The trial
+    /// reports that time like the wait for a name.
     ///
     /// # Errors
     /// When that takes two minutes.
@@ -73,7 +77,8 @@ impl Mesh {
         Ok(())
     }
 
-    /// How often the running BEAM nodes have called `erlang:disconnect_node/1` or `global:disconnect/0`. OTP calls neither by itself.
+    /// How often the running BEAM nodes have called `erlang:disconnect_node/1` or
+    /// `global:disconnect/0`. OTP calls neither by itself.
     ///
     /// # Errors
     /// When a node does not answer.
@@ -114,7 +119,8 @@ impl Mesh {
         self.machine(n).eval(&call).map(drop)
     }
 
-    /// Whether Mnesia on any node misses another one; `None` when it doesn't run. Mnesia stays partitioned when the links return.
+    /// Whether Mnesia on any node misses another one; `None` when it doesn't run. Mnesia stays
+    /// partitioned when the links return.
     pub(super) fn partitioned(&self) -> Result<Option<bool>> {
         let all = self.mnesia.len();
         let call = format!("length(mnesia:system_info(running_db_nodes)) < {all}");

@@ -1,4 +1,5 @@
-//! Nodes that come to a [`Mesh`] after it has formed: new members, restarted ones, a visitor, and the nodes of another cluster.
+//! Nodes that come to a [`Mesh`] after it has formed: new members, restarted ones, a visitor, and
+//! the nodes of another cluster.
 
 use std::thread;
 use std::time::Duration;
@@ -39,7 +40,8 @@ impl Mesh {
         self.start_listed(&[n], false)
     }
 
-    /// A new member starts, and this returns when its application would start. The trial reports that time like the wait for a name.
+    /// A new member starts, and this returns when its application would start. The trial reports
+    /// that time like the wait for a name.
     ///
     /// # Errors
     /// When it does not start.
@@ -74,7 +76,8 @@ impl Mesh {
         self.restart_node(n)
     }
 
-    /// As [`Mesh::arrive`], but the new node boots with another cookie. Its application sets the right one `after` this time.
+    /// As [`Mesh::arrive`], but the new node boots with another cookie. Its application sets the
+    /// right one `after` this time.
     ///
     /// # Errors
     /// When it does not start.
@@ -101,7 +104,8 @@ impl Mesh {
         Ok(())
     }
 
-    /// Starts the visitor with these flags of `erl`. Its paths to the `unreachable` hosts drop all packets.
+    /// Starts the visitor with these flags of `erl`. Its paths to the `unreachable` hosts drop all
+    /// packets.
     ///
     /// # Errors
     /// When it does not start.
@@ -154,7 +158,8 @@ impl Mesh {
         self.start_hosts(hosts)
     }
 
-    /// Whether a node of [`Mesh::start_staging`] was ever connected to a member; `None` when there is no such node.
+    /// Whether a node of [`Mesh::start_staging`] was ever connected to a member; `None` when there
+    /// is no such node.
     pub fn merged(&self) -> Option<bool> {
         let machines = self.machines.values();
         let staging = machines.filter(|machine| machine.role == Role::Staging);

@@ -1,4 +1,5 @@
-//! A cell of a full table: what one fault cost one player, such as `4 / 10.2; names 0.3 s`. The short table reads its figures back.
+//! A cell of a full table: what one fault cost one player, such as `4 / 10.2; names 0.3 s`. The
+//! short table reads its figures back.
 
 use std::time::Duration;
 
@@ -21,8 +22,8 @@ pub(super) enum Figure {
     Start,
 }
 
-/// The cells of a row, from the runs of each player; `None` when a player has no run. The first player is the agents. A library is
-/// marked where it did better than they did.
+/// The cells of a row, from the runs of each player; `None` when a player has no run. The first
+/// player is the agents. A library is marked where it did better than they did.
 pub fn cells(fault: &'static Fault, runs: &[(Player, Vec<Outcome>)]) -> Option<Vec<String>> {
     let (_, agents) = runs.first()?;
     let cell = |(player, outcomes): &(Player, Vec<Outcome>)| {

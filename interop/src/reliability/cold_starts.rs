@@ -33,8 +33,8 @@ pub const COLD_STARTS: &[Fault] = &[
     },
 ];
 
-/// Boots all nodes, and measures from the start of their players. Node-seconds apart are left out: the search for the largest full mesh
-/// takes too long among so many nodes.
+/// Boots all nodes, and measures from the start of their players. Node-seconds apart are left out:
+/// the search for the largest full mesh takes too long among so many nodes.
 pub(super) fn run(trial: &Trial) -> Result<(Outcome, Mesh)> {
     let mut mesh = Mesh::new(trial.setup.clone())?;
     mesh.power_on()?;

@@ -15,9 +15,11 @@ pub enum Margin {
     Arrival,
     /// One polling interval more for a node without an agent.
     WithoutAgent,
-    /// 5 s where an agent's test is slow or fails, a newcomer's agent can't dial, or OTP throws a node out.
+    /// 5 s where an agent's test is slow or fails, a newcomer's agent can't dial, or OTP throws a
+    /// node out.
     Path,
-    /// The same and a quarter of `net_ticktime`, where OTP's tick ends a link. OTP checks a link only that often.
+    /// The same and a quarter of `net_ticktime`, where OTP's tick ends a link. OTP checks a link
+    /// only that often.
     Tick,
 }
 
@@ -44,7 +46,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Compares the median of each figure; `None` when a player has no run. A merge or a partition in any run counts.
+    /// Compares the median of each figure; `None` when a player has no run. A merge or a partition
+    /// in any run counts.
     pub fn of(fault: &'static Fault, agents: &[Outcome], plain: &[Outcome]) -> Option<Self> {
         Some(Self {
             fault,
@@ -53,7 +56,8 @@ impl Comparison {
         })
     }
 
-    /// The worst verdict of all figures. A merge, a partition or a lasting split that only the agents have is beyond the margin.
+    /// The worst verdict of all figures. A merge, a partition or a lasting split that only the
+    /// agents have is beyond the margin.
     pub fn worst(&self) -> Verdict {
         let (agents, plain) = (&self.agents, &self.plain);
         let split = agents.whole.is_none() && plain.whole.is_some();
@@ -91,7 +95,8 @@ impl Comparison {
         }
     }
 
-    /// The verdict on the time until a cold start is whole. It may take twice as long as with the library.
+    /// The verdict on the time until a cold start is whole. It may take twice as long as with the
+    /// library.
     pub fn whole(&self) -> Verdict {
         match (self.agents.whole, self.plain.whole) {
             (Some(agents), Some(plain)) => verdict(agents, plain, plain),

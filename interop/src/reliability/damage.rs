@@ -34,8 +34,8 @@ impl Mesh {
         Ok(())
     }
 
-    /// Drops every packet between this host and all others until [`Mesh::repair`]. That must come well within `net_ticktime`, so each
-    /// link that is lost counts as wrongful.
+    /// Drops every packet between this host and all others until [`Mesh::repair`]. That must come
+    /// well within `net_ticktime`, so each link that is lost counts as wrongful.
     ///
     /// # Errors
     /// When `nft` refuses.
@@ -65,7 +65,8 @@ impl Mesh {
         self.drop_packets(from, to)
     }
 
-    /// Refuses new connections from one host to another. Links that exist, and the other direction, work.
+    /// Refuses new connections from one host to another. Links that exist, and the other direction,
+    /// work.
     ///
     /// # Errors
     /// When `nft` refuses.
@@ -85,7 +86,8 @@ impl Mesh {
         machines.try_for_each(|machine| machine.host.open_firewall())
     }
 
-    /// Each first node notices in the same moment that its link to the second one is dead, without waiting for `net_ticktime`.
+    /// Each first node notices in the same moment that its link to the second one is dead, without
+    /// waiting for `net_ticktime`.
     ///
     /// # Errors
     /// When a node does not answer.
@@ -106,7 +108,8 @@ impl Mesh {
         })
     }
 
-    /// The node on `on` has another cookie for the node on `other`: TCP passes, and the handshake fails.
+    /// The node on `on` has another cookie for the node on `other`: TCP passes, and the handshake
+    /// fails.
     ///
     /// # Errors
     /// When the node does not answer.

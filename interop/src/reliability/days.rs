@@ -1,4 +1,5 @@
-//! The table of ordinary days: what happens to a healthy cluster of three nodes under DNS, where both libraries can be used.
+//! The table of ordinary days: what happens to a healthy cluster of three nodes under DNS, where
+//! both libraries can be used.
 
 use std::thread;
 use std::time::Duration;
@@ -56,7 +57,8 @@ pub const DAYS: &[Fault] = &[
     },
 ];
 
-/// As Kubernetes does with a surge of one pod: when a new pod is ready, an old one begins to end and the next new one starts.
+/// As Kubernetes does with a surge of one pod: when a new pod is ready, an old one begins to end
+/// and the next new one starts.
 pub(super) fn rolling_deploy(mesh: &mut Mesh) -> Result<()> {
     let size = mesh.size();
     for old in 1..=size {

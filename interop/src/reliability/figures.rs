@@ -1,4 +1,5 @@
-//! The figures of time: node-seconds apart, and how long an arriving node waits for a `global` name.
+//! The figures of time: node-seconds apart, and how long an arriving node waits for a `global`
+//! name.
 //!
 //! Events are in the order of their times, and times are milliseconds since 1970.
 
@@ -8,7 +9,8 @@ use std::time::Duration;
 
 use super::record::{Event, Kind};
 
-/// How long an arriving node waited for a `global` name. Every `Never` is greater than every `Seen`.
+/// How long an arriving node waited for a `global` name. Every `Never` is greater than every
+/// `Seen`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Wait {
     /// It saw one after this time.
@@ -31,7 +33,8 @@ pub(super) fn node_seconds_apart(events: &[Event], window: Range<u64>) -> Durati
     Duration::from_millis(sum + fleet.apart() as u64 * (window.end - counted))
 }
 
-/// The number of listed nodes that live and respond, less the size of the largest full mesh among them.
+/// The number of listed nodes that live and respond, less the size of the largest full mesh among
+/// them.
 pub(super) fn apart_at(events: &[Event], at: u64) -> usize {
     let mut fleet = Fleet::default();
     for event in events.iter().take_while(|event| event.at < at) {
@@ -40,7 +43,8 @@ pub(super) fn apart_at(events: &[Event], at: u64) -> usize {
     fleet.apart()
 }
 
-/// The longest wait of an arriving node in a trial that lasted until `end`; `None` when no node arrived.
+/// The longest wait of an arriving node in a trial that lasted until `end`; `None` when no node
+/// arrived.
 pub(super) fn longest_wait(events: &[Event], end: u64) -> Option<Wait> {
     let arrivals = events.iter().enumerate();
     let arrivals = arrivals.filter(|(_, event)| event.kind == Kind::Waits);
@@ -90,8 +94,8 @@ impl Fleet {
         nodes.len() - self.largest_mesh(0, &nodes, 0)
     }
 
-    /// The size of the largest full mesh of `chosen` nodes and some of `candidates`, or `best` if that is more. Each candidate is
-    /// connected to all chosen nodes.
+    /// The size of the largest full mesh of `chosen` nodes and some of `candidates`, or `best` if
+    /// that is more. Each candidate is connected to all chosen nodes.
     fn largest_mesh(&self, chosen: usize, mut candidates: &[u8], best: usize) -> usize {
         let mut best = best.max(chosen);
         while let [node, rest @ ..] = candidates {

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use super::record::{Break, Broadcast, Event, Kind};
 
-/// A broadcast is due only if both nodes, their path and the trial last this many milliseconds more.
+/// A broadcast is due only if both nodes, their path and the trial last this many milliseconds
+/// more.
 const IN_FLIGHT: u64 = 1000;
 
 /// What a fault cost the application.

@@ -1,4 +1,5 @@
-//! The table of faults around joins: small fleets at OTP's default `net_ticktime`. Host 3 holds the `global` name in all of them.
+//! The table of faults around joins: small fleets at OTP's default `net_ticktime`. Host 3 holds the
+//! `global` name in all of them.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -29,7 +30,8 @@ pub(super) const JOIN: Fault = Fault {
     end: |_| Ok(()),
 };
 
-/// The time between two arrivals beside a host that is out. It is no multiple of the polling interval, so that they meet other phases.
+/// The time between two arrivals beside a host that is out. It is no multiple of the polling
+/// interval, so that they meet other phases.
 const BETWEEN_ARRIVALS: Duration = Duration::from_secs(6);
 
 /// How long a freed address stays unused. All players have read the shorter list by then.
@@ -208,7 +210,8 @@ pub const JOINS: &[Fault] = &[
         margin: Margin::Path,
         lasts: Duration::from_secs(30),
         begin: |mesh| {
-            // Its dials time out a second before those of the members. Otherwise a race decides which node `global` throws out.
+            // Its dials time out a second before those of the members. Otherwise a race decides
+            // which node `global` throws out.
             mesh.start_visitor(&[2, 3, 4], &["-kernel", "net_setuptime", "6"])?;
             mesh.visitor_calls(1)
         },

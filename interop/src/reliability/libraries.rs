@@ -29,7 +29,8 @@ pub(super) const fn name(player: Player) -> &'static str {
     }
 }
 
-/// The value of `ERL_LIBS` for the nodes of a trial. Compiles the library if its source has changed.
+/// The value of `ERL_LIBS` for the nodes of a trial. Compiles the library if its source has
+/// changed.
 pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
     let build = workspace::target().join("interop/reliability-libraries");
     let build = build.join(name(setup.player));

@@ -1,5 +1,6 @@
-//! Which nodes are listed. Every change goes to the agents' source and to the file that the libraries read, in the same moment. Each
-//! host has a file and a DNS name of its own, so that the lists can differ.
+//! Which nodes are listed. Every change goes to the agents' source and to the file that the
+//! libraries read, in the same moment. Each host has a file and a DNS name of its own, so that the
+//! lists can differ.
 
 use std::fs;
 use std::time::Duration;
@@ -12,7 +13,8 @@ use super::record::Kind;
 use crate::digitalocean::{Droplet, Trouble};
 use crate::dns::Record;
 
-/// How often all players read the list: the default of libcluster, dns_cluster and Trunkline. `plain_dialling.erl` has the same.
+/// How often all players read the list: the default of libcluster, dns_cluster and Trunkline.
+/// `plain_dialling.erl` has the same.
 pub(super) const POLLING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The host of the name server.
@@ -47,7 +49,8 @@ impl Mesh {
             .try_for_each(|n| self.set_listed(n, listed(n)))
     }
 
-    /// From now on the list of each first host lacks the second host, and no list lacks another listed one. The API ignores this.
+    /// From now on the list of each first host lacks the second host, and no list lacks another
+    /// listed one. The API ignores this.
     ///
     /// # Errors
     /// When a list can't be written.
@@ -56,8 +59,8 @@ impl Mesh {
         self.publish()
     }
 
-    /// The API has this fault until [`Mesh::heal_api`]. The libraries get an empty list or an error, as the agents
-    /// do.
+    /// The API has this fault until [`Mesh::heal_api`]. The libraries get an empty list or an
+    /// error, as the agents do.
     ///
     /// # Errors
     /// When a list can't be written.

@@ -1,4 +1,5 @@
-//! One host of the laboratory: a small BEAM with its recorder and an agent beside it, or a Rust member.
+//! One host of the laboratory: a small BEAM with its recorder and an agent beside it, or a Rust
+//! member.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -133,7 +134,8 @@ impl Machine {
         })
     }
 
-    /// Starts the node. `modules` is the folder of [`compiled_modules`]. With `at_once` it doesn't queue behind other BEAMs that start.
+    /// Starts the node. `modules` is the folder of [`compiled_modules`]. With `at_once` it doesn't
+    /// queue behind other BEAMs that start.
     pub(super) fn start_node(
         &mut self,
         modules: &Path,

@@ -115,9 +115,9 @@ impl Mesh {
         self.machine(n).eval("recorder:register_name()").map(drop)
     }
 
-    /// Waits until all living members have seen each other, and no dead one, for 5 seconds, counted from this call at
-    /// the earliest. Returns the time at which the mesh became whole, in milliseconds since 1970, or `None` after
-    /// `limit`.
+    /// Waits until all living members have seen each other, and no dead one, for 5 seconds, counted
+    /// from this call at the earliest. Returns the time at which the mesh became whole, in
+    /// milliseconds since 1970, or `None` after `limit`.
     pub fn until_whole(&self, limit: Duration) -> Option<u64> {
         let living: BTreeSet<u8> = self.living().collect();
         let about_members = |event: &Event| match event.kind {
@@ -229,8 +229,8 @@ impl Mesh {
         Ok(())
     }
 
-    /// Starts the nodes, lists them, and starts their players. A node is measured from the start of its player, so that
-    /// no figure includes the boot time of a BEAM.
+    /// Starts the nodes, lists them, and starts their players. A node is measured from the start of
+    /// its player, so that no figure includes the boot time of a BEAM.
     pub(super) fn start_hosts(&mut self, hosts: &[u8]) -> Result<()> {
         self.start_listed(hosts, true)
     }
@@ -238,7 +238,8 @@ impl Mesh {
     /// As [`Mesh::start_hosts`], which lists the nodes only with `listed`.
     pub(super) fn start_listed(&mut self, hosts: &[u8], listed: bool) -> Result<()> {
         let (modules, setup) = (compiled_modules()?, self.setup.clone());
-        // Whole fleets take turns with other trials. A node or two start in the middle of a fault, whose timetable can't wait.
+        // Whole fleets take turns with other trials. A node or two start in the middle of a fault,
+        // whose timetable can't wait.
         let at_once = hosts.len() <= 2;
         self.side_by_side(hosts, |it| it.start_node(&modules, &setup, at_once))?;
         for n in hosts {

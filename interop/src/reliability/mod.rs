@@ -1,11 +1,16 @@
-//! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and with models of libcluster and `dns_cluster`.
+//! The reliability laboratory: real OTP nodes, faults, and what the faults cost with agents and
+//! with models of libcluster and `dns_cluster`.
 //!
-//! [`DAYS`], [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A [`Trial`] starts a [`Mesh`] for one
-//! [`Player`], applies one fault and gives an [`Outcome`]. A [`Comparison`] holds the outcomes of the agents and a library against each other.
-//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for each fault. What happens to every cluster
-//! goes to `days.rs`, a fault around a join to `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to `faults.rs`.
+//! [`DAYS`], [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A
+//! [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an [`Outcome`]. A
+//! [`Comparison`] holds the outcomes of the agents and a library against each other.
+//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for
+//! each fault. What happens to every cluster goes to `days.rs`, a fault around a join to
+//! `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to
+//! `faults.rs`.
 //!
-//! The faults of [`APPLICATION`] run the real package and the real libraries, and add an [`Impact`].
+//! The faults of [`APPLICATION`] run the real package and the real libraries, and add an
+//! [`Impact`].
 
 mod application;
 mod application_faults;

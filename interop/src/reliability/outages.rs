@@ -1,4 +1,5 @@
-//! The table of outages: hosts that lose their network for a moment or for good, in small fleets at OTP's default `net_ticktime`.
+//! The table of outages: hosts that lose their network for a moment or for good, in small fleets at
+//! OTP's default `net_ticktime`.
 
 use std::thread;
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! Writes the tables of `docs/reliability.md`. The page itself stores the figures: a run replaces only the rows that it measured.
+//! Writes the tables of `docs/reliability.md`. The page itself stores the figures: a run replaces
+//! only the rows that it measured.
 
 use anyhow::{Context, Result};
 
@@ -24,7 +25,8 @@ pub fn write_row(page: &str, table: Table, fault: &Fault, cells: &[String]) -> R
     refresh(&format!("{before}{new}{old}{after}"))
 }
 
-/// The page with a row for each of today's faults, and with the short table made from those rows. It keeps every figure.
+/// The page with a row for each of today's faults, and with the short table made from those rows.
+/// It keeps every figure.
 ///
 /// # Errors
 /// As [`write_row`].

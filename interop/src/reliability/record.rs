@@ -26,7 +26,8 @@ pub enum Kind {
     Name,
     /// The singleton starts or ends on its node.
     Singleton(bool),
-    /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start of its application.
+    /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start
+    /// of its application.
     Waits,
     /// Its node begins or ceases to live and respond.
     Responds(bool),
@@ -39,7 +40,8 @@ pub enum Kind {
 pub struct Break {
     /// One end of the broken path.
     pub one: u8,
-    /// The other end; `None` when the node on host `one` is dead or frozen, so that every path to it is broken.
+    /// The other end; `None` when the node on host `one` is dead or frozen, so that every path to
+    /// it is broken.
     pub other: Option<u8>,
     /// When it broke.
     pub from: u64,
@@ -102,8 +104,8 @@ fn host(node: &str) -> Option<u8> {
     own.ok().or_else(|| node.rsplit_once('.')?.1.parse().ok())
 }
 
-/// The `nodedown`s of links that no fault broke: both nodes lived and reached each other for as long as the link was up.
-/// `events` are in the order of their times.
+/// The `nodedown`s of links that no fault broke: both nodes lived and reached each other for as
+/// long as the link was up. `events` are in the order of their times.
 pub fn wrongful(events: &[Event], breaks: &[Break]) -> Vec<Event> {
     let mut up: BTreeMap<(u8, u8), u64> = BTreeMap::new();
     let mut wrongful = Vec::new();
@@ -126,7 +128,8 @@ pub fn wrongful(events: &[Event], breaks: &[Break]) -> Vec<Event> {
     wrongful
 }
 
-/// Since when each of the nodes on these hosts has seen exactly the others; `None` when one doesn't.
+/// Since when each of the nodes on these hosts has seen exactly the others; `None` when one
+/// doesn't.
 pub fn whole_since(events: &[Event], hosts: &BTreeSet<u8>) -> Option<u64> {
     let mut seen: BTreeMap<u8, BTreeSet<u8>> = BTreeMap::new();
     let mut last = 0;

@@ -1,4 +1,5 @@
-//! A Rust member on a host of the laboratory: a [`trunkline::Node`] in this process, on threads that are in the host's network.
+//! A Rust member on a host of the laboratory: a [`trunkline::Node`] in this process, on threads
+//! that are in the host's network.
 
 use std::fs::File;
 use std::io::Write as _;

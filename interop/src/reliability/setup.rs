@@ -10,13 +10,16 @@ use crate::otp::Release;
 pub enum Player {
     /// An agent beside each node, with the default `joins = "auto"`. A Rust member has a topology.
     Agents,
-    /// Agents with `joins = "tested"`. A Rust member keeps the default, as it does under [`Player::Direct`].
+    /// Agents with `joins = "tested"`. A Rust member keeps the default, as it does under
+    /// [`Player::Direct`].
     Tested,
     /// Agents with `joins = "direct"`.
     Direct,
-    /// The model of libcluster in `plain_dialling.erl`: it dials one node after another, and disconnects unlisted nodes.
+    /// The model of libcluster in `plain_dialling.erl`: it dials one node after another, and
+    /// disconnects unlisted nodes.
     Libcluster,
-    /// The model of `dns_cluster` in `plain_dialling.erl`: it dials all nodes at once, and disconnects none.
+    /// The model of `dns_cluster` in `plain_dialling.erl`: it dials all nodes at once, and
+    /// disconnects none.
     DnsCluster,
 }
 

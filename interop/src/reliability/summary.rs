@@ -1,4 +1,5 @@
-//! The short table at the top of `docs/reliability.md`. It repeats figures of the application's table.
+//! The short table at the top of `docs/reliability.md`. It repeats figures of the application's
+//! table.
 
 use super::cell::{Figure, UNMEASURED};
 

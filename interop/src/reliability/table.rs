@@ -18,7 +18,8 @@ const TESTED: &[&str] = &[
     "two-broken-paths",
 ];
 
-/// One fault of each kind. Without `global`'s cuts the other faults of paths cost what `broken-path` costs.
+/// One fault of each kind. Without `global`'s cuts the other faults of paths cost what
+/// `broken-path` costs.
 const PARTIAL_MESH: &[&str] = &["broken-path", "halves", "frozen-host", "restart-of-all"];
 
 /// One table of the page.

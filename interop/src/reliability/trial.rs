@@ -175,7 +175,8 @@ impl fmt::Display for Trial {
     }
 }
 
-/// A fault begins halfway between two polls, so that the time that a fleet took to form favours no player.
+/// A fault begins halfway between two polls, so that the time that a fleet took to form favours no
+/// player.
 fn sleep_until_between_polls(events: &[Event]) {
     let interval = POLLING_INTERVAL.as_millis() as u64;
     let phase = now().saturating_sub(last_return(events)) % interval;

@@ -1,4 +1,5 @@
-//! The alarms `certificate_expires` and `mnesia_partitioned`, from an agent and from `doctor` alone.
+//! The alarms `certificate_expires` and `mnesia_partitioned`, from an agent and from `doctor`
+//! alone.
 
 use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -141,7 +142,8 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
     let end = tomorrow.duration_since(UNIX_EPOCH)?.as_secs();
     assert!(has_end("own", end) && has_end("peers", end));
 
-    // OTP keeps showing the old certificate until it looks at the file, which it does every two minutes.
+    // OTP keeps showing the old certificate until it looks at the file, which it does every two
+    // minutes.
     for node in &nodes {
         node.eval("sys:suspend(ssl_pem_cache_dist)")?;
     }

@@ -1,5 +1,5 @@
-//! A DNS name has 300 addresses, of which 295 are dead. The five live nodes connect without delay, and the dead
-//! addresses are retried every few seconds.
+//! A DNS name has 300 addresses, of which 295 are dead. The five live nodes connect without delay,
+//! and the dead addresses are retried every few seconds.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -27,7 +27,8 @@ const LIVE: std::ops::RangeInclusive<u8> = 2..=6;
 /// The last groups of the dead addresses. As strings they sort before the live ones.
 const DEAD: std::ops::Range<u16> = 0x1000..0x1000 + 295;
 
-/// The delay that 295 dead hosts may cause. OTP's `net_kernel` would take seven seconds for each, one after the other.
+/// The delay that 295 dead hosts may cause. OTP's `net_kernel` would take seven seconds for each,
+/// one after the other.
 const COST: Duration = Duration::from_millis(250);
 
 /// The test takes the best of this many rounds, because other load on the machine only adds time.
@@ -38,13 +39,14 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// How long the dead addresses are watched, from the agent's start.
 const WATCHED: Duration = Duration::from_secs(60);
 
-/// The most attempts at one address in that time. The delays are 1, 2, 4 and then 5 s, and jitter shortens them by at
-/// most half. So the 26th attempt is due after 58.5 s at the earliest, and the 27th after 61 s.
+/// The most attempts at one address in that time. The delays are 1, 2, 4 and then 5 s, and jitter
+/// shortens them by at most half. So the 26th attempt is due after 58.5 s at the earliest, and the
+/// 27th after 61 s.
 const ATTEMPTS: u64 = 26;
 
-/// The most packets to an address that never answers. Each attempt lasts 5 s, so the tenth is due after 63.5 s. During
-/// an attempt the kernel repeats the SYN every second (before Linux 6.5 at 0, 1 and 3 s). The sixth SYN is due just as
-/// the attempt ends, and a busy machine still sends it.
+/// The most packets to an address that never answers. Each attempt lasts 5 s, so the tenth is due
+/// after 63.5 s. During an attempt the kernel repeats the SYN every second (before Linux 6.5 at 0,
+/// 1 and 3 s). The sixth SYN is due just as the attempt ends, and a busy machine still sends it.
 const SILENT_PACKETS: u64 = 9 * 6;
 
 /// Turns OTP's own mesh off, so that the agent has to make every link.
@@ -116,8 +118,8 @@ fn configure(host: &Host, dns: &Host) {
     fs::write(host.dir().join("trunkline.toml"), text).unwrap();
 }
 
-/// Starts a new agent beside a node without links, and measures the time until the last live link. If the host of the
-/// dead addresses is given, also checks the traffic to them against the limits.
+/// Starts a new agent beside a node without links, and measures the time until the last live link.
+/// If the host of the dead addresses is given, also checks the traffic to them against the limits.
 fn run(host: &Host, me: &Otp, graveyard: Option<&Host>) -> Duration {
     me.eval("[erlang:disconnect_node(N) || N <- nodes(connected)]")
         .unwrap();
@@ -154,8 +156,8 @@ fn last_edge(me: &Otp) -> Option<Duration> {
     all.then(|| Duration::from_millis(at.parse().unwrap()))
 }
 
-/// Checks until `end`, a time since the epoch, that every dead address is retried, and no more often than its backoff
-/// allows.
+/// Checks until `end`, a time since the epoch, that every dead address is retried, and no more
+/// often than its backoff allows.
 fn watch(graveyard: &Host, agent: &Process, end: Duration) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     thread::sleep(end.saturating_sub(now));

@@ -1,5 +1,5 @@
-//! Thirty listed Droplets that don't answer delay no link to a live one, and the application's node never learns of
-//! them.
+//! Thirty listed Droplets that don't answer delay no link to a live one, and the application's node
+//! never learns of them.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::{Duration, UNIX_EPOCH};
@@ -15,8 +15,8 @@ const ME: u8 = 1;
 const LIVE: std::ops::RangeInclusive<u8> = 2..=6;
 const DEAD: std::ops::Range<u8> = 100..130;
 
-/// The delay that thirty dead hosts may cause. OTP's `net_kernel` would take seven seconds for each, one after the
-/// other.
+/// The delay that thirty dead hosts may cause. OTP's `net_kernel` would take seven seconds for
+/// each, one after the other.
 const COST: Duration = Duration::from_millis(250);
 
 /// The test takes the best of this many rounds, because other load on the machine only adds time.
@@ -61,7 +61,8 @@ fn dead_hosts_delay_no_link() {
     );
 }
 
-/// Restarts the node and then its agent, and measures the time from the API's answer to the last live link.
+/// Restarts the node and then its agent, and measures the time from the API's answer to the last
+/// live link.
 fn round(fleet: &mut Fleet) -> Duration {
     fleet.boot_alone(ME).unwrap();
     for n in (ME..=ME).chain(LIVE) {
@@ -104,7 +105,8 @@ fn listing(fleet: &Fleet, dead: usize) -> Vec<Droplet> {
     list
 }
 
-/// Ten addresses that drop everything, ten that refuse, ten that accept connections on the EPMD port and send nothing.
+/// Ten addresses that drop everything, ten that refuse, ten that accept connections on the EPMD
+/// port and send nothing.
 fn bury(host: &Host) -> Vec<TcpListener> {
     host.add_addresses(DEAD.map(|n| Ipv4Addr::new(10, 20, 0, n)))
         .unwrap();

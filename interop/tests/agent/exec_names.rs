@@ -20,8 +20,8 @@ fn until_says(process: &Process, text: &str) {
     assert!(said.is_some(), "no {text:?} in: {}", process.output());
 }
 
-/// Without EPMD, and with a port and a cookie that are computed too. `exec` on the first host has another name for its node, and `exec` on the
-/// second has none.
+/// Without EPMD, and with a port and a cookie that are computed too. `exec` on the first host has
+/// another name for its node, and `exec` on the second has none.
 #[test]
 fn releases_whose_env_sh_computes_the_name_meet() -> Result<()> {
     let lab = Lab::new()?;

@@ -1,4 +1,5 @@
-//! `trunkline exec` is told to stop: at every moment of a BEAM's start, while the node drains, and with a node or a peer that hangs.
+//! `trunkline exec` is told to stop: at every moment of a BEAM's start, while the node drains, and
+//! with a node or a peer that hangs.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -25,12 +26,12 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// How long a BEAM and the agent may take to start on a busy machine.
 const START: Duration = Duration::from_secs(120);
 
-/// The shortest time for which the agent would wait for a hanging node. A stop must be faster. The promise is two
-/// seconds, but a busy machine may miss that.
+/// The shortest time for which the agent would wait for a hanging node. A stop must be faster. The
+/// promise is two seconds, but a busy machine may miss that.
 const HANGS: Duration = Duration::from_secs(5);
 
-/// Delays after CMD has started. On an idle machine the BEAM ignores signals from the second delay to the fifth, and on
-/// a busy one for longer.
+/// Delays after CMD has started. On an idle machine the BEAM ignores signals from the second delay
+/// to the fifth, and on a busy one for longer.
 fn moments() -> impl Iterator<Item = Duration> {
     (0..11).map(|n| Duration::from_millis(n * 60))
 }
@@ -131,7 +132,8 @@ fn a_release_is_stopped_at_every_moment_of_its_start() -> Result<()> {
     Ok(())
 }
 
-/// The application's handler records each signal, and drains for longer than `exec` would wait to repeat a signal.
+/// The application's handler records each signal, and drains for longer than `exec` would wait to
+/// repeat a signal.
 const DRAINS: &str = r#"
     -module(drains).
     -export([start/0, init/1, handle_event/2, handle_call/2]).
@@ -184,7 +186,8 @@ fn own_part(what: &str, dir: &Path, mut process: Process) -> Result<()> {
     Ok(())
 }
 
-/// A script that starts a node in the background, and exits at SIGTERM without waiting for the node.
+/// A script that starts a node in the background, and exits at SIGTERM without waiting for the
+/// node.
 const BESIDE: &str = "erl -noinput & echo $! >pid; \
     trap 'date +%s%N >ended; exit 3' TERM; while :; do sleep 0.02; done";
 

@@ -1,5 +1,5 @@
-//! One node with everything that can run beside it: concurrent verbs, two agents, a short `net_ticktime`, and restarts
-//! of the node and of the agent.
+//! One node with everything that can run beside it: concurrent verbs, two agents, a short
+//! `net_ticktime`, and restarts of the node and of the agent.
 
 use std::path::Path;
 use std::thread;

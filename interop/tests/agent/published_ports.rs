@@ -1,4 +1,5 @@
-//! A node that answers at its host's address and calls itself by a bridge address, among many dead peers.
+//! A node that answers at its host's address and calls itself by a bridge address, among many dead
+//! peers.
 
 use std::time::Duration;
 

@@ -159,7 +159,8 @@ fn ten_reloads_change_no_link() -> Result<()> {
         agent.until_answered("still"),
     );
 
-    // Every kind of change: other hosts, a health check, other settings, removed, renamed, back again.
+    // Every kind of change: other hosts, a health check, other settings, removed, renamed, back
+    // again.
     let check = "health_check = { type = 'tcp', port = 1 }\n";
     for (text, expected) in [
         (list("web", &[1, 3]), "nothing changed"),
@@ -275,7 +276,8 @@ fn reload_connects_new_peers_and_stops_dialling_old_ones() -> Result<()> {
     Ok(())
 }
 
-/// A setting that needs a restart is logged once. It is logged again only if it was changed back in between.
+/// A setting that needs a restart is logged once. It is logged again only if it was changed back in
+/// between.
 #[test]
 fn setting_that_needs_a_restart_is_logged_once() -> Result<()> {
     let epmd = Epmd::start()?;

@@ -1,5 +1,5 @@
-//! `trunkline run` beside real nodes. It connects them, other verbs find it, and the application doesn't notice its
-//! restarts.
+//! `trunkline run` beside real nodes. It connects them, other verbs find it, and the application
+//! doesn't notice its restarts.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
@@ -234,7 +234,8 @@ fn node_without_erl_eval_is_served() -> Result<()> {
     Ok(())
 }
 
-/// With `net_ticktime` 4, a peer that doesn't tick is disconnected after five seconds. The agent stays connected.
+/// With `net_ticktime` 4, a peer that doesn't tick is disconnected after five seconds. The agent
+/// stays connected.
 #[test]
 fn agent_follows_a_short_tick_time() -> Result<()> {
     let epmd = Epmd::start()?;

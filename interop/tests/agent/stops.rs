@@ -1,4 +1,5 @@
-//! What a peer says of a node that stops in order, disconnects itself, never finishes its stop, or dies under `exec`.
+//! What a peer says of a node that stops in order, disconnects itself, never finishes its stop, or
+//! dies under `exec`.
 
 use std::fs;
 use std::time::Duration;
@@ -75,7 +76,8 @@ impl Peer {
         Ok((node, agent, desk))
     }
 
-    /// A connected node under `exec`. It evaluates `first` at its start, and `end` at [`end`](Self::end).
+    /// A connected node under `exec`. It evaluates `first` at its start, and `end` at
+    /// [`end`](Self::end).
     fn under_exec(&self, name: &str, first: &str, end: &str) -> Result<(Process, Desk)> {
         let desk = desk(&self.epmd, name)?;
         // The start script changes the folder, which has the dump of an earlier run.
@@ -217,7 +219,8 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     Ok(())
 }
 
-/// Peers that stop too send a notice every second. Health checks and commands make links come and go.
+/// Peers that stop too send a notice every second. Health checks and commands make links come and
+/// go.
 #[test]
 fn stop_is_noticed_while_messages_keep_coming() -> Result<()> {
     let peer = Peer::start()?;

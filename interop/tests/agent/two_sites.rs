@@ -1,5 +1,6 @@
-//! One node with two topologies: `dns` for the app, and `digitalocean` for a second site. Every host has the same file.
-//! Each node belongs to one site, except for one that belongs to both. Each topology forgets only its own nodes.
+//! One node with two topologies: `dns` for the app, and `digitalocean` for a second site. Every
+//! host has the same file. Each node belongs to one site, except for one that belongs to both. Each
+//! topology forgets only its own nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -95,7 +96,8 @@ fn second_sites_are_said_once_and_are_no_alarm(sites: &Sites) {
     }
 }
 
-/// While the API fails, a node that leaves the DNS is forgotten, but one that leaves the second site is not.
+/// While the API fails, a node that leaves the DNS is forgotten, but one that leaves the second
+/// site is not.
 fn api_fails(sites: &mut Sites) {
     sites.api.fault(Trouble::Status(500));
     for n in ALL {
@@ -124,7 +126,8 @@ fn dns_fails(sites: &mut Sites) {
     sites.forgets(&[1, BOTH, 4], 2, "app");
 }
 
-/// A node that both topologies list stays while either lists it, and is redialled when its link is lost.
+/// A node that both topologies list stays while either lists it, and is redialled when its link is
+/// lost.
 fn listed_by_both(sites: &mut Sites) {
     let others = [1, 2, 4, 5];
     let forgotten = others.map(|n| sites.count(n, "forgotten", &name(BOTH)));
@@ -269,8 +272,8 @@ impl Sites {
         self.calm("whole again");
     }
 
-    /// Checks that only this topology stops listing the node, and that each of these long-running members forgets it
-    /// once for each death.
+    /// Checks that only this topology stops listing the node, and that each of these long-running
+    /// members forgets it once for each death.
     fn forgets(&self, seers: &[u8], n: u8, topology: &str) {
         let other = if topology == "app" { "far" } else { "app" };
         for seer in seers {
@@ -317,8 +320,8 @@ impl Sites {
         }
     }
 
-    /// Cuts the links from these nodes to [`BOTH`], and checks that they return. With OTP's own mesh that would also
-    /// cut all other links.
+    /// Cuts the links from these nodes to [`BOTH`], and checks that they return. With OTP's own
+    /// mesh that would also cut all other links.
     fn torn_and_joined(&self, seers: &[u8]) {
         let seers = if self.connect_all { &[] } else { seers };
         for seer in seers {

@@ -1,5 +1,5 @@
-//! Every reason for which a TCP connection can fail, each from a real fault. `trunkline ping` and the agent of a real
-//! node must report the same code.
+//! Every reason for which a TCP connection can fail, each from a real fault. `trunkline ping` and
+//! the agent of a real node must report the same code.
 
 use std::thread;
 use std::time::Duration;
@@ -132,7 +132,8 @@ fn ping_all(place: &Place, cases: &[Case]) -> Vec<String> {
     })
 }
 
-/// Waits until the agent has reported every case, and then checks that neither its log nor the peers' logs grow.
+/// Waits until the agent has reported every case, and then checks that neither its log nor the
+/// peers' logs grow.
 fn agent_says(agent: &Agent, cases: &[Case]) -> Vec<String> {
     let all = || {
         cases
@@ -243,7 +244,8 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
         Case::new(at("app", 4), "epmd_unreachable", "does not answer"),
         Case::new(at("app", 5), "port_unreachable", "does not answer"),
         Case::new(at("brief", 8), "name_form", "short").said_of("brief@host-8"),
-        // `ping` takes the form and the family of the node that it asks; the attached node has its own.
+        // `ping` takes the form and the family of the node that it asks; the attached node has its
+        // own.
         Case::only_attached("short@host-8", "name_form", "this node has a long name"),
         Case::new(&four, "family_mismatch", "IPv4/IPv6 mismatch"),
         Case::only_attached(&six, "family_mismatch", "IPv4/IPv6 mismatch"),
@@ -265,7 +267,8 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
     let stale = at("differs", 2);
     list.extend([listed_moved.as_str(), &stale]);
     place.list(&list)?;
-    // A node loads its TLS modules at the first connection, which can take longer than a ping waits.
+    // A node loads its TLS modules at the first connection, which can take longer than a ping
+    // waits.
     for n in [10, 11] {
         place.say(&["ping", &at("tls", n), "--timeout", "120s"])?;
     }
@@ -297,8 +300,9 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
 
     assert!(!app.output().contains("REPORT"), "{}", app.output());
 
-    // Nothing is logged twice, and no peer's log fills up. A peer logs one line each for the node's dial, the agent's
-    // cookie check and the two pings. It logs a second dial of the node if the cookie check succeeds.
+    // Nothing is logged twice, and no peer's log fills up. A peer logs one line each for the node's
+    // dial, the agent's cookie check and the two pings. It logs a second dial of the node if the
+    // cookie check succeeds.
     let lines = || agent.lines().len();
     let marks = || [rejected(&cookie), rejected(&cookie27)];
     let (said, before) = (lines(), marks());

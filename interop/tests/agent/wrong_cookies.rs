@@ -1,5 +1,6 @@
-//! Wrong cookies as they occur in practice: a newline in `exec`'s environment, another file, another build of the
-//! release, and a redeploy with a new random cookie. Both ends report the mismatch, and neither prints a cookie.
+//! Wrong cookies as they occur in practice: a newline in `exec`'s environment, another file,
+//! another build of the release, and a redeploy with a new random cookie. Both ends report the
+//! mismatch, and neither prints a cookie.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,8 +18,8 @@ use trunkline_interop::wait::{self, Took};
 const COOKIE: &str = "cookies-0123456789-abcdefghij";
 const RANDOM: &str = "RANDOMRANDOMRANDOMRA";
 
-/// How long a BEAM may take to start on a busy machine. The agent checks every 30 s whether a peer that refused it has
-/// restarted.
+/// How long a BEAM may take to start on a busy machine. The agent checks every 30 s whether a peer
+/// that refused it has restarted.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 const ENV_SH: &str = "#!/bin/sh\neval \"$(trunkline env)\"\n";
@@ -28,7 +29,8 @@ fn node(host: &Host, cookie: &str) -> Result<Otp> {
     Otp::on(host, otp::Release::Otp25, &name, cookie, &[])
 }
 
-/// The agent logs the mismatch once, and the peer refuses only a few handshakes. `ping` gives the same reason.
+/// The agent logs the mismatch once, and the peer refuses only a few handshakes. `ping` gives the
+/// same reason.
 fn mismatch(what: &str, agent: &Agent, place: &Place, peer: &Otp) -> Result<()> {
     let said = || (!agent.codes(peer.name()).is_empty()).then_some(());
     if wait::within(PATIENCE, said).is_none() {
@@ -52,7 +54,8 @@ fn wrong_cookie_under_exec_is_reported_for_each_source() -> Result<()> {
     let mut place = Place::new(&here, &format!("app@{}", here.private()), "");
     place.list(&[&place.node, peer.name()])?;
 
-    // From the environment, with a trailing newline. `$(…)` would strip it, but a file or a secret store keeps it.
+    // From the environment, with a trailing newline. `$(…)` would strip it, but a file or a secret
+    // store keeps it.
     let exec = |place: &Place, file: Option<&str>, log: &str| -> Result<Agent> {
         let mut exec = release.command("trunkline")?;
         exec.arg("exec");
@@ -125,7 +128,8 @@ fn wrong_cookie_under_exec_is_reported_for_each_source() -> Result<()> {
     Ok(())
 }
 
-/// The script of the release gives `erl` a `-setcookie` too, and OTP ignores both: the node has the cookie of its user.
+/// The script of the release gives `erl` a `-setcookie` too, and OTP ignores both: the node has the
+/// cookie of its user.
 #[test]
 fn second_setcookie_flag_is_reported() -> Result<()> {
     let _took = Took::new("a cookie in vm.args");
@@ -209,7 +213,8 @@ fn new_cookie_after_a_redeploy_is_reported() -> Result<()> {
     connected(2);
     assert_eq!(place.ping(&peer_name)?.code, "pong");
     assert_eq!(app.eval("nodes()")?, format!("['{}']", peer.name()));
-    // The reason changed from a lost link, perhaps to a missing node, to the cookie. Each was logged once.
+    // The reason changed from a lost link, perhaps to a missing node, to the cookie. Each was
+    // logged once.
     let codes = agent.codes(&peer_name);
     let mut unique = codes.clone();
     unique.dedup();

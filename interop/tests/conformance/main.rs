@@ -1,5 +1,6 @@
-//! OTP is the judge: one suite in Erlang (`interop/conformance`) runs on OTP 25 and 27 against our node, and the same suite
-//! against OTP nodes in its place. One test per pair; with `--no-capture` each prints its cases with their durations.
+//! OTP is the judge: one suite in Erlang (`interop/conformance`) runs on OTP 25 and 27 against our
+//! node, and the same suite against OTP nodes in its place. One test per pair; with `--no-capture`
+//! each prints its cases with their durations.
 //!
 //! `interop/conformance/README.md` has the commands.
 

@@ -123,7 +123,8 @@ fn trouble(fleet: &Fleet, what: &str, span: Duration, line: &str, begin: impl Fn
     }
 }
 
-/// `Retry-After` is obeyed. The agent that asked logs the limit once. The others use its last answer and log nothing.
+/// `Retry-After` is obeyed. The agent that asked logs the limit once. The others use its last
+/// answer and log nothing.
 fn rate_limited(fleet: &Fleet) {
     let wait = Duration::from_secs(3);
     let before = fleet.api.count();

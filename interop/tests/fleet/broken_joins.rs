@@ -1,4 +1,5 @@
-//! What a join costs while a path is broken, with `joins = "auto"` and with `"tested"`. The ignored tests belong to the long tier.
+//! What a join costs while a path is broken, with `joins = "auto"` and with `"tested"`. The ignored
+//! tests belong to the long tier.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -222,7 +223,8 @@ fn paths_stay_named(mesh: &Mesh, paths: &[(u8, u8)]) {
             names_all.then_some(()).ok_or(text)
         });
     };
-    // `doctor` waits for the hosts that it can't reach, and the others must not miss a gap meanwhile.
+    // `doctor` waits for the hosts that it can't reach, and the others must not miss a gap
+    // meanwhile.
     thread::scope(|scope| {
         scope.spawn(|| stay_named("the paths in status", Mesh::status));
         scope.spawn(|| stay_named("the paths in /readyz", Mesh::readiness));

@@ -1,4 +1,5 @@
-//! Which links to dead hosts the agents end before OTP's tick does. The ignored tests belong to the long tier.
+//! Which links to dead hosts the agents end before OTP's tick does. The ignored tests belong to the
+//! long tier.
 
 use std::thread;
 use std::time::Duration;
@@ -67,7 +68,8 @@ fn dead_host_that_is_listed_is_left_to_the_tick() {
     assert_eq!(links_ended_by_the_tick(&trial), 3);
 }
 
-/// Its agent can't tell this from the death of all others, so it drops them too, as libcluster would.
+/// Its agent can't tell this from the death of all others, so it drops them too, as libcluster
+/// would.
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn host_that_is_cut_off_and_lists_only_itself_loses_only_its_own_links() {

@@ -1,4 +1,5 @@
-//! A Droplet's name and the fleet's names agree: `env` reads the metadata service, `discover` the API.
+//! A Droplet's name and the fleet's names agree: `env` reads the metadata service, `discover` the
+//! API.
 
 use serde_json::Value;
 use trunkline_interop::fleet::{Fleet, Naming, Settings};

@@ -57,8 +57,8 @@ fn is_whole(members: &[Member]) -> bool {
     members.iter().all(sees_all)
 }
 
-/// Waits until the mesh is whole and no link has changed for 3 s. `events` folds losses that are up to 2 s apart into one incident, and
-/// `global` may cut a link again just after a join.
+/// Waits until the mesh is whole and no link has changed for 3 s. `events` folds losses that are up
+/// to 2 s apart into one incident, and `global` may cut a link again just after a join.
 fn until_settled(members: &[Member]) {
     wait::until("a settled mesh", PATIENCE, || {
         std::thread::sleep(Duration::from_secs(1));

@@ -1,4 +1,5 @@
-//! The application brings its own `dns_cluster`, which asks the same DNS and connects the same nodes, and one more.
+//! The application brings its own `dns_cluster`, which asks the same DNS and connects the same
+//! nodes, and one more.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +40,8 @@ const JOBS: App = App {
 /// Runs [`JOBS`].
 const THEIRS: u8 = 4;
 
-/// Longer than the misses, the grace period and the audit, including the agent's second check of the application.
+/// Longer than the misses, the grace period and the audit, including the agent's second check of
+/// the application.
 const LONG: Duration = Duration::from_secs(32);
 
 /// Longer than the misses, the grace period and the audit.
@@ -145,7 +147,8 @@ fn said_once(fly: &Fly) {
             *counts.entry(line).or_default() += 1;
         }
         for (line, count) in counts {
-            // The third machine and its agent were started twice. A starting machine may also be listed a moment late.
+            // The third machine and its agent were started twice. A starting machine may also be
+            // listed a moment late.
             let alarm = ["not our own node", "look right again"]
                 .iter()
                 .any(|it| line.contains(it));

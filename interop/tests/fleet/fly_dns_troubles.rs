@@ -35,7 +35,8 @@ const POLLS: Duration = Duration::from_secs(12);
 /// Longer than `removal_misses` polls and `removal_grace`, by default.
 const LONG: Duration = Duration::from_secs(50);
 
-/// Applies one fault after the other, with no good answer in between, for longer than a removal takes.
+/// Applies one fault after the other, with no good answer in between, for longer than a removal
+/// takes.
 fn failing_answers(settings: Settings) {
     let mut fly = three(settings);
     trouble(&mut fly, "(SERVFAIL)", |fly| {
@@ -120,7 +121,8 @@ fn every_other_answer(fly: &mut Fly) {
     }
 }
 
-/// The name exists but has no address, for longer than a removal takes. The machines are running, so none is removed.
+/// The name exists but has no address, for longer than a removal takes. The machines are running,
+/// so none is removed.
 fn nothing_for_long(fly: &mut Fly) {
     let before = lengths(fly);
     let note = Record::txt("hello-elixir.internal", "no addresses here");

@@ -1,5 +1,5 @@
-//! Follows Fly's guide on clustering: machines in two regions, then `Node.list` and `Node.get_cookie()` in a remote
-//! shell.
+//! Follows Fly's guide on clustering: machines in two regions, then `Node.list` and
+//! `Node.get_cookie()` in a remote shell.
 
 use trunkline_interop::fly::machine::App;
 use trunkline_interop::fly::{Fly, Settings};
@@ -21,7 +21,8 @@ fn the_guide(settings: Settings) {
             log.iter().any(|line| line.contains("topology fly (fly)")),
             "{log:#?}"
         );
-        // A peer that is still starting may have no node or no port mapper yet. No other warning is expected.
+        // A peer that is still starting may have no node or no port mapper yet. No other warning is
+        // expected.
         let starts = ["(not_registered)", "refuses the connection"];
         let odd = log.iter().find(|line| {
             line.starts_with("WARN") && !starts.iter().any(|text| line.contains(text))

@@ -55,7 +55,8 @@ fn scales(settings: Settings) {
     });
 }
 
-/// The others leave the DNS. Each is forgotten with one log line, and being alone causes no warning.
+/// The others leave the DNS. Each is forgotten with one log line, and being alone causes no
+/// warning.
 fn alone(fly: &Fly) {
     // The first is removed now. `removal_guard` removes the rest in steps.
     fly.says(1, "forgotten · ");

@@ -1,5 +1,5 @@
-//! A host is suspended for longer than every timeout, while its own node and another one are briefly missing from the
-//! list.
+//! A host is suspended for longer than every timeout, while its own node and another one are
+//! briefly missing from the list.
 
 use std::time::Duration;
 
@@ -31,10 +31,12 @@ fn stands_still(otp: Otp, connect_all: bool) {
     fleet.up(5).unwrap();
     fleet.recorded("all five up", |n| edges(Event::Up, n, 1..=5));
     fleet.until_settled(&[1, 2, 3, 4, 5]);
-    // A node that is slow to start is "not attached" for a while. That line is unrelated to this test.
+    // A node that is slow to start is "not attached" for a while. That line is unrelated to this
+    // test.
     let before = decided(&fleet);
 
-    // This node and another one leave the list. The misses suffice for a removal, but the grace period has not ended.
+    // This node and another one leave the list. The misses suffice for a removal, but the grace
+    // period has not ended.
     tag(&fleet, &[STILL, 4], &[]);
     until_missed(&fleet);
     let still = fleet.member(STILL).host.clone();
@@ -63,7 +65,8 @@ fn stands_still(otp: Otp, connect_all: bool) {
     assert_eq!(fleet.api.violations(), [""; 0]);
 }
 
-/// Waits until the agent has polled often enough for a removal, so that only the grace period remains.
+/// Waits until the agent has polled often enough for a removal, so that only the grace period
+/// remains.
 fn until_missed(fleet: &Fleet) {
     let from = fleet.api.count();
     let address = fleet.member(STILL).host.private();

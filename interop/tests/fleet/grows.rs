@@ -72,7 +72,8 @@ fn default_settings_form_a_cluster_with_few_api_requests() {
     let looks = usize::try_from(start.elapsed().unwrap().as_secs() / 5).unwrap();
     let recent = &requests[before..];
     assert!(requests.iter().all(|request| request.status == Some(200)));
-    // One agent polls for all, every 5 s minus jitter. At the start each agent polled once or twice.
+    // One agent polls for all, every 5 s minus jitter. At the start each agent polled once or
+    // twice.
     for (n, member) in fleet.members().iter().enumerate() {
         let mine = |request: &&trunkline_interop::digitalocean::Request| {
             request.from == member.host.private()

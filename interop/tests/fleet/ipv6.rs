@@ -1,5 +1,5 @@
-//! IPv6 fleets. The metadata service writes addresses in upper case and at full length, and the API in canonical form.
-//! One host is named by the script of libcluster-droplet.
+//! IPv6 fleets. The metadata service writes addresses in upper case and at full length, and the API
+//! in canonical form. One host is named by the script of libcluster-droplet.
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
 use trunkline_interop::in_worlds;

@@ -31,8 +31,8 @@ fn loses_its_tag(otp: Otp, connect_all: bool) {
     fleet.says(5, "our own node is no longer listed");
     fleet.until_whole(&[1, 2, 3, 4]);
 
-    // Any message reconnects the node. The application may do that, and the agents must not cut other links because of
-    // it.
+    // Any message reconnects the node. The application may do that, and the agents must not cut
+    // other links because of it.
     let names: Vec<String> = others(5).map(|n| fleet.member(n).node.clone()).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     fleet.member(5).talk_to(&names).unwrap();

@@ -55,7 +55,8 @@ fn roll(orders: &[[usize; 4]]) -> Result<()> {
             cluster.restart(n, old + 1, Some(old))?;
         }
         cluster.until_old_are(order[0], &[]);
-        // Each node starts the next deploy with one cookie, and so with an agent that knows nothing of the next one.
+        // Each node starts the next deploy with one cookie, and so with an agent that knows nothing
+        // of the next one.
         for n in ALL {
             cluster.reload(n, ONE)?;
             cluster.until_entries_are(n, 0);
@@ -139,7 +140,8 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Kills a node and its agent, and starts both with these cookies. The cluster must become whole, and lose no other link.
+    /// Kills a node and its agent, and starts both with these cookies. The cluster must become
+    /// whole, and lose no other link.
     fn restart(&mut self, n: usize, own: usize, old: Option<usize>) -> Result<()> {
         self.agents.remove(&n);
         self.nodes.remove(&n);
@@ -240,7 +242,8 @@ impl Cluster {
         });
     }
 
-    /// Waits until the agent of `n` says that these nodes have the old cookie, and the others the new one.
+    /// Waits until the agent of `n` says that these nodes have the old cookie, and the others the
+    /// new one.
     fn until_old_are(&self, n: usize, old: &[usize]) {
         let names = |is_old: bool| {
             let nodes = ALL.into_iter().filter(|n| old.contains(n) == is_old);

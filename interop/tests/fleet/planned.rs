@@ -24,7 +24,8 @@ const B: &str = "b@127.0.0.1";
 const C: &str = "c@127.0.0.1";
 const D: &str = "d@127.0.0.1";
 
-/// After a crash the agents report a peer that stays away after 40 s, and their own node after 20 s.
+/// After a crash the agents report a peer that stays away after 40 s, and their own node after 20
+/// s.
 const SLOW_DEPLOY: Duration = Duration::from_secs(50);
 
 #[test]
@@ -110,7 +111,8 @@ struct Agent {
     process: Process,
 }
 
-/// SIGKILL would leave the node of `exec` running, and it would register with the EPMD of a later test.
+/// SIGKILL would leave the node of `exec` running, and it would register with the EPMD of a later
+/// test.
 impl Drop for Agent {
     fn drop(&mut self) {
         if std::thread::panicking() {

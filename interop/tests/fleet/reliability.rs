@@ -1,5 +1,6 @@
-//! A sample of the reliability laboratory, mostly with agents only and with fixed bounds. `cargo xtask reliability` runs all
-//! faults, and compares the agents with plain dialling. The ignored tests belong to the long tier.
+//! A sample of the reliability laboratory, mostly with agents only and with fixed bounds.
+//! `cargo xtask reliability` runs all faults, and compares the agents with plain dialling. The
+//! ignored tests belong to the long tier.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use crate::trials::{finish, known, names_pair, saw_name_soon, status_until, tria
 /// Enough for a broken path and others that reach both its ends.
 const NODES: u8 = 5;
 
-/// What OTP alone loses when one end of a broken path notices it first: the others and the node that they drop lose each other.
+/// What OTP alone loses when one end of a broken path notices it first: the others and the node
+/// that they drop lose each other.
 const ONE_NOTICES: usize = 2 * (NODES as usize - 2);
 
 /// The same when both ends notice it in the same moment: the others drop both.
@@ -109,7 +111,8 @@ fn arrival_that_sets_its_cookie_at_run_time_joins() {
 fn cold_start_on_one_host_costs_no_link() {
     for player in [Player::Agents, Player::Tested, Player::Direct] {
         let mut trial = trial("cold-start-64", Otp25);
-        // The rule for a crowd needs 16 unread peers beside a read one. More nodes would starve the other tests.
+        // The rule for a crowd needs 16 unread peers beside a read one. More nodes would starve the
+        // other tests.
         trial.setup.nodes = 18;
         trial.setup.player = player;
         let outcome = trial.run().expect("a fleet that starts");

@@ -30,7 +30,8 @@ pub(crate) fn finish<T>(trial: &Trial, look: impl FnOnce(&Mesh) -> Result<T>) ->
     (outcome, seen)
 }
 
-/// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep their own links.
+/// Runs a fault in which hosts die, and counts the links that OTP's tick ended. The survivors keep
+/// their own links.
 pub(crate) fn links_ended_by_the_tick(trial: &Trial) -> usize {
     links_ended_by_the_tick_with(trial, |_| {})
 }

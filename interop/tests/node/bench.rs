@@ -1,5 +1,6 @@
-//! Smoke test of the wire benchmark: a few messages for each figure between our nodes, OTP's and libei, in a debug
-//! build. The benchmark itself fails on a wrong checksum or order. Times are not checked.
+//! Smoke test of the wire benchmark: a few messages for each figure between our nodes, OTP's and
+//! libei, in a debug build. The benchmark itself fails on a wrong checksum or order. Times are not
+//! checked.
 
 use std::process::Command;
 

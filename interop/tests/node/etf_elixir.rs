@@ -10,7 +10,8 @@ const READ: usize = 2_000;
 /// Terms in a packet.
 const BATCH: usize = 500;
 
-/// Sends terms, and compares Elixir's output with ours for the same bytes. Returns the number of terms.
+/// Sends terms, and compares Elixir's output with ours for the same bytes. Returns the number of
+/// terms.
 fn compare(elixir: &mut Beam, terms: &[Term]) {
     let encoded = terms.iter().map(|term| Term::binary(term.to_vec()));
     let question = Term::tuple([Term::atom("inspect"), Term::list(encoded)]);
@@ -27,8 +28,9 @@ fn compare(elixir: &mut Beam, terms: &[Term]) {
     }
 }
 
-/// Elixir evaluates our output, with character lists as `~c"…"`. Two things that `inspect/2` prints cannot be read
-/// back: the atoms U+0080 to U+009F (in `:"\x80"`, `\x` is a byte), and functions whose names need an escape.
+/// Elixir evaluates our output, with character lists as `~c"…"`. Two things that `inspect/2` prints
+/// cannot be read back: the atoms U+0080 to U+009F (in `:"\x80"`, `\x` is a byte), and functions
+/// whose names need an escape.
 fn read_back(elixir: &mut Beam, terms: &[Term]) {
     let texts = terms.iter().map(|term| (term, term.elixir().to_string()));
     let unreadable = |text: &str| ["\\x8", "\\x9", "&"].iter().any(|part| text.contains(part));

@@ -80,8 +80,8 @@ fn we_sort_as_otp_does() {
     }
 }
 
-/// Whether our order matches Erlang's for this term. It differs among floats, identifiers and functions, and between
-/// floats and integers (`impl Ord for Term`).
+/// Whether our order matches Erlang's for this term. It differs among floats, identifiers and
+/// functions, and between floats and integers (`impl Ord for Term`).
 fn has_erlangs_order(term: &Term) -> bool {
     match term.view() {
         View::Atom(_) | View::Int(_) | View::Big(_) | View::Binary(_) | View::Bits(_) => true,

@@ -241,7 +241,8 @@ async fn our_next_incarnation_replaces_the_connection() -> Result<()> {
     let otp = Otp::start(&epmd, "app@127.0.0.1", "monster", &[])?;
     let one = builder(&epmd, "rust@127.0.0.1").start().await?;
     one.connect(&Target::new(name(otp.name()))).await?;
-    // A new node with the same name, as after a crash that the peer has not noticed. The peer answers `alive`.
+    // A new node with the same name, as after a crash that the peer has not noticed. The peer
+    // answers `alive`.
     let two = builder(&epmd, "rust@127.0.0.1").start().await?;
     two.connect(&Target::new(name(otp.name()))).await?;
     until(|| one.connected().is_empty()).await;
@@ -254,7 +255,8 @@ async fn our_next_incarnation_replaces_the_connection() -> Result<()> {
         .await?;
     let mut events = server.monitor_nodes_of(NodeType::All);
     one.connect(&Target::new(name("server@127.0.0.1"))).await?;
-    // The callee has the connection a moment after the caller. A connection that a later dial replaces doesn't count.
+    // The callee has the connection a moment after the caller. A connection that a later dial
+    // replaces doesn't count.
     until(|| server.connected() == [name("rust@127.0.0.1")]).await;
     two.connect(&Target::new(name("server@127.0.0.1"))).await?;
     assert_eq!(down(&mut events).await.1, DownReason::Replaced);

@@ -1,5 +1,5 @@
-//! Our node against OTP 27, which requires more flags and sends other frames. The tests against OTP 25 cover the
-//! details.
+//! Our node against OTP 27, which requires more flags and sends other frames. The tests against OTP
+//! 25 cover the details.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;

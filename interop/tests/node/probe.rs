@@ -59,7 +59,8 @@ async fn two_thousand_probes_leave_no_atoms() -> Result<()> {
     println!("2,000 probes, {grown} atoms");
     assert!(grown < 50, "{grown} atoms");
     let said = otp.output();
-    // A busy node reports this if a connection closes while `net_kernel` still sets it up. 201 probes had a connection.
+    // A busy node reports this if a connection closes while `net_kernel` still sets it up. 201
+    // probes had a connection.
     let closed_early = said.matches("Net kernel got {dist_ctrlr,").count();
     assert_eq!(said.matches("REPORT").count(), closed_early, "{said}");
     assert!(closed_early < 20 && !said.contains("rejected"), "{said}");

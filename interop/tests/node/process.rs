@@ -173,7 +173,8 @@ async fn large_values_arrive_in_both_directions() -> Result<()> {
     Ok(())
 }
 
-/// Sends more atoms than the cache has slots, twice, in whole and in fragmented messages. Some atoms are long.
+/// Sends more atoms than the cache has slots, twice, in whole and in fragmented messages. Some
+/// atoms are long.
 #[tokio::test(flavor = "multi_thread")]
 async fn atoms_survive_an_overflowing_cache() -> Result<()> {
     let sending = Sending::default()

@@ -25,7 +25,8 @@ struct Member {
     _over: Sender<()>,
 }
 
-/// Starts a node on its own host and thread, connected to `peer`. It runs until the returned value is dropped.
+/// Starts a node on its own host and thread, connected to `peer`. It runs until the returned value
+/// is dropped.
 fn start(host: &Host, name: &str, peer: Option<&Node>) -> Member {
     let address = IpAddr::from(host.private());
     let name = format!("{name}@{address}").parse().unwrap();

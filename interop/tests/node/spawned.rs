@@ -86,7 +86,8 @@ async fn both(test: impl AsyncFn(Pair) -> Result<()>) -> Result<()> {
     Ok(())
 }
 
-/// Erlang processes see our exits by link and by monitor, by pid and by name. Their exit signals act on our processes.
+/// Erlang processes see our exits by link and by monitor, by pid and by name. Their exit signals
+/// act on our processes.
 #[tokio::test(flavor = "multi_thread")]
 async fn exits_of_our_processes_as_otp_sees_them() -> Result<()> {
     both(async |pair| {
@@ -328,7 +329,8 @@ fn example_linked_from_erlang_works() -> Result<()> {
     Ok(())
 }
 
-/// OTP treats `UNLINK_ID` and `EXIT` to a process of its former incarnation as invalid, and closes the connection.
+/// OTP treats `UNLINK_ID` and `EXIT` to a process of its former incarnation as invalid, and closes
+/// the connection.
 #[tokio::test(flavor = "multi_thread")]
 async fn link_to_a_former_incarnation_ends_without_closing_the_connection() -> Result<()> {
     both(async |pair| {
@@ -344,7 +346,8 @@ async fn link_to_a_former_incarnation_ends_without_closing_the_connection() -> R
         me.link(&former);
         me.unlink(&former);
         me.link(&former);
-        // A process that exits before it gets `noproc` would send an `EXIT` that is just as invalid.
+        // A process that exits before it gets `noproc` would send an `EXIT` that is just as
+        // invalid.
         let brief = pair.node.process();
         brief.link(&former);
         drop(brief);
@@ -360,8 +363,8 @@ async fn link_to_a_former_incarnation_ends_without_closing_the_connection() -> R
     .await
 }
 
-/// The lost connection has ended the call. A late reply over a new connection goes to the deactivated alias, and never
-/// reaches the caller's mailbox.
+/// The lost connection has ended the call. A late reply over a new connection goes to the
+/// deactivated alias, and never reaches the caller's mailbox.
 #[tokio::test(flavor = "multi_thread")]
 async fn reply_after_a_lost_connection_is_dropped() -> Result<()> {
     both(async |pair| {

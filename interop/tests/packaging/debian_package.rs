@@ -1,4 +1,5 @@
-//! The Debian package: installed, upgraded, removed and purged with `dpkg`, in a root folder of its own.
+//! The Debian package: installed, upgraded, removed and purged with `dpkg`, in a root folder of its
+//! own.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! Follows the Docker guide without the package: its files build an image, and three containers of that image form a cluster.
+//! Follows the Docker guide without the package: its files build an image, and three containers of
+//! that image form a cluster.
 
 use std::fs;
 use std::time::Duration;

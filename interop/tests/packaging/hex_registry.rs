@@ -1,4 +1,5 @@
-//! The Hex packages in a local registry: a project with the README's one line builds a release without Rust, and its nodes form clusters.
+//! The Hex packages in a local registry: a project with the README's one line builds a release
+//! without Rust, and its nodes form clusters.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -20,7 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(240);
 
 const DEPENDENCY: &str = r#"{:trunkline, "~> 0.1"}"#;
 
-/// The snippet of libcluster-droplet's README, with `:trunkline` in place of `:libcluster`. Only the Droplets have a token.
+/// The snippet of libcluster-droplet's README, with `:trunkline` in place of `:libcluster`. Only
+/// the Droplets have a token.
 const RUNTIME: &str = r#"
 import Config
 
@@ -168,7 +170,8 @@ fn form_a_cluster(nodes: Vec<(Host, Command)>) -> Result<()> {
     })
 }
 
-/// A host that serves the packages on its loopback address under the name of Hex's own repository, and builds with them.
+/// A host that serves the packages on its loopback address under the name of Hex's own repository,
+/// and builds with them.
 struct Registry {
     host: Host,
     _server: Process,
@@ -251,7 +254,8 @@ impl Registry {
         Ok(fs::write(file, text)?)
     }
 
-    /// Runs a script with the Hex of `cargo xtask setup`, and without the folders of `PATH` that have Rust.
+    /// Runs a script with the Hex of `cargo xtask setup`, and without the folders of `PATH` that
+    /// have Rust.
     fn sh(&self, script: &str) -> Result<String> {
         let path = env::var_os("PATH").unwrap_or_default();
         let has_rust = |folder: &Path| ["cargo", "rustc"].iter().any(|it| folder.join(it).exists());

@@ -1,5 +1,5 @@
-//! Follows the guide for RabbitMQ and ejabberd: two Droplets with Debian's package of the server form a cluster, and
-//! reconnect after a lost link.
+//! Follows the guide for RabbitMQ and ejabberd: two Droplets with Debian's package of the server
+//! form a cluster, and reconnect after a lost link.
 
 use std::fs;
 use std::thread;
@@ -87,7 +87,8 @@ struct Server {
 }
 
 impl Site {
-    /// The servers run as `apt install PACKAGE` leaves them, and `trunkline` is installed. The Droplets have the tag `tag`.
+    /// The servers run as `apt install PACKAGE` leaves them, and `trunkline` is installed. The
+    /// Droplets have the tag `tag`.
     fn new(package: &str, tag: &str) -> Result<Self> {
         let base = debian::installed("bookworm-servers", PACKAGES)?;
         let lab = Lab::new()?;
@@ -125,7 +126,8 @@ impl Site {
         Ok(site)
     }
 
-    /// Follows the guide until the agents have connected the nodes. `name` is in the block that names the node.
+    /// Follows the guide until the agents have connected the nodes. `name` is in the block that
+    /// names the node.
     fn follow(&self, name: &str, user: &str, node: &str) -> Result<()> {
         let [first, second] = &self.servers;
         first.run(&self.block("cookie generate")?)?;
@@ -180,8 +182,8 @@ impl Site {
         })
     }
 
-    /// Resets the connection between the nodes, and blocks new ones until both agents have noticed. Returns when the
-    /// nodes have reconnected. `write` makes the first node send something.
+    /// Resets the connection between the nodes, and blocks new ones until both agents have noticed.
+    /// Returns when the nodes have reconnected. `write` makes the first node send something.
     fn lose_the_link(&self, write: impl Fn() -> Result<String>) -> Result<()> {
         let [first, second] = &self.servers;
         let from = second.host.private();

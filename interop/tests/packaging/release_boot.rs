@@ -1,4 +1,5 @@
-//! A release with the hex package: it starts where no cluster is wanted, and its commands work in a new shell.
+//! A release with the hex package: it starts where no cluster is wanted, and its commands work in a
+//! new shell.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! Follows the guides for rebar3 and for Gleam with their own code blocks: a new project becomes a cluster of two hosts.
+//! Follows the guides for rebar3 and for Gleam with their own code blocks: a new project becomes a
+//! cluster of two hosts.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -115,7 +116,8 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
     Ok(())
 }
 
-/// Asserts that `exec` had nothing to warn of before it started the node. Later warnings are about the peer that isn't up yet.
+/// Asserts that `exec` had nothing to warn of before it started the node. Later warnings are about
+/// the peer that isn't up yet.
 fn has_no_warning(exec: &Process) {
     let output = exec.output();
     let (before, _) = output.split_once("started ").expect(&output);

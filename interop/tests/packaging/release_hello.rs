@@ -1,4 +1,5 @@
-//! The project in `interop/fixtures/hello`, changed as the documents say, and its release on a host.
+//! The project in `interop/fixtures/hello`, changed as the documents say, and its release on a
+//! host.
 
 use std::fs;
 use std::io::read_to_string;

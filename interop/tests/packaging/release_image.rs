@@ -1,4 +1,5 @@
-//! Follows the install page and the Docker guide, with the Dockerfile in the package's README: two containers form a cluster.
+//! Follows the install page and the Docker guide, with the Dockerfile in the package's README: two
+//! containers form a cluster.
 
 use std::fs;
 
@@ -15,7 +16,8 @@ use crate::release_hello::{
 const BASE: &str = "FROM debian:bookworm-slim\n\
                     RUN mkdir -p /tmp && chmod 1777 /tmp && echo nobody:x:65534:65534::/nonexistent:/bin/sh >> /etc/passwd\n";
 
-/// A lab reaches no mirror. The project has no dependency from Hex, and needs none of these packages.
+/// A lab reaches no mirror. The project has no dependency from Hex, and needs none of these
+/// packages.
 const DOWNLOADS: [&str; 2] = ["RUN apt-get ", "RUN mix local.hex "];
 
 #[test]

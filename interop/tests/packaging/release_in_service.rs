@@ -31,7 +31,8 @@ fn rpc_in_a_plain_shell_gets_the_flags_of_the_node() -> Result<()> {
     Ok(())
 }
 
-/// The first application drains in a handler of its own, before OTP begins to stop. The second is slow to stop.
+/// The first application drains in a handler of its own, before OTP begins to stop. The second is
+/// slow to stop.
 #[test]
 fn readyz_fails_from_sigterm_on() -> Result<()> {
     let drains = ":gen_event.delete_handler(:erl_signal_server, :erl_signal_handler, [])";

@@ -1,4 +1,5 @@
-//! Follows the guide for moving from `dns_cluster`: three hosts move one at a time, and are one cluster after each step.
+//! Follows the guide for moving from `dns_cluster`: three hosts move one at a time, and are one
+//! cluster after each step.
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! A release with the hex package while it runs: the order at boot, the flags of `vm.args`, the log, the events and the agent's end.
+//! A release with the hex package while it runs: the order at boot, the flags of `vm.args`, the
+//! log, the events and the agent's end.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -239,7 +240,8 @@ fn log_has_the_true_cause_when_the_step_cannot_see_the_topologies() -> Result<()
     Ok(())
 }
 
-/// `Node.set_cookie/1` raises in the run that asks the release for its topologies, because that node has no name.
+/// `Node.set_cookie/1` raises in the run that asks the release for its topologies, because that
+/// node has no name.
 #[test]
 fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node() -> Result<()> {
     let lab = Lab::new()?;

@@ -1,5 +1,5 @@
-//! The lines that mix's templates offer for nodes without epmd, in real releases under `exec`: they need no further setting, and
-//! neither do commands of the release in another shell.
+//! The lines that mix's templates offer for nodes without epmd, in real releases under `exec`: they
+//! need no further setting, and neither do commands of the release in another shell.
 
 use std::fs;
 use std::time::Duration;
@@ -45,7 +45,8 @@ fn releases_meet(otp: Otp, flags: &str) -> Result<()> {
         assert!(whole.is_some(), "{}", process.output());
     }
 
-    // Another shell has neither the name nor the cookie: the line that the warning prints finds both.
+    // Another shell has neither the name nor the cookie: the line that the warning prints finds
+    // both.
     let (release, process) = &running[0];
     let log = process.output();
     let line = log.split("add this line: ").nth(1).context("the warning")?;

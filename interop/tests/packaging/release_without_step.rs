@@ -1,4 +1,5 @@
-//! A project with nothing but the dependency on a clone's package: its release, and its nodes in development.
+//! A project with nothing but the dependency on a clone's package: its release, and its nodes in
+//! development.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -24,7 +25,8 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
     let release = Release { lab: &lab, root };
     assert!(!release.root.join("bin/trunkline").exists());
 
-    // One node is the release, and the other runs from the sources, with the cookie in its arguments.
+    // One node is the release, and the other runs from the sources, with the cookie in its
+    // arguments.
     let host = lab.host(1)?;
     let first = release.start(&host, &[TOPOLOGIES])?;
     line(&first, "init: peers []");

@@ -1,4 +1,5 @@
-//! The units under a real systemd: readiness, the watchdog, the journal, a late address, and several releases on a host.
+//! The units under a real systemd: readiness, the watchdog, the journal, a late address, and
+//! several releases on a host.
 
 use std::time::Duration;
 
@@ -43,7 +44,8 @@ fn systemd_follows_the_release_under_exec() -> Result<()> {
     each_release_finds_its_own_agent(&systemd)
 }
 
-/// The releases and their units: the guide's, the packaged one, and two with the shared folders of the guide's first edition.
+/// The releases and their units: the guide's, the packaged one, and two with the shared folders of
+/// the guide's first edition.
 const RELEASES: [(&str, &str); 4] = [
     ("my_app", "my_app"),
     ("shop", "trunkline@shop"),

@@ -101,8 +101,8 @@ impl Half {
         self.linked = false;
     }
 
-    /// Links to, unlinks from, monitors and sends to a process of a former incarnation. That process doesn't exist, and
-    /// none of this may end anything.
+    /// Links to, unlinks from, monitors and sends to a process of a former incarnation. That
+    /// process doesn't exist, and none of this may end anything.
     async fn meets_the_former(&mut self) {
         let former = self.former.clone();
         self.world.count("met the former");

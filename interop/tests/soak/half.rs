@@ -1,8 +1,9 @@
-//! One half of a pair of processes, and the guarantees that it checks. `fixtures/erlang/soak.erl` describes the
-//! protocol, and its halves behave the same.
+//! One half of a pair of processes, and the guarantees that it checks. `fixtures/erlang/soak.erl`
+//! describes the protocol, and its halves behave the same.
 //!
-//! - Messages arrive in the order in which they were sent, by pid, name or alias, and never twice. None is missing unless
-//!   a connection was lost. After a loss, a new monitor and then a question establish where the sequence resumes.
+//! - Messages arrive in the order in which they were sent, by pid, name or alias, and never twice.
+//!   None is missing unless a connection was lost. After a loss, a new monitor and then a question
+//!   establish where the sequence resumes.
 //! - Each monitor and each link fires once, and never after `demonitor` or `unlink`.
 //! - All messages of a process arrive before its exit signal, and none after it.
 
@@ -208,7 +209,8 @@ impl Half {
         self.monitors.is_empty() && !self.linked && !self.former_linked && self.nodes == 0
     }
 
-    /// The monitor goes before the question: an answer that comes before the monitor has fired came over the same connection.
+    /// The monitor goes before the question: an answer that comes before the monitor has fired came
+    /// over the same connection.
     async fn resync(&mut self) {
         let main = self.process.monitor(&self.other.pid);
         self.monitors.insert(main.clone(), Watched::Pid);

@@ -1,12 +1,12 @@
 //! The soak test: one node of ours among real nodes of OTP 25 and 27.
 //!
-//! Their processes talk in pairs, with small and large messages by pid, name and alias, and with links, monitors, exit
-//! signals and calls. Meanwhile nodes are killed, restarted, suspended and disconnected. Each half of a pair checks
-//! what it receives against Erlang's guarantees (see [`half`]). At the end all processes, memory and file descriptors
-//! must be released.
+//! Their processes talk in pairs, with small and large messages by pid, name and alias, and with
+//! links, monitors, exit signals and calls. Meanwhile nodes are killed, restarted, suspended and
+//! disconnected. Each half of a pair checks what it receives against Erlang's guarantees (see
+//! [`half`]). At the end all processes, memory and file descriptors must be released.
 //!
-//! `SOAK_SECONDS` (30) sets how long faults are injected, and `SOAK_SEED` or `TEST_SEED` (1) which ones. A failed run prints its
-//! seed. The same seed gives the same plan, but not the same timing.
+//! `SOAK_SECONDS` (30) sets how long faults are injected, and `SOAK_SEED` or `TEST_SEED` (1) which
+//! ones. A failed run prints its seed. The same seed gives the same plan, but not the same timing.
 
 mod acts;
 mod faults;
@@ -150,7 +150,8 @@ fn heard(world: &World, slots: &[Otp]) -> Result<()> {
     Ok(())
 }
 
-/// The other nodes are gone for good: each monitor and link that is left fires, and all processes end.
+/// The other nodes are gone for good: each monitor and link that is left fires, and all processes
+/// end.
 fn end(world: &Arc<World>, slots: Vec<Otp>) -> Result<()> {
     world.enter(Phase::Ending);
     drop(slots);

@@ -1,5 +1,5 @@
-//! The strategy `dns` against Knot, directly and through unbound. The tests run `trunkline discover` on a host whose
-//! `/etc/resolv.conf` names the servers.
+//! The strategy `dns` against Knot, directly and through unbound. The tests run
+//! `trunkline discover` on a host whose `/etc/resolv.conf` names the servers.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -13,7 +13,8 @@ use trunkline_interop::{wait, workspace};
 
 const ZONE: &str = "internal";
 
-/// Runs `discover` on `[topologies.web]` with these options, and returns the nodes, errors and notes.
+/// Runs `discover` on `[topologies.web]` with these options, and returns the nodes, errors and
+/// notes.
 fn discover(host: &Host, options: &str) -> (Vec<String>, String, Vec<String>) {
     let path = host.dir().join("trunkline.toml");
     let config = format!(

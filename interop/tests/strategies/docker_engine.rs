@@ -1,5 +1,5 @@
-//! The strategy `docker` against Podman, which answers Docker's API: containers that start, pause and stop, and one that finds its own
-//! address.
+//! The strategy `docker` against Podman, which answers Docker's API: containers that start, pause
+//! and stop, and one that finds its own address.
 
 use std::time::Duration;
 

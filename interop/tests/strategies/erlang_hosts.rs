@@ -1,5 +1,5 @@
-//! `.hosts.erlang` on three hosts, each with OTP's own port mapper. The file is read as OTP reads it, and again when it
-//! changes. A broken file is an error.
+//! `.hosts.erlang` on three hosts, each with OTP's own port mapper. The file is read as OTP reads
+//! it, and again when it changes. A broken file is an error.
 
 use std::fs;
 use std::time::Duration;
@@ -130,8 +130,8 @@ fn each_topology_forgets_only_its_own_nodes() -> Result<()> {
     let agent = Place::new(one, a.name(), COOKIE).run("run.log")?;
     until_sees(&a, "['app@host-2','app@host-3','app@host-4']");
 
-    // Two of three nodes leave the near list. One of them stops. The other is also in the far list, so it is
-    // reconnected when its link is lost.
+    // Two of three nodes leave the near list. One of them stops. The other is also in the far list,
+    // so it is reconnected when its link is lost.
     list("near", &[1])?;
     drop(b);
     wait::until("app@host-2 is forgotten", PATIENCE, || {
@@ -140,7 +140,8 @@ fn each_topology_forgets_only_its_own_nodes() -> Result<()> {
     assert_eq!(a.eval("erlang:disconnect_node('app@host-3')")?, "true");
     until_sees(&a, "['app@host-3','app@host-4']");
 
-    // The far list breaks. The near list keeps working, and the far nodes stay listed and are dialled.
+    // The far list breaks. The near list keeps working, and the far nodes stay listed and are
+    // dialled.
     fs::write(one.dir().join("far"), "'host-1'.\n{")?;
     until_said(
         &agent,

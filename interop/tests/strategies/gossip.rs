@@ -1,4 +1,5 @@
-//! `gossip` on hosts of one network: by multicast, by seeds where that is blocked, and with a node that speaks libcluster's format.
+//! `gossip` on hosts of one network: by multicast, by seeds where that is blocked, and with a node
+//! that speaks libcluster's format.
 
 use std::fs;
 use std::time::Duration;
@@ -12,8 +13,8 @@ use trunkline_interop::wait;
 const COOKIE: &str = "gossip-0123456789-abcdefghij";
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// libcluster's format in a few lines. `heard` answers with the names that arrived. A heartbeat is sent when nothing arrives for half
-/// a second.
+/// libcluster's format in a few lines. `heard` answers with the names that arrived. A heartbeat is
+/// sent when nothing arrives for half a second.
 const LIBCLUSTER: &str = r#"register(gossip, spawn(fun() ->
     Group = {233,252,1,32}, Own = {10,20,0,OWN}, Secret = SECRET, Key = crypto:hash(sha256, Secret),
     {ok, S} = gen_udp:open(45892, [binary, {reuseaddr, true}, {multicast_if, Own}, {add_membership, {Group, Own}}]),

@@ -1,4 +1,5 @@
-//! The nodes of one host: found through its EPMD with nothing configured, whatever the form of their names, over IPv4 and IPv6.
+//! The nodes of one host: found through its EPMD with nothing configured, whatever the form of
+//! their names, over IPv4 and IPv6.
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ fn trouble(agent: &Agent) -> Vec<String> {
 fn nothing_configured_connects_the_nodes_of_this_host() -> Result<()> {
     let mut epmd = Epmd::start()?;
     let desk = Desk::new(&epmd, COOKIE)?;
-    // Removals are quick, to show that a node that EPMD forgets is not removed. No topology is configured.
+    // Removals are quick, to show that a node that EPMD forgets is not removed. No topology is
+    // configured.
     let engine =
         "[admin]\nlisten = '127.0.0.1:0'\n[engine]\nremoval_grace = '1s'\nremoval_misses = 1\n";
     std::fs::write(desk.dir().join("trunkline.toml"), engine)?;

@@ -1,4 +1,5 @@
-//! `mdns` beside Avahi: agents find each other and the hosts that Avahi announces, and Avahi sees the agents' nodes.
+//! `mdns` beside Avahi: agents find each other and the hosts that Avahi announces, and Avahi sees
+//! the agents' nodes.
 
 use std::fs;
 use std::time::Duration;

@@ -63,7 +63,8 @@ impl World {
         Ok(world)
     }
 
-    /// Starts a member, and waits until the mesh is whole. Those with short names have no EPMD to ask.
+    /// Starts a member, and waits until the mesh is whole. Those with short names have no EPMD to
+    /// ask.
     fn add(&mut self, n: u8) -> Result<()> {
         let host = self.lab.host(n)?;
         let fixed = "-kernel inet_dist_listen_min 9100";

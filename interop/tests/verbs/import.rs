@@ -1,4 +1,5 @@
-//! `trunkline config import` against real nodes, whose processes have the shapes of libcluster's and `dns_cluster`'s.
+//! `trunkline config import` against real nodes, whose processes have the shapes of libcluster's
+//! and `dns_cluster`'s.
 
 use std::time::Instant;
 

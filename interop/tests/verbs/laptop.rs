@@ -1,4 +1,5 @@
-//! `docs/guides/laptop.md`: two nodes of one user, with no configuration and no cookie but OTP's own.
+//! `docs/guides/laptop.md`: two nodes of one user, with no configuration and no cookie but OTP's
+//! own.
 
 use std::process::Command;
 

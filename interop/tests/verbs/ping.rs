@@ -12,7 +12,8 @@ use trunkline_interop::{wait, workspace};
 
 const COOKIE: &str = "verbs-0123456789-abcdefghij";
 
-/// Runs `ping --json` and returns the reason code, checked against the exit code and the plain output.
+/// Runs `ping --json` and returns the reason code, checked against the exit code and the plain
+/// output.
 fn why(desk: &Desk, node: &str) -> Result<String> {
     why_within(desk, node, "120s")
 }
@@ -179,8 +180,8 @@ fn behind_tls(epmd: &Epmd) -> Result<(Certificates, Otp)> {
     Ok((authority, otp))
 }
 
-/// Registered ports with something else behind them: nothing, a web server, a silent listener, and a node that is too
-/// old.
+/// Registered ports with something else behind them: nothing, a web server, a silent listener, and
+/// a node that is too old.
 #[tokio::test(flavor = "multi_thread")]
 async fn other_programs_on_the_port_are_explained() -> Result<()> {
     let epmd = Epmd::start()?;

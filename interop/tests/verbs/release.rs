@@ -1,4 +1,5 @@
-//! `bin/app remote`, `rpc`, `stop` and `pid` on each host, from a shell that inherited nothing, with a fixed port.
+//! `bin/app remote`, `rpc`, `stop` and `pid` on each host, from a shell that inherited nothing,
+//! with a fixed port.
 
 use trunkline_interop::fleet::{Fleet, Member, Naming, PATIENCE, Settings};
 use trunkline_interop::iex::remote;

@@ -237,7 +237,8 @@ fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result
     Ok(())
 }
 
-/// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it too.
+/// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it
+/// too.
 fn silence_is_a_failure(desk: &Desk) -> Result<()> {
     let until = |words: &[&str], code, wanted: &str| {
         let mut last = None;

@@ -1,4 +1,5 @@
-//! Follows the TLS guide with its certificates, option file and flags, and runs the command beside real nodes.
+//! Follows the TLS guide with its certificates, option file and flags, and runs the command beside
+//! real nodes.
 
 use std::path::Path;
 use std::process::Command;
@@ -121,7 +122,8 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
             &format!("cp {folder}/cert.pem .\n{}", block("sh replace")?),
         )?;
     }
-    // OTP's timer sends this message every two minutes. It makes the cache compare modification times.
+    // OTP's timer sends this message every two minutes. It makes the cache compare modification
+    // times.
     for node in &nodes {
         node.eval("ssl_pem_cache_dist ! clear_pem_cache")?;
     }
@@ -251,7 +253,8 @@ fn verbs_find_the_tls_options() -> Result<()> {
         let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
         let desk = Desk::new(&epmd, COOKIE)?;
 
-        // A node loads its TLS modules during its first connections, which can take longer than the default timeout.
+        // A node loads its TLS modules during its first connections, which can take longer than the
+        // default timeout.
         let slow = "--timeout=120s";
 
         // Nothing configures TLS.
@@ -354,7 +357,8 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
     Ok(())
 }
 
-/// The shell has no cookie but that which `erl -sname` has left. The agent serves `own`, which is connected to `peer`.
+/// The shell has no cookie but that which `erl -sname` has left. The agent serves `own`, which is
+/// connected to `peer`.
 fn agents_cookie_comes_before_a_stray_file(desk: &Desk, own: &str, peer: &str) -> Result<()> {
     std::fs::write(desk.dir().join(".erlang.cookie"), "STRAYCOOKIEOFANERLSHELL")?;
     let say = |args: &[&str]| Said::of(desk.command(args).env_remove("RELEASE_COOKIE"));

@@ -1,5 +1,6 @@
-//! The cores in a program without `std`: with an allocator and a panic handler of its own, as on a machine without an operating
-//! system. That a core, or anything that it links, reached for `std` would be an error here: there can be one panic handler only.
+//! The cores in a program without `std`: with an allocator and a panic handler of its own, as on a
+//! machine without an operating system. That a core, or anything that it links, reached for `std`
+//! would be an error here: there can be one panic handler only.
 
 #![no_std]
 

@@ -11,8 +11,8 @@ use crate::run::{cargo, output, root, shown};
 
 /// Builds `trunkline` in the folder `dist` for this machine, and returns its path.
 ///
-/// On Linux it is static: with musl if the toolchain has that target, else with glibc. Static glibc can't look up
-/// names, and the command never asks it to.
+/// On Linux it is static: with musl if the toolchain has that target, else with glibc. Static glibc
+/// can't look up names, and the command never asks it to.
 pub(super) fn build(profile: Profile, dist: &Path) -> Result<PathBuf> {
     let built = compile(profile)?;
     must_be_static(&built)?;

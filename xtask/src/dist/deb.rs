@@ -1,4 +1,5 @@
-//! The Debian package: the binary with its manual, systemd's units, an example configuration, and an empty `/etc/trunkline`.
+//! The Debian package: the binary with its manual, systemd's units, an example configuration, and
+//! an empty `/etc/trunkline`.
 
 use std::fs;
 use std::path::Path;
@@ -64,7 +65,8 @@ pub(super) fn make(binary: &Path, notices: &Path, processor: &str, to: &Path) ->
         .replace("@SIZE@", size.split_whitespace().next().unwrap_or_default());
     fs::write(tree.join("DEBIAN/control"), control)?;
     let mut build = Command::new("dpkg-deb");
-    // Debian 11 can't read zstd, which is Ubuntu's default, and xz takes twenty seconds. Level 9 would take two seconds to save 3%.
+    // Debian 11 can't read zstd, which is Ubuntu's default, and xz takes twenty seconds. Level 9
+    // would take two seconds to save 3%.
     build.args(["--root-owner-group", "-Zgzip", "-z4", "--build"]);
     build.env("SOURCE_DATE_EPOCH", date());
     output(build.args([&tree, to])).map(drop)

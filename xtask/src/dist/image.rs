@@ -1,4 +1,5 @@
-//! The container image: the binary and its notices, as an archive for `docker load` and `podman load`.
+//! The container image: the binary and its notices, as an archive for `docker load` and
+//! `podman load`.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +10,8 @@ use anyhow::Result;
 use super::{date, place};
 use crate::run::output;
 
-/// Writes the archive to `to`. Its form is that of `docker save`: a manifest, a configuration, and one layer.
+/// Writes the archive to `to`. Its form is that of `docker save`: a manifest, a configuration, and
+/// one layer.
 pub(super) fn make(binary: &Path, notices: &Path, processor: &str, to: &Path) -> Result<()> {
     let work = tempfile::tempdir()?;
     let file = |name: &str| work.path().join(name);

@@ -10,10 +10,12 @@ use anyhow::{Context as _, Result};
 
 use crate::run::{cargo, output, root};
 
-/// How the notices name glibc. Its licence asks more of a static binary than a notice, so such a binary is not published.
+/// How the notices name glibc. Its licence asks more of a static binary than a notice, so such a
+/// binary is not published.
 pub(crate) const GLIBC: &str = "The GNU C Library (LGPL-2.1-or-later)";
 
-/// The notices of the binary for this target triple. A text that several libraries share appears once.
+/// The notices of the binary for this target triple. A text that several libraries share appears
+/// once.
 pub(super) fn text(target: &str) -> Result<String> {
     let mut users = BTreeMap::<String, BTreeSet<String>>::new();
     for (name, folder) in crates(target)? {
@@ -37,7 +39,8 @@ pub(super) fn text(target: &str) -> Result<String> {
     Ok(all)
 }
 
-/// The crates of other authors that the command links: `name v1.2.3 (licence)`, and the folder of the source.
+/// The crates of other authors that the command links: `name v1.2.3 (licence)`, and the folder of
+/// the source.
 fn crates(target: &str) -> Result<BTreeMap<String, PathBuf>> {
     let mut tree = cargo();
     tree.args(["tree", "--package", "trunkline-cli", "--target", target]);
@@ -71,7 +74,8 @@ fn notices(folder: &Path) -> Result<Vec<String>> {
     files.into_iter().map(read).collect()
 }
 
-/// Cargo rewrites the manifest of a published crate: each key begins a line, and a list may have a line for each item.
+/// Cargo rewrites the manifest of a published crate: each key begins a line, and a list may have a
+/// line for each item.
 fn manifest_notice(manifest: &str) -> Result<String> {
     let package = manifest.split("\n[").find(|it| it.starts_with("package]"));
     let package = package.unwrap_or_default().replace("\n    ", " ");
@@ -129,7 +133,8 @@ fn without_markup(page: &str) -> String {
     escaped.into_iter().fold(text, unescape)
 }
 
-/// A static binary contains its C library. The text is that of Debian's package, on a system that has one.
+/// A static binary contains its C library. The text is that of Debian's package, on a system that
+/// has one.
 fn c_library(target: &str) -> Option<(String, String)> {
     let (name, package) = match target.rsplit('-').next()? {
         "musl" => ("musl (MIT)", "musl"),

@@ -1,4 +1,5 @@
-//! The notes that nothing is published. Some pages go into the packages, where a note would stay for good.
+//! The notes that nothing is published. Some pages go into the packages, where a note would stay
+//! for good.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! `cargo xtask release --publish`: uploads the crates and the Hex packages. A second run skips what the first has published.
+//! `cargo xtask release --publish`: uploads the crates and the Hex packages. A second run skips
+//! what the first has published.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -107,7 +108,8 @@ fn publish_package(folder: &Path) -> Result<()> {
         eprintln!("xtask: {} {VERSION} is on Hex already", name.display());
         return Ok(());
     }
-    // Publishing needs the dependencies. Hex's mirrors may not list those yet that were published just now.
+    // Publishing needs the dependencies. Hex's mirrors may not list those yet that were published
+    // just now.
     for _ in 0..10 {
         if shown(mix(folder).arg("deps.get")).is_ok() {
             break;
@@ -117,7 +119,8 @@ fn publish_package(folder: &Path) -> Result<()> {
     shown(mix(folder).args(["hex.publish", "package", "--yes"]))
 }
 
-/// Hex exits with 0 when the registry refuses the docs or can't be reached, so only its message shows that failure.
+/// Hex exits with 0 when the registry refuses the docs or can't be reached, so only its message
+/// shows that failure.
 fn publish_docs(mix: &mut Command) -> Result<()> {
     eprintln!("xtask: publishing the Hex docs");
     mix.args(["hex.publish", "docs", "--yes"]);

@@ -1,5 +1,5 @@
-//! Small messages between the pieces of large ones, over one bare socket. One task writes, one reads, one pings and one sends large messages,
-//! as in a node, but without a protocol or encoding.
+//! Small messages between the pieces of large ones, over one bare socket. One task writes, one
+//! reads, one pings and one sends large messages, as in a node, but without a protocol or encoding.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};

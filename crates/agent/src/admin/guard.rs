@@ -1,6 +1,6 @@
-//! Access control of the admin address. On loopback it checks `Host` and `Origin`, so that no web page
-//! reaches the agent by DNS rebinding. On other addresses it requires the token. `/healthz` and `/readyz`
-//! give their status code without it, because a kubelet or a load balancer has none.
+//! Access control of the admin address. On loopback it checks `Host` and `Origin`, so that no web
+//! page reaches the agent by DNS rebinding. On other addresses it requires the token. `/healthz`
+//! and `/readyz` give their status code without it, because a kubelet or a load balancer has none.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -107,8 +107,8 @@ fn is_health_check(request: &Request) -> bool {
     only_reads(request) && matches!(request.uri().path(), "/healthz" | "/readyz")
 }
 
-/// Whether every value of `name` is a loopback host. A request without the header passes unless it is
-/// `required`: HTTP/1.1 requires `Host`, and only browsers send `Origin`.
+/// Whether every value of `name` is a loopback host. A request without the header passes unless it
+/// is `required`: HTTP/1.1 requires `Host`, and only browsers send `Origin`.
 fn names_loopback(headers: &HeaderMap, name: header::HeaderName, required: bool) -> bool {
     let mut values = headers.get_all(name).iter().peekable();
     if values.peek().is_none() {

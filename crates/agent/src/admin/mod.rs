@@ -83,7 +83,8 @@ async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
     with_silence(answer, &health, view.unready_when_silent())
 }
 
-/// A silent node is unready only on request, because an overload would take the whole fleet off its load balancer.
+/// A silent node is unready only on request, because an overload would take the whole fleet off its
+/// load balancer.
 fn with_silence(
     (mut code, mut text): (StatusCode, String),
     health: &Health,
@@ -109,11 +110,12 @@ fn show_planned(status: &mut AgentStatus, health: &Health) {
     }
 }
 
-/// `/readyz` names at most this many absent peers, because load balancers read it every few seconds.
+/// `/readyz` names at most this many absent peers, because load balancers read it every few
+/// seconds.
 const MAX_ABSENT: usize = 20;
 
-/// A node is ready when its cluster is large enough, unless an operator took it out. The number of nodes is 0 when this
-/// node has left every topology.
+/// A node is ready when its cluster is large enough, unless an operator took it out. The number of
+/// nodes is 0 when this node has left every topology.
 fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
     if let Some(membership) = &status.node.membership {
         let text = format!("{membership}, until trunkline join\n");

@@ -1,5 +1,5 @@
-//! Finds every mistake in a configuration, not only the first. It also tries the cookie and the TLS files of this host, so it
-//! lies above `identity`. The public path is [`config`](crate::config).
+//! Finds every mistake in a configuration, not only the first. It also tries the cookie and the TLS
+//! files of this host, so it lies above `identity`. The public path is [`config`](crate::config).
 
 mod suspicious;
 
@@ -26,9 +26,11 @@ use crate::identity;
 pub struct Checked {
     /// An agent doesn't start with these. Sorted by line.
     pub mistakes: Vec<Finding>,
-    /// These may be right: variables and files that this host doesn't have, and settings that are rarely intended.
+    /// These may be right: variables and files that this host doesn't have, and settings that are
+    /// rarely intended.
     pub warnings: Vec<Finding>,
-    /// What an agent would do. `None` when there is a mistake, or when that depends on the agent's host.
+    /// What an agent would do. `None` when there is a mistake, or when that depends on the agent's
+    /// host.
     pub understood: Option<(AgentConfig, Vec<Topology>)>,
 }
 
@@ -60,7 +62,8 @@ pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
     check_with_fallback(file, None, env)
 }
 
-/// As [`check`], with the topologies for a file that has none. No part of the promise of compatibility.
+/// As [`check`], with the topologies for a file that has none. No part of the promise of
+/// compatibility.
 #[doc(hidden)]
 pub fn check_with_fallback(
     file: Option<(&Path, &str)>,
@@ -174,8 +177,8 @@ fn parse(path: &Path, text: &str) -> Result<Document, Vec<Finding>> {
     })
 }
 
-/// What an agent would do. Without a topology in the file the environment chooses one. The agent may
-/// run in another environment, so a failure is then only a warning.
+/// What an agent would do. Without a topology in the file the environment chooses one. The agent
+/// may run in another environment, so a failure is then only a warning.
 fn understand(
     written: FileConfig,
     path: Option<&Path>,
@@ -282,7 +285,8 @@ impl<'a> Checker<'a> {
         Ok(written)
     }
 
-    /// Whether the error exists only because a repair changed its key, or removed one that it needs.
+    /// Whether the error exists only because a repair changed its key, or removed one that it
+    /// needs.
     fn is_consequence(&self, error: &OptionError) -> bool {
         let own = error.key.as_deref();
         let ends_word = |c: char| !c.is_alphanumeric() && c != '_';
@@ -299,7 +303,8 @@ impl<'a> Checker<'a> {
             || replaced.any(|(_, key)| own == Some(key))
     }
 
-    /// Removes or replaces the wrong key, so that the next mistake shows. Returns whether anything changed.
+    /// Removes or replaces the wrong key, so that the next mistake shows. Returns whether anything
+    /// changed.
     fn repair(&mut self, error: &OptionError) -> bool {
         let Some(key) = &error.key else {
             return drop_section(&mut self.root, &error.place);
@@ -331,7 +336,8 @@ impl<'a> Checker<'a> {
             }
             // The strategy is unknown, so the other keys can't be checked.
             None if of_topology && key == "strategy" => drop_section(&mut self.root, &error.place),
-            // libcluster has the options in `config`. Here they belong into the topology, where they are checked.
+            // libcluster has the options in `config`. Here they belong into the topology, where
+            // they are checked.
             None if of_topology && key == "config" => {
                 let inner = table.remove(key);
                 table.extend(
@@ -423,7 +429,8 @@ fn drop_section(root: &mut Table, path: &str) -> bool {
     found.is_some_and(|key| topologies.remove(&key).is_some())
 }
 
-/// Removes the keys that stand in `[topologies]` itself, so that the topologies beside them are still checked.
+/// Removes the keys that stand in `[topologies]` itself, so that the topologies beside them are
+/// still checked.
 fn drop_nameless_topology(root: &mut Table, path: &str) -> bool {
     let Some(Value::Table(topologies)) =
         root.get_mut("topologies").filter(|_| path == "topologies")

@@ -14,7 +14,8 @@ use super::Finding;
 use crate::configuration::document::Document;
 use crate::configuration::references::unexpanded;
 
-/// Checks the whole configuration. `path` is the file, unless it came from stdin or the environment.
+/// Checks the whole configuration. `path` is the file, unless it came from stdin or the
+/// environment.
 pub(super) fn suspicious(
     root: &Table,
     document: Option<&Document>,
@@ -42,7 +43,8 @@ pub(super) fn suspicious(
     located.collect()
 }
 
-/// A user who can read the file has the tokens in it. A user who can write it decides which nodes connect.
+/// A user who can read the file has the tokens in it. A user who can write it decides which nodes
+/// connect.
 fn permissions(mode: u32, root: &Table, found: &mut Vec<OptionError>) {
     if mode & 0o022 != 0 {
         let what = format!("others can write this file (mode {mode:04o})");

@@ -24,7 +24,8 @@ pub(super) fn choose(env: &Env) -> (TopologyOptions, String) {
     (TopologyOptions::new(strategy, strategy, options), why)
 }
 
-/// Restates a mistake in the chosen topology, which the user never wrote, as one in the environment.
+/// Restates a mistake in the chosen topology, which the user never wrote, as one in the
+/// environment.
 pub(super) fn explain(mut error: ConfigError, env: &Env) -> ConfigError {
     if matches!(error.key.as_deref(), Some("query" | QUERY)) {
         let query = env.given(QUERY).unwrap_or_default().to_string_lossy();

@@ -9,9 +9,10 @@ use trunkline_discovery::strategies::{COMMON, Strategy, TABLE};
 
 use super::{ADMIN_FIELDS, ENGINE_FIELDS, NODE_FIELDS, hooks};
 
-/// A file with every section and every key. Each of `strategies` becomes a topology. When there are none, all
-/// built-in strategies are shown as comments. The file passes [`check`](crate::config::check) as it is, without its
-/// comments, and after a user has activated any one key.
+/// A file with every section and every key. Each of `strategies` becomes a topology. When there are
+/// none, all built-in strategies are shown as comments. The file passes
+/// [`check`](crate::config::check) as it is, without its comments, and after a user has activated
+/// any one key.
 pub fn example(strategies: &[&'static Strategy]) -> String {
     let mut out = String::from(HEAD);
     section(
@@ -92,7 +93,8 @@ fn topology(out: &mut String, row: &Strategy, off: &str) {
     let example: Table = row.example.parse().unwrap_or_default();
     for field in row.fields.iter().chain(COMMON) {
         document(out, field);
-        // Keys with a default from the environment are set, too, so that the example works anywhere.
+        // Keys with a default from the environment are set, too, so that the example works
+        // anywhere.
         let is_set = field.required || example.contains_key(field.name);
         set(out, field, if is_set { off } else { "#" });
     }
@@ -230,7 +232,8 @@ mod tests {
             "1979-05-27",
         ];
 
-        // A topology with dots in its name, and the sections, to which the strategy makes no difference.
+        // A topology with dots in its name, and the sections, to which the strategy makes no
+        // difference.
         let sections = ["topologies.\"a.b\"", "node", "engine", "admin", "node.tls"];
         for (n, row) in TABLE.iter().enumerate() {
             let sections = if n == 0 { &sections } else { &sections[..1] };

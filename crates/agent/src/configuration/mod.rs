@@ -1,6 +1,7 @@
-//! Reads `trunkline.toml`, else the environment. A key belongs in the file of its section, in the struct and in `FIELDS`.
-//! `docs/configuration.md` describes each key. `crates/discovery/src/config/references/` reads forms of a value such as `{ env = … }`.
-//! Nothing here acts on a key. The public path is [`config`](crate::config).
+//! Reads `trunkline.toml`, else the environment. A key belongs in the file of its section, in the
+//! struct and in `FIELDS`. `docs/configuration.md` describes each key.
+//! `crates/discovery/src/config/references/` reads forms of a value such as `{ env = … }`. Nothing
+//! here acts on a key. The public path is [`config`](crate::config).
 
 mod admin;
 pub(crate) mod document;
@@ -88,7 +89,8 @@ pub struct AgentConfig {
     pub(crate) fallback: Option<Fallback>,
 }
 
-/// Topologies that take the place of the environment's choice. No part of the promise of compatibility.
+/// Topologies that take the place of the environment's choice. No part of the promise of
+/// compatibility.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Fallback {
@@ -136,8 +138,8 @@ enum Origin {
 }
 
 impl AgentConfig {
-    /// Reads `file`. Without a file, or without a topology in it, `env` chooses the topology. It sends
-    /// nothing.
+    /// Reads `file`. Without a file, or without a topology in it, `env` chooses the topology. It
+    /// sends nothing.
     ///
     /// # Errors
     /// The first mistake.
@@ -150,8 +152,9 @@ impl AgentConfig {
         Self::complete(written, file, document, env)
     }
 
-    /// Reads `file` without `[admin]`, for commands that need only the node's name: the admin token may be
-    /// readable only for the agent. A key whose variable or file is missing counts as not set.
+    /// Reads `file` without `[admin]`, for commands that need only the node's name: the admin token
+    /// may be readable only for the agent. A key whose variable or file is missing counts as not
+    /// set.
     ///
     /// # Errors
     /// The first mistake in the other sections.
@@ -161,7 +164,8 @@ impl AgentConfig {
         Self::of_available(file, document, env)
     }
 
-    /// Reads `file` for commands that run no agent. A key whose variable or file is missing counts as not set.
+    /// Reads `file` for commands that run no agent. A key whose variable or file is missing counts
+    /// as not set.
     ///
     /// # Errors
     /// The first mistake.
@@ -176,8 +180,8 @@ impl AgentConfig {
         Self::complete(written, Some(file), Some(document), env)
     }
 
-    /// The first variable or file that `[node]` or a topology names and this host lacks. The node's name may
-    /// depend on it.
+    /// The first variable or file that `[node]` or a topology names and this host lacks. The node's
+    /// name may depend on it.
     #[doc(hidden)]
     pub fn unresolved(&self, env: &Env) -> Option<ConfigError> {
         let document = self.document.as_ref()?;
@@ -186,7 +190,8 @@ impl AgentConfig {
         Some(locate(Some(document), first))
     }
 
-    /// The consequence and the fix, when the environment has chosen a topology that is rarely intended.
+    /// The consequence and the fix, when the environment has chosen a topology that is rarely
+    /// intended.
     pub fn unconfigured(&self) -> Option<(&'static str, &'static str)> {
         let written = |document: &Document| document.root.contains_key("topologies");
         if self.fallback.is_some() || self.document.as_ref().is_some_and(written) {
@@ -196,7 +201,8 @@ impl AgentConfig {
         rows.find_map(|row| row.unconfigured)
     }
 
-    /// Whether the file has a topology. Otherwise the environment has chosen one. No part of the promise of compatibility.
+    /// Whether the file has a topology. Otherwise the environment has chosen one. No part of the
+    /// promise of compatibility.
     #[doc(hidden)]
     pub fn has_written_topology(&self) -> bool {
         let root = self.document.as_ref().map(|document| &document.root);
@@ -204,7 +210,8 @@ impl AgentConfig {
         written.is_some_and(|topologies| !topologies.is_empty())
     }
 
-    /// Uses `fallback` while the file has no topology, also after a reload. No part of the promise of compatibility.
+    /// Uses `fallback` while the file has no topology, also after a reload. No part of the promise
+    /// of compatibility.
     #[doc(hidden)]
     #[must_use]
     pub fn with_fallback(mut self, fallback: Option<Fallback>) -> Self {
@@ -396,8 +403,9 @@ struct Sections {
 /// The largest configuration, in bytes. A wrong path must not fill the memory.
 pub const MAX_FILE: u64 = 1 << 20;
 
-/// The second place in `[node] cookie = [new, old]` of `file`, for commands that read only [`NodeOptions`]. Reading those
-/// reports the file's mistakes. No part of the promise of compatibility.
+/// The second place in `[node] cookie = [new, old]` of `file`, for commands that read only
+/// [`NodeOptions`]. Reading those reports the file's mistakes. No part of the promise of
+/// compatibility.
 #[doc(hidden)]
 pub fn old_cookie(file: &Path) -> Option<Secret> {
     node::old_cookie(&open(file).ok()?.root)
@@ -410,7 +418,8 @@ fn open(file: &Path) -> Result<Document, ConfigError> {
 /// Reads the file `file`.
 ///
 /// # Errors
-/// When it cannot be read, is above [`MAX_FILE`], or is neither UTF-8 nor UTF-16 with a byte order mark.
+/// When it cannot be read, is above [`MAX_FILE`], or is neither UTF-8 nor UTF-16 with a byte order
+/// mark.
 pub fn text_of(file: &Path) -> Result<String, ConfigError> {
     text_from(fs::File::open(file), file)
 }

@@ -3,7 +3,8 @@
 use trunkline_discovery::config::nearest;
 use trunkline_discovery::strategies::TABLE;
 
-/// The strategy that `written` most likely means: `DnsCluster`, `DNSPoll` and `Cluster.Strategy.DnsPoll` are `dns`.
+/// The strategy that `written` most likely means: `DnsCluster`, `DNSPoll` and
+/// `Cluster.Strategy.DnsPoll` are `dns`.
 pub fn nearest_strategy(written: &str) -> Option<&'static str> {
     let known = TABLE.iter().flat_map(|row| {
         let modules = row.modules.iter().map(|module| last_part(module));

@@ -70,7 +70,8 @@ impl NodeOptions {
         missing.map_or(Ok(options), Err)
     }
 
-    /// Reads `[node]` without the keys whose variable or file is missing, and names the first of those.
+    /// Reads `[node]` without the keys whose variable or file is missing, and names the first of
+    /// those.
     ///
     /// # Errors
     /// A mistake in the file or the section.

@@ -38,8 +38,8 @@ pub struct LookedAt {
     pub health: Option<Verdict>,
 }
 
-/// Asks every source of every topology at the same time, within `limit`, and runs the health checks.
-/// It connects no node. `me` is the node of this host, when it is known.
+/// Asks every source of every topology at the same time, within `limit`, and runs the health
+/// checks. It connects no node. `me` is the node of this host, when it is known.
 pub async fn look(topologies: Vec<Topology>, me: Option<NodeName>, limit: Duration) -> Vec<Look> {
     let until = Instant::now() + limit;
     let (_keep, me) = watch::channel(me);

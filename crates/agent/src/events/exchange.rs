@@ -1,6 +1,7 @@
 //! The request for an agent's records, and its answer.
 //!
-//! Both are binaries, which cost a node no atoms: a query string and JSON. Either side ignores keys that it doesn't know.
+//! Both are binaries, which cost a node no atoms: a query string and JSON. Either side ignores keys
+//! that it doesn't know.
 //!
 //! | the agent | takes requests |
 //! |---|---|
@@ -155,7 +156,8 @@ pub(super) fn serve(
     Router::new().route("/api/v1/records", get(records))
 }
 
-/// The hidden node serves no calls, so a process answers. The agent may attach with another hidden node each time.
+/// The hidden node serves no calls, so a process answers. The agent may attach with another hidden
+/// node each time.
 async fn serve_attached(live: Arc<LiveEvents>, node: NodeEnvironment) {
     let mut events = live.cluster.events();
     loop {

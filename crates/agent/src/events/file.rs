@@ -35,7 +35,8 @@ const LOCK_PAUSE: Duration = Duration::from_millis(100);
 /// How long the agent's stop waits for the disk.
 const FINISH_LIMIT: Duration = Duration::from_millis(300);
 
-/// Trunkline's folder in the XDG folder for state. There is none without a home that exists: root could create `/nonexistent`.
+/// Trunkline's folder in the XDG folder for state. There is none without a home that exists: root
+/// could create `/nonexistent`.
 pub fn xdg_state_folder(env: &Env) -> Option<PathBuf> {
     named_xdg_folder(env).or_else(|| {
         let home = env.path("HOME").filter(|home| home.is_dir())?;
@@ -48,13 +49,15 @@ fn named_xdg_folder(env: &Env) -> Option<PathBuf> {
     state.is_absolute().then(|| state.join("trunkline"))
 }
 
-/// Whether a folder of `STATE_DIRECTORY` is that of `StateDirectory=trunkline`, or of the unit `trunkline@.service`.
+/// Whether a folder of `STATE_DIRECTORY` is that of `StateDirectory=trunkline`, or of the unit
+/// `trunkline@.service`.
 pub(super) fn is_ours(folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     name == "trunkline" || name.starts_with("trunkline@")
 }
 
-/// `env` for the application. systemd joins all folders of a unit in `STATE_DIRECTORY`, and the application expects only its own.
+/// `env` for the application. systemd joins all folders of a unit in `STATE_DIRECTORY`, and the
+/// application expects only its own.
 pub fn without_our_state_folder(env: &Env) -> Env {
     let given = env.get("STATE_DIRECTORY").unwrap_or_default();
     let (ours, others): (Vec<_>, Vec<_>) = std::env::split_paths(given).partition(|it| is_ours(it));
@@ -166,7 +169,8 @@ fn keep(path: Option<&Path>, is_named: bool, store: &watch::Sender<Store>, woken
     }
 }
 
-/// The log line for a file that can't be written. A user without a home is usual in a container, so that is no error.
+/// The log line for a file that can't be written. A user without a home is usual in a container, so
+/// that is no error.
 fn note(error: &io::Error, path: Option<&Path>, is_named: bool) -> String {
     let why = match path.filter(|path| is_named || path.parent().is_some_and(Path::is_dir)) {
         Some(path) => format!(": {error} · {}", path.display()),
@@ -243,7 +247,8 @@ impl EventFile {
             }
             // On a full disk the old records would be lost, and the new ones not written.
             Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(error),
-            // systemd gives a folder that two units name to the user of the one that started last. The open file stays writable.
+            // systemd gives a folder that two units name to the user of the one that started last.
+            // The open file stays writable.
             Err(_) => {
                 self.is_headless = true;
                 fill(&self.file)?;
@@ -254,7 +259,8 @@ impl EventFile {
     }
 }
 
-/// Makes none inside a folder of another user, who could then not use a new `~/.local`. No mode locks root out.
+/// Makes none inside a folder of another user, who could then not use a new `~/.local`. No mode
+/// locks root out.
 fn make_folder(folder: &Path, user: u32) -> io::Result<()> {
     let owned = |path| Some((path, fs::metadata(path).ok()?.uid()));
     match folder.ancestors().find_map(owned) {
@@ -335,7 +341,8 @@ pub(super) fn read(mut file: &File) -> io::Result<Vec<Record>> {
     Ok(records)
 }
 
-/// Removes old files of this version that no agent has open. On some platforms each deploy brings new names.
+/// Removes old files of this version that no agent has open. On some platforms each deploy brings
+/// new names.
 fn remove_others(folder: &Path) {
     let unused = |path: &Path| {
         let file = File::open(path).ok()?;

@@ -1,4 +1,5 @@
-//! Asks all agents over the links that exist, and keeps their records with the offsets of their clocks.
+//! Asks all agents over the links that exist, and keeps their records with the offsets of their
+//! clocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,7 +22,8 @@ const LIMITS: WalkLimits = WalkLimits {
     at_once: 16,
 };
 
-/// A silent node is not asked again for this long, so that requests don't pile up on it or on its link.
+/// A silent node is not asked again for this long, so that requests don't pile up on it or on its
+/// link.
 const SILENT_PAUSE_S: u64 = 30;
 
 /// The peers that may be asked through a node.
@@ -120,7 +122,8 @@ impl Merged {
 
         let share = self.share();
         let history = self.histories.entry(node.clone()).or_default();
-        // The agent read its clock between our two readings. An offset that agrees with that stays, so that times are stable.
+        // The agent read its clock between our two readings. An offset that agrees with that stays,
+        // so that times are stable.
         let [low, high] = reply
             .between
             .map(|at| at.wrapping_sub(answer.now_ms) as i64);
@@ -158,8 +161,9 @@ impl Merged {
         Ok(())
     }
 
-    /// Asks `first` and all nodes that it reaches. `ask` gets the hops from `first`, and the request. Returns whether
-    /// the node `first` answered. A silent node is asked once more, through another one.
+    /// Asks `first` and all nodes that it reaches. `ask` gets the hops from `first`, and the
+    /// request. Returns whether the node `first` answered. A silent node is asked once more,
+    /// through another one.
     pub async fn gather<F: Future<Output = Reply>>(
         &mut self,
         first: &NodeName,
@@ -184,7 +188,8 @@ impl Merged {
         reached.get(first).is_some_and(Result::is_ok)
     }
 
-    /// Asks the nodes that are not in `earlier`, around the ways on which they were silent. Adds their peers to `linked`.
+    /// Asks the nodes that are not in `earlier`, around the ways on which they were silent. Adds
+    /// their peers to `linked`.
     async fn pass<F: Future<Output = Reply>>(
         &mut self,
         first: &NodeName,
@@ -256,7 +261,8 @@ impl Merged {
         self.asked.get(node).is_some_and(Result::is_ok)
     }
 
-    /// The time of the oldest record that any agent has, by our clock. `None` if an agent doesn't tell its own.
+    /// The time of the oldest record that any agent has, by our clock. `None` if an agent doesn't
+    /// tell its own.
     pub fn first_ms(&self) -> Option<u64> {
         let first = |it: &History| Some(it.first_ms?.saturating_add_signed(it.offset_ms));
         // `None` is the least.
@@ -268,7 +274,8 @@ impl Merged {
         self.listed.iter().chain(self.histories.keys()).collect()
     }
 
-    /// The nodes whose agents gave nothing in this round: those that were reached, and those that are listed.
+    /// The nodes whose agents gave nothing in this round: those that were reached, and those that
+    /// are listed.
     pub fn unasked(&self) -> BTreeMap<&NodeName, Unasked> {
         let reached: BTreeSet<_> = self.asked.keys().map(NodeName::canonical).collect();
         let apart = self

@@ -1,6 +1,7 @@
 //! One event of one agent. `docs/commands/events.md` describes its JSON.
 //!
-//! A new event needs a `Kind` here, the code in `recorder.rs` that makes it, and its description on that page.
+//! A new event needs a `Kind` here, the code in `recorder.rs` that makes it, and its description on
+//! that page.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +35,8 @@ pub(super) enum Kind {
     LinkDown,
     Attached,
     Detached,
-    /// The node's incarnation or tick time was read for the first time, or its tick time has changed.
+    /// The node's incarnation or tick time was read for the first time, or its tick time has
+    /// changed.
     Node,
     /// The node has another incarnation.
     Restarted,
@@ -91,7 +93,8 @@ pub(super) struct Record {
     /// Whether a source listed the peer during a lost link, although none does at its end.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) was_listed: bool,
-    /// How long nothing had come over a lost link. The reading that says so may be a few seconds old.
+    /// How long nothing had come over a lost link. The reading that says so may be a few seconds
+    /// old.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) silent_ms: u64,
     /// Whether the link was stalled in that reading.
@@ -127,8 +130,9 @@ impl Record {
     }
 }
 
-/// For each of `records`, whether it is among the newest ones that fit into `bytes`. Lines of the log are sure of only
-/// a quarter, so that thousands of dead peers don't displace the history of the links.
+/// For each of `records`, whether it is among the newest ones that fit into `bytes`. Lines of the
+/// log are sure of only a quarter, so that thousands of dead peers don't displace the history of
+/// the links.
 pub(super) fn fitting(records: &[&Record], bytes: usize) -> Vec<bool> {
     let total = |is_log| -> usize {
         let same = records.iter().filter(|it| it.is_log() == is_log);

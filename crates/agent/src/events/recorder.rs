@@ -25,8 +25,8 @@ use super::suspension;
 use crate::health::LiveHealth;
 use crate::status::millis;
 
-/// Events wait this long, because the notice of a planned stop may come just after the end of its link.
-/// With a closed link among them they wait for [`LATE`].
+/// Events wait this long, because the notice of a planned stop may come just after the end of its
+/// link. With a closed link among them they wait for [`LATE`].
 const DELAY: Duration = Duration::from_millis(500);
 /// How long they then wait for the node's facts.
 const FACTS_LIMIT: Duration = Duration::from_secs(2);
@@ -161,7 +161,8 @@ impl Recorder {
         self.records.writer.finish().await;
     }
 
-    /// Records what has come so far. What comes meanwhile gets its time, and waits for the next batch.
+    /// Records what has come so far. What comes meanwhile gets its time, and waits for the next
+    /// batch.
     async fn batch(&mut self) {
         if self.inbox.waiting.is_empty() {
             self.inbox.receive().await;
@@ -272,7 +273,8 @@ impl Records {
         }
     }
 
-    /// The engine also knows of links that are older than the attachment, hidden, or of a node without a watcher.
+    /// The engine also knows of links that are older than the attachment, hidden, or of a node
+    /// without a watcher.
     fn unwatched_change(&mut self, event: ClusterEvent) -> Option<(NodeName, Kind, String)> {
         let change = match event {
             ClusterEvent::Engine(Event::Connected { peer }) => {

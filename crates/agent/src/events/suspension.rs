@@ -13,7 +13,8 @@ const STEP: Duration = Duration::from_secs(1);
 /// A busy host can cause shorter ones.
 const SHORTEST: Duration = Duration::from_secs(5);
 
-/// Waits until the agent has been suspended and runs again. The engine's timers are too far apart to measure that.
+/// Waits until the agent has been suspended and runs again. The engine's timers are too far apart
+/// to measure that.
 pub(super) async fn next() -> Record {
     loop {
         let before = Instant::now();

@@ -1,4 +1,5 @@
-//! The alarms that are raised now. The log and the cluster's subscribers learn when one begins or ends.
+//! The alarms that are raised now. The log and the cluster's subscribers learn when one begins or
+//! ends.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -45,8 +46,9 @@ impl Alarms {
         }
     }
 
-    /// Replaces the alarms of `code`, one of [`CODES`]. An alarm goes on while its `peer` stays among the causes: a new
-    /// text is shown and not reported. `lasted_ms` is counted on from the given value, which may be 0.
+    /// Replaces the alarms of `code`, one of [`CODES`]. An alarm goes on while its `peer` stays
+    /// among the causes: a new text is shown and not reported. `lasted_ms` is counted on from the
+    /// given value, which may be 0.
     pub(crate) fn set(&self, code: &'static str, causes: Vec<ActiveAlarm>) {
         let mut raised = self.raised.lock().unwrap_or_else(PoisonError::into_inner);
         let raised = raised.entry(code).or_default();

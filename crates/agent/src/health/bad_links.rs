@@ -1,4 +1,5 @@
-//! Decides from a series of readings when a link gets the alarm `link_saturated` or `link_stalled`, and when that ends.
+//! Decides from a series of readings when a link gets the alarm `link_saturated` or `link_stalled`,
+//! and when that ends.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +15,8 @@ use crate::status::millis;
 /// Three stalled readings in a row raise the alarm. That is 10 s, well before OTP ends the link.
 const STALLED: usize = 3;
 
-/// The number of bad readings among the last [`WINDOW`] that raises the alarm. That is at least 15 s, and a full queue may dip below its
-/// limit in between.
+/// The number of bad readings among the last [`WINDOW`] that raises the alarm. That is at least 15
+/// s, and a full queue may dip below its limit in between.
 const SATURATED: usize = 4;
 const WINDOW: usize = 6;
 
@@ -144,8 +145,9 @@ mod tests {
     use super::super::readings::INTERVAL;
     use super::*;
 
-    /// A sign for each reading: `.` good, `~` lossy, `?` unknown, `!` saturated, `x` stalled, `-` no link, `n` a new good link, `p`
-    /// stalled and planned. The result has the alarm after each: `!`, `x` or `.`.
+    /// A sign for each reading: `.` good, `~` lossy, `?` unknown, `!` saturated, `x` stalled, `-`
+    /// no link, `n` a new good link, `p` stalled and planned. The result has the alarm after each:
+    /// `!`, `x` or `.`.
     fn alarms(readings: &str) -> String {
         let mut bad = BadLinks::default();
         let each = readings.chars().map(|sign| {

@@ -4,7 +4,8 @@ use trunkline::health::LinkHealth;
 
 use crate::status::duration;
 
-/// One phrase for each figure. Those that are unknown, or say nothing about a good link, are left out.
+/// One phrase for each figure. Those that are unknown, or say nothing about a good link, are left
+/// out.
 pub fn phrases(link: &LinkHealth) -> Vec<String> {
     let if_bad = |figure: Option<u64>| figure.filter(|n| *n > 0 && link.state.is_bad());
     let limit = link

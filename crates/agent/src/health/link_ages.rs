@@ -12,7 +12,8 @@ use super::UNTIL_ANSWERED;
 /// Links that come up within this time are noted together.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// A node that runs the request later than this has noted ages that are too low, and gets them again.
+/// A node that runs the request later than this has noted ages that are too low, and gets them
+/// again.
 const LATE: Duration = Duration::from_secs(5);
 
 /// Writes after each new link, until it is dropped.

@@ -1,7 +1,8 @@
-//! How the node and its links are doing. An alarm is a task here that calls `Alarms::set` with a code of `CODES`.
-//! For Trunkline's own crates: the JSON is stable, these types are not.
+//! How the node and its links are doing. An alarm is a task here that calls `Alarms::set` with a
+//! code of `CODES`. For Trunkline's own crates: the JSON is stable, these types are not.
 
-// Each alarm also has a rule in `packaging/monitoring/rules.yml` and a row in `docs/guides/alarms.md`.
+// Each alarm also has a rule in `packaging/monitoring/rules.yml` and a row in
+// `docs/guides/alarms.md`.
 
 mod alarms;
 mod bad_links;
@@ -34,8 +35,8 @@ use self::silence::Silence;
 use crate::state::LocalNode;
 pub use crate::status::health::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
 
-/// The limit of a request to the local node. The end of the connection ends it sooner. With a short limit, requests would pile up in a
-/// frozen node.
+/// The limit of a request to the local node. The end of the connection ends it sooner. With a short
+/// limit, requests would pile up in a frozen node.
 const UNTIL_ANSWERED: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// What the tasks of this module have found.
@@ -66,7 +67,8 @@ impl LiveHealth {
         self.latest_links.take_ended(peer)
     }
 
-    /// How long the node has been silent in milliseconds, and its links. A silent node has none, because their figures are stale.
+    /// How long the node has been silent in milliseconds, and its links. A silent node has none,
+    /// because their figures are stale.
     pub(crate) fn silence_and_links(&self) -> (Option<u64>, Links) {
         let silent_ms = self.silence.ms();
         let links = silent_ms.is_none().then(|| self.latest_links.current());

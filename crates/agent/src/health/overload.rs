@@ -1,5 +1,5 @@
-//! Decides when the local node gets the alarm `node_overloaded`. Each request of the agent starts a process of normal priority, which
-//! waits for a scheduler as long as those of the application do.
+//! Decides when the local node gets the alarm `node_overloaded`. Each request of the agent starts a
+//! process of normal priority, which waits for a scheduler as long as those of the application do.
 
 use std::time::Duration;
 
@@ -38,7 +38,8 @@ impl Waits {
         self.long >= SERIES
     }
 
-    /// Takes a request that was sent after `pause` and answered after `wait`. Returns the alarm while it lasts.
+    /// Takes a request that was sent after `pause` and answered after `wait`. Returns the alarm
+    /// while it lasts.
     pub(super) fn observe(
         &mut self,
         wait: Duration,

@@ -1,5 +1,5 @@
-//! Asks the local node and its peers for the alarms that are no part of a sample. Requests never pile up on a frozen node or
-//! a full link.
+//! Asks the local node and its peers for the alarms that are no part of a sample. Requests never
+//! pile up on a frozen node or a full link.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use super::LiveHealth;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// A node that gave no answer isn't asked again for this long. OTP ends the link to a frozen node in about this time.
+/// A node that gave no answer isn't asked again for this long. OTP ends the link to a frozen node
+/// in about this time.
 pub(super) const AFTER_SILENCE: Duration = Duration::from_secs(60);
 
 /// A round asks at most this many nodes.

@@ -26,7 +26,8 @@ const DETACHED: Duration = Duration::from_secs(1);
 /// Older figures aren't shown. This allows for one slow reading.
 const CURRENT: Duration = Duration::from_secs(12);
 
-/// The latest figures, and when they were read. Then what is kept of the links that have just ended.
+/// The latest figures, and when they were read. Then what is kept of the links that have just
+/// ended.
 #[derive(Debug, Default)]
 pub(crate) struct LatestLinks(
     Mutex<Option<(Links, Instant)>>,
@@ -85,7 +86,8 @@ impl LatestLinks {
         *self.lock() = Some((links, Instant::now()));
     }
 
-    /// Drops the figures of links that end, because the peer may have a new link before the next reading.
+    /// Drops the figures of links that end, because the peer may have a new link before the next
+    /// reading.
     async fn forget_ended(&self, mut events: UnboundedReceiver<ClusterEvent>) {
         while let Some(event) = events.recv().await {
             match (event, &mut *self.lock()) {

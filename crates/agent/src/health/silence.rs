@@ -1,4 +1,5 @@
-//! Notices that the attached node doesn't answer: the alarm `node_silent`, and shorter pauses. `overload.rs` gets the same answers.
+//! Notices that the attached node doesn't answer: the alarm `node_silent`, and shorter pauses.
+//! `overload.rs` gets the same answers.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// How often a silence is counted while it lasts.
 const STEP: Duration = Duration::from_millis(250);
 
-/// A step that takes longer means that the agent itself did not run, so the rest isn't counted against the node.
+/// A step that takes longer means that the agent itself did not run, so the rest isn't counted
+/// against the node.
 const LONGEST_STEP: Duration = Duration::from_secs(1);
 
 /// From this length on a silence is shown and logged.
@@ -123,8 +125,8 @@ impl Count {
         self.silent += step.min(LONGEST_STEP);
     }
 
-    /// The agent has been without a connection for a further `step`. It ends after `net_ticktime` of silence, and the
-    /// kernel still accepts new ones for a frozen node.
+    /// The agent has been without a connection for a further `step`. It ends after `net_ticktime`
+    /// of silence, and the kernel still accepts new ones for a frozen node.
     fn detached(&mut self, step: Duration, reason: Option<&Reason>) {
         let goes_on = self.silent >= PAUSE;
         let is_silent = match reason {
@@ -136,7 +138,8 @@ impl Count {
                 | Reason::EpmdUnreachable { refused: true, .. }
                 | Reason::PortUnreachable { refused: true, .. },
             ) => false,
-            // These begin no silence: the agent's connection also times out when the agent was paused.
+            // These begin no silence: the agent's connection also times out when the agent was
+            // paused.
             None
             | Some(
                 Reason::Timeout { .. }
@@ -167,7 +170,8 @@ mod tests {
         step: Step::Greeting,
     };
 
-    /// The silence after a request that waited for `seconds`, and then after each time without a connection.
+    /// The silence after a request that waited for `seconds`, and then after each time without a
+    /// connection.
     fn silence(seconds: u64, then: &[(u64, Reason)]) -> u64 {
         let mut count = Count::default();
         (0..seconds * 4).for_each(|_| count.waited(STEP));

@@ -10,10 +10,12 @@ use trunkline_reconcile::Event;
 
 use crate::configuration::Kind;
 
-/// At most this many events of each kind are kept, so that many joins can't displace an alarm. Further ones are counted.
+/// At most this many events of each kind are kept, so that many joins can't displace an alarm.
+/// Further ones are counted.
 const MAX_OF_A_KIND: usize = 100;
 
-/// The text has at most this many events, of at most [`MAX_CHARS`] each. It must fit into a chat message and a variable.
+/// The text has at most this many events, of at most [`MAX_CHARS`] each. It must fit into a chat
+/// message and a variable.
 const MAX_LINES: usize = 20;
 const MAX_CHARS: usize = 500;
 

@@ -1,4 +1,5 @@
-//! Holds the loss of a closed link back until a late notice of its plan can have come. Later events wait behind it.
+//! Holds the loss of a closed link back until a late notice of its plan can have come. Later events
+//! wait behind it.
 
 use std::collections::VecDeque;
 use std::time::SystemTime;

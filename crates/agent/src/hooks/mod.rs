@@ -1,4 +1,5 @@
-//! Tells a command and a webhook of joins, losses and alarms. `batch.rs` decides which events they get, and in what form.
+//! Tells a command and a webhook of joins, losses and alarms. `batch.rs` decides which events they
+//! get, and in what form.
 
 mod batch;
 mod command;
@@ -20,7 +21,8 @@ use self::inbox::{Inbox, Received};
 use crate::configuration::HookOptions;
 use crate::state::LiveStatus;
 
-/// Events within this time are delivered together: one fault often ends many links. Slack takes one message a second.
+/// Events within this time are delivered together: one fault often ends many links. Slack takes one
+/// message a second.
 const GATHERING: Duration = Duration::from_secs(1);
 
 /// Starts a task for each hook, so that a slow one doesn't delay the other.

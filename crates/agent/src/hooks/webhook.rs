@@ -7,7 +7,8 @@ use serde_json::Value;
 use trunkline_discovery::config::SecretText;
 use trunkline_discovery::http::{Client, Options, Request};
 
-/// The pauses before the retries. The fault that caused an alarm may have cut this host off for a while.
+/// The pauses before the retries. The fault that caused an alarm may have cut this host off for a
+/// while.
 const PAUSES: [Duration; 3] = [
     Duration::from_secs(1),
     Duration::from_secs(5),
@@ -17,7 +18,8 @@ const PAUSES: [Duration; 3] = [
 /// Later events wait while a batch is retried, so `Retry-After` counts up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
-/// Sends the request, and retries a failure that may pass. The error names the server, never the URL's path.
+/// Sends the request, and retries a failure that may pass. The error names the server, never the
+/// URL's path.
 pub(super) async fn post(url: &SecretText, json: &Value, timeout: Duration) -> Result<(), String> {
     let url: Url = url.expose().parse().map_err(|_| "it is not a URL")?;
     let options = Options {

@@ -27,9 +27,11 @@ pub enum Asker<'a> {
     Env(Option<&'a LocalAgent>),
     /// A verb that connects to the node of this agent, or on behalf of that node.
     Served(&'a LocalAgent),
-    /// A verb that connects to a NODE that the user named, which is this agent's node or connected to it.
+    /// A verb that connects to a NODE that the user named, which is this agent's node or connected
+    /// to it.
     Member(&'a LocalAgent),
-    /// A verb that connects to another NODE that the user named, with an agent that may be in the same cluster.
+    /// A verb that connects to another NODE that the user named, with an agent that may be in the
+    /// same cluster.
     Named(Option<&'a LocalAgent>),
     /// `cookie check`, with the agent of this host.
     Check(Option<&'a LocalAgent>),
@@ -43,7 +45,8 @@ enum Source<'a> {
     File,
     /// `[node] cookie`.
     Config,
-    /// `-setcookie` in the variables with flags for `erl`, or the `vm.args` that the environment names.
+    /// `-setcookie` in the variables with flags for `erl`, or the `vm.args` that the environment
+    /// names.
     Flags,
     /// `RELEASE_COOKIE`.
     Variable,
@@ -55,12 +58,13 @@ enum Source<'a> {
     User,
     /// This agent (ADR 5).
     Agent(Option<&'a LocalAgent>),
-    /// This agent, if `.erlang.cookie` lacks its cookie. Any `erl -sname` leaves such a file with a random one.
+    /// This agent, if `.erlang.cookie` lacks its cookie. Any `erl -sname` leaves such a file with a
+    /// random one.
     AgentOverUser(Option<&'a LocalAgent>),
 }
 
-/// The first source that has a cookie wins. A source that exists but can't be used is an error, because the next one may
-/// belong to another cluster.
+/// The first source that has a cookie wins. A source that exists but can't be used is an error,
+/// because the next one may belong to another cluster.
 #[rustfmt::skip]
 fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
     use Source::{Agent, AgentOverUser, Command, Config, EnvSh, File, Flags, Release, User, Variable};
@@ -150,7 +154,8 @@ async fn ask(agent: &LocalAgent, note: &str) -> Option<FoundCookie> {
     Some(at(agent.cookie().await.ok()?, CookieSource::Agent(place)))
 }
 
-/// The cookie that results from `-setcookie`, as in OTP's `auth:init_setcookie/3`. `None` when a script fills in the value.
+/// The cookie that results from `-setcookie`, as in OTP's `auth:init_setcookie/3`. `None` when a
+/// script fills in the value.
 fn of_flags(launch: Option<Launch<'_>>, env: &Env, warn: bool) -> Option<FoundCookie> {
     let has_file = |root: &Path| root.join(release::COOKIE).exists();
     let (flags, is_mix) = match launch {
@@ -221,8 +226,9 @@ fn configured(secret: &Secret, env: &Env) -> Found {
     }
 }
 
-/// The old cookie of `[node] cookie = [new, old]`, from its place `secret`. There is none if the variable is unset or empty, or
-/// the file doesn't exist. So the configuration can stay as it is between two changes.
+/// The old cookie of `[node] cookie = [new, old]`, from its place `secret`. There is none if the
+/// variable is unset or empty, or the file doesn't exist. So the configuration can stay as it is
+/// between two changes.
 pub fn old(secret: Option<&Secret>, env: &Env) -> Found {
     match secret {
         Some(Secret::File(path)) => {

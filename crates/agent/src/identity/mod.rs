@@ -1,4 +1,5 @@
-//! The name and the cookie of the node that the agent serves. `order` in `name.rs` and in `cookie.rs` lists their sources.
+//! The name and the cookie of the node that the agent serves. `order` in `name.rs` and in
+//! `cookie.rs` lists their sources.
 
 #[doc(hidden)]
 pub mod cookie;
@@ -68,7 +69,8 @@ impl Identity {
     /// 1. the configuration, then `RELEASE_NODE`
     /// 2. the only visible node in the EPMD of this host, if a topology lists it
     /// 3. the name that the topologies or the platform give this host
-    /// 4. the only visible node in the EPMD of this host, or the first of several if `local_epmd` connects them all
+    /// 4. the only visible node in the EPMD of this host, or the first of several if `local_epmd`
+    ///    connects them all
     ///
     /// `Ok(None)` when none of them does. A member is named as `trunkline env` names a release.
     ///
@@ -159,8 +161,8 @@ impl AgentConfig {
         self.own_name(&Env::from_iter([("", "")]))
     }
 
-    /// How this node is named: `[node] name`, else the name that the topologies look for, so that peers find it. On a
-    /// platform its own topology decides.
+    /// How this node is named: `[node] name`, else the name that the topologies look for, so that
+    /// peers find it. On a platform its own topology decides.
     pub fn own_name(&self, env: &Env) -> NameOptions {
         let release = env.text("RELEASE_NAME").and_then(|name| name.parse().ok());
         NameOptions {
@@ -180,7 +182,8 @@ impl AgentConfig {
         named.unwrap_or_else(|| "named by the platform or the local EPMD".to_owned())
     }
 
-    /// Whether every topology lists all nodes of this host. Then an agent beside any of them connects them all.
+    /// Whether every topology lists all nodes of this host. Then an agent beside any of them
+    /// connects them all.
     fn connects_this_host(&self) -> bool {
         let mut tables = self.topologies.iter().map(|topology| topology.table());
         !self.topologies.is_empty()
@@ -203,8 +206,8 @@ impl AgentConfig {
 pub const COOKIE_PLACES: &str =
     "-setcookie in vm.args, RELEASE_COOKIE, $RELEASE_ROOT/releases/COOKIE, $HOME/.erlang.cookie";
 
-/// The cookie, from the first of: the file `flag`, the configuration, and the usual places of OTP and
-/// releases. `Ok(None)` when there is none.
+/// The cookie, from the first of: the file `flag`, the configuration, and the usual places of OTP
+/// and releases. `Ok(None)` when there is none.
 ///
 /// # Errors
 /// When the flag or the configuration names a place without a cookie, or a cookie can't be used.
@@ -217,8 +220,9 @@ pub fn cookie(
     found.now_or_never().expect("this order has no agent")
 }
 
-/// The cookies in the order in which to try them: that of [`cookie()`], then the old one from its place `old`
-/// ([`AgentConfig::old_cookie`]), if it is another. The file `flag` replaces both. No part of the promise of compatibility.
+/// The cookies in the order in which to try them: that of [`cookie()`], then the old one from its
+/// place `old` ([`AgentConfig::old_cookie`]), if it is another. The file `flag` replaces both. No
+/// part of the promise of compatibility.
 ///
 /// # Errors
 /// As [`cookie()`].

@@ -31,7 +31,8 @@ pub enum Asker<'a> {
 enum Source<'a> {
     /// `--name`.
     Flag,
-    /// A name without a host in a command such as `iex --sname a`. With a host it is a `Command`, and `exec` refuses another one.
+    /// A name without a host in a command such as `iex --sname a`. With a host it is a `Command`,
+    /// and `exec` refuses another one.
     Typed(Launch<'a>),
     /// `[node] name`.
     Config,
@@ -51,7 +52,8 @@ enum Source<'a> {
     Epmd,
 }
 
-/// The first source that has a name wins. In `env` and `exec` the variable comes before the configuration (ADR 6).
+/// The first source that has a name wins. In `env` and `exec` the variable comes before the
+/// configuration (ADR 6).
 fn order(asker: Asker<'_>) -> Vec<Source<'_>> {
     use Source::{
         Command, Config, Derived, Epmd, FirstInEpmd, Flag, ListedInEpmd, Served, Typed, Variable,
@@ -87,7 +89,8 @@ pub enum Unnamed {
     Epmd(ConfigError),
 }
 
-/// The node's name. `options` have `--name`, `--force`, `[node] name` and the settings for the platform.
+/// The node's name. `options` have `--name`, `--force`, `[node] name` and the settings for the
+/// platform.
 pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<Identity, Unnamed> {
     let mut derived = NameOptions {
         flag: None,
@@ -185,7 +188,8 @@ fn is_undecided(asker: Asker<'_>, options: &NameOptions, env: &Env) -> bool {
         && depends_on_release(&config.names(env), options.platform_here(env))
 }
 
-/// The first two sources of an agent, which need no request: `config`, which is `[node] name`, and `RELEASE_NODE`.
+/// The first two sources of an agent, which need no request: `config`, which is `[node] name`, and
+/// `RELEASE_NODE`.
 pub fn given(config: Option<&NodeName>, env: &Env) -> Result<Option<NodeName>, PlatformError> {
     match config {
         Some(node) => Ok(Some(node.clone())),
@@ -193,7 +197,8 @@ pub fn given(config: Option<&NodeName>, env: &Env) -> Result<Option<NodeName>, P
     }
 }
 
-/// Warns when `RELEASE_NODE` differs from `config`, which is `[node] name`. `used` is the name that won.
+/// Warns when `RELEASE_NODE` differs from `config`, which is `[node] name`. `used` is the name that
+/// won.
 pub fn warn_of_two_names(config: Option<&NodeName>, env: &Env, used: &NodeName, fix: &str) {
     if let (Some(config), Some(variable)) = (config, env.text("RELEASE_NODE"))
         && variable != config.as_str()
@@ -214,9 +219,11 @@ impl From<Unnamed> for ConfigError {
     }
 }
 
-/// Says why OTP refuses to boot with `name`, which may lack the host. [`NodeName`] allows more, because other implementations do.
+/// Says why OTP refuses to boot with `name`, which may lack the host. [`NodeName`] allows more,
+/// because other implementations do.
 ///
-/// The rules are those of `valid_name_head/1` and `validate_hostname/1` in `net_kernel`. They are the same from OTP 22 to 29.
+/// The rules are those of `valid_name_head/1` and `validate_hostname/1` in `net_kernel`. They are
+/// the same from OTP 22 to 29.
 pub fn refused_by_otp(name: &str) -> Option<String> {
     let (alive, host) = name.split_once('@').unwrap_or((name, ""));
     let is_allowed = |c: &char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');

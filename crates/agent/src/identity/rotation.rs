@@ -1,5 +1,5 @@
-//! Follows a change of the node's cookie, and reads the source again when the node refuses the agent. Holds the
-//! old cookie while a deploy changes it.
+//! Follows a change of the node's cookie, and reads the source again when the node refuses the
+//! agent. Holds the old cookie while a deploy changes it.
 
 use std::sync::{PoisonError, RwLock};
 

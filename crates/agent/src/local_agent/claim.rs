@@ -13,7 +13,8 @@ use trunkline_proto::NodeName;
 use crate::error::AgentError;
 use crate::os::{self, Folders, try_lock};
 
-/// Why the agent can't serve the node. `Display` says what happened, [`cure`](Self::cure) what to do.
+/// Why the agent can't serve the node. `Display` says what happened, [`cure`](Self::cure) what to
+/// do.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ClaimError {
@@ -65,9 +66,9 @@ fn pid_text(pid: &Option<u32>) -> String {
     pid.map_or_else(String::new, |pid| format!(" (pid {pid})"))
 }
 
-/// The right to serve a node. Two locks protect it, and both end with the process: one on the node's name (on Linux an
-/// abstract socket), and a file with the process id, when a folder can be written. Dropping the claim
-/// removes the unix socket.
+/// The right to serve a node. Two locks protect it, and both end with the process: one on the
+/// node's name (on Linux an abstract socket), and a file with the process id, when a folder can be
+/// written. Dropping the claim removes the unix socket.
 #[derive(Debug)]
 pub struct Claim {
     files: Option<Files>,
@@ -83,8 +84,8 @@ struct Files {
 
 impl Claim {
     /// Claims `node`, which is registered with the EPMD on `epmd_port`, and opens the unix socket.
-    /// The inner error says why there is no socket. The agent can serve its node without one, but other
-    /// commands on this host don't find it.
+    /// The inner error says why there is no socket. The agent can serve its node without one, but
+    /// other commands on this host don't find it.
     ///
     /// # Errors
     /// See [`ClaimError`].
@@ -123,7 +124,8 @@ impl Claim {
         self.files.as_ref().map(|files| files.socket.as_path())
     }
 
-    /// Notes in the lock file that the node uses plain TCP and the EPMD on port 4369. The next claim empties the file.
+    /// Notes in the lock file that the node uses plain TCP and the EPMD on port 4369. The next
+    /// claim empties the file.
     pub(crate) fn note_defaults(&self) {
         if let Some(files) = &self.files
             && let Err(error) = (&files.lock).write_all(DEFAULTS.as_bytes())
@@ -155,8 +157,8 @@ impl Drop for Files {
     }
 }
 
-/// Whether the nodes of all agents in `folders` use plain TCP and the EPMD on port 4369. A command that has a node's name and the
-/// cookie then needs nothing from an agent.
+/// Whether the nodes of all agents in `folders` use plain TCP and the EPMD on port 4369. A command
+/// that has a node's name and the cookie then needs nothing from an agent.
 pub fn all_use_defaults(folders: &Folders) -> bool {
     folders.sockets().iter().all(|socket| {
         fs::read(socket.with_extension("lock"))
@@ -167,8 +169,8 @@ pub fn all_use_defaults(folders: &Folders) -> bool {
 /// The second line of a lock file. The first has the process id.
 const DEFAULTS: &str = "defaults\n";
 
-/// The nodes that have an agent in this network namespace, also those of agents without a unix socket. Names
-/// are cut after about 90 characters. Empty on systems other than Linux.
+/// The nodes that have an agent in this network namespace, also those of agents without a unix
+/// socket. Names are cut after about 90 characters. Empty on systems other than Linux.
 pub fn served() -> Vec<String> {
     let node = |name: &String| Some(name.strip_prefix(PREFIX)?.split_once('/')?.1.to_owned());
     let mut nodes: Vec<_> = os::locked_names().iter().filter_map(node).collect();

@@ -1,5 +1,6 @@
-//! The agents on this host: [`Claim`] keeps a second agent from serving a node, and [`LocalAgent`] asks an agent over its unix
-//! socket. [`socket`](crate::socket) re-exports these items, and holds the server.
+//! The agents on this host: [`Claim`] keeps a second agent from serving a node, and [`LocalAgent`]
+//! asks an agent over its unix socket. [`socket`](crate::socket) re-exports these items, and holds
+//! the server.
 
 mod claim;
 
@@ -154,8 +155,9 @@ impl LocalAgent {
         Self::own(None, folders).await
     }
 
-    /// The agent for a command that is part of the release in the folder `release`: that release's, else the only one that isn't known
-    /// to serve another. No part of the promise of compatibility.
+    /// The agent for a command that is part of the release in the folder `release`: that release's,
+    /// else the only one that isn't known to serve another. No part of the promise of
+    /// compatibility.
     ///
     /// # Errors
     /// When there is none, or more than one, or it doesn't answer.
@@ -214,8 +216,8 @@ impl LocalAgent {
         }
     }
 
-    /// Every agent that answers, sorted by the names of their nodes. Sockets of dead agents and of other
-    /// users are ignored.
+    /// Every agent that answers, sorted by the names of their nodes. Sockets of dead agents and of
+    /// other users are ignored.
     pub async fn all(folders: &Folders) -> Vec<Self> {
         Self::look(folders).await.0
     }
@@ -260,7 +262,8 @@ impl LocalAgent {
         own.is_some_and(|own| own.canonicalize().is_ok_and(|own| own == root))
     }
 
-    /// Whether its release has another name than that in `root`. The folders don't tell: a deploy may unpack each version in a new one.
+    /// Whether its release has another name than that in `root`. The folders don't tell: a deploy
+    /// may unpack each version in a new one.
     fn serves_other_application(&self, root: &Path) -> bool {
         let own = self.status.node.release.as_deref().map(Path::new);
         let both = own.and_then(name_at).zip(name_at(root));
@@ -279,7 +282,8 @@ impl LocalAgent {
         Self::at(&self.socket).await
     }
 
-    /// Whether its first round of connects had ended when it sent the status. `None` from an older agent.
+    /// Whether its first round of connects had ended when it sent the status. `None` from an older
+    /// agent.
     pub fn first_round_ended(&self) -> Option<bool> {
         let status: FullStatus = serde_json::from_str(&self.json).ok()?;
         status.first_round_ended
@@ -301,8 +305,8 @@ impl LocalAgent {
         Cookie::new(body.to_vec()).map_err(io::Error::other)
     }
 
-    /// Its cookies: the new and the old one while it has two, else that of [`cookie`](Self::cookie). Its node may have
-    /// either. No part of the promise of compatibility.
+    /// Its cookies: the new and the old one while it has two, else that of
+    /// [`cookie`](Self::cookie). Its node may have either. No part of the promise of compatibility.
     ///
     /// # Errors
     /// When the agent no longer answers.
@@ -331,8 +335,8 @@ impl LocalAgent {
         ask(&self.socket, "GET", path, TIMEOUT).await
     }
 
-    /// Makes the agent read its configuration again. Returns what changed as JSON, or the first mistake; then the
-    /// old configuration stays in force.
+    /// Makes the agent read its configuration again. Returns what changed as JSON, or the first
+    /// mistake; then the old configuration stays in force.
     ///
     /// # Errors
     /// When the agent no longer answers.

@@ -1,7 +1,7 @@
 //! `GET /metrics`: the status in Prometheus' text format. `docs/metrics.md` has the same list.
 //!
-//! Labels hold names from the configuration and no names of peers, so that the number of series is bounded. Only
-//! `[admin] peer_metrics` adds series for each peer.
+//! Labels hold names from the configuration and no names of peers, so that the number of series is
+//! bounded. Only `[admin] peer_metrics` adds series for each peer.
 
 mod alarms;
 mod certificates;

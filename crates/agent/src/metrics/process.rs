@@ -84,8 +84,8 @@ impl Process {
     }
 }
 
-/// `utime`, `stime`, `starttime`, `vsize` and `rss` of proc_pid_stat(5). The program's name, in brackets, may
-/// contain blanks and brackets, so fields are counted from the last bracket.
+/// `utime`, `stime`, `starttime`, `vsize` and `rss` of proc_pid_stat(5). The program's name, in
+/// brackets, may contain blanks and brackets, so fields are counted from the last bracket.
 fn fields(stat: &str) -> Option<[u64; 5]> {
     let (_, rest) = stat.rsplit_once(')')?;
     let words: Vec<&str> = rest.split_whitespace().collect();

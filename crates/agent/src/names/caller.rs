@@ -1,7 +1,7 @@
 //! The name that a command uses when it connects to a node: `rem-trunkline-cli-<n>@<host>`.
 //!
-//! A BEAM node keeps every name that it sees as an atom and never frees it. So names are reused: `n` is
-//! the lowest number that no running command on this host holds.
+//! A BEAM node keeps every name that it sees as an atom and never frees it. So names are reused:
+//! `n` is the lowest number that no running command on this host holds.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -61,8 +61,9 @@ impl CallerNumber {
     }
 }
 
-/// The host part of our name when we connect to `node`. For a node with a long name it is the address
-/// from which this host reaches it, else the short host name: a node accepts only names of its own form.
+/// The host part of our name when we connect to `node`. For a node with a long name it is the
+/// address from which this host reaches it, else the short host name: a node accepts only names of
+/// its own form.
 pub async fn host_towards(node: &NodeName, resolver: &dyn Resolve) -> String {
     if node.form() == NameForm::Short {
         return short_host_name();

@@ -11,8 +11,9 @@ use trunkline_node::Resolve;
 
 use super::caller::short_host_name;
 
-/// Asks `/etc/hosts`, then DNS. It doesn't use the C library, so that it works the same in the static binary. This
-/// host's name always resolves, to the loopback address: in full, short, and as `NAME.local`.
+/// Asks `/etc/hosts`, then DNS. It doesn't use the C library, so that it works the same in the
+/// static binary. This host's name always resolves, to the loopback address: in full, short, and as
+/// `NAME.local`.
 #[derive(Clone, Debug, Default)]
 pub struct HostResolver {
     resolver: Resolver,
@@ -29,7 +30,8 @@ impl HostResolver {
         }
     }
 
-    /// Takes `host` for this host when neither the file nor DNS knows it: a node may get its host name from `ERL_INETRC`.
+    /// Takes `host` for this host when neither the file nor DNS knows it: a node may get its host
+    /// name from `ERL_INETRC`.
     #[must_use]
     pub fn here(mut self, host: &str) -> Self {
         self.here = Some(host.to_owned());

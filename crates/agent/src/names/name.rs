@@ -5,7 +5,8 @@ use trunkline_proto::NodeName;
 /// The node that `text` names.
 ///
 /// # Errors
-/// What is wrong with it, one clause. No node is reached under a mistyped address, and OTP accepts one as a host name.
+/// What is wrong with it, one clause. No node is reached under a mistyped address, and OTP accepts
+/// one as a host name.
 pub fn parse(text: &str) -> Result<NodeName, String> {
     let node: NodeName = text.parse().map_err(|error| format!("{error}"))?;
     match bad_address(&node) {
@@ -14,7 +15,8 @@ pub fn parse(text: &str) -> Result<NodeName, String> {
     }
 }
 
-/// Says that the host of `node` looks like an IP address but is not valid: four numbers with one above 255, or a colon.
+/// Says that the host of `node` looks like an IP address but is not valid: four numbers with one
+/// above 255, or a colon.
 pub fn bad_address(node: &NodeName) -> Option<String> {
     let host = node.host();
     let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());

@@ -18,9 +18,9 @@ const TRIES: u32 = 3;
 
 /// The full names of the visible nodes on this host, sorted.
 ///
-/// EPMD knows only the part before the `@`, and lists hidden nodes (`erl -hidden`, `rabbitmqctl`) as visible. So each
-/// node is asked for its greeting, which has the full name and the flags. Left out are nodes that don't answer, hidden
-/// ones, and helpers (`trunkline-…`, `rem-…`).
+/// EPMD knows only the part before the `@`, and lists hidden nodes (`erl -hidden`, `rabbitmqctl`)
+/// as visible. So each node is asked for its greeting, which has the full name and the flags. Left
+/// out are nodes that don't answer, hidden ones, and helpers (`trunkline-…`, `rem-…`).
 ///
 /// # Errors
 /// When EPMD doesn't answer.
@@ -36,7 +36,8 @@ pub async fn visible_nodes(epmd_port: u16) -> Result<Vec<NodeName>, QueryError> 
         }
         let me = format!("rem-trunkline-probe-{}", entry.alive);
         let mut answer = greeting(&me, &entry, TIMEOUT).await;
-        // The node may still be starting. If it were left out, another node would seem to be the only one.
+        // The node may still be starting. If it were left out, another node would seem to be the
+        // only one.
         for _ in 1..TRIES {
             if matches!(answer, Err(Reason::Timeout { .. })) {
                 answer = greeting(&me, &entry, TIMEOUT).await;
@@ -68,7 +69,8 @@ async fn ask(port: u16) -> Result<(SocketAddr, Vec<NameEntry>), QueryError> {
 
 /// Asks a node on this host for its greeting. The probe calls itself `me@HOST`.
 ///
-/// With `inet_dist_use_interface` a node listens on only one address, so the host's other addresses are tried after loopback.
+/// With `inet_dist_use_interface` a node listens on only one address, so the host's other addresses
+/// are tried after loopback.
 ///
 /// # Errors
 /// When the node doesn't greet on any of them.
@@ -91,7 +93,8 @@ pub async fn greeting(me: &str, entry: &NameEntry, timeout: Duration) -> Result<
     first
 }
 
-/// The first probe guesses the node's name. If the node has another one, the second probe uses that.
+/// The first probe guesses the node's name. If the node has another one, the second probe uses
+/// that.
 async fn greeting_at(
     ip: IpAddr,
     me: &str,

@@ -34,9 +34,10 @@ impl Folders {
         Self { own, uid }
     }
 
-    /// The folders in which an agent may open its socket. One in its unit's own folder comes before the shared one, which systemd
-    /// gives away or deletes when another unit that names it starts or stops. The last is in the release's temporary folder, which
-    /// may be the only writable one. Other commands need not know these two: [`sockets`](Self::sockets) asks the kernel.
+    /// The folders in which an agent may open its socket. One in its unit's own folder comes before
+    /// the shared one, which systemd gives away or deletes when another unit that names it starts
+    /// or stops. The last is in the release's temporary folder, which may be the only writable one.
+    /// Other commands need not know these two: [`sockets`](Self::sockets) asks the kernel.
     pub(crate) fn of_agent(env: &Env) -> Self {
         let mut folders = Self::new(env.path("XDG_RUNTIME_DIR"));
         let private = format!("{PRIVATE}{}", folders.uid);
@@ -71,7 +72,8 @@ impl Folders {
         Self { own, uid }
     }
 
-    /// The path of a file in the first folder that this user can write. Creates the folder when it is missing.
+    /// The path of a file in the first folder that this user can write. Creates the folder when it
+    /// is missing.
     pub(crate) fn file(&self, name: &str, extension: &str) -> io::Result<PathBuf> {
         let mut last = io::ErrorKind::NotFound.into();
         for dir in &self.own {
@@ -89,7 +91,8 @@ impl Folders {
         dirs.map(|dir| dir.display().to_string()).collect()
     }
 
-    /// All sockets in these folders, and in this user's folder of any release. Root also finds those of other users.
+    /// All sockets in these folders, and in this user's folder of any release. Root also finds
+    /// those of other users.
     pub(crate) fn sockets(&self) -> Vec<PathBuf> {
         let mut dirs = self.own.clone();
         if self.uid == 0 {
@@ -134,8 +137,8 @@ pub(crate) fn path_in(dir: &Path, node: &str, extension: &str) -> PathBuf {
     dir.join(format!("{hash:016x}.{extension}"))
 }
 
-/// Whether another user, `server`, answers on a socket in a private folder. That user may control the folders above it. Root
-/// asks the agents of all users.
+/// Whether another user, `server`, answers on a socket in a private folder. That user may control
+/// the folders above it. Root asks the agents of all users.
 pub(crate) fn is_foreign(socket: &Path, server: u32) -> bool {
     let uid = rustix::process::getuid().as_raw();
     uid != 0 && uid != server && socket.parent().and_then(user_of).is_some()

@@ -1,5 +1,5 @@
-//! Locks, and the folders for sockets and lock files. Everything that differs between Linux and macOS is here, behind `cfg`.
-//! `docs/platforms.md` says what macOS loses.
+//! Locks, and the folders for sockets and lock files. Everything that differs between Linux and
+//! macOS is here, behind `cfg`. `docs/platforms.md` says what macOS loses.
 
 mod folders;
 
@@ -40,7 +40,8 @@ mod imp {
     /// What [`lock_name`] uses, for messages.
     pub(crate) const NAME_LOCKS: &str = "abstract unix sockets";
 
-    /// Locks `name` in this network namespace, until the descriptor is closed. `None` when it is locked already.
+    /// Locks `name` in this network namespace, until the descriptor is closed. `None` when it is
+    /// locked already.
     pub(crate) fn lock_name(name: &str) -> io::Result<Option<OwnedFd>> {
         // The nodes of one host differ early in their names.
         let name = &name.as_bytes()[..name.len().min(MAX_SOCKET_PATH)];
@@ -50,7 +51,8 @@ mod imp {
         }
     }
 
-    /// The names that are locked. The last column of `/proc/net/unix` has them, with `@` in place of the leading NUL.
+    /// The names that are locked. The last column of `/proc/net/unix` has them, with `@` in place
+    /// of the leading NUL.
     pub(crate) fn locked_names() -> Vec<String> {
         let name = |line: &str| Some(line.rsplit_once(" @")?.1.to_owned());
         unix_sockets().lines().filter_map(name).collect()

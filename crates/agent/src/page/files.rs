@@ -3,7 +3,8 @@
 use axum::Router;
 use axum::routing::get;
 
-/// Only the agent's own files and stream. Trusted Types make the browser refuse markup from strings.
+/// Only the agent's own files and stream. Trusted Types make the browser refuse markup from
+/// strings.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'";

@@ -1,4 +1,5 @@
-//! What the arguments of a running BEAM say about its node. `erl` has put the flags of all variables and of `vm.args` there.
+//! What the arguments of a running BEAM say about its node. `erl` has put the flags of all
+//! variables and of `vm.args` there.
 
 use std::path::Path;
 
@@ -17,7 +18,8 @@ pub struct Beam {
 }
 
 impl Beam {
-    /// `None` when `argv` is that of another program. The first word doesn't tell: an escript has its own name there.
+    /// `None` when `argv` is that of another program. The first word doesn't tell: an escript has
+    /// its own name there.
     pub fn of(argv: Vec<String>) -> Option<Self> {
         // The words after `-extra` are the application's.
         let flags = argv.into_iter().take_while(|word| word != "-extra");
@@ -31,7 +33,8 @@ impl Beam {
         ErlFlags::default().with(PLACE.to_owned(), self.secret_words.iter())
     }
 
-    /// Its first `-name` or `-sname`, which is the one that OTP uses. `None` for a BEAM that starts without distribution.
+    /// Its first `-name` or `-sname`, which is the one that OTP uses. `None` for a BEAM that starts
+    /// without distribution.
     pub fn name(&self) -> Option<NameFlag> {
         let flags = self.flags();
         let (flag, values, place) = flags.each(&["-name", "-sname"]).into_iter().next()?;

@@ -32,13 +32,15 @@ impl EnvSh {
         }
     }
 
-    /// Whether it calls `trunkline env`. Otherwise `remote` and `rpc` in other shells don't know the node's name.
+    /// Whether it calls `trunkline env`. Otherwise `remote` and `rpc` in other shells don't know
+    /// the node's name.
     pub fn calls_trunkline(&self) -> bool {
         self.lines_with("trunkline")
             .any(|line| line.contains(" env"))
     }
 
-    /// Whether a line after its call of `trunkline env` may change the flags for `erl`: it names their variables, or reads a script.
+    /// Whether a line after its call of `trunkline env` may change the flags for `erl`: it names
+    /// their variables, or reads a script.
     pub fn may_add_flags_later(&self) -> bool {
         let is_call = |line: &str| line.contains("trunkline") && line.contains(" env");
         let later = self
@@ -94,8 +96,8 @@ impl EnvSh {
         assigned.filter(|(_, it)| !it.is_empty() && !it.contains(['$', '`', '\\', ' ']))
     }
 
-    /// The place of a variable and all its values, with known variables filled in. The values are joined, because it isn't
-    /// known which branch of a `case` will run.
+    /// The place of a variable and all its values, with known variables filled in. The values are
+    /// joined, because it isn't known which branch of a `case` will run.
     pub(super) fn assigned(&self, name: &str) -> Option<(String, String)> {
         let code = &self.secret_code;
         let wanted = format!("{name}=");

@@ -9,8 +9,8 @@ use trunkline_discovery::platform::Env;
 
 use super::{ATTACHING, is_relx};
 
-/// The variables with flags, in the order in which `erl` reads them. Elixir's scripts pass the second one on. `erl` reads the flags of
-/// its command between the second and the third.
+/// The variables with flags, in the order in which `erl` reads them. Elixir's scripts pass the
+/// second one on. `erl` reads the flags of its command between the second and the third.
 pub const VARIABLES: [&str; 4] = [
     "ERL_AFLAGS",
     "ELIXIR_ERL_OPTIONS",
@@ -18,7 +18,8 @@ pub const VARIABLES: [&str; 4] = [
     "ERL_ZFLAGS",
 ];
 
-/// All flags in the order in which `erl` reads them. When a parameter of an application is there twice, `erl` uses the first.
+/// All flags in the order in which `erl` reads them. When a parameter of an application is there
+/// twice, `erl` uses the first.
 #[derive(Clone, Default)]
 pub struct ErlFlags {
     places: Vec<Place>,
@@ -44,7 +45,8 @@ pub struct Flag<'a> {
 }
 
 impl ErlFlags {
-    /// The flags in the environment, and in the `vm.args` of the release that the environment names.
+    /// The flags in the environment, and in the `vm.args` of the release that the environment
+    /// names.
     pub fn of(env: &Env) -> Self {
         let file = vm_args_path(env).map(|path| (path.display().to_string(), vm_args(&path)));
         Self::of_command(|name| variable(env, name), file).for_release(env.path("RELEASE_ROOT"))
@@ -58,7 +60,8 @@ impl ErlFlags {
         self
     }
 
-    /// The major version of the ERTS that gets these flags, if a running BEAM or a release shows it.
+    /// The major version of the ERTS that gets these flags, if a running BEAM or a release shows
+    /// it.
     pub(crate) fn erts(&self) -> Option<u32> {
         let running = || major(self.find("-bindir")?.value.rsplit_once("erts-")?.1);
         running().or(self.erts)
@@ -154,8 +157,8 @@ pub fn words(text: &str) -> impl Iterator<Item = &str> {
 /// The most that is read of a `vm.args` file, in bytes.
 const MAX_BYTES: u64 = 64 << 10;
 
-/// The flags in a `vm.args` file, without comments. Empty when it can't be read. relx generates the file from `vm.args.src`, which is
-/// read first.
+/// The flags in a `vm.args` file, without comments. Empty when it can't be read. relx generates the
+/// file from `vm.args.src`, which is read first.
 pub fn vm_args(path: &Path) -> String {
     let mut template = path.as_os_str().to_owned();
     template.push(".src");
@@ -173,8 +176,8 @@ pub fn vm_args(path: &Path) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The file that a release passes to `erl`. With mix, commands that connect to the running node use `remote.vm.args`. The script of the release
-/// sets these variables before it runs `env.sh`.
+/// The file that a release passes to `erl`. With mix, commands that connect to the running node use
+/// `remote.vm.args`. The script of the release sets these variables before it runs `env.sh`.
 fn vm_args_path(env: &Env) -> Option<PathBuf> {
     let command = env.text("RELEASE_COMMAND").unwrap_or("start");
     let (variable, file) = if ATTACHING.contains(&command) && !is_relx(env) {
@@ -188,7 +191,8 @@ fn vm_args_path(env: &Env) -> Option<PathBuf> {
     Some(release_folder(env.path("RELEASE_ROOT")?, env)?.join(file))
 }
 
-/// The folder of the release's current version in `root`: `releases/0.1.0`, with `vm.args` and `env.sh`.
+/// The folder of the release's current version in `root`: `releases/0.1.0`, with `vm.args` and
+/// `env.sh`.
 pub fn release_folder(root: &Path, env: &Env) -> Option<PathBuf> {
     let releases = root.join("releases");
     let data = fs::read_to_string(releases.join("start_erl.data")).unwrap_or_default();

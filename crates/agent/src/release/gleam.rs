@@ -1,4 +1,5 @@
-//! The folder that `gleam export erlang-shipment` makes. Its `entrypoint.sh` starts `erl` without a name.
+//! The folder that `gleam export erlang-shipment` makes. Its `entrypoint.sh` starts `erl` without a
+//! name.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +15,8 @@ pub struct Shipment {
 }
 
 impl Shipment {
-    /// The shipment whose script is the command, or its first argument as in `sh entrypoint.sh run`.
+    /// The shipment whose script is the command, or its first argument as in
+    /// `sh entrypoint.sh run`.
     pub fn of(launch: Launch<'_>) -> Option<Self> {
         let first = launch.argv.get(1).map(Path::new);
         let mut paths = [launch.path].into_iter().chain(first);

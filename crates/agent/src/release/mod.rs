@@ -1,5 +1,5 @@
-//! What a release says about its node: in its command, the variables with flags for `erl`, `vm.args`, `env.sh` and
-//! `releases/COOKIE`.
+//! What a release says about its node: in its command, the variables with flags for `erl`,
+//! `vm.args`, `env.sh` and `releases/COOKIE`.
 //!
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
@@ -40,7 +40,8 @@ pub fn starts(command: &str, env: &Env) -> bool {
     STARTING.contains(&command) || is_relx(env) && relx::starts(command)
 }
 
-/// Whether `command` connects to the running node of the release in `RELEASE_ROOT`. With relx even `eval` does.
+/// Whether `command` connects to the running node of the release in `RELEASE_ROOT`. With relx even
+/// `eval` does.
 pub fn attaches(command: &str, env: &Env) -> bool {
     ATTACHING.contains(&command) || is_relx(env) && !relx::starts(command)
 }
@@ -59,7 +60,8 @@ pub(crate) const COOKIE: &str = "releases/COOKIE";
 /// The flags that name a node: those of `erl`, and those of `elixir`, `iex` and `rebar3`.
 const NAME_FLAGS: [&str; 4] = ["-name", "-sname", "--name", "--sname"];
 
-/// Programs that take the node's name as an argument. They read neither `RELEASE_NODE` nor `RELEASE_COOKIE`.
+/// Programs that take the node's name as an argument. They read neither `RELEASE_NODE` nor
+/// `RELEASE_COOKIE`.
 const TOOLS: [&str; 4] = ["elixir", "erl", "iex", "rebar3"];
 
 /// The `.rel` files of OTP itself, which a release may have beside its own.
@@ -83,7 +85,8 @@ pub struct Release {
 }
 
 impl Release {
-    /// The release whose `bin` folder has `program`, after symbolic links; else the one in `RELEASE_ROOT`.
+    /// The release whose `bin` folder has `program`, after symbolic links; else the one in
+    /// `RELEASE_ROOT`.
     pub fn of(program: &Path, env: &Env) -> Option<Self> {
         Self::around(program, env).or_else(|| Self::of_env(env))
     }
@@ -109,7 +112,8 @@ impl Release {
         })
     }
 
-    /// Its name, which is that of its `.rel` file. Where several releases share the folder, the name of `script` decides.
+    /// Its name, which is that of its `.rel` file. Where several releases share the folder, the
+    /// name of `script` decides.
     pub fn name(&self, script: &Path) -> Option<OsString> {
         let files = fs::read_dir(&self.version).ok()?.flatten();
         let names = files.filter_map(|file| {
@@ -190,7 +194,8 @@ impl NameFlag {
 }
 
 impl Launch<'_> {
-    /// The name of the release, which its start script puts into `RELEASE_NAME`. For Gleam it is the package's name.
+    /// The name of the release, which its start script puts into `RELEASE_NAME`. For Gleam it is
+    /// the package's name.
     pub fn release_name(self) -> Option<OsString> {
         let Some(release) = self.release else {
             return Some(gleam::Shipment::of(self)?.package.into());
@@ -262,7 +267,8 @@ impl Launch<'_> {
         names.collect()
     }
 
-    /// Whether a flag names the node by something else than `RELEASE_NODE`, also a flag that a script fills in.
+    /// Whether a flag names the node by something else than `RELEASE_NODE`, also a flag that a
+    /// script fills in.
     pub fn has_name_flag(self, env: &Env) -> bool {
         let flags = self.flags(env);
         let mut names = NAME_FLAGS.iter().flat_map(|flag| flags.all(flag));
@@ -274,7 +280,8 @@ impl Launch<'_> {
         is_tool(self.path)
     }
 
-    /// The name in a command such as `iex --sname a -S mix`. With other programs `--name` may mean anything.
+    /// The name in a command such as `iex --sname a -S mix`. With other programs `--name` may mean
+    /// anything.
     pub fn typed_name(self) -> Option<NameFlag> {
         let tool = self.argv.iter().position(|word| is_tool(word.as_ref()))?;
         let words = self.argv[tool..].iter().map(|word| word.to_string_lossy());
@@ -284,7 +291,8 @@ impl Launch<'_> {
         Some(NameFlag::new(flag, values.first()?, place, false))
     }
 
-    /// Whether the program is `erl` or belongs to a relx release. These don't read `ELIXIR_ERL_OPTIONS`.
+    /// Whether the program is `erl` or belongs to a relx release. These don't read
+    /// `ELIXIR_ERL_OPTIONS`.
     pub(crate) fn is_erlang(self) -> bool {
         self.path.ends_with("erl") || self.release.is_some_and(|it| it.env_sh.is_none())
     }

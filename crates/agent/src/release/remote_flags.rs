@@ -17,7 +17,8 @@ impl RemoteFlags {
         let protocol = flags
             .find("-proto_dist")
             .map(|it| format!("-proto_dist {}", it.value));
-        // A command that dials a fixed port must not listen on it. OTP ignores this flag when it is there twice.
+        // A command that dials a fixed port must not listen on it. OTP ignores this flag when it is
+        // there twice.
         let only_dials = flags.node_port().is_some() || flags.find("-dist_listen").is_some();
         let subjects = [
             (

@@ -1,5 +1,5 @@
-//! The agent: serves one node, with its topologies, the admin address and the unix socket. This module starts, reloads and stops
-//! the other parts, and none of them uses it.
+//! The agent: serves one node, with its topologies, the admin address and the unix socket. This
+//! module starts, reloads and stops the other parts, and none of them uses it.
 
 mod optional;
 pub(crate) mod reload;
@@ -44,7 +44,8 @@ use crate::view::LiveView;
 const ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running agent. Dropping it ends it at once; [`shutdown`](Self::shutdown) lets sources withdraw
-/// what they announced. In both cases the node keeps its links, and the application notices nothing.
+/// what they announced. In both cases the node keeps its links, and the application notices
+/// nothing.
 #[derive(Debug)]
 pub struct Agent {
     node: LocalNode,
@@ -61,8 +62,8 @@ impl Agent {
     /// Starts the agent and returns at once: the node may start later. `cookie` is the node's.
     ///
     /// # Errors
-    /// A bad option, another agent of the same node, or an admin address that is taken. Then nothing
-    /// keeps running.
+    /// A bad option, another agent of the same node, or an admin address that is taken. Then
+    /// nothing keeps running.
     pub async fn start(
         config: AgentConfig,
         identity: Identity,
@@ -72,9 +73,10 @@ impl Agent {
         Self::start_with(config, identity, cookie, env, IfMissing::Fail).await
     }
 
-    /// As [`start`](Self::start), for an application that starts only afterwards. A webhook whose URL
-    /// can't be read and an admin address that is taken are only warnings. The agent takes the address
-    /// when it becomes free. It takes the default address when the node listens, or after 5 s.
+    /// As [`start`](Self::start), for an application that starts only afterwards. A webhook whose
+    /// URL can't be read and an admin address that is taken are only warnings. The agent takes the
+    /// address when it becomes free. It takes the default address when the node listens, or after 5
+    /// s.
     ///
     /// # Errors
     /// A bad option, or another agent of the same node.
@@ -259,8 +261,8 @@ impl Agent {
         self.view.status()
     }
 
-    /// Returns when the first round of connects has ended: every source has answered or failed, and every listed peer is connected,
-    /// has been tried once, or is on a host that doesn't answer.
+    /// Returns when the first round of connects has ended: every source has answered or failed, and
+    /// every listed peer is connected, has been tried once, or is on a host that doesn't answer.
     pub async fn first_round(&self) {
         let mut ended = self.view.status.first_round.subscribe();
         // This agent owns the sender, so the channel stays open.
@@ -272,8 +274,8 @@ impl Agent {
         self.cluster.events()
     }
 
-    /// Reads the configuration again and applies what changed, and follows the node's cookie. No link
-    /// ends by it. The result is logged, too.
+    /// Reads the configuration again and applies what changed, and follows the node's cookie. No
+    /// link ends by it. The result is logged, too.
     ///
     /// # Errors
     /// The first mistake in the new file. The old configuration stays in force.
@@ -291,13 +293,15 @@ impl Agent {
         self.cluster.alert(text);
     }
 
-    /// The node's BEAM has been seen. The default admin address then waits for it, also if it boots slowly.
+    /// The node's BEAM has been seen. The default admin address then waits for it, also if it boots
+    /// slowly.
     #[doc(hidden)]
     pub fn beam_runs(&self) {
         self.beam_runs.store(true, Relaxed);
     }
 
-    /// The node's process has ended. A failure is an alarm, and [`shutdown`](Self::shutdown) tells the peers.
+    /// The node's process has ended. A failure is an alarm, and [`shutdown`](Self::shutdown) tells
+    /// the peers.
     #[doc(hidden)]
     pub fn node_exited(&self, exit: Exit) {
         if !exit.is_success() {
@@ -307,8 +311,8 @@ impl Agent {
         self.cluster.announce_exit(exit);
     }
 
-    /// Dials no more peers and keeps the existing links: for an application that drains before it ends.
-    /// The peers' agents learn that its end is planned, and `/readyz` fails.
+    /// Dials no more peers and keeps the existing links: for an application that drains before it
+    /// ends. The peers' agents learn that its end is planned, and `/readyz` fails.
     pub fn stop_dialling(&self) {
         self.cluster.announce_stop();
     }
@@ -392,7 +396,8 @@ async fn serve(
     Ok(())
 }
 
-/// Reads the file again before the agent serves a node. With a mistake in the new file it keeps `old`.
+/// Reads the file again before the agent serves a node. With a mistake in the new file it keeps
+/// `old`.
 fn load_again(old: AgentConfig, env: &Env) -> AgentConfig {
     let new = AgentConfig::load(old.file.as_deref(), env).and_then(|new| {
         new.build(&identity::build_cx(env)?)?;

@@ -38,7 +38,8 @@ impl IfMissing {
     }
 }
 
-/// The admin address of an agent. The default one must not take the node's port: a node that can't listen dies.
+/// The admin address of an agent. The default one must not take the node's port: a node that can't
+/// listen dies.
 pub(crate) struct AdminAddress {
     configured: Option<SocketAddr>,
     node_ports: Vec<u16>,
@@ -74,7 +75,8 @@ impl AdminAddress {
         }
     }
 
-    /// Whether the node listens first. Its port may be in a file that the agent doesn't read, such as `sys.config`.
+    /// Whether the node listens first. Its port may be in a file that the agent doesn't read, such
+    /// as `sys.config`.
     fn waits_for_node(&self) -> bool {
         self.configured.is_none() && self.if_missing == IfMissing::Warn
     }
@@ -139,7 +141,8 @@ fn warn_of_missing_admin(error: &AdminError) {
 /// Load balancers ask `/readyz` every few seconds.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// A script starts its BEAM within this time, unless a migration runs first. Health checks can't wait for that.
+/// A script starts its BEAM within this time, unless a migration runs first. Health checks can't
+/// wait for that.
 const NODE_START: Duration = Duration::from_secs(5);
 
 /// A BEAM with a name listens within this time, also on an overloaded host.

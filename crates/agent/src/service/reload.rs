@@ -44,7 +44,8 @@ pub struct Reloaded {
     pub changed: Vec<String>,
     /// Removed topologies. Links to their nodes stay.
     pub removed: Vec<String>,
-    /// Whether `[engine]`, `[hooks]`, the old cookie or a key of `[admin]` that needs no restart changed.
+    /// Whether `[engine]`, `[hooks]`, the old cookie or a key of `[admin]` that needs no restart
+    /// changed.
     pub settings: bool,
     /// Changed keys that take effect only after a restart of the agent.
     pub restart: Vec<&'static str>,
@@ -198,7 +199,8 @@ impl Reloader {
             .await;
         reloaded.restart = keys_that_need_a_restart(&running.config, &new);
         log_restart(&mut running.logged, &reloaded.restart, &new);
-        // The other keys keep the values that are in force, so that the next reload compares with those.
+        // The other keys keep the values that are in force, so that the next reload compares with
+        // those.
         running.topologies = topologies;
         running.config.engine = engine;
         running.config.joins = new.joins;
@@ -210,8 +212,8 @@ impl Reloader {
     }
 }
 
-/// The changed keys that need a restart. A new cookie in the same place needs none: the agent follows the
-/// node's cookie.
+/// The changed keys that need a restart. A new cookie in the same place needs none: the agent
+/// follows the node's cookie.
 fn keys_that_need_a_restart(old: &AgentConfig, new: &AgentConfig) -> Vec<&'static str> {
     let mut keys = Vec::new();
     if new.node.name != old.node.name {
@@ -275,7 +277,8 @@ fn log_restart(logged: &mut BTreeSet<&'static str>, keys: &[&'static str], new: 
     *logged = keys.iter().copied().collect();
 }
 
-/// Each topology with a hash of the files that it names, because an option or a secret may change in its file.
+/// Each topology with a hash of the files that it names, because an option or a secret may change
+/// in its file.
 fn fingerprints(
     config: &AgentConfig,
     env: &Env,

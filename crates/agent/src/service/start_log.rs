@@ -1,4 +1,5 @@
-//! What the agent logs when it starts: which node it serves, where it looks for peers, and what looks wrong.
+//! What the agent logs when it starts: which node it serves, where it looks for peers, and what
+//! looks wrong.
 
 use std::io;
 

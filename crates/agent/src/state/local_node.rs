@@ -1,4 +1,5 @@
-//! The node that the agent keeps connected: a BEAM node beside it, or with `mode = "member"` a node of its own.
+//! The node that the agent keeps connected: a BEAM node beside it, or with `mode = "member"` a node
+//! of its own.
 
 use std::sync::Arc;
 use std::time::Duration;

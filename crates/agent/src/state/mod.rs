@@ -1,5 +1,6 @@
-//! The node that the agent serves, and its state: the cluster, the cookie, the settings that a reload changes, and the first round
-//! of connects. `health` and `events` keep their own data, and `view` combines the three.
+//! The node that the agent serves, and its state: the cluster, the cookie, the settings that a
+//! reload changes, and the first round of connects. `health` and `events` keep their own data, and
+//! `view` combines the three.
 
 pub(crate) mod first_round;
 mod local_node;
@@ -79,7 +80,8 @@ impl LiveStatus {
         release.clone()
     }
 
-    /// Learns `RELEASE_ROOT` from the node until `stop`: an agent with a systemd unit of its own has no such variable.
+    /// Learns `RELEASE_ROOT` from the node until `stop`: an agent with a systemd unit of its own
+    /// has no such variable.
     pub(crate) async fn learn_release(
         self: Arc<Self>,
         environment: NodeEnvironment,

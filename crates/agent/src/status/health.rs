@@ -11,12 +11,14 @@ use trunkline::health::Links;
 pub struct Health {
     /// The alarms that are raised now.
     pub alarms: Vec<ActiveAlarm>,
-    /// How long the node has left a request of the agent unanswered, in milliseconds. Null below 2 s.
+    /// How long the node has left a request of the agent unanswered, in milliseconds. Null below 2
+    /// s.
     pub silent_ms: Option<u64>,
-    /// The node's links at the latest reading. Empty while the node is silent or the agent isn't attached.
+    /// The node's links at the latest reading. Empty while the node is silent or the agent isn't
+    /// attached.
     pub links: Links,
-    /// Peers that are on their way out as planned, or have gone that way and aren't back. The local node is among them
-    /// when it stops or has stopped.
+    /// Peers that are on their way out as planned, or have gone that way and aren't back. The local
+    /// node is among them when it stops or has stopped.
     pub draining: BTreeSet<String>,
     /// The last loss of the link to each peer.
     pub last_losses: BTreeMap<String, Loss>,
@@ -26,8 +28,9 @@ pub struct Health {
     pub cookies: Option<CookieChange>,
 }
 
-/// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The local node is among them. A
-/// command makes the fingerprints, from [`LocalAgent::cookies`](crate::socket::LocalAgent::cookies).
+/// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The
+/// local node is among them. A command makes the fingerprints, from
+/// [`LocalAgent::cookies`](crate::socket::LocalAgent::cookies).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CookieChange {
@@ -39,7 +42,8 @@ pub struct CookieChange {
     pub unknown: BTreeSet<String>,
     /// The variable or file of the old cookie.
     pub old_source: String,
-    /// Whether all nodes have the new cookie: every source has answered, they list a node, and `old` and `unknown` are empty.
+    /// Whether all nodes have the new cookie: every source has answered, they list a node, and
+    /// `old` and `unknown` are empty.
     pub old_can_go: bool,
 }
 
@@ -59,7 +63,8 @@ pub struct CertificateEnds {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ActiveAlarm {
-    /// `node_silent`, `node_overloaded`, `link_saturated`, `link_stalled`, `mnesia_partitioned` or `certificate_expires`.
+    /// `node_silent`, `node_overloaded`, `link_saturated`, `link_stalled`, `mnesia_partitioned` or
+    /// `certificate_expires`.
     pub code: String,
     /// The peer that it is about, if any.
     pub peer: Option<String>,

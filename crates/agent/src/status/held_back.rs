@@ -47,7 +47,8 @@ impl ReasonStatus {
 }
 
 impl AgentStatus {
-    /// Why a pair of [`broken_paths`](Self::broken_paths) can't connect, if open ports won't fix it.
+    /// Why a pair of [`broken_paths`](Self::broken_paths) can't connect, if open ports won't fix
+    /// it.
     pub fn cause_of(&self, pair: &[String; 2]) -> Option<&ReasonStatus> {
         let mut peers = self.absent();
         // Neither end is a listed peer when an unlisted node is in the other mesh.

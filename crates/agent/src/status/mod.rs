@@ -1,5 +1,5 @@
-//! The JSON of `/api/v1/status`. These types are a public interface, separate from the engine's own types.
-//! Later versions may add keys, so readers must ignore unknown ones.
+//! The JSON of `/api/v1/status`. These types are a public interface, separate from the engine's own
+//! types. Later versions may add keys, so readers must ignore unknown ones.
 
 pub(crate) mod health;
 mod held_back;
@@ -40,7 +40,8 @@ pub struct AgentStatus {
 }
 
 impl AgentStatus {
-    /// The number of nodes in the cluster: this one, when the agent is attached to it, and the connected peers.
+    /// The number of nodes in the cluster: this one, when the agent is attached to it, and the
+    /// connected peers.
     pub fn cluster_size(&self) -> usize {
         let peers = self.topologies.iter().flat_map(|topology| &topology.peers);
         let connected = peers.filter(|peer| peer.state == "connected");
@@ -50,8 +51,8 @@ impl AgentStatus {
         usize::from(self.node.attached) + names.len()
     }
 
-    /// Listed peers without a connection, sorted by name. Empty while the agent isn't attached, because then the
-    /// connections are unknown.
+    /// Listed peers without a connection, sorted by name. Empty while the agent isn't attached,
+    /// because then the connections are unknown.
     pub fn absent(&self) -> Vec<&PeerStatus> {
         let peers = self.topologies.iter().flat_map(|topology| &topology.peers);
         let absent = |peer: &&PeerStatus| peer.state != "connected" && !peer.missing;
@@ -108,8 +109,8 @@ pub struct TopologyStatus {
     pub name: String,
     /// The strategy's name.
     pub strategy: String,
-    /// `active`; `left` when this node has left because it is no longer listed; `off` when the configuration switches
-    /// the topology off.
+    /// `active`; `left` when this node has left because it is no longer listed; `off` when the
+    /// configuration switches the topology off.
     pub state: String,
     /// Why it is off, when it is.
     #[serde(default)]

@@ -1,6 +1,7 @@
 //! The local node: its name, its flags, and the private folder with its port mapper module.
 //!
-//! `trunkline_connect.erl` finds flags of the user that contradict ours, and `control.rs` has the message for them.
+//! `trunkline_connect.erl` finds flags of the user that contradict ours, and `control.rs` has the
+//! message for them.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -37,7 +38,8 @@ const COMPILE: &str = r#"
 /// The path of a unix socket has at most 104 bytes on macOS.
 const MAX_TMPDIR: usize = 64;
 
-/// The loopback address of the local node's family. OTP takes a name with an IPv6 address only over IPv6.
+/// The loopback address of the local node's family. OTP takes a name with an IPv6 address only over
+/// IPv6.
 pub(crate) fn loopback(members: &BTreeSet<NodeName>) -> IpAddr {
     let mut addresses = members.iter().filter_map(NodeName::ip);
     match addresses.any(|ip| ip.is_ipv6()) {
@@ -46,7 +48,8 @@ pub(crate) fn loopback(members: &BTreeSet<NodeName>) -> IpAddr {
     }
 }
 
-/// The flags for `erl` that make the local node. `me` is the name under which `entry` knows this command.
+/// The flags for `erl` that make the local node. `me` is the name under which `entry` knows this
+/// command.
 pub(crate) fn flags(
     entry: &Peer,
     me: &NodeName,
@@ -61,7 +64,8 @@ pub(crate) fn flags(
     };
     let family = if loopback.is_ipv6() { "inet6" } else { "inet" };
     let protocol = match entry.tls {
-        // The user's flags have it, and OTP 25 speaks plain TCP when it gets `-proto_dist` twice. The module checks them.
+        // The user's flags have it, and OTP 25 speaks plain TCP when it gets `-proto_dist` twice.
+        // The module checks them.
         Some(_) => format!("-trunkline_tls {family}_tls"),
         None => format!("-proto_dist {family}_tcp"),
     };
@@ -73,8 +77,9 @@ pub(crate) fn flags(
     )
 }
 
-/// No two commands have the same name on one entry node, so these names differ in the whole cluster. The next session
-/// gets the same name, and costs the members no new atom. The user and the host keep it apart while the link is down.
+/// No two commands have the same name on one entry node, so these names differ in the whole
+/// cluster. The next session gets the same name, and costs the members no new atom. The user and
+/// the host keep it apart while the link is down.
 fn alive_name(entry: &NodeName, me: &NodeName) -> String {
     let mut hasher = DefaultHasher::new();
     let user = (rustix::process::getuid().as_raw(), std::env::home_dir());
@@ -82,7 +87,8 @@ fn alive_name(entry: &NodeName, me: &NodeName) -> String {
     format!("rem-trunkline-{:08x}", hasher.finish() >> 32)
 }
 
-/// `flags` without the one for IPv6, if the user gives it. OTP 25 uses IPv4 when it gets `-proto_dist` twice.
+/// `flags` without the one for IPv6, if the user gives it. OTP 25 uses IPv4 when it gets
+/// `-proto_dist` twice.
 pub(crate) fn without_repeat(flags: &str, cmd: &str, env: &Env) -> String {
     let names = ["ERL_AFLAGS", "ERL_FLAGS", "ERL_ZFLAGS"].into_iter();
     let elixir = cmd
@@ -137,7 +143,8 @@ impl Folder {
         let source = self.0.join(format!("{MODULE}.erl"));
         fs::write(source, SOURCE).map_err(|error| unwritable(&self.0, &error))?;
 
-        // The user's flags could start a node or an application. Version managers need the other variables.
+        // The user's flags could start a node or an application. Version managers need the other
+        // variables.
         let kept = env.iter().filter(|(name, _)| {
             let name = name.to_string_lossy();
             !(name.starts_with("ERL_") && (name.ends_with("FLAGS") || name.ends_with("OPTIONS")))

@@ -1,4 +1,5 @@
-//! One loopback port for each member. The port decides where a connection leads, so a client can't name a target.
+//! One loopback port for each member. The port decides where a connection leads, so a client can't
+//! name a target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -139,7 +140,8 @@ async fn serve(mut stream: TcpStream, way: Way) {
     let Ok(Ok(_)) = timeout(SETUP, stream.read_exact(&mut head)).await else {
         return;
     };
-    // TLS encrypts the flags of the handshake, so there only the local node's `-hidden` keeps it hidden.
+    // TLS encrypts the flags of the handshake, so there only the local node's `-hidden` keeps it
+    // hidden.
     if !(is_hidden(&head) || way.is_tls && is_client_hello(&head)) {
         let why = Failure::operation(
             "refused a local connection that is not from a hidden node",

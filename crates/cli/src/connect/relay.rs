@@ -1,7 +1,7 @@
 //! One connection to a member, through a process of `relay.erl` on the entry node.
 //!
-//! Each direction has its own window. So a slow reader slows only its sender, and the link to the entry node never
-//! waits for it.
+//! Each direction has its own window. So a slow reader slows only its sender, and the link to the
+//! entry node never waits for it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +22,8 @@ static RELAY: Program = Program::new(include_str!("relay.erl"));
 /// The most bytes in one message.
 const PIECE: usize = 64 << 10;
 
-/// The most unanswered messages in each direction. Together they are below the 1 MiB at which a sender waits.
+/// The most unanswered messages in each direction. Together they are below the 1 MiB at which a
+/// sender waits.
 const WINDOW: usize = 12;
 
 /// How long a member may take to close its side after the local node has.
@@ -107,7 +108,8 @@ impl<'a> Relay<'a> {
                     self.write(Term::binary(buffer[..length].to_vec())).await;
                 }
                 written = output.write(next), if !queue.is_empty() => {
-                    // After an error the piece is dropped. What the local node sent before it closed is still read.
+                    // After an error the piece is dropped. What the local node sent before it
+                    // closed is still read.
                     let length = written.unwrap_or(next.len());
                     if length < next.len() {
                         queue[0].drain(..length);

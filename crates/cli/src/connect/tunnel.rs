@@ -30,7 +30,8 @@ pub(crate) struct Tunnel {
     /// The process of `watchdog.erl`. It ends with `owner`.
     pub(super) watchdog: Pid,
     owner: Process,
-    /// Whether a relay has sent something since the last question. On a slow path the answer waits behind its data.
+    /// Whether a relay has sent something since the last question. On a slow path the answer waits
+    /// behind its data.
     heard: AtomicBool,
 }
 

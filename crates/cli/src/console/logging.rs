@@ -33,8 +33,9 @@ pub(crate) enum LogFormat {
     Json,
 }
 
-/// Starts logging. `level` and `format` are the flags, and `default` is the level without a flag or variable. A wrong variable is
-/// only a warning, because it must not keep an application from starting.
+/// Starts logging. `level` and `format` are the flags, and `default` is the level without a flag or
+/// variable. A wrong variable is only a warning, because it must not keep an application from
+/// starting.
 pub(crate) fn init(
     level: Option<&str>,
     format: Option<LogFormat>,
@@ -56,7 +57,8 @@ pub(crate) fn init(
     Ok(())
 }
 
-/// The setting in the variable `name`. `None` if it is unset or blank, or wrong: that failure is added to `ignored`.
+/// The setting in the variable `name`. `None` if it is unset or blank, or wrong: that failure is
+/// added to `ignored`.
 fn from_env<T>(
     name: &str,
     parse: fn(&str, &str) -> Result<T, Failure>,
@@ -68,8 +70,9 @@ fn from_env<T>(
     parse(text, name).map_err(|why| ignored.push(why)).ok()
 }
 
-/// A plain level applies to our own crates. Libraries stay at `warn`, because their messages may contain secrets. A
-/// filter such as `trace` with `,` or `=` can change that. The levels of Elixir's `Logger` are accepted too, in any case.
+/// A plain level applies to our own crates. Libraries stay at `warn`, because their messages may
+/// contain secrets. A filter such as `trace` with `,` or `=` can change that. The levels of
+/// Elixir's `Logger` are accepted too, in any case.
 fn filter(text: &str, place: &str) -> Result<EnvFilter, Failure> {
     let directives = match text.trim_start_matches(':').to_ascii_lowercase().as_str() {
         "off" | "none" => "off".to_owned(),
@@ -100,7 +103,8 @@ fn parse_format(text: &str, place: &str) -> Result<LogFormat, Failure> {
     })
 }
 
-/// Whether stderr goes to the journal. `JOURNAL_STREAM` holds its device and inode (systemd.exec(5)).
+/// Whether stderr goes to the journal. `JOURNAL_STREAM` holds its device and inode
+/// (systemd.exec(5)).
 fn goes_to_journal() -> bool {
     let given = std::env::var("JOURNAL_STREAM").unwrap_or_default();
     fstat(stderr()).is_ok_and(|it| given == format!("{}:{}", it.st_dev, it.st_ino))
@@ -133,7 +137,8 @@ struct Line<'a> {
     message: &'a str,
 }
 
-/// Writes each event as a line. Only the filter reads spans, so this needs no registry, which is slow to set up.
+/// Writes each event as a line. Only the filter reads spans, so this needs no registry, which is
+/// slow to set up.
 struct Log {
     format: LogFormat,
     journal: bool,
@@ -189,7 +194,8 @@ impl Log {
             return writer.write_str(&json_line(&line));
         }
         write!(writer, "{time} {level:>5} ")?;
-        // Names from peers and servers may contain line breaks, terminal codes and changes of direction.
+        // Names from peers and servers may contain line breaks, terminal codes and changes of
+        // direction.
         for c in text.chars() {
             writer.write_char(if is_control(c) { ' ' } else { c })?;
         }

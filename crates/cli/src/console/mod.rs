@@ -1,4 +1,5 @@
-//! What the command writes to stdout and stderr: data, the log, failures, usage errors and panics. It knows no verb.
+//! What the command writes to stdout and stderr: data, the log, failures, usage errors and panics.
+//! It knows no verb.
 
 pub(crate) mod failure;
 pub(crate) mod logging;

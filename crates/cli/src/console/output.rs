@@ -13,8 +13,8 @@ use trunkline_proto::control_chars::{escape, is_control};
 
 use super::failure::Failure;
 
-/// What `env` prints when it fails. It stops the shell that evaluates it. With an empty output the release would start alone.
-/// The reason is already on stderr.
+/// What `env` prints when it fails. It stops the shell that evaluates it. With an empty output the
+/// release would start alone. The reason is already on stderr.
 pub(crate) const GUARD: &str =
     "echo 'trunkline: nothing is started, because trunkline env failed' >&2; exit 1\n";
 
@@ -47,7 +47,8 @@ impl SyntaxFlag {
     }
 }
 
-/// Escapes control characters in a line that contains text from peers or servers, so that it can't change the terminal.
+/// Escapes control characters in a line that contains text from peers or servers, so that it can't
+/// change the terminal.
 pub(crate) fn visible(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     for c in line.chars() {
@@ -59,7 +60,8 @@ pub(crate) fn visible(line: &str) -> String {
     out
 }
 
-/// Escapes the control characters in a node's output for a terminal. Pipes and files get it unchanged.
+/// Escapes the control characters in a node's output for a terminal. Pipes and files get it
+/// unchanged.
 pub(crate) fn on_terminal(text: &str) -> Cow<'_, str> {
     if !io::stdout().is_terminal() {
         return text.into();
@@ -85,7 +87,8 @@ pub(crate) fn json(value: &impl Serialize) -> Result<(), Failure> {
     text(&json_line(&line))
 }
 
-/// JSON and a newline. Escapes the control characters that JSON allows in a string, which changes no value.
+/// JSON and a newline. Escapes the control characters that JSON allows in a string, which changes
+/// no value.
 pub(crate) fn json_line(json: &str) -> String {
     let mut line = String::with_capacity(json.len() + 1);
     for c in json.chars() {
@@ -125,7 +128,8 @@ pub(crate) fn text(text: &str) -> Result<(), Failure> {
     bytes(text.as_bytes())
 }
 
-/// Writes to stdout. When the reader has closed the pipe (`| head -1`), the process exits with success.
+/// Writes to stdout. When the reader has closed the pipe (`| head -1`), the process exits with
+/// success.
 pub(crate) fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
@@ -139,8 +143,8 @@ pub(crate) fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     }
 }
 
-/// Exits with success as soon as the reader closes stdout. A verb that prints rarely would notice only at its next line,
-/// and `| head -1` would hang until then.
+/// Exits with success as soon as the reader closes stdout. A verb that prints rarely would notice
+/// only at its next line, and `| head -1` would hang until then.
 pub(crate) fn end_with_reader() {
     std::thread::spawn(|| {
         let stdout = io::stdout();

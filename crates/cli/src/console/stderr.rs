@@ -1,7 +1,7 @@
 //! Our own lines on stderr. Verbs that run beside an application never wait for its reader.
 //!
-//! `O_NONBLOCK` would also affect the application, which shares the open file. So a thread writes the lines, and a line that
-//! doesn't fit into its queue is dropped and counted.
+//! `O_NONBLOCK` would also affect the application, which shares the open file. So a thread writes
+//! the lines, and a line that doesn't fit into its queue is dropped and counted.
 
 use std::collections::VecDeque;
 use std::io::stderr;
@@ -42,8 +42,8 @@ fn write_within(line: String, max_queued: usize) {
     CHANGED.notify_all();
 }
 
-/// Waits until the queue is written, but only briefly if stderr is full. Needed before the process ends, and before another
-/// program writes to stderr.
+/// Waits until the queue is written, but only briefly if stderr is full. Needed before the process
+/// ends, and before another program writes to stderr.
 pub(crate) fn flush() {
     let begun = Instant::now();
     let mut queue = queue();
@@ -132,7 +132,8 @@ static CHANGED: Condvar = Condvar::new();
 /// In bytes: about 2,000 lines, or four times a pipe on Linux.
 const MAX_QUEUED: usize = 256 * 1024;
 
-/// How long [`flush`] waits for a full stderr. `exec` ends within 2 s of its child, and its agent may take 1.5 s of them.
+/// How long [`flush`] waits for a full stderr. `exec` ends within 2 s of its child, and its agent
+/// may take 1.5 s of them.
 const FULL_LIMIT: Duration = Duration::from_millis(250);
 
 /// How long it waits otherwise: for the thread on a busy machine, or for a file system that hangs.

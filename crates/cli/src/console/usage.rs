@@ -8,7 +8,8 @@ use clap::{Command, Error};
 use super::failure::Failure;
 use super::output;
 
-/// Prints help or version (exit code 0), help for a missing verb (2), or the failure in one line (2).
+/// Prints help or version (exit code 0), help for a missing verb (2), or the failure in one line
+/// (2).
 pub(crate) fn report(error: &Error, command: &Command) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
@@ -24,7 +25,8 @@ pub(crate) fn report(error: &Error, command: &Command) -> ExitCode {
     }
 }
 
-/// A mistyped `trunkline env` inside of `eval "$(…)"` must stop the shell, as other failures of `env` do.
+/// A mistyped `trunkline env` inside of `eval "$(…)"` must stop the shell, as other failures of
+/// `env` do.
 fn fail(failure: &Failure) -> ExitCode {
     if failure.place() == "trunkline env" {
         // If stdout is closed, the exit code still reports the failure.
@@ -33,7 +35,8 @@ fn fail(failure: &Failure) -> ExitCode {
     failure.report()
 }
 
-/// Makes a failure from the first paragraph of clap's message. The fix is clap's tip or the possible values.
+/// Makes a failure from the first paragraph of clap's message. The fix is clap's tip or the
+/// possible values.
 fn failure(error: &Error, verb: &str) -> Failure {
     let rendered = error.render().to_string();
     let mut paragraphs = rendered.split("\n\n").map(str::trim);

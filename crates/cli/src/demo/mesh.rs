@@ -37,7 +37,8 @@ impl Mesh {
         self.names.iter().position(|n| n == name)
     }
 
-    /// `a` reports a connection to `b`. Returns whether this completes the edge. A repeated report changes nothing.
+    /// `a` reports a connection to `b`. Returns whether this completes the edge. A repeated report
+    /// changes nothing.
     pub(crate) fn up(&mut self, a: Index, b: Index) -> bool {
         let new = self.sees.insert((a, b));
         self.ups += usize::from(new);

@@ -1,5 +1,5 @@
-//! The messages between the demo and its nodes. A node gets one JSON line on stdin and prints one for each event on
-//! stdout. The cookie is sent this way, because other users can see arguments.
+//! The messages between the demo and its nodes. A node gets one JSON line on stdin and prints one
+//! for each event on stdout. The cookie is sent this way, because other users can see arguments.
 
 use std::net::SocketAddr;
 

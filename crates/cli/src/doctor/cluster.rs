@@ -1,8 +1,9 @@
 //! Collects the facts of all members. No member is made to dial another.
 //!
-//! A hidden connection of this command is the first choice for each member. A request that a member relays would wait on a full link,
-//! and would stall a link that drops large packets. A member that is silent on our open connection may be behind such a path, so the
-//! others relay to it only a request that fits into one packet.
+//! A hidden connection of this command is the first choice for each member. A request that a member
+//! relays would wait on a full link, and would stall a link that drops large packets. A member that
+//! is silent on our open connection may be behind such a path, so the others relay to it only a
+//! request that fits into one packet.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,8 @@ use super::load::Load;
 use super::member::{Member, RustNode, missing};
 use super::way::{Session, Way, first_answer};
 
-/// Locks, syncs and missing connections are normal while nodes join. They are reported when they last this long.
+/// Locks, syncs and missing connections are normal while nodes join. They are reported when they
+/// last this long.
 pub(super) const SECOND_LOOK: Duration = Duration::from_secs(5);
 
 /// At most this many members are read at once.
@@ -76,7 +78,8 @@ impl Cluster {
             .collect();
     }
 
-    /// Looks a second time if something may be temporary, and keeps only the problems that both looks show.
+    /// Looks a second time if something may be temporary, and keeps only the problems that both
+    /// looks show.
     pub(super) async fn confirm(&mut self, sessions: &[Session]) {
         if self.missing.is_empty() && self.answers().all(|(_, facts)| facts.is_idle()) {
             return;
@@ -128,7 +131,8 @@ impl Cluster {
         self.ways.borrow().get(node).cloned()
     }
 
-    /// Runs `work`, which takes `lasts`, on a member. If its way is slow, `work` also runs over other members.
+    /// Runs `work`, which takes `lasts`, on a member. If its way is slow, `work` also runs over
+    /// other members.
     pub(super) async fn ask<T>(
         &self,
         node: &NodeName,
@@ -173,7 +177,8 @@ impl Cluster {
         }
     }
 
-    /// The nodes that have got no request, because we can't dial them and the links to them are full.
+    /// The nodes that have got no request, because we can't dial them and the links to them are
+    /// full.
     fn unasked(&self, tried: &BTreeMap<NodeName, Tried>) -> BTreeSet<NodeName> {
         let is_listed = |node| self.answers().any(|(_, it)| it.nodes.contains(node));
         let unasked = tried.iter().filter(|(node, tried)| {
@@ -316,7 +321,8 @@ impl Cluster {
         self.members.insert(node, member);
     }
 
-    /// The ways to `node` over the link of another member, the best first. A full link would suspend the relaying process.
+    /// The ways to `node` over the link of another member, the best first. A full link would
+    /// suspend the relaying process.
     fn relayed(&self, node: &NodeName) -> Vec<Way> {
         let link = |from: &NodeName, to: &NodeName| self.members.get(from)?.links.get(to.as_str());
         let mut ways = Vec::new();
@@ -327,7 +333,8 @@ impl Cluster {
                 && !ends.clone().any(is_full)
             {
                 let is_bad = ends.clone().any(|end| end.state.is_bad());
-                // A session's node is often on this host, and then shares its path to `node` with our own connection.
+                // A session's node is often on this host, and then shares its path to `node` with
+                // our own connection.
                 let rank = (is_bad, way.nodes().count(), way.is_from_session);
                 ways.push((rank, way.then(node)));
             }
@@ -345,7 +352,8 @@ struct Tried {
 }
 
 impl Tried {
-    /// A dial that times out counts as a request, because a frozen node doesn't finish the handshake.
+    /// A dial that times out counts as a request, because a frozen node doesn't finish the
+    /// handshake.
     fn has_sent_nothing(&self, facts: &Result<Facts, RpcError>) -> bool {
         self.relays.is_empty() && matches!(facts, Err(RpcError::Disconnected))
     }
@@ -373,7 +381,8 @@ enum Answer {
 
 type Read = (Answer, Option<Load>);
 
-/// A stalled link with room in its queue is not full. Only a request tells whether its peer is frozen or ticks rarely.
+/// A stalled link with room in its queue is not full. Only a request tells whether its peer is
+/// frozen or ticks rarely.
 fn is_full(link: &LinkHealth) -> bool {
     let queue = link.queued_bytes.zip(link.queue_limit_bytes);
     link.state == LinkState::Saturated || queue.is_some_and(|(queued, limit)| queued >= limit / 2)

@@ -1,4 +1,5 @@
-//! Collects what the checks read: the routes to the nodes, the members' facts, their links, and the sources.
+//! Collects what the checks read: the routes to the nodes, the members' facts, their links, and the
+//! sources.
 
 use std::mem;
 
@@ -30,7 +31,8 @@ pub(super) struct Examination {
     pub(super) wanted: Asked,
     pub(super) sources: Sources,
     pub(super) survey: Survey,
-    /// The processes that findings name. They are read while checks ask the members, so those checks see none.
+    /// The processes that findings name. They are read while checks ask the members, so those
+    /// checks see none.
     pub(super) processes: Processes,
 }
 
@@ -81,7 +83,8 @@ impl Examination {
         self.cluster.partitions().concat()
     }
 
-    /// The groups of members that must agree. Partitions form one group only if they should be one cluster.
+    /// The groups of members that must agree. Partitions form one group only if they should be one
+    /// cluster.
     pub(super) fn groups(&self) -> Vec<Vec<(&NodeName, &Facts)>> {
         let partitions = self.cluster.partitions();
         if self.targets.is_one_cluster && !partitions.is_empty() {

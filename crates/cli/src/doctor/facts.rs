@@ -11,7 +11,8 @@ use trunkline_proto::NodeName;
 /// A mailbox with this many messages is huge. A selective receive in it takes milliseconds.
 pub(super) const HUGE_MAILBOX: u32 = 10_000;
 
-/// All processes of a node are scanned only up to this number. That takes one scheduler about 0.2 s.
+/// All processes of a node are scanned only up to this number. That takes one scheduler about 0.2
+/// s.
 pub(super) const MAX_SCANNED: u32 = 200_000;
 
 /// `None` is a fact that the member could not read in time.
@@ -127,7 +128,8 @@ impl Facts {
             && self.huge_mailboxes().is_empty()
     }
 
-    /// Keeps only the problems that the first look shows too, and the mailboxes that have grown since.
+    /// Keeps only the problems that the first look shows too, and the mailboxes that have grown
+    /// since.
     pub(super) fn keep_lasting(&mut self, first: Option<&Self>) {
         self.locks
             .retain(|lock| first.is_some_and(|facts| facts.locks.contains(lock)));

@@ -14,7 +14,8 @@ pub(crate) struct Finding {
     pub(super) code: Option<&'static str>,
     pub(crate) text: String,
     pub(crate) cure: Option<String>,
-    /// Whether the node's host has answered nothing. A firewall and a host that is down both look like this.
+    /// Whether the node's host has answered nothing. A firewall and a host that is down both look
+    /// like this.
     #[serde(skip)]
     pub(super) is_host_silent: bool,
 }

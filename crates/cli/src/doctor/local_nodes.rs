@@ -37,7 +37,8 @@ pub(super) async fn find(
     (nodes, nameless)
 }
 
-/// The `-setcookie` of the BEAM on this host that is `node`. Every user can read it, but only its owner and root take it.
+/// The `-setcookie` of the BEAM on this host that is `node`. Every user can read it, but only its
+/// owner and root take it.
 pub(super) fn cookie(node: &NodeName, env: &Env) -> Option<FoundCookie> {
     let me = rustix::process::geteuid();
     os::processes().into_iter().find_map(|(pid, _)| {

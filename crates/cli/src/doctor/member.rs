@@ -48,7 +48,8 @@ impl Member {
     }
 }
 
-/// The pairs in one partition that have both answered, and are not connected with each other. A hidden node needs no link.
+/// The pairs in one partition that have both answered, and are not connected with each other. A
+/// hidden node needs no link.
 pub(super) fn missing(members: &BTreeMap<NodeName, Member>) -> Vec<[NodeName; 2]> {
     let visible = members.iter().filter(|(_, it)| !it.is_hidden_rust());
     let views =

@@ -1,7 +1,8 @@
 //! Checks this host, the route to each node, and the cluster. It changes nothing.
 //!
-//! `examination.rs` collects what the checks read. Each check has a file in `checks/`, and a row in `checks/all.rs`. `links/verdict/`
-//! judges a link or a silent member. A question to a member goes through `ask` in `cluster.rs`, which avoids bad links.
+//! `examination.rs` collects what the checks read. Each check has a file in `checks/`, and a row in
+//! `checks/all.rs`. `links/verdict/` judges a link or a silent member. A question to a member goes
+//! through `ask` in `cluster.rs`, which avoids bad links.
 
 pub(crate) mod checks;
 mod cluster;

@@ -42,7 +42,8 @@ const PLUMBING: [&str; 13] = [
 pub(super) struct Processes(BTreeMap<NodeName, Vec<(Term, String)>>);
 
 impl Processes {
-    /// Asks for the senders on full links, the owners of growing mailboxes, and the holders of locks.
+    /// Asks for the senders on full links, the owners of growing mailboxes, and the holders of
+    /// locks.
     pub(super) async fn describe(cluster: &Cluster, survey: &Survey) -> Self {
         let mut named: Vec<_> = survey.senders.iter().flat_map(|it| it.pids()).collect();
         for (node, facts) in cluster.answers() {
@@ -70,7 +71,8 @@ impl Processes {
         Self(join_all(answers).await.into_iter().flatten().collect())
     }
 
-    /// `<0.93.0> (cache) in timer:sleep/1`, or `a process` if it has ended or its node doesn't answer.
+    /// `<0.93.0> (cache) in timer:sleep/1`, or `a process` if it has ended or its node doesn't
+    /// answer.
     pub(super) fn get(&self, node: &NodeName, pid: &Term) -> &str {
         let mut known = self.0.get(node).into_iter().flatten();
         let found = known.find(|(known, _)| known == pid);

@@ -57,7 +57,8 @@ impl Routes {
     }
 }
 
-/// The findings, and a hidden node that is connected to `peer` if all went well. `Err` is the reason of the last finding.
+/// The findings, and a hidden node that is connected to `peer` if all went well. `Err` is the
+/// reason of the last finding.
 pub(super) async fn check(
     peer: &Peer,
     fingerprints: &Fingerprints,
@@ -104,7 +105,8 @@ async fn take_steps(
         );
     }
 
-    // The node may still be closing the probe's connection when the next one comes, so their names differ.
+    // The node may still be closing the probe's connection when the next one comes, so their names
+    // differ.
     let me = handshake::probe_name(peer).await?;
     let config = probe_config(peer, me, Depth::Greeting);
     let greeting = match probe(&config, &target).await.result {

@@ -26,13 +26,15 @@ pub(super) const MAX_ABSENT: usize = 10;
 #[derive(Default)]
 pub(super) struct Targets {
     pub(super) nodes: BTreeSet<NodeName>,
-    /// Whether the nodes must be connected. Nodes that only share a host may belong to different applications.
+    /// Whether the nodes must be connected. Nodes that only share a host may belong to different
+    /// applications.
     pub(super) is_one_cluster: bool,
     pub(super) findings: Vec<Finding>,
 }
 
 impl Targets {
-    /// The named nodes, else those of the agents, else the configured one, else those in the local EPMD.
+    /// The named nodes, else those of the agents, else the configured one, else those in the local
+    /// EPMD.
     pub(super) async fn find(
         request: &Request<'_>,
         agents: &[LocalAgent],

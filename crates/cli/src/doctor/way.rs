@@ -67,7 +67,8 @@ impl Way {
         way
     }
 
-    /// Notes whether the last node is overloaded. Only a node that we call directly can be asked at high priority.
+    /// Notes whether the last node is overloaded. Only a node that we call directly can be asked at
+    /// high priority.
     pub(super) fn with_overload(mut self, is_overloaded: bool) -> Self {
         if self.hops.is_empty() {
             self.is_urgent = is_overloaded;
@@ -119,7 +120,8 @@ impl Way {
     }
 }
 
-/// The first answer over any of `ways`, and its way. The next way starts when one fails, or after `pause`.
+/// The first answer over any of `ways`, and its way. The next way starts when one fails, or after
+/// `pause`.
 pub(super) async fn first_answer<W, T>(
     ways: &[W],
     pause: Duration,

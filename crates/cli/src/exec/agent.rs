@@ -167,8 +167,8 @@ fn write_exports(node: &NodeName, env: &Env, exports: &Exports) {
     }
 }
 
-/// Returns when the node has answered for [`SETTLED`]. A BEAM registers its name some milliseconds before it
-/// handles signals.
+/// Returns when the node has answered for [`SETTLED`]. A BEAM registers its name some milliseconds
+/// before it handles signals.
 pub(crate) async fn node_is_up(agent: &ExecAgent<'_>) {
     let begun = Instant::now();
     let mut since = None;

@@ -1,5 +1,5 @@
-//! Finds the crash dump that the child has just written, and the kind of its slogan. The slogan can hold secrets, and
-//! doesn't leave this module.
+//! Finds the crash dump that the child has just written, and the kind of its slogan. The slogan can
+//! hold secrets, and doesn't leave this module.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -17,7 +17,8 @@ use super::child::Child;
 
 const DEFAULT_NAME: &str = "erl_crash.dump";
 
-/// A BEAM exits when it has written its dump. An older file is from another one, such as that of `bin/my_app eval`.
+/// A BEAM exits when it has written its dump. An older file is from another one, such as that of
+/// `bin/my_app eval`.
 const FRESH: Duration = Duration::from_secs(10);
 
 /// A file system that hangs delays the exit by at most this.

@@ -1,7 +1,8 @@
 //! Finds the node that the child of `exec` has become, and has the agent serve it.
 //!
-//! The arguments of the child's BEAM have the name, whatever computed it. So this needs no EPMD, and other nodes of the host don't matter.
-//! `crates/agent/src/release/beam.rs` reads the arguments.
+//! The arguments of the child's BEAM have the name, whatever computed it. So this needs no EPMD,
+//! and other nodes of the host don't matter. `crates/agent/src/release/beam.rs` reads the
+//! arguments.
 
 use std::time::Duration;
 
@@ -22,10 +23,12 @@ use crate::release::Tool;
 /// How long a BEAM without a name has to start distribution itself, as RabbitMQ does.
 const NAMELESS: Duration = Duration::from_secs(5);
 
-/// When no BEAM has appeared after this time, it may be invisible: in another container, or hidden by `/proc`.
+/// When no BEAM has appeared after this time, it may be invisible: in another container, or hidden
+/// by `/proc`.
 const INVISIBLE: Duration = Duration::from_secs(30);
 
-/// The shortest and the longest pause between two looks. In between, a pause is a tenth of the child's age.
+/// The shortest and the longest pause between two looks. In between, a pause is a tenth of the
+/// child's age.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// Watches the processes of the child.
@@ -78,7 +81,8 @@ impl Follower<'_> {
         }
     }
 
-    /// The BEAM of the application. Start scripts also run short-lived ones, for a migration or to ask a node.
+    /// The BEAM of the application. Start scripts also run short-lived ones, for a migration or to
+    /// ask a node.
     fn node_of_child(&self) -> Option<(u32, Beam)> {
         let mut beams = self.child.beams();
         let is_served = |beam: &Beam| {
@@ -95,7 +99,8 @@ impl Follower<'_> {
         })
     }
 
-    /// Whether no other BEAM can be preferred to this one: it has the expected name, or any name if none is expected.
+    /// Whether no other BEAM can be preferred to this one: it has the expected name, or any name if
+    /// none is expected.
     fn is_final(&self, beam: &Beam) -> bool {
         beam.name().is_some_and(|flag| {
             let node = flag.node(&self.agent.env);
@@ -104,7 +109,8 @@ impl Follower<'_> {
         })
     }
 
-    /// Serves the node of a BEAM that was first seen `age` ago. `false` when it is too early for that.
+    /// Serves the node of a BEAM that was first seen `age` ago. `false` when it is too early for
+    /// that.
     async fn settle(&self, beam: &Beam, age: Duration) -> bool {
         let Some(flag) = beam.name() else {
             return self.settle_nameless(beam, age).await;
@@ -134,7 +140,8 @@ impl Follower<'_> {
         is_settled
     }
 
-    /// The name with the host that OTP adds. Where this host's files don't tell that, the node does.
+    /// The name with the host that OTP adds. Where this host's files don't tell that, the node
+    /// does.
     async fn full_name(&self, flag: &NameFlag) -> Option<NodeName> {
         if let Some(node) = flag.node(&self.agent.env) {
             return Some(node);

@@ -19,7 +19,8 @@ pub(crate) enum Naming {
 }
 
 impl Naming {
-    /// `named` is the name that `exec` has found, `has_flag` whether `--name` gave it, and `env` the environment of `exec`.
+    /// `named` is the name that `exec` has found, `has_flag` whether `--name` gave it, and `env`
+    /// the environment of `exec`.
     pub(crate) fn of(
         program: &Program,
         named: Option<&Identity>,
@@ -58,7 +59,8 @@ impl Naming {
     }
 }
 
-/// Whether `RELEASE_DISTRIBUTION=none` holds: neither `env.sh` nor a flag for `erl` switches distribution on again.
+/// Whether `RELEASE_DISTRIBUTION=none` holds: neither `env.sh` nor a flag for `erl` switches
+/// distribution on again.
 pub(crate) fn is_off(launch: Launch<'_>, env: &Env) -> bool {
     let env_sh = launch.env_sh(env);
     alone::is_undistributed(env)

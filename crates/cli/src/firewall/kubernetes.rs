@@ -138,7 +138,8 @@ impl Group<'_> {
         )
     }
 
-    /// Ends in the FNV-1a hash of the selector, so that clusters in one namespace keep their own policies.
+    /// Ends in the FNV-1a hash of the selector, so that clusters in one namespace keep their own
+    /// policies.
     fn name(&self) -> String {
         let hash = self.query.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
             (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
@@ -155,7 +156,8 @@ impl Group<'_> {
         })
     }
 
-    /// Fails unless other policies isolate every pod. Returns the policy of an earlier run, or null.
+    /// Fails unless other policies isolate every pod. Returns the policy of an earlier run, or
+    /// null.
     async fn review(
         &self,
         api: &Api,

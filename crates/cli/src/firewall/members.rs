@@ -76,7 +76,8 @@ impl fmt::Display for Network {
     }
 }
 
-/// Fails unless every source answers and every peer has an address, because a partial list would lock members out.
+/// Fails unless every source answers and every peer has an address, because a partial list would
+/// lock members out.
 pub(super) async fn find(
     request: &Request<'_>,
     config: &AgentConfig,

@@ -62,7 +62,8 @@ impl fmt::Display for PortRange {
     }
 }
 
-/// EPMD's port and the given, configured and registered ports of this node, sorted and without overlaps.
+/// EPMD's port and the given, configured and registered ports of this node, sorted and without
+/// overlaps.
 pub(super) async fn find(
     given: &[PortRange],
     config: &AgentConfig,
@@ -109,7 +110,8 @@ pub(super) async fn find(
             continue;
         }
 
-        // Nodes of other clusters register here too, and any local user can register any port, also that of SSH.
+        // Nodes of other clusters register here too, and any local user can register any port, also
+        // that of SSH.
         let is_own = named.as_ref().map_or(is_alone, |own| own.alive() == name);
         if port < 1024 || !is_own {
             warnings.push(format!("the rules don't cover port {port} of {name} in EPMD · name it with --port if that node is a member; if not, --allow its peers, which need EPMD"));

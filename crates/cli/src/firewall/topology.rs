@@ -7,7 +7,8 @@ use crate::console::failure::Failure;
 use crate::console::output::visible;
 use crate::context::Context;
 
-/// Its place in the configuration, and its keys. Without topologies the strategy's defaults are used.
+/// Its place in the configuration, and its keys. Without topologies the strategy's defaults are
+/// used.
 pub(super) fn find(
     strategy: &str,
     wanted: Option<&str>,

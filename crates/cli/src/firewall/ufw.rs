@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::{Network, PortRange, Report, join, tool};
 use crate::console::failure::Failure;
 
-/// The rules as `ufw show added` prints them. Each is prepended, so the denial comes first and ends up last.
+/// The rules as `ufw show added` prints them. Each is prepended, so the denial comes first and ends
+/// up last.
 pub(super) fn rules(ports: &[PortRange], members: &BTreeSet<Network>) -> Vec<String> {
     let ports = join(ports, ",").replace('-', ":");
     let mut rules = vec![format!("deny {ports}/tcp")];

@@ -1,6 +1,8 @@
-//! `config :trunkline, topologies:` of an Elixir application. `elixir/lib/trunkline/topologies.ex` sends it.
+//! `config :trunkline, topologies:` of an Elixir application. `elixir/lib/trunkline/topologies.ex`
+//! sends it.
 //!
-//! The topologies may hold tokens, so they come through a pipe and stay in memory. What the import would leave out is refused here.
+//! The topologies may hold tokens, so they come through a pipe and stay in memory. What the import
+//! would leave out is refused here.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -16,7 +18,8 @@ use super::{forms, ignored};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
-/// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration file take precedence.
+/// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration
+/// file take precedence.
 pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
     let taken = fall_back_on(line, cx);
     let is_empty = taken.is_ok() && cx.fallback().is_none();

@@ -1,6 +1,8 @@
-//! Asks a release or a Mix project for its `config :trunkline, topologies:`, for commands that run outside of the node.
+//! Asks a release or a Mix project for its `config :trunkline, topologies:`, for commands that run
+//! outside of the node.
 //!
-//! Only Elixir can evaluate `runtime.exs`, so a child process does that and prints the line that [`application::take`] reads.
+//! Only Elixir can evaluate `runtime.exs`, so a child process does that and prints the line that
+//! [`application::take`] reads.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,7 +46,8 @@ pub(crate) enum Unread {
     Child,
 }
 
-/// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs under `mix trunkline`.
+/// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs
+/// under `mix trunkline`.
 pub(crate) fn ask(cx: &Context) -> Answer {
     if child::is_configured(&cx.env) {
         return Answer::Unread(Unread::Child);
@@ -70,7 +73,8 @@ pub(crate) fn ask(cx: &Context) -> Answer {
     answer
 }
 
-/// As [`ask`], for a command that only uses the topologies. It prints the warnings, and fails for a mistake.
+/// As [`ask`], for a command that only uses the topologies. It prints the warnings, and fails for a
+/// mistake.
 pub(crate) fn use_topologies(cx: &Context) -> Result<Option<Unread>, Failure> {
     if cx.file_with_topologies().is_some() {
         return Ok(None);
@@ -217,13 +221,16 @@ const RELEASE_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// Mix may compile the project and its dependencies first.
 const PROJECT_LIMIT: Duration = Duration::from_secs(60 * 60);
 
-/// The variable with the name that `env` gave the node although the release's topologies were unknown.
+/// The variable with the name that `env` gave the node although the release's topologies were
+/// unknown.
 pub(crate) const NAMED_WITHOUT: &str = "TRUNKLINE_NAMED_WITHOUT_TOPOLOGIES";
 
-/// The variable with the release's script. The package's step sets it where the release's configuration may have topologies.
+/// The variable with the release's script. The package's step sets it where the release's
+/// configuration may have topologies.
 const SCRIPT: &str = "TRUNKLINE_ASK_RELEASE";
 
-/// The variable with the program `mix`. `mix trunkline` sets it where the project's configuration may have topologies.
+/// The variable with the program `mix`. `mix trunkline` sets it where the project's configuration
+/// may have topologies.
 const MIX: &str = "TRUNKLINE_ASK_MIX";
 
 /// The variable with the environment of `mix trunkline`, such as `dev`.

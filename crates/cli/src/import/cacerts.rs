@@ -16,7 +16,8 @@ pub(super) const SYSTEM_FILES: &[&str] = &[
     "/etc/ssl/cert.pem",
 ];
 
-/// The first of `files` that has exactly the certificates of `list`. A file with more would trust CAs that the user has left out.
+/// The first of `files` that has exactly the certificates of `list`. A file with more would trust
+/// CAs that the user has left out.
 pub(super) fn file_of<'a>(list: &Data, files: &[&'a str]) -> Option<&'a str> {
     let Data::List(items) = list else {
         return None;

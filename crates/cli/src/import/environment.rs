@@ -1,4 +1,5 @@
-//! Values that come from the environment: `{ env = "NAME", default = "…" }` and `{ template = "${NAME}.internal" }`.
+//! Values that come from the environment: `{ env = "NAME", default = "…" }` and
+//! `{ template = "${NAME}.internal" }`.
 
 use toml::{Table, Value};
 
@@ -34,7 +35,8 @@ impl Data {
         }
     }
 
-    /// The parts of a text in which a release replaces `${NAME}` at its start, as those of Distillery do.
+    /// The parts of a text in which a release replaces `${NAME}` at its start, as those of
+    /// Distillery do.
     pub(super) fn with_placeholders(text: &str, place: &str) -> Vec<Self> {
         let mut pieces = text.split("${");
         let mut parts = vec![Self::Text(pieces.next().unwrap_or_default().into())];
@@ -144,7 +146,8 @@ pub(super) fn template(parts: &[Data]) -> Result<Value, String> {
     )])))
 }
 
-/// A default as a variable would hold it. `None` for code, and for an address that may hold a secret.
+/// A default as a variable would hold it. `None` for code, and for an address that may hold a
+/// secret.
 pub(super) fn shown(default: &Data) -> Option<String> {
     let text = match default {
         Data::Integer(number) => number.to_string(),

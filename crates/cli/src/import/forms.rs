@@ -117,7 +117,8 @@ pub(super) fn is_of_libcluster(module: &str) -> bool {
     module.starts_with("Cluster.Strategy.") && READ.iter().any(|(name, _)| *name == module)
 }
 
-/// Whether `module` lists a registry that something else fills, so that the agent must not write to it.
+/// Whether `module` lists a registry that something else fills, so that the agent must not write to
+/// it.
 pub(super) fn only_reads(module: &str) -> bool {
     module == "Cluster.Strategy.Consul"
 }

@@ -1,5 +1,5 @@
-//! Keys of libcluster's strategies that have no effect here. A release has booted with them, so they
-//! are only a warning.
+//! Keys of libcluster's strategies that have no effect here. A release has booted with them, so
+//! they are only a warning.
 
 use trunkline_discovery::config::nearest;
 use trunkline_discovery::strategies::{Strategy, find};
@@ -71,7 +71,8 @@ fn warn_of_unknown(
     (!keys.is_empty()).then(|| Note::new(what, cures.join(", or ")))
 }
 
-/// `Kubernetes.DNS` never reads `namespace`. Here it completes the name of a service, and would double one that has a dot.
+/// `Kubernetes.DNS` never reads `namespace`. Here it completes the name of a service, and would
+/// double one that has a dot.
 fn remove_namespace(original: &mut Original) -> Option<Note> {
     let options = &mut original.options;
     let (_, service) = options.iter().find(|(key, _)| key == "service")?;

@@ -10,8 +10,8 @@ pub(super) struct Login {
 /// It isn't clear where the password ends: it may have a `/`, or the path an `@`.
 pub(super) struct Unclear;
 
-/// Removes the user and the password from an address, or from all in a list. The last one is returned. A query or fragment goes too, because it may
-/// be a secret.
+/// Removes the user and the password from an address, or from all in a list. The last one is
+/// returned. A query or fragment goes too, because it may be a secret.
 pub(super) fn take(value: &mut Value) -> Result<Option<Login>, Unclear> {
     match value {
         Value::String(text) => {

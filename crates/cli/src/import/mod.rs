@@ -1,4 +1,5 @@
-//! Translates what libcluster or dns_cluster do on a node, or what an Elixir file configures them to do, into topologies.
+//! Translates what libcluster or dns_cluster do on a node, or what an Elixir file configures them
+//! to do, into topologies.
 
 pub(crate) mod application;
 pub(crate) mod asking;

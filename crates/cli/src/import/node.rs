@@ -1,4 +1,5 @@
-//! Reads the topologies of a running node. The node runs one short program for it, and nothing changes there.
+//! Reads the topologies of a running node. The node runs one short program for it, and nothing
+//! changes there.
 
 use trunkline::eval::{Program, Route, millis};
 use trunkline_etf::Term;

@@ -106,7 +106,8 @@ impl Found {
         }
     }
 
-    /// Adds those topologies of a keyword list that have another name than all others, as ones that don't run.
+    /// Adds those topologies of a keyword list that have another name than all others, as ones that
+    /// don't run.
     pub(super) fn add_idle(&mut self, topologies: &Data) {
         let running: Vec<_> = self
             .originals

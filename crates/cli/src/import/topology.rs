@@ -44,11 +44,13 @@ pub(super) struct Topology {
     pub(super) strategy: Option<&'static Strategy>,
     pub(super) settings: Vec<Setting>,
     pub(super) notes: Vec<Note>,
-    /// Options whose values are needed and are not here. Without them the topology would find other nodes, so it is switched off.
+    /// Options whose values are needed and are not here. Without them the topology would find other
+    /// nodes, so it is switched off.
     lost: Vec<String>,
     /// Why it can't run as it is written. The other notes are harmless.
     pub(super) refusals: Vec<Note>,
-    /// Whether it runs at once and is written nowhere. It then keeps its secrets, and takes our own options too.
+    /// Whether it runs at once and is written nowhere. It then keeps its secrets, and takes our own
+    /// options too.
     is_live: bool,
 }
 
@@ -66,7 +68,8 @@ impl Topology {
         Self::new(original, variables, None)
     }
 
-    /// The same for an agent that runs it at once in `env`. Its settings hold the secrets themselves.
+    /// The same for an agent that runs it at once in `env`. Its settings hold the secrets
+    /// themselves.
     pub(super) fn live(original: &Original, env: &Env) -> Self {
         Self::new(original, &mut Variables::default(), Some(env))
     }

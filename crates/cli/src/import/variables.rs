@@ -23,8 +23,8 @@ impl Variables {
         Self { new, used }
     }
 
-    /// The variable for the value of a secret option, and whether the user has to set it: it may already come from one. Equal secrets share
-    /// a variable.
+    /// The variable for the value of a secret option, and whether the user has to set it: it may
+    /// already come from one. Equal secrets share a variable.
     pub(super) fn of(&mut self, field: &Field, secret: &Data) -> (String, bool) {
         if let Data::Variable { name, .. } = secret {
             return (name.clone(), false);

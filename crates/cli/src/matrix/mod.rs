@@ -26,7 +26,8 @@ pub(crate) struct Matrix {
     broken: Vec<[String; 2]>,
     /// Nodes that didn't answer. Only the other nodes report their connections.
     unasked: Vec<String>,
-    /// Listed peers that no node of the cluster sees. Null without an agent of the cluster on this host.
+    /// Listed peers that no node of the cluster sees. Null without an agent of the cluster on this
+    /// host.
     absent: Option<Vec<String>>,
     /// The links of each node that answered, as that node sees them.
     health: BTreeMap<String, Links>,
@@ -39,8 +40,9 @@ pub(crate) struct Matrix {
 }
 
 impl Matrix {
-    /// `views` are the nodes that each node sees, or `None` for a node that didn't answer. Two nodes are connected when each
-    /// of them that answered sees the other. A pair without any answer counts as neither connected nor missing.
+    /// `views` are the nodes that each node sees, or `None` for a node that didn't answer. Two
+    /// nodes are connected when each of them that answered sees the other. A pair without any
+    /// answer counts as neither connected nor missing.
     pub(crate) fn new(views: &BTreeMap<NodeName, Option<BTreeSet<NodeName>>>) -> Self {
         let mut matrix = Self {
             nodes: views.keys().map(ToString::to_string).collect(),
@@ -76,7 +78,8 @@ impl Matrix {
         self
     }
 
-    /// Marks `node` as hidden. Its peers don't list it, so only its own view is used, and none of its links is missing.
+    /// Marks `node` as hidden. Its peers don't list it, so only its own view is used, and none of
+    /// its links is missing.
     fn with_hidden(mut self, node: &str) -> Self {
         let has_node = |pair: &[String; 2]| pair.iter().any(|end| end == node);
         let peers = self.health.get(node);
@@ -97,8 +100,8 @@ impl Matrix {
         self
     }
 
-    /// Adds peers that the agent of `node` misses, unless another node sees them. Does nothing when `node` isn't in this
-    /// cluster.
+    /// Adds peers that the agent of `node` misses, unless another node sees them. Does nothing when
+    /// `node` isn't in this cluster.
     pub(crate) fn with_absent(mut self, node: &str, missed: Vec<String>) -> Self {
         if self.nodes.iter().any(|known| known == node) {
             let mut absent = missed;
@@ -108,7 +111,8 @@ impl Matrix {
         self
     }
 
-    /// The table for people, with its legend and the problems below. `name` formats the names of nodes.
+    /// The table for people, with its legend and the problems below. `name` formats the names of
+    /// nodes.
     pub(crate) fn text(&self, name: impl Fn(&str) -> String) -> String {
         let width = self.nodes.len().to_string().len();
         let mut out = format!("{:width$} ", "");

@@ -25,7 +25,8 @@ struct Answer {
 
 type Answers = BTreeMap<NodeName, Answer>;
 
-/// Reads all nodes through `entry`. `first` is the route to `entry`. Fails only if `entry` doesn't answer.
+/// Reads all nodes through `entry`. `first` is the route to `entry`. Fails only if `entry` doesn't
+/// answer.
 pub(crate) async fn survey(
     first: Route<'_>,
     entry: &NodeName,
@@ -83,8 +84,8 @@ struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// The first walk has no `earlier` answers, and takes only good hops. The second one keeps the readings of the first, and tries
-    /// the other nodes over any link that hasn't failed yet.
+    /// The first walk has no `earlier` answers, and takes only good hops. The second one keeps the
+    /// readings of the first, and tries the other nodes over any link that hasn't failed yet.
     async fn walk(&self, earlier: &Answers) -> Answers {
         let ask = |hops: Vec<NodeName>| self.ask(hops, earlier);
         walk(self.entry, WalkLimits::NONE, ask, |it| Some(&it.onward)).await
@@ -126,7 +127,8 @@ impl Survey<'_> {
     }
 }
 
-/// Whether `relay` is to ask `peer`. The second walk takes any hop to a node that the first one hasn't asked.
+/// Whether `relay` is to ask `peer`. The second walk takes any hop to a node that the first one
+/// hasn't asked.
 fn is_worth_a_try(hop: Hop, [entry, relay, peer]: [&NodeName; 3], earlier: &Answers) -> bool {
     let known = earlier.get(peer);
     let silent = known.filter(|it| it.reading.is_err());

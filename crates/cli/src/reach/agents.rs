@@ -10,12 +10,14 @@ use trunkline_proto::NodeName;
 use crate::console::failure::Failure;
 use crate::context::{Context, own_release};
 
-/// The agent for a command without NODE: that of the release that has this program, else the only one.
+/// The agent for a command without NODE: that of the release that has this program, else the only
+/// one.
 pub(crate) async fn own(cx: &Context) -> Result<LocalAgent, LocalError> {
     LocalAgent::own(own_release().as_deref(), &folders(cx)).await
 }
 
-/// The agent that serves `node`, else one whose node is connected to it, else one that lists it, else the only one.
+/// The agent that serves `node`, else one whose node is connected to it, else one that lists it,
+/// else the only one.
 pub(crate) async fn that_knows(node: &NodeName, cx: &Context) -> Option<LocalAgent> {
     let mut all = LocalAgent::all(&folders(cx)).await;
     let lists = |agent: &LocalAgent| {

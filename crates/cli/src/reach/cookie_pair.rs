@@ -29,7 +29,8 @@ impl CookiePair {
         [&self.new].into_iter().chain(&self.old)
     }
 
-    /// Whether `node` was last offered the old cookie. After a handshake that is the one that it has.
+    /// Whether `node` was last offered the old cookie. After a handshake that is the one that it
+    /// has.
     pub(crate) fn uses_old(&self, node: &NodeName) -> bool {
         let memory = memory();
         let known = memory.offered.get(node).or(memory.accepted.as_ref());
@@ -38,8 +39,8 @@ impl CookiePair {
             .is_some_and(|old| Some(&old.secret_cookie) == known)
     }
 
-    /// The cookies in the order in which to offer them. The node logs each refusal, so the first is the one that it had last
-    /// time, else the one that any node accepted last.
+    /// The cookies in the order in which to offer them. The node logs each refusal, so the first is
+    /// the one that it had last time, else the one that any node accepted last.
     pub(crate) fn order_for(&self, node: &NodeName) -> Vec<Cookie> {
         let mut order = Vec::from_iter(self.each().map(|it| it.secret_cookie.clone()));
         if self.uses_old(node) {

@@ -24,7 +24,8 @@ pub(crate) struct CookieFiles {
     old_cookie_file: Option<PathBuf>,
 }
 
-/// The cookie in the environment `env`. `file` is `--cookie-file`. Lenient verbs skip a `[node] cookie` that they can't read.
+/// The cookie in the environment `env`. `file` is `--cookie-file`. Lenient verbs skip a
+/// `[node] cookie` that they can't read.
 pub(crate) async fn find(
     asker: Asker<'_>,
     env: &Env,

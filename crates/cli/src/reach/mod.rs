@@ -1,6 +1,7 @@
 //! How a verb reaches members: the argument NODE, the cookies, the port, the dial and the probe.
 //!
-//! A verb connects to its node with `Peer::connect`, and to each further node with `CookiePair::dial`, which tries both cookies.
+//! A verb connects to its node with `Peer::connect`, and to each further node with
+//! `CookiePair::dial`, which tries both cookies.
 
 pub(crate) mod agents;
 pub(crate) mod cookie_pair;

@@ -1,4 +1,5 @@
-//! The argument NODE: `name@host`, or the short name of a node on this host. All its forms are read here.
+//! The argument NODE: `name@host`, or the short name of a node on this host. All its forms are read
+//! here.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -48,7 +49,8 @@ pub(crate) async fn resolve(
     })
 }
 
-/// The full name, from an agent or else from the node itself: EPMD doesn't know the part after the `@`.
+/// The full name, from an agent or else from the node itself: EPMD doesn't know the part after the
+/// `@`.
 async fn on_this_host(
     alive: &str,
     connection: Option<&ConnectionArgs>,
@@ -79,7 +81,8 @@ async fn on_this_host(
         return Ok(node.name);
     }
 
-    // The node may be frozen, or speak TLS. This is its name after `-sname`, and the verb reports what is wrong.
+    // The node may be frozen, or speak TLS. This is its name after `-sname`, and the verb reports
+    // what is wrong.
     name::parse(&format!("{alive}@{}", short_host_name()))
 }
 

@@ -27,8 +27,8 @@ use crate::flags::duration;
 // The flags of every verb that connects to a node.
 #[derive(clap::Args, Debug)]
 pub(crate) struct PeerArgs {
-    /// The node, name@host, or only the name if it runs on this host [default: the one that `exec` or
-    /// `run` on this host serves]
+    /// The node, name@host, or only the name if it runs on this host
+    /// [default: the one that `exec` or `run` on this host serves]
     #[arg(value_name = "NODE")]
     pub(crate) node: Option<String>,
     #[command(flatten)]
@@ -220,7 +220,8 @@ impl Peer {
         }
     }
 
-    /// What to do about a failed connection. A tunnel closes the connection when its far end is refused.
+    /// What to do about a failed connection. A tunnel closes the connection when its far end is
+    /// refused.
     pub(crate) fn cure(&self, why: &Reason) -> &'static str {
         match (self.via, why) {
             (Some(_), Reason::PortUnreachable { .. } | Reason::FamilyMismatch { .. }) => {
@@ -265,8 +266,8 @@ impl Peer {
         })
     }
 
-    /// Runs `work` with the lowest free node name for this command. The node may still have an old connection under that
-    /// name. Then the next name is tried.
+    /// Runs `work` with the lowest free node name for this command. The node may still have an old
+    /// connection under that name. Then the next name is tried.
     pub(crate) async fn under_free_name<T>(
         &self,
         work: impl AsyncFnMut(NodeName) -> Result<T, Reason>,
@@ -307,15 +308,16 @@ impl Peer {
 /// How many names to try. Commands of all users of tunnels have the same host in their names.
 const NAME_TRIES: u32 = 20;
 
-/// Whether `node` is the agent's own or a connected peer, and the agent's cookie isn't known to be wrong.
+/// Whether `node` is the agent's own or a connected peer, and the agent's cookie isn't known to be
+/// wrong.
 fn has_cookie_of(agent: &LocalAgent, node: &NodeName) -> bool {
     let reason = agent.status.node.reason.as_ref();
     let is_refused = reason.is_some_and(|reason| reason.code == Reason::CookieMismatch.code());
     !is_refused && (agent.node == *node || agent.has_link_to(node))
 }
 
-/// The port of EPMD: `ERL_EPMD_PORT`, else the one that the agent uses. Other shells don't know the flag
-/// `exec --epmd-port`.
+/// The port of EPMD: `ERL_EPMD_PORT`, else the one that the agent uses. Other shells don't know the
+/// flag `exec --epmd-port`.
 pub(crate) fn epmd_port(cx: &Context, agent: Option<&LocalAgent>) -> Result<u16, Failure> {
     let said = identity::epmd_port(&cx.env)?;
     let known = agent.and_then(|agent| agent.status.node.epmd_port);
@@ -325,7 +327,8 @@ pub(crate) fn epmd_port(cx: &Context, agent: Option<&LocalAgent>) -> Result<u16,
     })
 }
 
-/// The port of `node` when it runs without EPMD on this host. Only the agent or the configuration knows it.
+/// The port of `node` when it runs without EPMD on this host. Only the agent or the configuration
+/// knows it.
 fn own_port(options: &NodeOptions, node: &NodeName, agent: Option<&LocalAgent>) -> Option<u16> {
     if let Some(agent) = agent.filter(|agent| agent.node == *node) {
         return agent.status.node.port;

@@ -19,8 +19,8 @@ pub(crate) fn probe_config(peer: &Peer, me: NodeName, depth: Depth) -> ProbeConf
     }
 }
 
-/// Replaces `name_mismatch` by `name_form` when only the form differs, because that names the cause. The node can't report it itself: the
-/// command's own name has the form of NODE.
+/// Replaces `name_mismatch` by `name_form` when only the form differs, because that names the
+/// cause. The node can't report it itself: the command's own name has the form of NODE.
 pub(crate) fn prefer_name_form(why: Reason, asked: &NodeName) -> Reason {
     match why {
         Reason::NameMismatch { actual }

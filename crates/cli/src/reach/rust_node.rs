@@ -1,4 +1,5 @@
-//! What the verbs do when NODE is a Rust node. It runs no Erlang code, and relays calls only if it has joined a topology.
+//! What the verbs do when NODE is a Rust node. It runs no Erlang code, and relays calls only if it
+//! has joined a topology.
 
 use std::time::Instant;
 

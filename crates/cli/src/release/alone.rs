@@ -1,4 +1,5 @@
-//! A release that wants no cluster keeps its own name when nothing names its node, or a platform gives it an unusable name.
+//! A release that wants no cluster keeps its own name when nothing names its node, or a platform
+//! gives it an unusable name.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -17,7 +18,8 @@ pub(crate) fn is_undistributed(env: &Env) -> bool {
     env.text("RELEASE_DISTRIBUTION") == Some("none")
 }
 
-/// The name that the mix release `release` has without Trunkline, if no peer looks for another one. For a node that nothing else names.
+/// The name that the mix release `release` has without Trunkline, if no peer looks for another one.
+/// For a node that nothing else names.
 pub(crate) fn name(
     release: &OsStr,
     no_name: &NoName,
@@ -44,8 +46,8 @@ pub(crate) fn name(
     Some(own)
 }
 
-/// The release's own name, if the node wants no cluster and can't work with `named`, which a recognised platform may have given it.
-/// `starts` is whether the node is about to start.
+/// The release's own name, if the node wants no cluster and can't work with `named`, which a
+/// recognised platform may have given it. `starts` is whether the node is about to start.
 pub(super) fn instead_of(
     named: &Identity,
     release: &OsStr,
@@ -65,7 +67,8 @@ pub(super) fn instead_of(
     let (wish, own) = without_trunkline(release, cx)?;
     match wish {
         Wish::Cluster { .. } => return None,
-        // The platform's topology finds a container behind published ports. Its token may be set only for the agent.
+        // The platform's topology finds a container behind published ports. Its token may be set
+        // only for the agent.
         Wish::Guessed | Wish::Unconfigured if !is_refused => return None,
         _ if !starts => {}
         Wish::Guessed => tracing::warn!(
@@ -121,7 +124,8 @@ fn without_trunkline(release: &OsStr, cx: &Context) -> Option<(Wish, Identity)> 
     Some((wish, Identity { node, source }))
 }
 
-/// Whether `error` shows that this is no machine that its platform can name. Otherwise it may be an outage.
+/// Whether `error` shows that this is no machine that its platform can name. Otherwise it may be an
+/// outage.
 fn is_lasting(error: &PlatformError, env: &Env) -> bool {
     match error {
         PlatformError::NoTaskAddress => true,

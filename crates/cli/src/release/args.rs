@@ -23,7 +23,8 @@ pub(crate) struct NameArgs {
     /// The node's name, like app@10.0.0.5 [default: RELEASE_NODE, else the platform's]
     #[arg(long, value_name = "NODE", value_parser = name::parse)]
     pub(crate) name: Option<NodeName>,
-    /// Where this runs: fly, kubernetes, droplet, azure, ec2, ecs, gce, hetzner [default: recognised]
+    /// Where this runs: fly, kubernetes, droplet, azure, ec2, ecs, gce, hetzner
+    /// [default: recognised]
     #[arg(long, value_name = "PLATFORM")]
     pub(crate) platform: Option<Platform>,
     /// On a cloud: the network whose address is in the name: private, public [default: private]
@@ -78,12 +79,14 @@ impl NameArgs {
             .or_else(|| platform::detect(env).map(|detected| detected.platform))
     }
 
-    /// The platform whose variables the node gets. `ECTO_IPV6` and IPv6 distribution would break a release that is not on Fly.
+    /// The platform whose variables the node gets. `ECTO_IPV6` and IPv6 distribution would break a
+    /// release that is not on Fly.
     pub(crate) fn platform_of_node(&self, cx: &Context) -> Option<Platform> {
         self.platform(&cx.env).filter(|_| !self.is_off_fly(cx))
     }
 
-    /// Whether only `FLY_APP_NAME` says that this is Fly, and the host lacks the address that every Machine has.
+    /// Whether only `FLY_APP_NAME` says that this is Fly, and the host lacks the address that every
+    /// Machine has.
     fn is_off_fly(&self, cx: &Context) -> bool {
         self.platform.is_none()
             && cx.env.get("FLY_APP_NAME").is_some()
@@ -91,8 +94,8 @@ impl NameArgs {
             && Wish::of(&cx.env, cx).is_some_and(|wish| wish != Wish::Cluster { on_fly: true })
     }
 
-    /// The node's name. Flags win over the configuration. `release` is the name of the release that will start, and `starts` whether
-    /// the command starts its node.
+    /// The node's name. Flags win over the configuration. `release` is the name of the release that
+    /// will start, and `starts` whether the command starts its node.
     pub(crate) async fn find(
         &self,
         asker: Asker<'_>,

@@ -1,4 +1,5 @@
-//! What `exec` checks before it starts CMD: that the node, the agent and other shells get the same name and cookie.
+//! What `exec` checks before it starts CMD: that the node, the agent and other shells get the same
+//! name and cookie.
 
 use trunkline_agent::Identity;
 use trunkline_agent::identity::cookie::of_user;
@@ -21,7 +22,8 @@ pub(crate) fn refuse_unbootable(name: &str, place: &str) -> Result<(), Failure> 
     })
 }
 
-/// As [`refuse_unbootable`], for the name that CMD will use: its argument, else that in `env.sh`, else `named`.
+/// As [`refuse_unbootable`], for the name that CMD will use: its argument, else that in `env.sh`,
+/// else `named`.
 pub(crate) fn refuse_unbootable_cmd(
     launch: Launch<'_>,
     named: Option<&Identity>,
@@ -38,8 +40,8 @@ pub(crate) fn refuse_unbootable_cmd(
     }
 }
 
-/// Refuses CMD when its arguments or the variables with flags have another full name than `node`. The operator has then asked for
-/// two names.
+/// Refuses CMD when its arguments or the variables with flags have another full name than `node`.
+/// The operator has then asked for two names.
 pub(crate) fn refuse_other_name(names: &[NameFlag], node: &NodeName) -> Result<(), Failure> {
     let is_other = |name: &str| name != node.as_str() && name.parse::<NodeName>().is_ok();
     match names.iter().find(|it| !it.is_in_file && is_other(&it.name)) {
@@ -52,7 +54,8 @@ pub(crate) fn refuse_other_name(names: &[NameFlag], node: &NodeName) -> Result<(
     }
 }
 
-/// Warns when `vm.args` has another name. A name without a host matches, because the BEAM adds the host. `-sname` never adds a long one.
+/// Warns when `vm.args` has another name. A name without a host matches, because the BEAM adds the
+/// host. `-sname` never adds a long one.
 pub(crate) fn warn_of_vm_args(names: &[NameFlag], node: &NodeName, tool: Tool) {
     let fix = match tool {
         // Its script needs a name there.
@@ -91,8 +94,8 @@ pub(crate) fn warn_of_bare_erl(cookie: &FoundCookie, env: &Env) {
     }
 }
 
-/// Warns when `env.sh` gives the node another cookie than the agent's, or gives no name or cookie to `remote` and `rpc` in other shells. `line`
-/// is the line that fixes it.
+/// Warns when `env.sh` gives the node another cookie than the agent's, or gives no name or cookie
+/// to `remote` and `rpc` in other shells. `line` is the line that fixes it.
 pub(crate) fn warn_of_env_sh(launch: Launch<'_>, cookie: &FoundCookie, env: &Env, line: &str) {
     let Some(script) = launch.env_sh(env) else {
         return;
@@ -126,8 +129,8 @@ pub(crate) fn warn_of_env_sh(launch: Launch<'_>, cookie: &FoundCookie, env: &Env
     }
 }
 
-/// Whether the release has this cookie only from `exec`. `RELEASE_COOKIE` may also be set in other shells, as in a
-/// container.
+/// Whether the release has this cookie only from `exec`. `RELEASE_COOKIE` may also be set in other
+/// shells, as in a container.
 fn is_only_from_exec(launch: Launch<'_>, cookie: &FoundCookie) -> bool {
     use CookieSource::{ConfigFile, ConfigVariable, Flag};
     let own = launch

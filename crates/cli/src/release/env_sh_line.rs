@@ -9,8 +9,9 @@ use trunkline_discovery::platform::Env;
 use super::args::{NameArgs, ReleaseArgs, Tool};
 use super::shell;
 
-/// `eval "$(trunkline env …)"` with the flags of `exec`. It has no `--name`, because many hosts may share an `env.sh`, and `env` learns the
-/// name from the agent. `with_cookie`: `exec` exports the cookie.
+/// `eval "$(trunkline env …)"` with the flags of `exec`. It has no `--name`, because many hosts may
+/// share an `env.sh`, and `env` learns the name from the agent. `with_cookie`: `exec` exports the
+/// cookie.
 pub(crate) fn env_sh_line(
     naming: &NameArgs,
     release: &ReleaseArgs,

@@ -35,8 +35,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) args: &'a ReleaseArgs,
 }
 
-/// Variables in the order in which they are printed. Computing them again in the environment that they make gives the
-/// same ones.
+/// Variables in the order in which they are printed. Computing them again in the environment that
+/// they make gives the same ones.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Exports {
     /// For every command.
@@ -45,8 +45,8 @@ pub(crate) struct Exports {
     pub(crate) on_start: Option<OnStart>,
 }
 
-/// A variable with a fixed port. Other commands of the release must not see it: `bin/app rpc` starts a node of its own,
-/// which would fail with `eaddrinuse`.
+/// A variable with a fixed port. Other commands of the release must not see it: `bin/app rpc`
+/// starts a node of its own, which would fail with `eaddrinuse`.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct OnStart {
     /// The commands that start a node.
@@ -77,7 +77,8 @@ impl Plan<'_> {
             let there = self.env.get("USE_NODETOOL").map(OsStr::to_owned);
             always.push(("USE_NODETOOL", there.unwrap_or_else(|| "1".into())));
         }
-        // Only with the flag: relx then also rewrites `sys.config`, and `vm.args.src` works without it.
+        // Only with the flag: relx then also rewrites `sys.config`, and `vm.args.src` works without
+        // it.
         if self.args.tool == Some(Tool::Relx) {
             always.push((
                 "RELX_REPLACE_OS_VARS",
@@ -101,7 +102,8 @@ impl Plan<'_> {
         Ok(Exports { always, on_start })
     }
 
-    /// Variables that applications read on this platform. An empty one in the environment means "off" and stays.
+    /// Variables that applications read on this platform. An empty one in the environment means
+    /// "off" and stays.
     fn of_platform(&self) -> impl Iterator<Item = (&'static str, OsString)> {
         let wanted = self.platform.map(|platform| platform.variables(self.env));
         wanted.into_iter().flatten().filter_map(|(name, value)| {
@@ -175,8 +177,8 @@ impl Plan<'_> {
         )
     }
 
-    /// `ERL_AFLAGS` with `-proto_dist inet6_tcp` when the node needs IPv6, and for bare `erl` with the name. `None` when no flag
-    /// is needed.
+    /// `ERL_AFLAGS` with `-proto_dist inet6_tcp` when the node needs IPv6, and for bare `erl` with
+    /// the name. `None` when no flag is needed.
     fn erl_flags(&self, node: &NodeName) -> Option<OsString> {
         let there = self.env.get("ERL_AFLAGS");
         let mut text = there.map(OsStr::to_owned).unwrap_or_default();
@@ -200,8 +202,9 @@ impl Plan<'_> {
         (wanted && !text.is_empty()).then_some(text)
     }
 
-    /// The variable with the fixed port: `ELIXIR_ERL_OPTIONS` for Elixir's scripts, else `ERL_AFLAGS`. With `--force` the port is
-    /// the first of all flags, so that it wins. `None` when other flags decide the port.
+    /// The variable with the fixed port: `ELIXIR_ERL_OPTIONS` for Elixir's scripts, else
+    /// `ERL_AFLAGS`. With `--force` the port is the first of all flags, so that it wins. `None`
+    /// when other flags decide the port.
     fn dist_port(&self, port: u16, always: &[(&'static str, OsString)]) -> Option<OnStart> {
         let name = match self.tool {
             Tool::Mix if !self.args.force => "ELIXIR_ERL_OPTIONS",

@@ -23,8 +23,8 @@ const HEAD: (&str, &str) = (
 /// The file for one node.
 #[derive(Debug)]
 pub(crate) struct ExportsFile {
-    /// `$RELEASE_TMP/trunkline.env`, else `/run/trunkline/env`. When another node has that file, `.NODE` is
-    /// appended.
+    /// `$RELEASE_TMP/trunkline.env`, else `/run/trunkline/env`. When another node has that file,
+    /// `.NODE` is appended.
     pub(crate) path: PathBuf,
     /// The other node that has the usual file and still has an agent.
     pub(crate) other: Option<String>,
@@ -45,8 +45,8 @@ impl ExportsFile {
         Self { path, other }
     }
 
-    /// Writes the exports without the cookie, readable only for this user. The file is replaced at once, so that no shell
-    /// reads half of it.
+    /// Writes the exports without the cookie, readable only for this user. The file is replaced at
+    /// once, so that no shell reads half of it.
     pub(crate) fn write(&self, node: &NodeName, exports: &Exports) -> io::Result<()> {
         let dir = self.path.parent().unwrap_or_else(|| Path::new("/"));
         fs::create_dir_all(dir)?;

@@ -24,7 +24,8 @@ pub(super) fn prepended(text: &OsStr, flags: &str) -> OsString {
     longer
 }
 
-/// Undoes [`appended`] or [`prepended`]. `None` when `flags` are neither at the end nor at the start.
+/// Undoes [`appended`] or [`prepended`]. `None` when `flags` are neither at the end nor at the
+/// start.
 pub(super) fn without<'a>(text: &'a OsStr, flags: &str) -> Option<&'a OsStr> {
     let text = text.as_bytes();
     let flags = flags.as_bytes();

@@ -1,5 +1,5 @@
-//! Variables for a Dockerfile: only those that are the same on every machine that runs the image. The name of the
-//! node and the environment of the build aren't.
+//! Variables for a Dockerfile: only those that are the same on every machine that runs the image.
+//! The name of the node and the environment of the build aren't.
 
 use std::ffi::OsString;
 
@@ -13,7 +13,8 @@ use super::exports::{Exports, Plan};
 use super::format::no_fixed_port;
 use crate::console::failure::Failure;
 
-/// The variables for a Dockerfile. `name` is set only when a flag gives it. Then all machines have that name.
+/// The variables for a Dockerfile. `name` is set only when a flag gives it. Then all machines have
+/// that name.
 pub(crate) fn exports(
     platform: Option<Platform>,
     name: Option<&NodeName>,

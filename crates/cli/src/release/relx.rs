@@ -1,4 +1,5 @@
-//! What `exec` checks of a relx release. Its script takes the name and the cookie from `vm.args`, for every command.
+//! What `exec` checks of a relx release. Its script takes the name and the cookie from `vm.args`,
+//! for every command.
 
 use std::fs;
 
@@ -6,7 +7,8 @@ use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::Launch;
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
-/// Warns when `vm.args` has another cookie than `RELEASE_COOKIE`, as the file that `rebar3 new release` writes does.
+/// Warns when `vm.args` has another cookie than `RELEASE_COOKIE`, as the file that
+/// `rebar3 new release` writes does.
 pub(crate) fn warn_of_unused_cookie(cookie: &FoundCookie, env: &Env) {
     let is_other = |given: &[u8]| given != cookie.secret_cookie.expose();
     let given = env.get("RELEASE_COOKIE");

@@ -1,4 +1,5 @@
-//! Whether the user wants a cluster. That decides how far a platform that only the host shows may name the node.
+//! Whether the user wants a cluster. That decides how far a platform that only the host shows may
+//! name the node.
 
 use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::build_cx;

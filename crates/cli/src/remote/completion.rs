@@ -39,7 +39,8 @@ impl Completion {
             let args = vec![reversed, Term::from(&self.shell)];
             return self.apply("Elixir.IEx.Autocomplete", "expand", args).await;
         }
-        // `expand/2` came with OTP 26. On OTP 29 `expand/1` lists the titles of sections in place of functions.
+        // `expand/2` came with OTP 26. On OTP 29 `expand/1` lists the titles of sections in place
+        // of functions.
         match self
             .apply(
                 "edlin_expand",
@@ -118,7 +119,8 @@ fn candidates(answer: &Term) -> Vec<Pair> {
     names.into_iter().map(pair).collect()
 }
 
-/// A match is a string, a tuple that begins with one, or a section: a map with more matches, or with only a title.
+/// A match is a string, a tuple that begins with one, or a section: a map with more matches, or
+/// with only a title.
 fn names_in(matches: &Term) -> Vec<String> {
     let mut names = Vec::new();
     let mut open: Vec<_> = matches.as_list().unwrap_or_default().iter().collect();

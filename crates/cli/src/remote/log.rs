@@ -1,6 +1,7 @@
 //! Shows the log events of the processes that a shell has started.
 //!
-//! OTP sends such events to the node of the group leader. Ours runs on the shell's own node, so `log.erl` adds a handler there.
+//! OTP sends such events to the node of the group leader. Ours runs on the shell's own node, so
+//! `log.erl` adds a handler there.
 
 use trunkline::eval::{Program, Route};
 use trunkline_etf::{Atom, Term};
@@ -13,7 +14,8 @@ use crate::console::output::visible;
 static LOG: Program = Program::new(include_str!("log.erl"));
 static ELIXIR: Program = Program::new(include_str!("log_elixir.erl"));
 
-/// Follows the log until the shell ends. A failure is a warning: a user needs the shell most when the node's logger is stuck.
+/// Follows the log until the shell ends. A failure is a warning: a user needs the shell most when
+/// the node's logger is stuck.
 pub(crate) async fn follow(shell: &Shell<'_>) {
     let why = match add_handler(shell).await {
         Ok(answer) if answer.is_atom("ok") => return,

@@ -77,8 +77,8 @@ pub(crate) struct Prompt {
 }
 
 impl Prompt {
-    /// Whether it asks for more of the expression that `before` asked for. A blank after Erlang's full stop makes the
-    /// next expression a continued one, but its prompt has the next number.
+    /// Whether it asks for more of the expression that `before` asked for. A blank after Erlang's
+    /// full stop makes the next expression a continued one, but its prompt has the next number.
     pub(crate) fn continues(&self, before: &Self) -> bool {
         self.is_code
             && (self.is_continued && self.text == before.text || self.is_continued_by_iex())

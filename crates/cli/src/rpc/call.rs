@@ -1,4 +1,5 @@
-//! The call of `--direct`: `module:function(Literals)`, which needs neither parser nor evaluator on the node.
+//! The call of `--direct`: `module:function(Literals)`, which needs neither parser nor evaluator on
+//! the node.
 
 use trunkline_etf::{Atom, Term};
 use trunkline_node::{Node, RpcError};
@@ -37,7 +38,8 @@ impl Call {
         })
     }
 
-    /// `me` is connected to `peer`. With `may_skip`, a Rust node that lacks the function is skipped.
+    /// `me` is connected to `peer`. With `may_skip`, a Rust node that lacks the function is
+    /// skipped.
     pub(crate) async fn run(
         &self,
         me: &Node,

@@ -3,7 +3,8 @@
 use super::Code;
 
 impl Code<'_> {
-    /// What to do about the failure `why`, if it is a syntax error and the code looks like the other language.
+    /// What to do about the failure `why`, if it is a syntax error and the code looks like the
+    /// other language.
     pub(super) fn other_language(&self, why: &str) -> Option<&'static str> {
         match self {
             Self::Erlang(code) => (!why.starts_with("exception") && is_elixir(code))

@@ -18,7 +18,8 @@ static SUPERVISE: Program = Program::new(include_str!("supervise.erl"));
 static ERLANG: Program = Program::new(include_str!("erlang.erl"));
 static ELIXIR: Program = Program::new(include_str!("elixir.erl"));
 
-/// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that it formats.
+/// Larger values are formatted here: a node needs some hundred bytes of memory for each byte that
+/// it formats.
 const LARGEST_FORMATTED: u32 = 64 << 10;
 
 /// How long the node has to report that the time-out ended the evaluation.
@@ -57,8 +58,8 @@ pub(crate) enum Outcome {
 }
 
 impl Expression<'_> {
-    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`. With `may_skip`, a Rust node
-    /// that can't run the expression is skipped.
+    /// Evaluates it on `peer`, which is `first` or connected to it. `me` is connected to `first`.
+    /// With `may_skip`, a Rust node that can't run the expression is skipped.
     pub(crate) async fn through(
         &self,
         me: &Node,
@@ -140,7 +141,8 @@ impl Code<'_> {
     }
 }
 
-/// The failure when no value came. It warns that the code may have run, because a second try could repeat its effects.
+/// The failure when no value came. It warns that the code may have run, because a second try could
+/// repeat its effects.
 pub(crate) fn unanswered(peer: &Peer, why: &RpcError) -> Failure {
     let what = match why {
         RpcError::Disconnected => "the connection ended before the answer, the code may have run",

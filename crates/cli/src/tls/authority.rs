@@ -105,7 +105,8 @@ impl Authority {
     }
 }
 
-/// The name contains a part of the public key. So two authorities differ, and the key alone gives the issuer.
+/// The name contains a part of the public key. So two authorities differ, and the key alone gives
+/// the issuer.
 fn subject(key: &KeyPair) -> String {
     let bytes = key.public_key_raw().iter().rev().take(8);
     let id = bytes.fold(0, |id, byte| id << 8 | u64::from(*byte));

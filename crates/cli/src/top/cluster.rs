@@ -114,8 +114,8 @@ impl Cluster {
         }
     }
 
-    /// The shortest route from the first node to each member, over links of members that answer. A route takes a full link only
-    /// if there is no other.
+    /// The shortest route from the first node to each member, over links of members that answer. A
+    /// route takes a full link only if there is no other.
     pub(crate) fn routes(&self) -> BTreeMap<String, Vec<String>> {
         let mut all = self.routes_over_any_link();
         let state = |from: &str, to: &str| {
@@ -261,7 +261,8 @@ impl Cluster {
         self.update_membership();
     }
 
-    /// Notes a link when its second end confirms the change. So a member that leaves is one change, not one for each link.
+    /// Notes a link when its second end confirms the change. So a member that leaves is one change,
+    /// not one for each link.
     fn note_links(&mut self, node: &str, before: &BTreeSet<String>, now: &BTreeSet<String>) {
         for other in before.symmetric_difference(now) {
             let is_up = now.contains(other);
@@ -280,7 +281,8 @@ impl Cluster {
 
     fn update_membership(&mut self) {
         let routes = self.routes_over_any_link();
-        // A member without a route may still be connected to one that doesn't answer, or to a Rust node.
+        // A member without a route may still be connected to one that doesn't answer, or to a Rust
+        // node.
         let unread = routes
             .keys()
             .filter_map(|name| self.members.get(name))

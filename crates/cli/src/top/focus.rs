@@ -87,7 +87,8 @@ impl Poller<'_> {
         node: &str,
     ) -> Result<(), RpcError> {
         let (first, hops) = match hops.split_first() {
-            // A scan runs an Erlang process on each node of its route, so the route must start after the Rust node.
+            // A scan runs an Erlang process on each node of its route, so the route must start
+            // after the Rust node.
             Some((second, rest)) if self.is_first_rust() && self.peer.via.is_none() => {
                 self.peer.dial(me, second).await?;
                 (second, rest)

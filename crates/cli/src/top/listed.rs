@@ -1,4 +1,5 @@
-//! The peers that the agent on this host misses. No link leads to them, so only its sources show that they belong to the cluster.
+//! The peers that the agent on this host misses. No link leads to them, so only its sources show
+//! that they belong to the cluster.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

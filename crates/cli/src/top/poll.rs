@@ -28,7 +28,8 @@ pub(super) const SCAN_GAP: Duration = Duration::from_secs(5);
 /// Above this many processes mailboxes are read only with `--mailboxes` or `m`.
 pub(crate) const SCAN_LIMIT: u64 = 100_000;
 
-/// The least time between two readings of links that aren't shown one by one. Their number grows with the square of the members.
+/// The least time between two readings of links that aren't shown one by one. Their number grows
+/// with the square of the members.
 const LINKS_GAP: Duration = Duration::from_secs(5);
 
 pub(crate) struct Poller<'a> {
@@ -85,7 +86,8 @@ impl<'a> Poller<'a> {
             .map_err(|why| self.peer.unanswered(&why))
     }
 
-    /// Polls, and connects again when the first node is lost. Returns only if that node has never answered.
+    /// Polls, and connects again when the first node is lost. Returns only if that node has never
+    /// answered.
     pub(crate) async fn forever(&self, interval: Duration) -> Result<(), Failure> {
         let peer = self.peer;
         let start = self.cluster.subscribe();
@@ -183,8 +185,9 @@ impl<'a> Poller<'a> {
                 }
                 Answer::Links(links) => self.cluster.send_modify(|it| it.read_links(&node, links)),
                 Answer::Sample(Err(why)) if node == self.peer.node.as_str() => return Err(why),
-                // The route is stale. The next samples show whether the member has left. Behind a Rust node the cause
-                // can be a failed dial, which no sample shows, so the second error in a row is reported.
+                // The route is stale. The next samples show whether the member has left. Behind a
+                // Rust node the cause can be a failed dial, which no sample shows, so the second
+                // error in a row is reported.
                 Answer::Sample(Err(RpcError::Disconnected))
                     if interval.is_some()
                         && (!self.is_first_rust()

@@ -56,7 +56,8 @@ pub(crate) struct Mailbox {
 }
 
 impl Sample {
-    /// Reads the member at the end of `route`, with its mailboxes if it has at most `scan_limit` processes.
+    /// Reads the member at the end of `route`, with its mailboxes if it has at most `scan_limit`
+    /// processes.
     pub(super) async fn read(
         route: Route<'_>,
         scan_limit: u64,

@@ -19,8 +19,8 @@ pub(super) struct Scanner<'a> {
 }
 
 impl<'a> Scanner<'a> {
-    /// Starts it at the end of `hops` from `first`. That node may have no link to ours, so each node on the way gets an idle
-    /// process that monitors the one before it.
+    /// Starts it at the end of `hops` from `first`. That node may have no link to ours, so each
+    /// node on the way gets an idle process that monitors the one before it.
     pub(super) async fn start(
         me: &Node,
         first: Route<'a>,

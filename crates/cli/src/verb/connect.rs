@@ -52,7 +52,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 return Ok(Ended::Killed(signal.as_raw().try_into().unwrap_or(0)).exit_code());
             }
         };
-        // Its number is part of the local node's name, so no other command on this host may take it.
+        // Its number is part of the local node's name, so no other command on this host may take
+        // it.
         let _first = Arc::clone(&session.tunnel);
         let child = Child::start(&program, &env)?;
         open_files::raise_limit();

@@ -70,7 +70,8 @@ struct Fault {
     cure: &'static str,
 }
 
-/// The exit code is 1 when there is any weakness. Those of an old cookie don't count: it is being replaced.
+/// The exit code is 1 when there is any weakness. Those of an old cookie don't count: it is being
+/// replaced.
 fn check(args: &CheckArgs, cx: &Context) -> Result<ExitCode, Failure> {
     let found = async {
         let agent = agents::own(cx).await.ok();
@@ -141,8 +142,9 @@ impl Report {
     }
 }
 
-/// Prints 40 random bytes as `Base.url_encode64(:crypto.strong_rand_bytes(40), padding: false)` does: 54 characters that
-/// need no quotes in shells and URLs. `erl -setcookie` takes a leading `-` for a flag, so such a cookie is drawn again.
+/// Prints 40 random bytes as `Base.url_encode64(:crypto.strong_rand_bytes(40), padding: false)`
+/// does: 54 characters that need no quotes in shells and URLs. `erl -setcookie` takes a leading `-`
+/// for a flag, so such a cookie is drawn again.
 fn generate() -> Result<ExitCode, Failure> {
     let secret_cookie = loop {
         let mut random = [0; 40];

@@ -1,4 +1,5 @@
-//! `trunkline demo`: N nodes on this host form a mesh, and one is killed, fails with a wrong cookie, and returns.
+//! `trunkline demo`: N nodes on this host form a mesh, and one is killed, fails with a wrong
+//! cookie, and returns.
 
 use std::process::ExitCode;
 use std::time::Duration;

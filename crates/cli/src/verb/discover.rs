@@ -1,4 +1,5 @@
-//! `trunkline discover`: asks every topology once for its peers, or with `--watch` reports each change.
+//! `trunkline discover`: asks every topology once for its peers, or with `--watch` reports each
+//! change.
 
 mod watch;
 
@@ -91,7 +92,8 @@ fn result_of(looks: &[Look]) -> Result<ExitCode, Failure> {
     Err(Failure::operation(what + &more, source.to_string(), cure))
 }
 
-/// What failed, and what to do. A program's output may hold a token, so only this command's text has it, and no JSON.
+/// What failed, and what to do. A program's output may hold a token, so only this command's text
+/// has it, and no JSON.
 fn explained(error: &DiscoverError) -> (String, String) {
     if let DiscoverError::ProgramOutput { secret_text, .. } = error {
         let what = format!("{error}: {}", secret_text.expose());

@@ -1,4 +1,5 @@
-//! `trunkline doctor`: prints the findings about this host, the route to each node, and the cluster.
+//! `trunkline doctor`: prints the findings about this host, the route to each node, and the
+//! cluster.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -1,8 +1,10 @@
-//! The hidden verb `elixir-port`: the agent as a port of its local node. `elixir/lib/trunkline/agent.ex` is the other end.
+//! The hidden verb `elixir-port`: the agent as a port of its local node.
+//! `elixir/lib/trunkline/agent.ex` is the other end.
 //!
-//! The node writes the line `status` to get the status. Any other line ends the agent, and so does the end of the input, as when the
-//! node is killed. The node reads stderr: the log, and between its lines each [`Message`] as `term:` and the Base64 of its external format.
-//! With `--topologies` the node's first line has its topologies, in the same form.
+//! The node writes the line `status` to get the status. Any other line ends the agent, and so does
+//! the end of the input, as when the node is killed. The node reads stderr: the log, and between
+//! its lines each [`Message`] as `term:` and the Base64 of its external format. With `--topologies`
+//! the node's first line has its topologies, in the same form.
 
 use std::io::{BufRead as _, Read as _, stdin};
 use std::pin::pin;
@@ -52,7 +54,8 @@ pub(crate) struct Args {
     without_step: bool,
 }
 
-/// What the agent tells the node. Only names of variants and fields become atoms, so their number is bounded.
+/// What the agent tells the node. Only names of variants and fields become atoms, so their number
+/// is bounded.
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Message {
@@ -154,7 +157,8 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
     Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
 }
 
-/// Fails if `env` has named the node without knowing the application's topologies. Its peers may look for another name.
+/// Fails if `env` has named the node without knowing the application's topologies. Its peers may
+/// look for another name.
 fn refuse_blind_name(
     identity: &Identity,
     config: &AgentConfig,
@@ -182,7 +186,8 @@ fn refuse_blind_name(
     ))
 }
 
-/// With libcluster an empty list switches clustering off. Here it doesn't, because working clusters may have that line.
+/// With libcluster an empty list switches clustering off. Here it doesn't, because working clusters
+/// may have that line.
 fn name_default(status: &AgentStatus) {
     let mut topologies = status.topologies.iter();
     if let Some(topology) = topologies.find(|topology| topology.off.is_none()) {
@@ -194,7 +199,8 @@ fn name_default(status: &AgentStatus) {
     }
 }
 
-/// The dependency alone must not join all machines that a token or a platform shows. Only Fly's variables and `DNS_CLUSTER_QUERY` name peers.
+/// The dependency alone must not join all machines that a token or a platform shows. Only Fly's
+/// variables and `DNS_CLUSTER_QUERY` name peers.
 fn narrow_default(cx: &Context) -> Result<(), Failure> {
     if let StrategyChoice::Fly | StrategyChoice::Dns { .. } = default_strategy(&cx.env).choice {
         return Ok(());
@@ -305,7 +311,8 @@ impl Message {
     }
 }
 
-/// The package sets this variable for `config :trunkline, topologies: []`. Unlike a flag, it doesn't stop an older binary.
+/// The package sets this variable for `config :trunkline, topologies: []`. Unlike a flag, it
+/// doesn't stop an older binary.
 const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
 
 /// The package sets this variable when a child in the supervision tree has given the topologies.

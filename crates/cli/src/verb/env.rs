@@ -31,7 +31,8 @@ pub(crate) struct Args {
     /// Print RELEASE_COOKIE too
     #[arg(long)]
     with_cookie: bool,
-    /// The file that holds the cookie [default: RELEASE_COOKIE, else the release's, else the user's]
+    /// The file that holds the cookie
+    /// [default: RELEASE_COOKIE, else the release's, else the user's]
     #[arg(long, value_name = "FILE", requires = "with_cookie")]
     cookie_file: Option<PathBuf>,
     /// How to print
@@ -42,7 +43,8 @@ pub(crate) struct Args {
     json: bool,
 }
 
-/// Prints the variables. After a failure the `sh` format also prints a command that stops the evaluating shell.
+/// Prints the variables. After a failure the `sh` format also prints a command that stops the
+/// evaluating shell.
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
     // `bin/my_app stop` must work in a shell that lacks the variables of the configuration.
     match args.needs_name(&cx.env) {
@@ -129,7 +131,8 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     let named = match found {
         Ok(named) => named,
         Err(error) if error.failure.is_usage() => return Err(error.failure),
-        // `bin/my_app version`, or `eval` in CI, needs no name. The release runs as without trunkline.
+        // `bin/my_app version`, or `eval` in CI, needs no name. The release runs as without
+        // trunkline.
         Err(error) if format == Format::Sh && !starts => {
             tracing::debug!("no name is needed here: {}", error.failure);
             return Ok(Vec::new());
@@ -189,9 +192,11 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     format.render(&exports)
 }
 
-/// Gives `cx` the topologies of the calling release, if the name depends on them. Returns why they are unknown, if they are needed.
+/// Gives `cx` the topologies of the calling release, if the name depends on them. Returns why they
+/// are unknown, if they are needed.
 ///
-/// `runtime.exs` may work only in a node with a name, and may have no topology at all. So the node's agent decides whether the boot goes on.
+/// `runtime.exs` may work only in a node with a name, and may have no topology at all. So the
+/// node's agent decides whether the boot goes on.
 fn ask_release(args: &Args, cx: &Context) -> Result<Option<Unread>, Failure> {
     let Some(release) = release_to_ask(args, cx).filter(|_| args.needs_name(&cx.env)) else {
         return Ok(None);
@@ -240,11 +245,12 @@ fn release_to_ask(args: &Args, cx: &Context) -> Option<Application> {
     release.filter(|_| args.derives_name(&cx.env) && cx.file_with_topologies().is_none())
 }
 
-/// `env` with the flags that the calling command of a mix release lacks to reach the agent's node, such as those for TLS.
-/// `None` when there are none to add.
+/// `env` with the flags that the calling command of a mix release lacks to reach the agent's node,
+/// such as those for TLS. `None` when there are none to add.
 async fn with_flags_of_node(agent: &LocalAgent, env: &Env) -> Option<Env> {
     let env_sh = Release::of_env(env)?.env_sh(env.clone())?;
-    // An agent that isn't attached may have wrong flags itself. OTP ignores a `-proto_dist` that is there twice.
+    // An agent that isn't attached may have wrong flags itself. OTP ignores a `-proto_dist` that is
+    // there twice.
     if !agent.status.node.attached || env_sh.may_add_flags_later() {
         return None;
     }
@@ -286,7 +292,8 @@ async fn find_cookie(
         };
     };
 
-    // With `-setcookie` in its `vm.args`, a mix release reads the user's file itself. Its script would pass the cookie in an argument.
+    // With `-setcookie` in its `vm.args`, a mix release reads the user's file itself. Its script
+    // would pass the cookie in an argument.
     let is_users = matches!(found.source, CookieSource::Home(_) | CookieSource::Xdg(_));
     if is_users && starts_node(&cx.env) && has_own_cookie(&cx.env) {
         return Ok(None);
@@ -307,7 +314,8 @@ async fn find_cookie(
     Ok(Some(found.secret_cookie))
 }
 
-/// Whether `[node] cookie` names `RELEASE_COOKIE`, and the script of the calling release will set that variable after `env.sh`.
+/// Whether `[node] cookie` names `RELEASE_COOKIE`, and the script of the calling release will set
+/// that variable after `env.sh`.
 fn is_left_to_release(cx: &Context) -> Result<bool, Failure> {
     const VARIABLE: &str = "RELEASE_COOKIE";
     let is_named = matches!(&cx.cookie_option()?, Some(Secret::Env(name)) if name == VARIABLE);
@@ -327,8 +335,8 @@ fn has_own_cookie(env: &Env) -> bool {
     root.is_some_and(|root| matches!(release::cookie(root), Ok(Some(_))))
 }
 
-/// Warns when the running node will refuse the calling command, which has another cookie. The node's cookie may be set only in the shell of
-/// `trunkline exec`.
+/// Warns when the running node will refuse the calling command, which has another cookie. The
+/// node's cookie may be set only in the shell of `trunkline exec`.
 async fn warn_of_other_cookie(args: &Args, agent: &LocalAgent, env: &Env) {
     let is_set = env.get("RELEASE_COOKIE").is_some();
     let is_printed = args.cookie_file.is_some() || args.with_cookie && !is_set;
@@ -365,7 +373,8 @@ fn attaches_to_node(env: &Env) -> bool {
     command.is_some_and(|command| attaches(command, env))
 }
 
-/// Whether the calling command starts a node. An entry script, which has no `RELEASE_COMMAND`, does.
+/// Whether the calling command starts a node. An entry script, which has no `RELEASE_COMMAND`,
+/// does.
 fn starts_node(env: &Env) -> bool {
     let command = env.text("RELEASE_COMMAND");
     command.is_none_or(|command| starts(command, env))

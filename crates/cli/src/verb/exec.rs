@@ -1,5 +1,5 @@
-//! `trunkline exec -- CMD…`: names the node, starts CMD with the variables that it needs, and runs the agent of
-//! that node.
+//! `trunkline exec -- CMD…`: names the node, starts CMD with the variables that it needs, and runs
+//! the agent of that node.
 
 use std::ffi::OsString;
 use std::future::pending;
@@ -29,7 +29,8 @@ use crate::release::{
 };
 use crate::{open_files, runtime};
 
-/// How long the agent may take to end after CMD. The documentation promises two seconds for the whole exit.
+/// How long the agent may take to end after CMD. The documentation promises two seconds for the
+/// whole exit.
 const AGENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(1500);
 
 #[derive(clap::Args)]
@@ -38,13 +39,15 @@ pub(crate) struct Args {
     naming: NameArgs,
     #[command(flatten)]
     release: ReleaseArgs,
-    /// The file that holds the cookie [default: RELEASE_COOKIE, else the release's, else the user's]
+    /// The file that holds the cookie
+    /// [default: RELEASE_COOKIE, else the release's, else the user's]
     #[arg(long, value_name = "FILE")]
     cookie_file: Option<PathBuf>,
     /// What CMD gets for the first SIGTERM or SIGINT [default: TERM]
     #[arg(long, value_name = "SIGNAL")]
     stop_signal: Option<StopSignal>,
-    /// Be the port mapper too, in place of OTP's epmd. It reads the variables of `trunkline epmd serve`
+    /// Be the port mapper too, in place of OTP's epmd. It reads the variables of
+    /// `trunkline epmd serve`
     #[arg(long)]
     epmd: bool,
     /// The program and its arguments, like bin/my_app start
@@ -53,8 +56,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Whether the application may start distribution itself, as Livebook does: `--name` asks for a node although
-    /// `RELEASE_DISTRIBUTION` may be `none`.
+    /// Whether the application may start distribution itself, as Livebook does: `--name` asks for a
+    /// node although `RELEASE_DISTRIBUTION` may be `none`.
     fn awaits_distribution(&self, program: &Program, env: &Env) -> bool {
         self.naming.name.is_some() && may_be_off(program.launch(), env)
     }
@@ -155,8 +158,8 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
     Ok(ended.exit_code())
 }
 
-/// Replaces this process by CMD, which starts no node and needs no agent. CMD may also run without a name or a cookie, like
-/// `version`, or `eval` in CI.
+/// Replaces this process by CMD, which starts no node and needs no agent. CMD may also run without
+/// a name or a cookie, like `version`, or `eval` in CI.
 fn run_without_agent(
     prepared: Result<Prepared, Failure>,
     program: &Program,
@@ -315,8 +318,8 @@ async fn find_name(
     Ok((named, naming))
 }
 
-/// Whether `exec` sets `RELEASE_COOKIE`. It doesn't for a cookie from the release itself, because `env.sh` may prefer another one. Bare
-/// `erl` ignores the variable. `vm.args` of relx needs it.
+/// Whether `exec` sets `RELEASE_COOKIE`. It doesn't for a cookie from the release itself, because
+/// `env.sh` may prefer another one. Bare `erl` ignores the variable. `vm.args` of relx needs it.
 const fn is_for_release(cookie: &FoundCookie, tool: Tool) -> bool {
     match tool {
         Tool::Erl => false,
@@ -328,8 +331,8 @@ const fn is_for_release(cookie: &FoundCookie, tool: Tool) -> bool {
     }
 }
 
-/// Forwards signals until the child ends. After the first signal to stop, the agent dials no more peers, and the node keeps its
-/// links while it drains.
+/// Forwards signals until the child ends. After the first signal to stop, the agent dials no more
+/// peers, and the node keeps its links while it drains.
 async fn forward_signals(
     child: &Child,
     signals: &mut Signals,

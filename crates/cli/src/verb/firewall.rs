@@ -1,4 +1,5 @@
-//! `trunkline firewall`: prints or applies the rules that open the ports of the cluster to members only.
+//! `trunkline firewall`: prints or applies the rules that open the ports of the cluster to members
+//! only.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -18,8 +19,9 @@ pub(crate) struct Args {
     /// The firewall to write rules for
     #[arg(value_enum)]
     backend: Backend,
-    /// Change the firewall. For nftables and ufw this replaces the rules of the last run, so one run must cover
-    /// all releases on this host: add the others with --port and --allow [default: a dry run, which prints the rules]
+    /// Change the firewall. For nftables and ufw this replaces the rules of the last run, so one
+    /// run must cover all releases on this host: add the others with --port and --allow
+    /// [default: a dry run, which prints the rules]
     #[arg(long)]
     apply: bool,
     /// An additional distribution port, or a range: 9100, 9100-9110
@@ -89,8 +91,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     print(args, &report)
 }
 
-/// Gives `cx` the topologies of `config :trunkline`. Rules from other topologies could lock members out, so only a dry run goes on
-/// without them, with the returned warning.
+/// Gives `cx` the topologies of `config :trunkline`. Rules from other topologies could lock members
+/// out, so only a dry run goes on without them, with the returned warning.
 fn ask_application(args: &Args, is_local: bool, cx: &Context) -> Result<Option<Failure>, Failure> {
     if args.remove || args.no_discovery {
         return Ok(None);

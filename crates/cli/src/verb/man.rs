@@ -14,7 +14,8 @@ use crate::console::output;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Write trunkline.1 and one page per command into this folder, which is created if it is missing
+    /// Write trunkline.1 and one page per command into this folder, which is created if it is
+    /// missing
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 }

@@ -1,6 +1,8 @@
-//! The command line, and the flags and the output of the verbs. Each verb has a file with `Args` and `run`, and a variant of [`Verb`].
+//! The command line, and the flags and the output of the verbs. Each verb has a file with `Args`
+//! and `run`, and a variant of [`Verb`].
 //!
-//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/`, and a row in its `README.md` and in `docs/SUMMARY.md`.
+//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/`, and a row in its
+//! `README.md` and in `docs/SUMMARY.md`.
 
 mod completions;
 mod config;
@@ -166,7 +168,8 @@ impl Verb {
         }
     }
 
-    /// Reports a failure from before the verb has run. For `env` it also stops the evaluating shell.
+    /// Reports a failure from before the verb has run. For `env` it also stops the evaluating
+    /// shell.
     pub(crate) fn not_run(&self, failure: &Failure) -> ExitCode {
         if let Self::Env(args) = self {
             args.stop_shell().ok();
@@ -215,7 +218,8 @@ impl Verb {
 mod tests {
     use clap::CommandFactory as _;
 
-    /// The flags of a verb are defined when it is used. A doc comment on one of their structs would then replace its description.
+    /// The flags of a verb are defined when it is used. A doc comment on one of their structs would
+    /// then replace its description.
     #[test]
     fn verbs_keep_their_descriptions_when_they_are_built() {
         let descriptions = |command: &clap::Command| {

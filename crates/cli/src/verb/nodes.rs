@@ -1,4 +1,5 @@
-//! `trunkline nodes`: lists the connections of a node, or with `--matrix` those of the whole cluster.
+//! `trunkline nodes`: lists the connections of a node, or with `--matrix` those of the whole
+//! cluster.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;

@@ -115,7 +115,8 @@ fn health_checks_pass_or_fail() {
     );
 }
 
-/// Each check needs a file descriptor, and a process has 1,024 by default. Only Linux has all of 127.0.0.0/8.
+/// Each check needs a file descriptor, and a process has 1,024 by default. Only Linux has all of
+/// 127.0.0.0/8.
 #[cfg(target_os = "linux")]
 #[test]
 fn health_of_2000_peers_needs_no_2000_descriptors() {
@@ -213,7 +214,8 @@ fn refusing() -> u16 {
             assert!(stream.read(&mut head).unwrap() > 0);
             let body = r#"{"id":"Unauthorized","message":"Unable to authenticate you"}"#;
             let length = body.len();
-            // The client closes a connection to the metadata service after a second without an answer.
+            // The client closes a connection to the metadata service after a second without an
+            // answer.
             write!(
                 stream,
                 "HTTP/1.1 401 Unauthorized\r\ncontent-type: application/json\r\n\

@@ -1,4 +1,5 @@
-//! `trunkline discover` with the environment of a Fly Machine and a name server that answers like Fly's.
+//! `trunkline discover` with the environment of a Fly Machine and a name server that answers like
+//! Fly's.
 
 use std::fs;
 

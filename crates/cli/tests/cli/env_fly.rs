@@ -224,7 +224,8 @@ fn host_name_needs_ipv6_too() {
     ");
 }
 
-/// The build machine has none of Fly's variables, and its own variables must not get into the image.
+/// The build machine has none of Fly's variables, and its own variables must not get into the
+/// image.
 #[test]
 fn dockerfile_has_only_machine_independent_variables() {
     let laptop = [

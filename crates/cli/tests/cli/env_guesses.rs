@@ -1,4 +1,5 @@
-//! A platform's variables neither overrule the user nor stop a boot. `system/guesses.rs` has the cases that need a network.
+//! A platform's variables neither overrule the user nor stop a boot. `system/guesses.rs` has the
+//! cases that need a network.
 
 use trunkline_discovery::platform::{Env, StrategyChoice, default_strategy};
 

@@ -63,7 +63,8 @@ impl Release {
         self.env(command, &[&ask, vars].concat())
     }
 
-    /// `bin/trunkline ARGS` in a release with the package's step, whose `eval` runs these lines of a shell.
+    /// `bin/trunkline ARGS` in a release with the package's step, whose `eval` runs these lines of
+    /// a shell.
     fn own_with_eval(&self, args: &str, eval: &str) -> String {
         let mut command = self.own(args);
         write_program(&self.path("bin/hello"), &format!("#!/bin/sh\n{eval}\n"));

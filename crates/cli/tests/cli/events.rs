@@ -39,7 +39,8 @@ fn events_of_an_earlier_run_are_found_by_their_age_while_the_node_is_down() {
     let events = |flags: &str| command(&format!("events {node} {flags}"));
     let cause = format!("{node} heard nothing from b@127.0.0.1 for 60 s; 1 link is not back");
     let from_file = format!("no records of {node} after ");
-    // Without NODE the command would find the agents of other tests. `interop/tests/fleet/events.rs` has that case.
+    // Without NODE the command would find the agents of other tests.
+    // `interop/tests/fleet/events.rs` has that case.
     for named in [&node, &format!("events{port}")] {
         let said = seen(&mut command(&format!("events {named}")));
         let parts = ["exit 0", &cause, &from_file, "no records before "];

@@ -112,7 +112,8 @@ fn exports_file_has_no_cookie() {
     );
 }
 
-/// Two nodes of one user run on one host. The first keeps the file that other shells read by default.
+/// Two nodes of one user run on one host. The first keeps the file that other shells read by
+/// default.
 #[cfg(target_os = "linux")]
 #[test]
 fn second_node_gets_an_exports_file_of_its_own() {

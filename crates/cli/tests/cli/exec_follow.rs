@@ -1,4 +1,5 @@
-//! `trunkline exec` serves the node that CMD becomes. A shell with a BEAM's arguments stands in for the BEAM.
+//! `trunkline exec` serves the node that CMD becomes. A shell with a BEAM's arguments stands in for
+//! the BEAM.
 
 use std::fs::{self, File};
 use std::process::Command;

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use crate::support::host::Host;
 
-/// A release with Phoenix's scripts in `app/`, on a pod. Its start script prints the node's name and the command. Returns the
-/// release's name.
+/// A release with Phoenix's scripts in `app/`, on a pod. Its start script prints the node's name
+/// and the command. Returns the release's name.
 fn phoenix(host: &Host) -> &str {
     let (name, _) = host.node.split_once('@').unwrap();
     host.script("app/releases/start_erl.data", "13.1.5 0.1.0\n");

@@ -1,5 +1,5 @@
-//! `trunkline exec` stops soon after CMD, even when APIs, name servers or clients hang. Its log, webhook and admin
-//! address hold up neither the start nor the end.
+//! `trunkline exec` stops soon after CMD, even when APIs, name servers or clients hang. Its log,
+//! webhook and admin address hold up neither the start nor the end.
 
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, PipeReader, PipeWriter, Read as _, Write as _};
@@ -14,15 +14,17 @@ use std::time::{Duration, Instant};
 use crate::support::host::{Host, Running};
 use crate::support::{free_port, stdout, trunkline};
 
-/// If `exec` waited for one of the hanging servers, it would take at least this long: the timeout of one attempt. The documentation
-/// promises two seconds, but a busy machine may need more.
+/// If `exec` waited for one of the hanging servers, it would take at least this long: the timeout
+/// of one attempt. The documentation promises two seconds, but a busy machine may need more.
 const HANGS: Duration = Duration::from_secs(5);
 
-/// Prints a line when it gets the signal, runs on until the file `go` exists, and creates the file `ended`.
+/// Prints a line when it gets the signal, runs on until the file `go` exists, and creates the file
+/// `ended`.
 const DRAINS: &str = "trap 'echo term; while ! test -e go; do sleep 0.02; done; : >ended; exit 3' TERM; echo ready; \
                       while :; do sleep 0.02; done";
 
-/// Stops `exec` after `around`. CMD must get the signal while the agent still runs, and `exec` must end soon after CMD.
+/// Stops `exec` after `around`. CMD must get the signal while the agent still runs, and `exec` must
+/// end soon after CMD.
 fn stopped(what: &str, host: &Host, around: impl FnOnce(&Host)) {
     let running = host.started("", DRAINS);
     around(host);
@@ -88,7 +90,8 @@ fn mute_dns(addr: &str) -> String {
     )
 }
 
-/// Three open connections: one without a request, one with half a request, and one that never reads its answers.
+/// Three open connections: one without a request, one with half a request, and one that never reads
+/// its answers.
 fn held(host: &Host) -> Vec<UnixStream> {
     let path = socket(host);
     let connect = |request: &[u8]| {
@@ -278,7 +281,8 @@ fn unset_webhook_and_taken_admin_port_are_only_warnings() {
     host.surroundings(&mut reload);
     assert_eq!(stdout(&mut reload), "nothing changed\n");
 
-    // A child of another test may still have a copy of the socket. On Linux this ends it for all copies.
+    // A child of another test may still have a copy of the socket. On Linux this ends it for all
+    // copies.
     #[cfg(target_os = "linux")]
     rustix::net::shutdown(&holder, rustix::net::Shutdown::Both).unwrap();
     drop(holder);

@@ -120,7 +120,8 @@ fn dockerfiles_are_valid_and_start_the_release() {
     assert!(started >= 1);
 }
 
-/// A user who has followed Fly's guide changes nothing, also when `RELEASE_NODE` is set to another name.
+/// A user who has followed Fly's guide changes nothing, also when `RELEASE_NODE` is set to another
+/// name.
 #[test]
 fn env_sh_of_flys_guide_causes_no_warning() {
     let words = ["trunkline", "exec", "--", "/app/bin/hello", "start"].map(String::from);

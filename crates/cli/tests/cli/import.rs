@@ -1,4 +1,5 @@
-//! `trunkline config import FILE` through the real binary. Nodes are imported in `interop/tests/verbs/import.rs`.
+//! `trunkline config import FILE` through the real binary. Nodes are imported in
+//! `interop/tests/verbs/import.rs`.
 
 use std::fs;
 

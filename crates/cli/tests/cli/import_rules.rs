@@ -1,4 +1,5 @@
-//! `trunkline config import FILE` is never wrong in silence: what it can't carry over is switched off, with the reason.
+//! `trunkline config import FILE` is never wrong in silence: what it can't carry over is switched
+//! off, with the reason.
 
 use std::fs;
 

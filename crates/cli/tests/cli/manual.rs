@@ -1,4 +1,5 @@
-//! The manual is complete: `SUMMARY.md` lists every page, every link resolves, and its lists match the binary.
+//! The manual is complete: `SUMMARY.md` lists every page, every link resolves, and its lists match
+//! the binary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

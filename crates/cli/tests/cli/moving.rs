@@ -1,5 +1,5 @@
-//! The guides for moving from libcluster and dns_cluster name existing options, and the documents for contributors name
-//! existing files.
+//! The guides for moving from libcluster and dns_cluster name existing options, and the documents
+//! for contributors name existing files.
 
 use std::collections::BTreeSet;
 use std::fs;

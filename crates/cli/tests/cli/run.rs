@@ -21,8 +21,8 @@ fn home(lines: &str) -> TempDir {
     home
 }
 
-/// `run` in that folder. Nothing listens on `epmd_port`. Tests that run at the same time need different ports, because a node has
-/// only one agent.
+/// `run` in that folder. Nothing listens on `epmd_port`. Tests that run at the same time need
+/// different ports, because a node has only one agent.
 fn run_in(home: &TempDir, epmd_port: u16) -> Command {
     let mut command = trunkline("run");
     command

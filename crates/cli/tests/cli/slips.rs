@@ -1,4 +1,5 @@
-//! What the command says to a first-time user who gives it an Elixir file, or a timeout without a unit.
+//! What the command says to a first-time user who gives it an Elixir file, or a timeout without a
+//! unit.
 
 use std::fs;
 use std::net::TcpListener;

@@ -1,4 +1,5 @@
-//! Notifications of `run` and `exec` to systemd (sd_notify(3)), and priorities in the journal (sd-daemon(3)).
+//! Notifications of `run` and `exec` to systemd (sd_notify(3)), and priorities in the journal
+//! (sd-daemon(3)).
 
 use std::fs::{self, File};
 use std::io::IoSliceMut;
@@ -39,7 +40,8 @@ impl Systemd {
         }
     }
 
-    /// The next message. systemd accepts messages only from the main process, so its process id is checked.
+    /// The next message. systemd accepts messages only from the main process, so its process id is
+    /// checked.
     fn hear_any(&self, main: &Running) -> String {
         let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmCredentials(1))];
         let mut control = RecvAncillaryBuffer::new(&mut space);

@@ -36,7 +36,8 @@ impl Api {
                     true => answer.lock().unwrap().clone(),
                     false => (404, String::new()),
                 };
-                // The client closes a connection to the metadata service after a second without an answer.
+                // The client closes a connection to the metadata service after a second without an
+                // answer.
                 write!(
                     stream,
                     "HTTP/1.1 {status} X\r\ncontent-type: application/json\r\n\

@@ -20,8 +20,8 @@ pub struct AttachConfig {
     pub epmd_port: u16,
     /// How long one probe of a peer may take, all steps together. Default 5 s.
     pub connect_timeout: Duration,
-    /// How many dials the node makes at once for us, to hidden peers or in a partial mesh. Each is a
-    /// process there. Default 64.
+    /// How many dials the node makes at once for us, to hidden peers or in a partial mesh. Each is
+    /// a process there. Default 64.
     pub max_connects: usize,
     /// Resolves the host parts of names. If it finds nothing, the node is asked. Default: the
     /// operating system.
@@ -51,7 +51,8 @@ impl AttachConfig {
         format!("rem-trunkline-{}@{}", self.node.alive(), self.node.host()).parse()
     }
 
-    /// The name that our probes use towards peers, with `rem-` as in [`agent_name`](Self::agent_name).
+    /// The name that our probes use towards peers, with `rem-` as in
+    /// [`agent_name`](Self::agent_name).
     pub fn probe_name(&self) -> Result<NodeName, NameError> {
         format!(
             "rem-trunkline-probe-{}@{}",

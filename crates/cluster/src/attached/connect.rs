@@ -16,9 +16,9 @@ use crate::remote::own_name::probe;
 /// The settings for the probes of one agent. `depth` is set for each probe.
 pub(super) type Probing = ProbeConfig;
 
-/// First gets the peer's greeting. If `global` keeps the node's mesh complete, the joiner then joins
-/// the peer, or says when to dial it. The node dials no peer that has left or was replaced meanwhile.
-/// If the dial fails and `proof` allows it, one full handshake of ours finds the reason.
+/// First gets the peer's greeting. If `global` keeps the node's mesh complete, the joiner then
+/// joins the peer, or says when to dial it. The node dials no peer that has left or was replaced
+/// meanwhile. If the dial fails and `proof` allows it, one full handshake of ours finds the reason.
 ///
 /// The steps after the greeting are boxed, because hundreds of attempts may wait for dead hosts.
 pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> Attempt {
@@ -109,7 +109,8 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
                     attempt.result = Err(Reason::CookieMismatch);
                     return attempt;
                 }
-                // The node dials all the same, because it may have a cookie of its own for this peer.
+                // The node dials all the same, because it may have a cookie of its own for this
+                // peer.
                 Err(Reason::CookieMismatch) => {
                     attempt.proved = true;
                     Some(Reason::CookieMismatch)

@@ -67,7 +67,8 @@ impl Suspects {
     }
 }
 
-/// The node that was dialled as `listed` calls itself `actual`. Fails if it is another node with our own name, or if that isn't known yet.
+/// The node that was dialled as `listed` calls itself `actual`. Fails if it is another node with
+/// our own name, or if that isn't known yet.
 pub(super) async fn check_listed(
     session: &Session,
     listed: &Target,

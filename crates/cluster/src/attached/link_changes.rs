@@ -79,7 +79,8 @@ impl LinkChanges<'_> {
 
     /// Reports the order that the node has stored. A watcher forwards only new ones.
     async fn read_membership(&self) {
-        // Without a limit: the agent must not dial before it knows. A lost connection ends the call.
+        // Without a limit: the agent must not dial before it knows. A lost connection ends the
+        // call.
         if let Some(membership) = membership::read(self.node, self.target, Duration::MAX).await {
             say(self.events, MemberEvent::Membership(membership));
         }

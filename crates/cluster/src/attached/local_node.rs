@@ -64,7 +64,8 @@ impl LocalNode {
         }
     }
 
-    /// The reason for a failed dial, if the node finds no address for the peer's host. The agent may have one from a source.
+    /// The reason for a failed dial, if the node finds no address for the peer's host. The agent
+    /// may have one from a source.
     pub(super) async fn unresolved(&self, beam: &Beam, peer: &Target) -> Option<Reason> {
         let host = peer.name.host();
         let is_looked_up = !self.has_epmd_module && peer.name.ip().is_none();

@@ -22,7 +22,8 @@ const STAGGER: Duration = Duration::from_millis(200);
 /// A probe of ours has the same name, and a peer takes only one of the two at a time.
 const RETRY: Duration = Duration::from_millis(30);
 
-/// Returns when one of `peers` has taken the notice, or all have failed. The caller limits the time.
+/// Returns when one of `peers` has taken the notice, or all have failed. The caller limits the
+/// time.
 pub(super) async fn relay(probing: &ProbeConfig, notice: &Notice, peers: Vec<Dial>) {
     let attempt = |(position, peer): (u32, Dial)| async move {
         sleep(STAGGER * position).await;

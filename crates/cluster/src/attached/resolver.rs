@@ -15,7 +15,8 @@ use super::Session;
 #[derive(Debug)]
 pub(super) struct NodeResolver {
     pub(super) first: Arc<dyn Resolve>,
-    /// The session. The reference is weak, because the session owns the agent's hidden node, which has this resolver.
+    /// The session. The reference is weak, because the session owns the agent's hidden node, which
+    /// has this resolver.
     pub(super) session: Weak<RwLock<Option<Session>>>,
 }
 

@@ -101,8 +101,8 @@ impl Sampler {
         }
     }
 
-    /// Reads the last member of `route`, or the attached node if that is empty. Each member on the route calls the
-    /// next. `None` if a link is missing or a member is silent for 3 s.
+    /// Reads the last member of `route`, or the attached node if that is empty. Each member on the
+    /// route calls the next. `None` if a link is missing or a member is silent for 3 s.
     pub async fn read(&self, route: &[NodeName]) -> Option<Sample> {
         match (&self.local, route) {
             (Local::Attached(node), _) => {
@@ -118,8 +118,8 @@ impl Sampler {
         }
     }
 
-    /// Runs `work` with the route to the last member of `hops`, or to the local node if there is none. Each call may take `limit`.
-    /// `None` while the agent isn't attached.
+    /// Runs `work` with the route to the last member of `hops`, or to the local node if there is
+    /// none. Each call may take `limit`. `None` while the agent isn't attached.
     #[doc(hidden)]
     pub async fn with_route<T>(
         &self,

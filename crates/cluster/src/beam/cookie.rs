@@ -108,7 +108,8 @@ impl AgentCookie {
         Ok(node)
     }
 
-    /// Tries the second cookie if `target` refuses the first. Returns the connected node, and the cookie.
+    /// Tries the second cookie if `target` refuses the first. Returns the connected node, and the
+    /// cookie.
     pub(crate) async fn connect_with_either<'c>(
         &self,
         target: &Target,

@@ -80,7 +80,8 @@ async fn ra_members(beam: &Beam, node: &NodeName) -> Result<BTreeSet<Atom>, Memb
     Ok(members.filter(|node| connected.contains(node)).collect())
 }
 
-/// The nodes of each row, `{ClusterName, Leader, [{ServerName, Node}, …]}` (`ra_leaderboard:record/3`).
+/// The nodes of each row, `{ClusterName, Leader, [{ServerName, Node}, …]}`
+/// (`ra_leaderboard:record/3`).
 fn clusters(rows: &Term) -> impl Iterator<Item = impl Iterator<Item = Atom>> {
     let rows = rows.as_list().unwrap_or_default().iter();
     rows.filter_map(|row| row.as_tuple()?.get(2)?.as_list())

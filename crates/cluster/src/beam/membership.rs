@@ -156,7 +156,8 @@ pub(crate) async fn check_connected(
     }
 }
 
-/// A new hidden node that is connected to `target`, and what the handshake showed. `None` if no node can be started.
+/// A new hidden node that is connected to `target`, and what the handshake showed. `None` if no
+/// node can be started.
 pub(crate) async fn connect_as_probe(
     probing: &ProbeConfig,
     target: &Target,

@@ -1,4 +1,5 @@
-//! What we ask of a BEAM node through erpc, and with which cookie. Both an attachment and a join use it.
+//! What we ask of a BEAM node through erpc, and with which cookie. Both an attachment and a join
+//! use it.
 
 pub(crate) mod calls;
 pub(crate) mod cookie;

@@ -1,4 +1,5 @@
-//! Keeps the log short when many peers fail alike: the first are named, and one line counts the rest.
+//! Keeps the log short when many peers fail alike: the first are named, and one line counts the
+//! rest.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -11,15 +11,16 @@ use super::planned::End;
 use crate::member::exit::Exit;
 
 impl Cluster {
-    /// Whether this node, a peer or our own, has left, stops or has stopped on purpose. While the local
-    /// node stops or has left, that holds for every peer. Draining doesn't count: it ends no link.
+    /// Whether this node, a peer or our own, has left, stops or has stopped on purpose. While the
+    /// local node stops or has left, that holds for every peer. Draining doesn't count: it ends no
+    /// link.
     #[doc(hidden)]
     pub fn is_planned(&self, node: &NodeName) -> bool {
         self.shared.plans().parts_from(node)
     }
 
-    /// Whether an event that was just received is the planned end of a link, or of the local node. It
-    /// is then no warning, whatever [`ClusterEvent::is_warning`] says.
+    /// Whether an event that was just received is the planned end of a link, or of the local node.
+    /// It is then no warning, whatever [`ClusterEvent::is_warning`] says.
     #[doc(hidden)]
     pub fn is_planned_end(&self, event: &ClusterEvent) -> bool {
         let plans = self.shared.plans();
@@ -30,20 +31,22 @@ impl Cluster {
         }
     }
 
-    /// The plan of this node that has just ended a link. Of the local node it tells only that it has left.
+    /// The plan of this node that has just ended a link. Of the local node it tells only that it
+    /// has left.
     #[doc(hidden)]
     pub fn planned_end(&self, node: &NodeName) -> Option<End> {
         self.shared.plans().end_of_link(node)
     }
 
-    /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it stopped in order.
+    /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it
+    /// stopped in order.
     #[doc(hidden)]
     pub fn announce_exit(&self, exit: Exit) {
         self.shared.plans().exited(exit);
     }
 
-    /// The peers that are on their way out as planned, or have gone that way and aren't back. The local
-    /// node is among them when it stops or has stopped.
+    /// The peers that are on their way out as planned, or have gone that way and aren't back. The
+    /// local node is among them when it stops or has stopped.
     #[doc(hidden)]
     pub fn draining(&self) -> BTreeSet<NodeName> {
         self.shared.plans().shown()
@@ -55,7 +58,8 @@ impl Cluster {
         self.shared.plans().was_told_to_stop()
     }
 
-    /// As [`stop_dialling`](Self::stop_dialling), and tells the peers that our node stops on purpose.
+    /// As [`stop_dialling`](Self::stop_dialling), and tells the peers that our node stops on
+    /// purpose.
     #[doc(hidden)]
     pub fn announce_stop(&self) {
         self.shared.plans().signalled();

@@ -13,8 +13,8 @@
 //! | `unresolved` | which paths are broken because a name doesn't resolve |
 //! | `log` | the joiner's events as log lines |
 //!
-//! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes in `native.rs`.
-//! Only `disconnect.erl` lies in `beam/`, which also runs it outside of joins.
+//! A step that runs on a node is a file `programs/<name>.erl`, and the same function for Rust nodes
+//! in `native.rs`. Only `disconnect.erl` lies in `beam/`, which also runs it outside of joins.
 //! `undial.erl` is for a BEAM only.
 
 mod greeting;

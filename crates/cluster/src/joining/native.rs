@@ -1,5 +1,5 @@
-//! The programs as functions of a Rust node. Each has the arguments and the value of its Erlang source
-//! in `programs/`. `relay` serves [`Route`](crate::remote::eval::Route).
+//! The programs as functions of a Rust node. Each has the arguments and the value of its Erlang
+//! source in `programs/`. `relay` serves [`Route`](crate::remote::eval::Route).
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -1,4 +1,5 @@
-//! The programs of a join, in `programs/`. A Rust node exports a function of the same name for each.
+//! The programs of a join, in `programs/`. A Rust node exports a function of the same name for
+//! each.
 
 use futures_util::future::try_join_all;
 use trunkline_etf::Term;

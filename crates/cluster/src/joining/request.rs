@@ -22,8 +22,9 @@ use crate::remote::own_name::probe;
 /// peers that wait, so that the probes of a cold start don't grow with the square of the fleet.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
 
-/// The connection of a greeting is closed after this time. It doesn't follow the peer's `net_ticktime`,
-/// and a peer logs an error when a connection misses its ticks. The probes also need its name.
+/// The connection of a greeting is closed after this time. It doesn't follow the peer's
+/// `net_ticktime`, and a peer logs an error when a connection misses its ticks. The probes also
+/// need its name.
 const KEPT_FOR: Duration = Duration::from_secs(3);
 
 /// A direct dial doesn't repeat a question that a look has asked this recently. An overloaded peer
@@ -72,8 +73,9 @@ impl Joining {
         (joining, Requests(requests))
     }
 
-    /// Waits until `target`, which greeted us as `creation`, is joined, is gone, or should be dialled
-    /// directly. The next direct dial begins when the [`Turn`] is dropped. Dropping the future gives up.
+    /// Waits until `target`, which greeted us as `creation`, is joined, is gone, or should be
+    /// dialled directly. The next direct dial begins when the [`Turn`] is dropped. Dropping the
+    /// future gives up.
     pub(crate) async fn join(
         &self,
         probing: &ProbeConfig,
@@ -164,8 +166,8 @@ pub(crate) struct Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// As [`check_peer`], unless a look has just had an answer from the incarnation that greeted us.
-    /// Asks over the connection of the greeting if that is still open, and closes it.
+    /// As [`check_peer`], unless a look has just had an answer from the incarnation that greeted
+    /// us. Asks over the connection of the greeting if that is still open, and closes it.
     pub(crate) async fn check(&mut self, probing: &ProbeConfig) -> Result<bool, Reason> {
         let kept = self.kept.take();
         let Greeted {

@@ -1,4 +1,5 @@
-//! The task around [`Joiner`]: gives it requests, link events, listings and the time, and runs its jobs.
+//! The task around [`Joiner`]: gives it requests, link events, listings and the time, and runs its
+//! jobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -144,7 +145,8 @@ impl JoinTask {
             .cloned()
             .collect();
 
-        // The joiner may not know the result of a running job yet, and repeats a dial before it counts as failed.
+        // The joiner may not know the result of a running job yet, and repeats a dial before it
+        // counts as failed.
         if self.jobs.is_empty() {
             let waits = |path: &Path| {
                 <[_; 2]>::from(path.ends())

@@ -16,8 +16,8 @@ use trunkline_reconcile::healing::{Path, Refusal, View};
 
 use crate::remote::eval::node_names;
 
-/// Leaves out what the agent of `me` found itself. `None` if the node keeps its links whatever other
-/// nodes do: it is hidden, or `connect_all` or `prevent_overlapping_partitions` is off.
+/// Leaves out what the agent of `me` found itself. `None` if the node keeps its links whatever
+/// other nodes do: it is hidden, or `connect_all` or `prevent_overlapping_partitions` is off.
 pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
     let [whole, nodes, answers] = answer.as_tuple()? else {
         return None;

@@ -1,5 +1,5 @@
-//! Which paths are broken because one end finds no address for the other. The joiner treats all broken paths alike, so only the
-//! reports differ.
+//! Which paths are broken because one end finds no address for the other. The joiner treats all
+//! broken paths alike, so only the reports differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 

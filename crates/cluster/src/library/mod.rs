@@ -1,4 +1,5 @@
-//! The library for Rust programs: a node with its calls, servers and subscriptions. `lib.rs` exports it.
+//! The library for Rust programs: a node with its calls, servers and subscriptions. `lib.rs`
+//! exports it.
 
 mod convert;
 pub mod elixir;

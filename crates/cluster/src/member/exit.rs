@@ -71,7 +71,8 @@ impl Exit {
         self.status == 0
     }
 
-    /// `{Status, Dump}`. The dump's name is a binary, which costs a peer no atom. It is empty without a dump.
+    /// `{Status, Dump}`. The dump's name is a binary, which costs a peer no atom. It is empty
+    /// without a dump.
     pub(crate) fn to_term(self) -> Term {
         let dump = self.dump.map_or("", |dump| dump.names().0);
         let dump = Term::binary(dump.as_bytes().to_vec());

@@ -87,7 +87,8 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
         async {}.boxed()
     }
 
-    /// Sends a notice through one of `peers`, without a link of the member. No part of the stable API.
+    /// Sends a notice through one of `peers`, without a link of the member. No part of the stable
+    /// API.
     #[doc(hidden)]
     fn relay(&self, _notice: Notice, _peers: Vec<Dial>) -> BoxFuture<'_, ()> {
         async {}.boxed()
@@ -161,7 +162,8 @@ pub enum MemberEvent {
     LinkDown(NodeName, String),
     /// Links may have come or gone without an event, so the whole list is read now.
     LinksUnseen,
-    /// The member needs a new listing, so all sources should answer now. Our own members don't send it.
+    /// The member needs a new listing, so all sources should answer now. Our own members don't send
+    /// it.
     ListingWanted,
     /// What an operator ordered for the member. It may be the same as before.
     Membership(Membership),

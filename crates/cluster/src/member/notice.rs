@@ -50,7 +50,8 @@ pub struct Notice {
 /// What a [`Notice`] adds to its word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// The node's applications still run, and another notice follows when they have stopped. Sent as `false`, with `Stopping`.
+    /// The node's applications still run, and another notice follows when they have stopped. Sent
+    /// as `false`, with `Stopping`.
     UnderWay,
     /// The node's applications have stopped. Sent as `true`, with `Stopping`.
     Orderly,

@@ -1,4 +1,5 @@
-//! Tells two nodes with one name from one node with two addresses. For Trunkline's own crates, and no part of the stable API.
+//! Tells two nodes with one name from one node with two addresses. For Trunkline's own crates, and
+//! no part of the stable API.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,7 +19,8 @@ const CLOSED: Reason = Reason::Closed {
     step: Step::Connect,
 };
 
-/// Two addresses at which different nodes answer as `name`, among `seen` and those of its host. A single address is not probed.
+/// Two addresses at which different nodes answer as `name`, among `seen` and those of its host. A
+/// single address is not probed.
 pub async fn find(
     probing: &ProbeConfig,
     name: &NodeName,
@@ -61,7 +63,8 @@ pub(crate) async fn differ(
 ) -> Result<bool, Reason> {
     let theirs = creation(probing, other).await?;
     let ours = creation(probing, one).await?;
-    // EPMD takes a new name's creation from the clock, so nodes that start in the same second share it.
+    // EPMD takes a new name's creation from the clock, so nodes that start in the same second share
+    // it.
     let differs = ours != theirs || process(probing, one).await? != process(probing, other).await?;
     // A node that has restarted or moved meanwhile is one node.
     if differs && creation(probing, other).await? != theirs {

@@ -8,7 +8,8 @@ use trunkline_proto::{Cookie, NodeName, Reason};
 
 use super::own_name::{OwnName, old_form};
 
-/// The hidden nodes with the new and the old name. The agent connects to any BEAM node with only one of them.
+/// The hidden nodes with the new and the old name. The agent connects to any BEAM node with only
+/// one of them.
 #[derive(Clone, Debug)]
 pub(crate) struct HiddenNodes {
     new: Node,
@@ -42,7 +43,8 @@ impl HiddenNodes {
         }
     }
 
-    /// Connects to `target` under the name that it allows. Returns the node that has the connection.
+    /// Connects to `target` under the name that it allows. Returns the node that has the
+    /// connection.
     pub(crate) async fn connect(&self, target: &Target) -> Result<&Node, Reason> {
         let mut name = OwnName::towards(self.new.name(), &target.name, self.epmd_port);
         loop {

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 /// The visible links of one node, by the peer's name.
 pub type Links = BTreeMap<String, LinkHealth>;
 
-/// A link as one of its ends sees it. `None` is unknown: a rate needs two readings, and the kernel's figures need Linux.
+/// A link as one of its ends sees it. `None` is unknown: a rate needs two readings, and the
+/// kernel's figures need Linux.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LinkHealth {
@@ -27,11 +28,13 @@ pub struct LinkHealth {
     pub received_bytes_per_s: Option<u64>,
     /// Segments that were sent again since the link was made.
     pub retransmissions: Option<u64>,
-    /// The share of the segments to the peer that were lost lately. A first reading gives that of the link's whole life.
+    /// The share of the segments to the peer that were lost lately. A first reading gives that of
+    /// the link's whole life.
     pub lost_percent: Option<u64>,
     /// Time since the last data from the peer, in milliseconds.
     pub last_input_ms: Option<u64>,
-    /// Time since the last acknowledgement from the peer's kernel, in milliseconds. A frozen node's kernel still sends them.
+    /// Time since the last acknowledgement from the peer's kernel, in milliseconds. A frozen node's
+    /// kernel still sends them.
     pub last_ack_ms: Option<u64>,
     /// Time since the link was made, in milliseconds. Known only if an agent saw it come up.
     pub age_ms: Option<u64>,
@@ -40,7 +43,8 @@ pub struct LinkHealth {
     pub is_only_silent: bool,
 }
 
-/// The state of a link in the direction away from the end that was read, from the best to the worst.
+/// The state of a link in the direction away from the end that was read, from the best to the
+/// worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", from = "String")]
 pub enum LinkState {

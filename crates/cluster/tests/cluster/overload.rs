@@ -1,4 +1,5 @@
-//! Calls of a blocking export arrive faster than they are done. `interop/tests/node/rust_api/overload.rs` has Elixir's side.
+//! Calls of a blocking export arrive faster than they are done.
+//! `interop/tests/node/rust_api/overload.rs` has Elixir's side.
 
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;

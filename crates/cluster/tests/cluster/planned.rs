@@ -51,7 +51,8 @@ impl Scene {
             .tell(MemberEvent::LinkDown(name(node), why.to_owned()));
     }
 
-    /// The first words of the warnings in the next seconds, in each of which the source lists `listed`.
+    /// The first words of the warnings in the next seconds, in each of which the source lists
+    /// `listed`.
     async fn warnings(&mut self, seconds: u32, listed: &[&str]) -> Vec<String> {
         let mut warnings = Vec::new();
         for _ in 0..seconds {

@@ -1,7 +1,8 @@
 //! Hides users and passwords in addresses.
 
 /// A text for an error or a log, in which `scheme://USER:PASSWORD@HOST` has no user and password. A
-/// password may have any character, so everything up to the last `@` of a quoted text or word is hidden.
+/// password may have any character, so everything up to the last `@` of a quoted text or word is
+/// hidden.
 pub(crate) fn without_login(text: &str) -> String {
     let mut parts = text.split("://");
     let mut out = parts.next().unwrap_or_default().to_owned();

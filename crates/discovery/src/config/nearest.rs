@@ -2,7 +2,8 @@
 
 use strsim::osa_distance;
 
-/// The candidate that is most similar to `word`, if at most a third of its letters differ. Ignores case, `-` and `_`.
+/// The candidate that is most similar to `word`, if at most a third of its letters differ. Ignores
+/// case, `-` and `_`.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = fold(word);
     candidates

@@ -63,8 +63,8 @@ impl Secret {
         Ok(SecretText::new(token))
     }
 
-    /// Reads a secret that may hold any text, such as one from which a key is made. Only the newline
-    /// that ends a file is removed. `key` and `place` are for the error.
+    /// Reads a secret that may hold any text, such as one from which a key is made. Only the
+    /// newline that ends a file is removed. `key` and `place` are for the error.
     pub fn passphrase(&self, env: &Env, place: &str, key: &str) -> Result<SecretText, ConfigError> {
         let text = self.content(env, place, key)?;
         let mut secret = text.expose();

@@ -1,5 +1,5 @@
-//! Writes a query, and reads the answer. Only records of the requested name are used, and of the names
-//! that its aliases lead to.
+//! Writes a query, and reads the answer. Only records of the requested name are used, and of the
+//! names that its aliases lead to.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

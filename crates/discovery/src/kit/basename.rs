@@ -33,7 +33,8 @@ pub(crate) enum Rule<'a> {
 }
 
 impl Basenames {
-    /// Reads `node_basename` in `path`, whose values are `allowed`. `labels` are those that the hosts have.
+    /// Reads `node_basename` in `path`, whose values are `allowed`. `labels` are those that the
+    /// hosts have.
     pub(crate) fn new(
         path: &str,
         text: Option<&str>,
@@ -121,8 +122,8 @@ pub(crate) async fn learned(
     }
 }
 
-/// The address for a node's name. OTP uses one family (`-proto_dist`), so it is that of the local node.
-/// If our own name has no address, the family is IPv4.
+/// The address for a node's name. OTP uses one family (`-proto_dist`), so it is that of the local
+/// node. If our own name has no address, the family is IPv4.
 pub(crate) fn of_own_family(ips: &[IpAddr], me: Option<&NodeName>) -> Option<IpAddr> {
     of_family(
         ips,

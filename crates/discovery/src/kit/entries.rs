@@ -27,8 +27,8 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Marks a machine that was told to stop and may still serve. Its node keeps its links and is not
-    /// dialled.
+    /// Marks a machine that was told to stop and may still serve. Its node keeps its links and is
+    /// not dialled.
     pub(crate) fn set_terminating(&mut self) {
         self.labels.insert(NOT_DIALLED.into(), "terminating".into());
     }

@@ -13,7 +13,8 @@ use crate::platform::{Network, OwnAddress, Platform, PodHost};
 pub struct Names {
     /// The names of each source, if the topology has several. The other fields are then empty.
     pub sources: Vec<Self>,
-    /// The platform of the topology's nodes. There, no other topology decides the local node's name.
+    /// The platform of the topology's nodes. There, no other topology decides the local node's
+    /// name.
     pub platform: Option<Platform>,
     /// The nodes that the topology lists by name.
     pub listed: Vec<NodeName>,

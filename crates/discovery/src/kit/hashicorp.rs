@@ -94,7 +94,8 @@ pub(crate) struct Agent {
     basic_login: Option<SecretText>,
     /// The variable whose token is not sent, because it would be readable on its way.
     withheld: Option<&'static str>,
-    /// Whether the server answers a caller without the permission with an empty list, as Consul does.
+    /// Whether the server answers a caller without the permission with an empty list, as Consul
+    /// does.
     hides_entries: bool,
     scope: Vec<(&'static str, String)>,
 }

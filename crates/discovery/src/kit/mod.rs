@@ -1,6 +1,7 @@
 //! What the strategies share.
 //!
-//! An option of the HTTP client goes to `client.rs` for a provider's API, and to `own_server.rs` for the user's own server.
+//! An option of the HTTP client goes to `client.rs` for a provider's API, and to `own_server.rs`
+//! for the user's own server.
 
 #[cfg(feature = "aws")]
 pub(crate) mod aws;

@@ -44,7 +44,8 @@ pub fn own_name(names: Vec<Names>, release: Option<&Basename>) -> NameOptions {
         ipv6: droplet.ipv6,
         metadata_url: droplet.metadata_url,
         basename: basename_on(Platform::Droplet),
-        // Unless a topology sets one, all machines of a deployment share the name that Fly gives them.
+        // Unless a topology sets one, all machines of a deployment share the name that Fly gives
+        // them.
         fly_basename: basename_on(Platform::Fly)
             .and_then(fixed)
             .filter(|_| has_basenames),
@@ -101,8 +102,8 @@ fn cloud_host(names: &Names) -> Option<CloudHost> {
     })
 }
 
-/// If a topology has the release's name as its basename, removes the topologies and the listed nodes
-/// that have another one.
+/// If a topology has the release's name as its basename, removes the topologies and the listed
+/// nodes that have another one.
 fn keep_own_application(names: &mut Vec<Names>, release: &Basename) {
     let is_own = |names: &Names| fixed_of(names) == Some(release);
     if !names.iter().any(is_own) {
@@ -115,8 +116,9 @@ fn keep_own_application(names: &mut Vec<Names>, release: &Basename) {
     names.sort_by_key(|n| !is_own(n));
 }
 
-/// The topology that names the node on `platform`: the one with the release's name, else one without
-/// a basename, else the first. If their basenames differ, the first gets the release's name.
+/// The topology that names the node on `platform`: the one with the release's name, else one
+/// without a basename, else the first. If their basenames differ, the first gets the release's
+/// name.
 fn of_platform(names: &[Names], platform: Platform, release: Option<&Basename>) -> Option<Names> {
     let all = || names.iter().filter(|n| n.platform == Some(platform));
     let own = all().find(|n| release.is_some() && fixed_of(n) == release);
@@ -132,8 +134,8 @@ fn of_platform(names: &[Names], platform: Platform, release: Option<&Basename>) 
     Some(first)
 }
 
-/// The basename on which all topologies agree that set one. A topology that looks for nodes like ours
-/// sets the release's name.
+/// The basename on which all topologies agree that set one. A topology that looks for nodes like
+/// ours sets the release's name.
 fn agreed<'a>(names: &'a [Names], release: Option<&'a Basename>) -> Option<&'a Basename> {
     let mut said = names.iter().filter_map(|names| match &names.basename {
         None if names.as_own => release,

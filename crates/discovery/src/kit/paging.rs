@@ -61,8 +61,8 @@ impl Pages {
         })
     }
 
-    /// The same for the page at `url`, which has a link to the next one. The link must have the same
-    /// origin.
+    /// The same for the page at `url`, which has a link to the next one. The link must have the
+    /// same origin.
     pub(crate) fn follow(
         &mut self,
         entries: usize,

@@ -1,4 +1,5 @@
-//! What the strategies with a registry share: the lifetime of entries, and the answer to a list of names.
+//! What the strategies with a registry share: the lifetime of entries, and the answer to a list of
+//! names.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

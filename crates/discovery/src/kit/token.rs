@@ -16,8 +16,8 @@ use crate::config::{SecretText, short_text};
 use crate::http::{Client, Reply, Request};
 use crate::platform::PlatformError;
 
-/// A token is renewed this long before it ends. Google's metadata service has a new one five minutes
-/// before the end, so a longer time would ask in vain.
+/// A token is renewed this long before it ends. Google's metadata service has a new one five
+/// minutes before the end, so a longer time would ask in vain.
 const MARGIN: Duration = Duration::from_secs(2 * 60);
 
 /// A token is renewed after a day, whatever the server says.

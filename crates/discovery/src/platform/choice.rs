@@ -217,8 +217,8 @@ pub enum StrategyChoice {
     Fly,
     /// `dns` with this query.
     Dns {
-        /// The DNS names to look up, with commas between them. It is empty if `DNS_CLUSTER_QUERY` was set to an empty value,
-        /// which switches discovery off.
+        /// The DNS names to look up, with commas between them. It is empty if `DNS_CLUSTER_QUERY`
+        /// was set to an empty value, which switches discovery off.
         query: String,
     },
     /// `kubernetes`: the pods around this one.

@@ -170,8 +170,8 @@ async fn gce_host_name(service: &Service) -> Result<String, PlatformError> {
     Ok(zonal_name(&name, &zone, &project))
 }
 
-/// The zonal name of a machine in the internal DNS. `zone` may be a path or a URL that ends with the
-/// zone. The id `example.com:shop` of an old project becomes `shop.example.com`.
+/// The zonal name of a machine in the internal DNS. `zone` may be a path or a URL that ends with
+/// the zone. The id `example.com:shop` of an old project becomes `shop.example.com`.
 pub(crate) fn zonal_name(name: &str, zone: &str, project: &str) -> String {
     let zone = zone.rsplit('/').next().unwrap_or_default();
     let project = match project.split_once(':') {
@@ -194,7 +194,8 @@ async fn azure(service: &Service, host: &CloudHost) -> Result<Option<IpAddr>, Pl
     service.address(&path).await
 }
 
-/// The address of the first network interface, from version 2 of the service, which asks for a token.
+/// The address of the first network interface, from version 2 of the service, which asks for a
+/// token.
 async fn ec2(service: Service, host: &CloudHost) -> Result<Option<IpAddr>, PlatformError> {
     let ttl = HeaderValue::from_static("60");
     let asking = service

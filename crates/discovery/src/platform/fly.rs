@@ -54,8 +54,8 @@ pub fn query(app: &str) -> String {
     format!("{app}.internal")
 }
 
-/// Whether `fly` is the topology when none is configured. A host without a Machine's address is not on
-/// Fly, so a query outside Fly's DNS takes precedence there.
+/// Whether `fly` is the topology when none is configured. A host without a Machine's address is not
+/// on Fly, so a query outside Fly's DNS takes precedence there.
 pub(super) fn is_default(env: &Env) -> bool {
     let query = env.text("DNS_CLUSTER_QUERY");
     let is_internal = |name: &str| name.trim_end_matches('.').ends_with(".internal");

@@ -64,8 +64,8 @@ pub(super) async fn corrected(
     })
 }
 
-/// The name with a listed address of this host, for a Droplet whose metadata service gives none. Any
-/// other address may be wrong, and the name would outlast the outage.
+/// The name with a listed address of this host, for a Droplet whose metadata service gives none.
+/// Any other address may be wrong, and the name would outlast the outage.
 pub(super) async fn from_list(options: &NameOptions, preferred: Family) -> Option<Named> {
     let basename = options.basename_on(Some(Platform::Droplet));
     let basename = basename.or_else(|| options.host_basename.clone())?;
@@ -82,7 +82,8 @@ async fn list(options: &NameOptions, preferred: Family) -> Vec<IpAddr> {
     host::listed_addresses(&options.own_addresses, hosts, listed, preferred).await
 }
 
-/// This host's address in `list`. Every host has loopback, so that is used only if no other host is listed.
+/// This host's address in `list`. Every host has loopback, so that is used only if no other host is
+/// listed.
 fn own_in(list: &[IpAddr]) -> Option<IpAddr> {
     let is_local = list.iter().all(IpAddr::is_loopback);
     let mut usable = list.iter().filter(|ip| is_local || !ip.is_loopback());

@@ -73,7 +73,8 @@ pub(super) enum Listed {
     Unclear,
 }
 
-/// Looks for the listed node that is on this host. If there are several, for the one with the release's name.
+/// Looks for the listed node that is on this host. If there are several, for the one with the
+/// release's name.
 pub(super) async fn look_in(listed: &[NodeName], release: Option<&str>) -> Listed {
     // Every host has these addresses.
     let is_loopback = |node: &NodeName| {

@@ -94,7 +94,8 @@ pub(super) fn node_name(
     })
 }
 
-/// The pod's address: `POD_IP` from the downward API, otherwise the one from which it reaches others.
+/// The pod's address: `POD_IP` from the downward API, otherwise the one from which it reaches
+/// others.
 fn address(env: &Env) -> Result<IpAddr, PlatformError> {
     match env.text("POD_IP") {
         Some(text) => text.parse().map_err(|_| PlatformError::NoIp {
@@ -140,8 +141,9 @@ pub(crate) fn namespace(env: &Env, account: &Path) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// The domain of the cluster: `CLUSTER_DOMAIN`, otherwise the one in the pod's search list. The kubelet
-/// begins that list with `NAMESPACE.svc.DOMAIN svc.DOMAIN` (`pkg/kubelet/network/dns/dns.go`).
+/// The domain of the cluster: `CLUSTER_DOMAIN`, otherwise the one in the pod's search list. The
+/// kubelet begins that list with `NAMESPACE.svc.DOMAIN svc.DOMAIN`
+/// (`pkg/kubelet/network/dns/dns.go`).
 pub(crate) fn domain(env: &Env) -> String {
     if let Some(domain) = env.text("CLUSTER_DOMAIN") {
         return domain.trim_end_matches('.').to_owned();
@@ -156,8 +158,8 @@ pub(crate) fn domain(env: &Env) -> String {
     found.unwrap_or("cluster.local").to_owned()
 }
 
-/// The pod's name, which is also its host name, unless the pod sets another one or shares the host's
-/// network.
+/// The pod's name, which is also its host name, unless the pod sets another one or shares the
+/// host's network.
 pub(crate) fn hostname(env: &Env) -> String {
     let uname = || {
         rustix::system::uname()

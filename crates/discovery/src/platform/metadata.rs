@@ -16,8 +16,8 @@ use crate::http::{Client, Options, Reply, Request, parse_url};
 
 /// The limit for one request. The service is on the same host and answers in a millisecond.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// The limit for a token of the machine's account. The service gets it from another server, which can
-/// take several seconds.
+/// The limit for a token of the machine's account. The service gets it from another server, which
+/// can take several seconds.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The limit for all requests together, because a starting release waits for them.
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -176,8 +176,8 @@ impl Service {
         url
     }
 
-    /// Limits the time of all requests in `work`, and repeats it while the service is busy. A release
-    /// can't start without its name, so it is better off waiting.
+    /// Limits the time of all requests in `work`, and repeats it while the service is busy. A
+    /// release can't start without its name, so it is better off waiting.
     pub(crate) async fn in_time<T, F>(&self, work: impl Fn() -> F) -> Result<T, PlatformError>
     where
         F: Future<Output = Result<T, PlatformError>>,

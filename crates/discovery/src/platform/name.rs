@@ -123,9 +123,9 @@ impl fmt::Display for NameSource {
     }
 }
 
-/// The node's name: the [`given`] one, otherwise the listed node of this host, otherwise one with an
-/// address that a service knows, otherwise the platform's. The local EPMD would be the last source. Callers ask it themselves, because it is
-/// only valid for attaching to a running node.
+/// The node's name: the [`given`] one, otherwise the listed node of this host, otherwise one with
+/// an address that a service knows, otherwise the platform's. The local EPMD would be the last
+/// source. Callers ask it themselves, because it is only valid for attaching to a running node.
 ///
 /// A Droplet that only the host shows is a guess. An address of this host that a topology lists
 /// replaces one that neither the host nor the list has.

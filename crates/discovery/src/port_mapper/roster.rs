@@ -193,8 +193,8 @@ impl Seen {
                 failures: 0,
                 asking: false,
                 next: now,
-                // `trunkline discover` asks once and reports everything. The local node may still be
-                // starting.
+                // `trunkline discover` asks once and reports everything. The local node may still
+                // be starting.
                 patience: match first && own != Some(name) {
                     true => now,
                     false => now + BOOTING,

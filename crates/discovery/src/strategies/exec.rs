@@ -186,7 +186,8 @@ async fn last(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
     bytes
 }
 
-/// The first bytes of a pipe. The rest is read and dropped, because the program would wait for that.
+/// The first bytes of a pipe. The rest is read and dropped, because the program would wait for
+/// that.
 async fn first(pipe: Option<impl AsyncRead + Unpin>, most: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(mut pipe) = pipe {

@@ -1,9 +1,9 @@
 //! The table of all strategies.
 //!
-//! To add a strategy, write one file beside this one (its options in `options!`, `build`, `poll`), a
-//! row in [`TABLE`], recorded replies in `tests/fixtures/<name>/`, and a page in `docs/strategies/`.
-//! The contract tests find it here. What strategies share is in `kit/`. `topology/` is no strategy:
-//! it finds the row for a topology, and builds it.
+//! To add a strategy, write one file beside this one (its options in `options!`, `build`, `poll`),
+//! a row in [`TABLE`], recorded replies in `tests/fixtures/<name>/`, and a page in
+//! `docs/strategies/`. The contract tests find it here. What strategies share is in `kit/`.
+//! `topology/` is no strategy: it finds the row for a topology, and builds it.
 
 #[cfg(feature = "azure")]
 mod azure;
@@ -128,14 +128,15 @@ pub const TABLE: &[&Strategy] = &[
 pub struct Strategy {
     /// The strategy's name in `strategy = "…"`.
     pub name: &'static str,
-    /// The strategy's names in other libraries, which are also accepted. The libcluster module comes first.
+    /// The strategy's names in other libraries, which are also accepted. The libcluster module
+    /// comes first.
     pub modules: &'static [&'static str],
     /// What the strategy does, as one clause.
     pub summary: &'static str,
     /// The strategy's own options. [`COMMON`] are added to them.
     pub fields: &'static [Field],
-    /// Keys that its counterpart elsewhere has but that have no effect here, with the reason. A reason
-    /// that begins with `write` names the key that takes its place.
+    /// Keys that its counterpart elsewhere has but that have no effect here, with the reason. A
+    /// reason that begins with `write` names the key that takes its place.
     pub retired: &'static [(&'static str, &'static str)],
     /// A configuration that works, as TOML without the table's header.
     pub example: &'static str,

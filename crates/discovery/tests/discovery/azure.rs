@@ -92,7 +92,8 @@ impl Azure {
                 ok(page.to_string())
             }
             // The scale set `Flex` has flexible orchestration. Its own list of interfaces is a 404
-            // (issue 27341 of Azure/azure-cli), and its machines refer to it (`VirtualMachines_List`).
+            // (issue 27341 of Azure/azure-cli), and its machines refer to it
+            // (`VirtualMachines_List`).
             ("resourceGroups/shop/providers/Microsoft.Compute/virtualMachines", "2024-07-01") => {
                 let compute = "/subscriptions/sub/resourceGroups/shop/providers/Microsoft.Compute";
                 let machine = |name: &str, set: &str| {

@@ -47,8 +47,8 @@ fn has_fields(request: &Request, fields: &[(&str, &str)]) {
     }
 }
 
-/// "Access token request with a federated credential" in the client credentials flow of the Microsoft
-/// identity platform.
+/// "Access token request with a federated credential" in the client credentials flow of the
+/// Microsoft identity platform.
 fn entra(request: &Request) -> Reply {
     has_fields(
         request,

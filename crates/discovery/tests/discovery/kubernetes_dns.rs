@@ -1,4 +1,5 @@
-//! `kubernetes_dns`, and `dns` in a pod, with the records of `docs/specification.md` in kubernetes/dns.
+//! `kubernetes_dns`, and `dns` in a pod, with the records of `docs/specification.md` in
+//! kubernetes/dns.
 
 use trunkline_discovery::Report;
 use trunkline_discovery::config::BuildCx;

@@ -11,7 +11,8 @@ use crate::{
     map::Sorted,
 };
 
-/// Erlang's `=:=`: an integer never equals a float, and `0.0` is not `-0.0` (as in OTP 27 and newer).
+/// Erlang's `=:=`: an integer never equals a float, and `0.0` is not `-0.0` (as in OTP 27 and
+/// newer).
 impl PartialEq for Term {
     fn eq(&self, other: &Self) -> bool {
         compare(self, other, equality) == Ordering::Equal

@@ -194,7 +194,8 @@ fn map_set(mut walk: Walk<'_>) -> Option<(Walk<'_>, Set)> {
     Some((map, Set { keys, end }))
 }
 
-/// An element of a packed list. Unlike serde's `U8Deserializer`, it also fills options and newtypes.
+/// An element of a packed list. Unlike serde's `U8Deserializer`, it also fills options and
+/// newtypes.
 struct Byte {
     value: u8,
     depth: u8,

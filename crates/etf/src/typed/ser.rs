@@ -60,8 +60,8 @@ fn into_struct(module: &str, fields: &Term) -> Result {
     Ok(Term::map(fields.iter().chain([name])))
 }
 
-/// serde passes the names in a program as the unsized `str`, and its data as sized types. Data stays
-/// a binary, because atoms made from it would fill the peer's atom table.
+/// serde passes the names in a program as the unsized `str`, and its data as sized types. Data
+/// stays a binary, because atoms made from it would fill the peer's atom table.
 const fn is_name<T: ?Sized>() -> bool {
     size_of::<&T>() == size_of::<&str>()
 }

@@ -6,8 +6,8 @@ use serde_core::{Deserialize, Deserializer, de::Visitor};
 
 pub(super) const STRICT: &str = "$trunkline::Strict";
 
-/// Reads a `T` in strict mode: `nil`, `undefined`, `true` and `false` are not read as strings. Without it,
-/// `%User{name: nil}` gives the name `"nil"`.
+/// Reads a `T` in strict mode: `nil`, `undefined`, `true` and `false` are not read as strings.
+/// Without it, `%User{name: nil}` gives the name `"nil"`.
 ///
 /// ```
 /// use trunkline_etf::{Strict, from_term, term};

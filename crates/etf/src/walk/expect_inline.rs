@@ -70,7 +70,8 @@ impl<'a> Walk<'a> {
         self.rest.len()
     }
 
-    /// The cursor at an earlier [`position`](Self::position). Only for a walk over a whole `RawTerm`.
+    /// The cursor at an earlier [`position`](Self::position). Only for a walk over a whole
+    /// `RawTerm`.
     #[cold]
     pub(crate) fn at(&self, position: usize) -> Self {
         let bytes = self.raw.bytes();

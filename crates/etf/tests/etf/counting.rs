@@ -31,7 +31,8 @@ struct Counting;
 #[global_allocator]
 static COUNTING: Counting = Counting;
 
-// SAFETY: everything is passed on to the system's allocator unchanged; the counters do not allocate.
+// SAFETY: everything is passed on to the system's allocator unchanged; the counters do not
+// allocate.
 #[allow(unsafe_code, reason = "an allocator that counts cannot be had without")]
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

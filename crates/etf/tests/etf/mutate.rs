@@ -1,7 +1,7 @@
 //! Damages bytes, in the same way for the same seed.
 
-/// The seeds of a test with this many cases. They count up from `TEST_SEED`, or from 1. Each is printed, and `TRUNKLINE_SEED` runs
-/// only that one.
+/// The seeds of a test with this many cases. They count up from `TEST_SEED`, or from 1. Each is
+/// printed, and `TRUNKLINE_SEED` runs only that one.
 pub(crate) fn seeds(cases: usize) -> impl Iterator<Item = u64> {
     let number = |name| std::env::var(name).ok().map(|text| text.parse().unwrap());
     let (first, cases) = match number("TRUNKLINE_SEED") {

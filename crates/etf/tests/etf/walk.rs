@@ -60,7 +60,8 @@ impl<'a> Visit<'a> for Shown {
 
 #[test]
 fn every_form_of_a_value_has_the_method_of_its_kind() {
-    // A cached atom, an atom in Latin-1, an old float, a large tuple, a small integer as a bignum, an empty string.
+    // A cached atom, an atom in Latin-1, an old float, a large tuple, a small integer as a bignum,
+    // an empty string.
     let forms: [&[u8]; 6] = [
         &[82, 0],
         &[115, 1, b'a'],

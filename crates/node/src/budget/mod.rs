@@ -1,17 +1,20 @@
-//! Limits the memory for queued messages from other nodes, and throttles the connections that exceed it.
+//! Limits the memory for queued messages from other nodes, and throttles the connections that
+//! exceed it.
 //!
-//! Each node has an account that counts the queued bytes that it sent. A message counts while it is in a mailbox, also
-//! after its process has skipped it. Answers to calls count too, exit reasons do not. A [`Charge`] travels with each
-//! message and is given back when a process receives the message or the message is dropped. Bytes of incomplete
-//! messages ([`Account::unfinished`]) count towards the limit, but not on any node's account.
+//! Each node has an account that counts the queued bytes that it sent. A message counts while it is
+//! in a mailbox, also after its process has skipped it. Answers to calls count too, exit reasons do
+//! not. A [`Charge`] travels with each message and is given back when a process receives the
+//! message or the message is dropped. Bytes of incomplete messages ([`Account::unfinished`]) count
+//! towards the limit, but not on any node's account.
 //!
-//! While the sum exceeds the limit, the node throttles the connections of peers above their fair share: it pauses
-//! between two reads. The pause grows with the excess, see [`pause`]. A flood that no process receives comes to a near
-//! stop beyond twice the limit. All other connections are read at full speed.
+//! While the sum exceeds the limit, the node throttles the connections of peers above their fair
+//! share: it pauses between two reads. The pause grows with the excess, see [`pause`]. A flood that
+//! no process receives comes to a near stop beyond twice the limit. All other connections are read
+//! at full speed.
 //!
-//! Every pause ends. Mailboxes have no limit in Erlang, and a process may wait for a message that is queued behind the
-//! flood. Ticks go on during a pause: this node still sends its own, and does not count unread ticks as the peer's
-//! silence.
+//! Every pause ends. Mailboxes have no limit in Erlang, and a process may wait for a message that
+//! is queued behind the flood. Ticks go on during a pause: this node still sends its own, and does
+//! not count unread ticks as the peer's silence.
 
 #[cfg(test)]
 mod tests;
@@ -32,7 +35,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The longest pause between two reads: 6 MiB a day.
 const LONGEST: Duration = Duration::from_secs(3600);
 
-/// A throttled connection recalculates its pause this often, because processes may have received messages.
+/// A throttled connection recalculates its pause this often, because processes may have received
+/// messages.
 const LOOK: Duration = Duration::from_millis(50);
 
 /// The memory limit of a node for all its peers together.
@@ -44,8 +48,8 @@ pub(crate) struct Budget {
     accounts: Mutex<HashMap<Atom, Weak<Account>>>,
 }
 
-/// Counts the queued bytes that one node sent. The account exists while the node is connected or any of them are queued.
-/// The node's next connection continues with it.
+/// Counts the queued bytes that one node sent. The account exists while the node is connected or
+/// any of them are queued. The node's next connection continues with it.
 #[derive(Debug)]
 pub(crate) struct Account {
     budget: Arc<Budget>,
@@ -62,9 +66,9 @@ pub(crate) struct Charge {
     bytes: usize,
 }
 
-/// The pause between two reads. It doubles with each eighth of the limit by which the sum exceeds the limit. With the
-/// default limit of 1 GiB, a flood adds the first eighth in 5 seconds. It reaches twice the limit after 22 minutes and
-/// 2.5 times the limit after 6 hours.
+/// The pause between two reads. It doubles with each eighth of the limit by which the sum exceeds
+/// the limit. With the default limit of 1 GiB, a flood adds the first eighth in 5 seconds. It
+/// reaches twice the limit after 22 minutes and 2.5 times the limit after 6 hours.
 fn pause(excess: usize, limit: usize) -> Duration {
     let doubled = u32::try_from(excess / (limit / 8).max(1)).unwrap_or(u32::MAX);
     let times = 1_u32.checked_shl(doubled).unwrap_or(u32::MAX);
@@ -142,7 +146,8 @@ impl Account {
 
     /// Whether the node's connections are throttled.
     pub(crate) fn is_over(&self) -> bool {
-        // Each node that is connected or has queued messages has an account, and the same share of the limit.
+        // Each node that is connected or has queued messages has an account, and the same share of
+        // the limit.
         let share = || self.budget.limit / lock(&self.budget.accounts).len().max(1);
         self.budget.excess() > 0 && self.held() > share()
     }

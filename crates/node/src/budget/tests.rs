@@ -42,8 +42,8 @@ async fn a_flood_slows_down_beyond_twice_the_limit() {
     assert!((2 * limit..3 * limit).contains(&hour), "{hour}");
 }
 
-/// The pause would last an hour. After a second a process receives most of the messages, and the pause ends within
-/// [`LOOK`].
+/// The pause would last an hour. After a second a process receives most of the messages, and the
+/// pause ends within [`LOOK`].
 #[tokio::test(start_paused = true)]
 async fn a_long_pause_gets_shorter_when_less_waits() {
     let budget = Budget::new(16_000);

@@ -1,7 +1,8 @@
 //! Writes the send queue to the socket.
 //!
-//! Usually the connection's task writes. A process that answers the last received message writes its answer itself,
-//! which saves waking the task. Usually no other message follows that could share a system call with the answer.
+//! Usually the connection's task writes. A process that answers the last received message writes
+//! its answer itself, which saves waking the task. Usually no other message follows that could
+//! share a system call with the answer.
 
 use std::io::{self, IoSlice};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,20 +15,20 @@ use crate::socket::limit_unsent;
 use crate::transport::WriteHalf;
 use crate::wakers::Wakers;
 
-/// The writer yields after this many bytes, so that other processes can queue small messages between the fragments of a
-/// large one.
+/// The writer yields after this many bytes, so that other processes can queue small messages
+/// between the fragments of a large one.
 const TURN: usize = 64 << 10;
 
-/// The same while no small messages are expected between large ones. A portion then has 1 MiB, which takes one system
-/// call if the socket has room.
+/// The same while no small messages are expected between large ones. A portion then has 1 MiB,
+/// which takes one system call if the socket has room.
 const TURN_ALONE: usize = 1 << 20;
 
-/// At most 64 segments go into one system call (`IOV_MAX` is 1024). They hold 2 MiB of large binaries in fragments of
-/// 64 KiB.
+/// At most 64 segments go into one system call (`IOV_MAX` is 1024). They hold 2 MiB of large
+/// binaries in fragments of 64 KiB.
 const SEGMENTS: usize = 64;
 
-/// The writing side of the socket. Its lock is held during each flush, so that bytes are written in the order of the
-/// queue. It is never held while a task waits.
+/// The writing side of the socket. Its lock is held during each flush, so that bytes are written in
+/// the order of the queue. It is never held while a task waits.
 #[derive(Debug, Default)]
 pub(super) struct Output(Mutex<State>);
 
@@ -36,8 +37,8 @@ struct State {
     /// `None` before the task of the connection has started, and after its end.
     stream: Option<Arc<WriteHalf>>,
     portion: Portion,
-    /// Whether no small messages are expected between large ones. The socket buffer is then limited only by the
-    /// system's own settings.
+    /// Whether no small messages are expected between large ones. The socket buffer is then limited
+    /// only by the system's own settings.
     alone: bool,
 }
 
@@ -70,8 +71,8 @@ impl Output {
         flush(self.lock(), queue)
     }
 
-    /// Flushes from the task of a sender. False: bytes may be left, and the connection's task has to write them. This
-    /// is also the result if another task is writing now.
+    /// Flushes from the task of a sender. False: bytes may be left, and the connection's task has
+    /// to write them. This is also the result if another task is writing now.
     pub(super) fn flush_now(&self, queue: &Queue) -> bool {
         let state = self.0.try_lock();
         state.is_ok_and(|state| matches!(flush(state, queue), Ok(Flushed::All)))

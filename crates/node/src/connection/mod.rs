@@ -1,4 +1,5 @@
-//! One live connection to a node. Processes fill its send queue, and its task reads and writes the socket.
+//! One live connection to a node. Processes fill its send queue, and its task reads and writes the
+//! socket.
 
 mod error;
 mod flush;
@@ -59,7 +60,8 @@ pub(crate) struct Connection {
     begun: Instant,
     queue: Queue,
     output: Output,
-    /// Set when the last read brought a single message. The next message sent is usually its answer.
+    /// Set when the last read brought a single message. The next message sent is usually its
+    /// answer.
     expects_answer: AtomicBool,
     /// The peer's `net_ticktime` in nanoseconds.
     tick_time: AtomicU64,
@@ -86,7 +88,8 @@ pub(crate) struct Settings {
 }
 
 impl Connection {
-    /// Creates a connection after its handshake. It neither reads nor writes before [`run`](Self::run).
+    /// Creates a connection after its handshake. It neither reads nor writes before
+    /// [`run`](Self::run).
     pub(crate) fn new(
         info: Connected,
         number: u64,
@@ -135,15 +138,16 @@ impl Connection {
         self.info.flags.contains(Flags::ALIAS)
     }
 
-    /// Whether the peer supports monitors. If it doesn't, a process that monitors one of its processes is notified only
-    /// of the end of the connection, as in OTP (`erts_dsig_send_monitor`).
+    /// Whether the peer supports monitors. If it doesn't, a process that monitors one of its
+    /// processes is notified only of the end of the connection, as in OTP
+    /// (`erts_dsig_send_monitor`).
     pub(crate) fn knows_monitors(&self) -> bool {
         let both = Flags::DIST_MONITOR | Flags::DIST_MONITOR_NAME;
         self.info.flags.contains(both)
     }
 
-    /// Whether the peer is hidden, so that `nodes()` leaves it out. If one node gave the other its name, each is hidden
-    /// from the other.
+    /// Whether the peer is hidden, so that `nodes()` leaves it out. If one node gave the other its
+    /// name, each is hidden from the other.
     pub(crate) fn is_hidden(&self) -> bool {
         !self.info.peer_flags.contains(Flags::PUBLISHED)
     }
@@ -173,26 +177,28 @@ impl Connection {
         self.task.wake();
     }
 
-    /// Closes the connection after a flush. The writer writes the queue and closes its side, and the connection ends
-    /// when the peer closes the other side. From now on senders get [`SendError::NotConnected`].
+    /// Closes the connection after a flush. The writer writes the queue and closes its side, and
+    /// the connection ends when the peer closes the other side. From now on senders get
+    /// [`SendError::NotConnected`].
     pub(crate) fn close(&self) {
         let mut wakers = Wakers::default();
-        // In this order: once `closing` is set, the writer takes an empty queue as the end of the stream.
+        // In this order: once `closing` is set, the writer takes an empty queue as the end of the
+        // stream.
         self.queue.close(&mut wakers);
         self.closing.store(true, Ordering::Release);
         self.wake_writer();
         wakers.wake();
     }
 
-    /// How many bytes are not sent yet, or were not sent before the connection ended. A portion that is being written
-    /// counts in full.
+    /// How many bytes are not sent yet, or were not sent before the connection ended. A portion
+    /// that is being written counts in full.
     pub(crate) fn unsent(&self) -> usize {
         let unsent = self.unsent.get().copied();
         unsent.unwrap_or_else(|| self.queue.lock().out.queued())
     }
 
-    /// Cleans up after the connection's task, and returns the reason of its end. Drops all queued messages, because a
-    /// pending call may still hold the connection's `Arc`.
+    /// Cleans up after the connection's task, and returns the reason of its end. Drops all queued
+    /// messages, because a pending call may still hold the connection's `Arc`.
     fn finish(&self, found: DownReason, wakers: &mut Wakers) -> DownReason {
         self.stopped.store(true, Ordering::Release);
         self.queue.close(wakers);
@@ -236,8 +242,8 @@ impl Connection {
         trunkline_proto::Instant::at(self.begun.elapsed())
     }
 
-    /// Converts to the clock's time. `None`: out of the clock's range, which can happen because the peer chooses its
-    /// tick time.
+    /// Converts to the clock's time. `None`: out of the clock's range, which can happen because the
+    /// peer chooses its tick time.
     fn moment(&self, at: trunkline_proto::Instant) -> Option<Instant> {
         self.begun.checked_add(at.since_start())
     }
@@ -272,8 +278,8 @@ fn nanos(time: Duration) -> u64 {
 }
 
 impl DownReason {
-    /// A reset counts as closed by the peer. When a process dies with unread data in a socket, its system sends a reset
-    /// instead of a normal end.
+    /// A reset counts as closed by the peer. When a process dies with unread data in a socket, its
+    /// system sends a reset instead of a normal end.
     fn of_io(why: &io::Error) -> Self {
         match why.kind() {
             io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => Self::Closed,

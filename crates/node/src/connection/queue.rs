@@ -14,7 +14,8 @@ use trunkline_proto::conn::{Outbound, Portion, PushError, Queued};
 use super::SendError;
 use crate::wakers::Wakers;
 
-/// A sender waits while more than 1 MiB is queued ahead of its message. OTP's `+zdbbl` has the same default.
+/// A sender waits while more than 1 MiB is queued ahead of its message. OTP's `+zdbbl` has the same
+/// default.
 pub(super) const BUSY: usize = 1 << 20;
 
 /// The send queue. Processes append messages, and the writer takes them out.
@@ -58,7 +59,8 @@ impl Queue {
     /// Appends messages. Also returns whether the queue was empty before.
     ///
     /// # Errors
-    /// [`SendError::NotConnected`] if the queue is closed, [`SendError::TooLarge`] if no frame can hold the message.
+    /// [`SendError::NotConnected`] if the queue is closed, [`SendError::TooLarge`] if no frame can
+    /// hold the message.
     pub(super) fn push(
         &self,
         is_message: bool,
@@ -81,7 +83,8 @@ impl Queue {
         self.busy.load(Ordering::Relaxed)
     }
 
-    /// Waits until at most [`BUSY`] bytes are ahead of the next message of `sender`, or the queue is closed.
+    /// Waits until at most [`BUSY`] bytes are ahead of the next message of `sender`, or the queue
+    /// is closed.
     pub(super) const fn room<'a>(&'a self, sender: &'a Pid) -> Room<'a> {
         Room {
             queue: self,
@@ -164,8 +167,8 @@ impl Future for Room<'_> {
             sends.came
         });
         let before = sends.waiting.insert(number, waker);
-        // `take` wakes senders only if this flag is set. `push` may not have set it, because a tick lengthens the queue
-        // too.
+        // `take` wakes senders only if this flag is set. `push` may not have set it, because a tick
+        // lengthens the queue too.
         self.queue.busy.store(true, Ordering::Relaxed);
         drop(sends);
         // Dropped after the lock is released, because a waker may run any code of the program.

@@ -16,12 +16,13 @@ use crate::budget::Charge;
 use crate::events::DownReason;
 use crate::transport::ReadHalf;
 
-/// The reader yields after this many bytes, so that the receivers of the messages can run. If a peer writes faster than
-/// the reader reads, the socket always has more data, and the reader never has to wait for it.
+/// The reader yields after this many bytes, so that the receivers of the messages can run. If a
+/// peer writes faster than the reader reads, the socket always has more data, and the reader never
+/// has to wait for it.
 const TURN: usize = 64 << 10;
 
-/// A throttled reader reads at least 4 KiB between two pauses. The header of a fragment is a read of its own, and would
-/// otherwise cost a whole pause.
+/// A throttled reader reads at least 4 KiB between two pauses. The header of a fragment is a read
+/// of its own, and would otherwise cost a whole pause.
 const PAUSE_AFTER: usize = 4 << 10;
 
 /// How often a paused reader releases unused memory and checks whether the peer is gone.
@@ -50,7 +51,8 @@ pub(super) async fn run<R: Receive>(
     let mut unfinished = connection.account.unfinished();
     loop {
         match receiver.receive(connection, &mut inbound, &mut memory) {
-            // Yields before it reads on in a large message, so that the receiver of a small one can answer first.
+            // Yields before it reads on in a large message, so that the receiver of a small one can
+            // answer first.
             Ok(small) if small && inbound.is_within_large() => turn = TURN,
             Ok(_) => {}
             Err(why) => return why,
@@ -60,7 +62,8 @@ pub(super) async fn run<R: Receive>(
         unfinished.set(inbound.held());
         if since_pause >= PAUSE_AFTER && connection.account.is_over() {
             since_pause = 0;
-            // Boxed, because pauses are rare. Otherwise every connection would reserve memory for one.
+            // Boxed, because pauses are rare. Otherwise every connection would reserve memory for
+            // one.
             let pause = pause(connection, &stream, &mut inbound, &mut unfinished);
             Box::pin(pause).await;
         }
@@ -74,8 +77,8 @@ pub(super) async fn run<R: Receive>(
         let due = inbound.poll_timeout();
         timer.set(due.and_then(|due| connection.moment(due)));
         tokio::select! {
-            // Reads first. After this process was suspended both may be ready, and received data proves that the peer is
-            // alive.
+            // Reads first. After this process was suspended both may be ready, and received data
+            // proves that the peer is alive.
             biased;
             read = stream.read_buf(inbound.read_buf()) => match read {
                 Ok(0) => return DownReason::Closed,
@@ -98,8 +101,9 @@ pub(super) async fn run<R: Receive>(
     }
 }
 
-/// Throttles the connection: reads nothing until its account allows the next read. A closing connection is not
-/// throttled, because the reader sees that the peer has closed only after it has read everything that the peer sent.
+/// Throttles the connection: reads nothing until its account allows the next read. A closing
+/// connection is not throttled, because the reader sees that the peer has closed only after it has
+/// read everything that the peer sent.
 async fn pause(
     connection: &Connection,
     stream: &ReadHalf,
@@ -116,7 +120,8 @@ async fn pause(
         inbound.give_back(connection.now());
         unfinished.set(inbound.held());
         if stream.is_read_closed() {
-            // The peer sends nothing more. Closing ends the pause, and the reader reads what has already arrived.
+            // The peer sends nothing more. Closing ends the pause, and the reader reads what has
+            // already arrived.
             connection.close();
         }
     }

@@ -15,7 +15,8 @@ use crate::events::DownReason;
 use crate::transport::Transport;
 use crate::wakers::Wakers;
 
-/// Receives the messages of connections and the news of their end. So connections don't depend on the router.
+/// Receives the messages of connections and the news of their end. So connections don't depend on
+/// the router.
 pub(crate) trait Receive: Send + Sync + 'static {
     /// State of the receiver that a connection keeps between two reads.
     type Memory: Default + Send;
@@ -39,7 +40,8 @@ pub(crate) trait Receive: Send + Sync + 'static {
 }
 
 impl Connection {
-    /// Reads and writes until the connection ends. Then it always calls [`Receive::ended`], even after a panic.
+    /// Reads and writes until the connection ends. Then it always calls [`Receive::ended`], even
+    /// after a panic.
     pub(crate) async fn run<R: Receive>(self: Arc<Self>, receiver: Arc<R>) {
         let mut end = End {
             connection: self,

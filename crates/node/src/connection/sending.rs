@@ -9,12 +9,13 @@ use trunkline_proto::control::Control;
 use super::{Connection, SendError};
 use crate::events::DownReason;
 
-/// Signals and answers to the peer's own requests don't wait for room. The connection ends when more than 256 MiB of
-/// them are queued, or twice `max_message_size` if that is more.
+/// Signals and answers to the peer's own requests don't wait for room. The connection ends when
+/// more than 256 MiB of them are queued, or twice `max_message_size` if that is more.
 const MAX_FORCED: usize = 256 << 20;
 
-/// A sender writes its answer itself only if at most 16 KiB are queued, the answer included. Otherwise the connection's
-/// task writes, so that the sender does not spend time on copying to the socket.
+/// A sender writes its answer itself only if at most 16 KiB are queued, the answer included.
+/// Otherwise the connection's task writes, so that the sender does not spend time on copying to the
+/// socket.
 const AT_ONCE: usize = 16 << 10;
 
 impl Connection {
@@ -30,7 +31,8 @@ impl Connection {
         self.push(Origin { from, waited: true }, None, control, payload)
     }
 
-    /// As [`send`](Self::send), with a signal ahead of the message. A call uses it to monitor the server first.
+    /// As [`send`](Self::send), with a signal ahead of the message. A call uses it to monitor the
+    /// server first.
     pub(crate) fn send_behind(
         &self,
         from: &Pid,
@@ -43,8 +45,8 @@ impl Connection {
         self.push(Origin { from, waited: true }, signal, control, payload)
     }
 
-    /// Queues a signal, or an answer to the peer's own request, without waiting for room. `from` is the sender if the
-    /// control message does not name it.
+    /// Queues a signal, or an answer to the peer's own request, without waiting for room. `from` is
+    /// the sender if the control message does not name it.
     pub(crate) fn force(
         &self,
         from: Option<&Pid>,
@@ -65,8 +67,8 @@ impl Connection {
     ) -> Result<(), SendError> {
         let is_message = !matches!(payload, Payload::None);
         let append = |out: &mut Outbound| {
-            // Reads the clock only if the queue is empty. Otherwise the queued messages show the peer that this node is
-            // alive, and no tick has to be postponed.
+            // Reads the clock only if the queue is empty. Otherwise the queued messages show the
+            // peer that this node is alive, and no tick has to be postponed.
             let empty = out.is_empty();
             let now = if empty {
                 self.now()
@@ -97,8 +99,8 @@ impl Connection {
         std::mem::take(&mut self.queue.lock().messages)
     }
 
-    /// Flushes the queue if the new message is probably the answer to the last received one. `bytes` are queued.
-    /// Returns whether everything is written.
+    /// Flushes the queue if the new message is probably the answer to the last received one.
+    /// `bytes` are queued. Returns whether everything is written.
     fn answers(&self, bytes: usize) -> bool {
         bytes <= AT_ONCE
             && self.expects_answer.load(Ordering::Relaxed)
@@ -106,14 +108,14 @@ impl Connection {
             && self.output.flush_now(&self.queue)
     }
 
-    /// Sets whether the last read brought a single message, so that the next message sent is probably its answer. Call
-    /// this before the receiver wakes.
+    /// Sets whether the last read brought a single message, so that the next message sent is
+    /// probably its answer. Call this before the receiver wakes.
     pub(crate) fn expect_answer(&self, expects: bool) {
         self.expects_answer.store(expects, Ordering::Relaxed);
     }
 
-    /// Waits until at most 1 MiB is queued ahead of the next message of `sender`, or the connection closes. Fragments
-    /// of other senders don't count, because senders take turns.
+    /// Waits until at most 1 MiB is queued ahead of the next message of `sender`, or the connection
+    /// closes. Fragments of other senders don't count, because senders take turns.
     pub(crate) async fn room(&self, sender: &Pid) {
         if self.queue.is_busy() {
             self.queue.room(sender).await;

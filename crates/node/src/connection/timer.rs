@@ -1,12 +1,13 @@
-//! A timer for a deadline that moves often. The reader and the writer of a connection have one each.
+//! A timer for a deadline that moves often. The reader and the writer of a connection have one
+//! each.
 
 use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::time::{Instant, Sleep, sleep};
 
-/// Fires at the earliest deadline that was set. Each message postpones the deadline, but the timer is not reset for
-/// that. So it may fire early, and its owner then checks what is due.
+/// Fires at the earliest deadline that was set. Each message postpones the deadline, but the timer
+/// is not reset for that. So it may fire early, and its owner then checks what is due.
 pub(super) struct Timer(Pin<Box<Sleep>>);
 
 /// 30 years, longer than any connection lives.

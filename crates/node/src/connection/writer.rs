@@ -13,8 +13,8 @@ use crate::transport::WriteHalf;
 /// Writes until the connection has to end, and returns the reason.
 pub(super) async fn run(connection: &Connection, stream: WriteHalf) -> DownReason {
     let failure = write(connection, stream).await;
-    // Usually the peer has closed the connection. Data that it sent before may still be unread, so the reader gets time
-    // to read it.
+    // Usually the peer has closed the connection. Data that it sent before may still be unread, so
+    // the reader gets time to read it.
     connection.close();
     sleep(LAST_READS).await;
     failure
@@ -33,12 +33,13 @@ async fn write(connection: &Connection, stream: WriteHalf) -> DownReason {
             timer.set(connection.tick_due());
         }
 
-        // Read before the flush. If it is true, the queue is already closed, and `Flushed::All` means that the last
-        // message is written.
+        // Read before the flush. If it is true, the queue is already closed, and `Flushed::All`
+        // means that the last message is written.
         let closes = connection.is_closing();
         match connection.output.flush(&connection.queue) {
             Ok(Flushed::All) if closes => {
-                // Closes this side. The reader goes on until the peer has read everything and closes its side.
+                // Closes this side. The reader goes on until the peer has read everything and
+                // closes its side.
                 drop(stream);
                 connection.output.close();
                 return pending().await;

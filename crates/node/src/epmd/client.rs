@@ -1,5 +1,6 @@
-//! Requests to a port mapper, each on its own connection. Every function takes the address of the mapper (port
-//! [`super::DEFAULT_PORT`] unless `ERL_EPMD_PORT` says otherwise) and a limit for the whole exchange.
+//! Requests to a port mapper, each on its own connection. Every function takes the address of the
+//! mapper (port [`super::DEFAULT_PORT`] unless `ERL_EPMD_PORT` says otherwise) and a limit for the
+//! whole exchange.
 
 use std::io;
 use std::net::SocketAddr;
@@ -61,7 +62,8 @@ pub async fn kill(addr: SocketAddr, limit: Duration) -> Result<bool, QueryError>
 /// Unregisters a node by force.
 ///
 /// # Errors
-/// [`QueryError::Closed`] when the mapper has no relaxed command check, [`QueryError::NotRegistered`], or why there is no answer.
+/// [`QueryError::Closed`] when the mapper has no relaxed command check,
+/// [`QueryError::NotRegistered`], or why there is no answer.
 pub async fn stop(addr: SocketAddr, alive: &str, limit: Duration) -> Result<(), QueryError> {
     let request = Request::Stop {
         alive: alive.to_owned(),
@@ -107,8 +109,8 @@ impl Held {
         socket::ended(&mut self.stream).await;
     }
 
-    /// Gives the name back, and waits until it is free: then the mapper closes the connection. The name is also free
-    /// when the mapper has ended, so there is no error.
+    /// Gives the name back, and waits until it is free: then the mapper closes the connection. The
+    /// name is also free when the mapper has ended, so there is no error.
     pub async fn release(mut self) {
         if self.stream.shutdown().await.is_ok() {
             self.lost().await;
@@ -187,8 +189,8 @@ impl QueryError {
 
 type Decode<T> = fn(&[u8]) -> Result<Option<(T, usize)>, EpmdError>;
 
-/// Sends one request and reads until `decode` has a whole answer. Returns the connection too, which may hold a
-/// registration.
+/// Sends one request and reads until `decode` has a whole answer. Returns the connection too, which
+/// may hold a registration.
 async fn exchange<T>(
     addr: SocketAddr,
     request: &Request,

@@ -16,13 +16,16 @@ use trunkline_proto::epmd::{MAX_NAME, Request, Then};
 use super::table::Table;
 use crate::socket;
 
-/// At most this many clients wait on one listener. A further one closes the oldest. Registered nodes are not limited.
+/// At most this many clients wait on one listener. A further one closes the oldest. Registered
+/// nodes are not limited.
 const MAX_WAITING: usize = 512;
 
-/// The longest request that OTP's epmd accepts: an ALIVE2_REQ with the longest name, and an extra field of the same length.
+/// The longest request that OTP's epmd accepts: an ALIVE2_REQ with the longest name, and an extra
+/// field of the same length.
 const MAX_REQUEST: usize = 15 + 2 * MAX_NAME;
 
-/// When no file descriptor is left, clients that have waited this long are closed. A request takes one round trip.
+/// When no file descriptor is left, clients that have waited this long are closed. A request takes
+/// one round trip.
 const IDLE: Duration = Duration::from_millis(100);
 
 pub(super) struct Listener {

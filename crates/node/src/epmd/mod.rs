@@ -1,4 +1,5 @@
-//! EPMD, the port mapper: a [`client`], and a [`server`] that nodes of every kind can register with.
+//! EPMD, the port mapper: a [`client`], and a [`server`] that nodes of every kind can register
+//! with.
 
 pub mod client;
 mod listener;

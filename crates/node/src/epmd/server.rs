@@ -64,7 +64,8 @@ pub struct Stats {
     pub evicted: u64,
 }
 
-/// A running port mapper; it ends, with all its registrations, when this is dropped. Other hosts can only look up and list names.
+/// A running port mapper; it ends, with all its registrations, when this is dropped. Other hosts
+/// can only look up and list names.
 #[derive(Debug)]
 pub struct Server {
     table: Arc<Table>,
@@ -92,7 +93,8 @@ impl Server {
         Self::from_listeners(listeners.collect::<io::Result<_>>()?, options)
     }
 
-    /// Serves on sockets that are already bound, such as those from systemd. Must be called inside a tokio runtime.
+    /// Serves on sockets that are already bound, such as those from systemd. Must be called inside
+    /// a tokio runtime.
     ///
     /// # Errors
     /// When one of them is not a TCP listener, or no file descriptor is left.

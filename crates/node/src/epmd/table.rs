@@ -28,7 +28,8 @@ struct State {
     registry: Registry,
     /// The connection of each registration, by its id.
     held: FxHashMap<u64, TcpStream>,
-    /// Watches `held`. A task and a tokio socket for each name would take several times the memory of its entry.
+    /// Watches `held`. A task and a tokio socket for each name would take several times the memory
+    /// of its entry.
     poll: Poll,
     stats: Stats,
 }

@@ -14,12 +14,12 @@ use crate::Family;
 use crate::epmd::client;
 use crate::socket::{self, DialError};
 
-/// The limit for extra requests that only make a reason clearer: which nodes are registered, and whether the port is
-/// open on the other address family.
+/// The limit for extra requests that only make a reason clearer: which nodes are registered, and
+/// whether the port is open on the other address family.
 pub(super) const DETAIL_LIMIT: Duration = Duration::from_secs(1);
 
-/// How long a node that ends may stay registered after it has closed its port. It is some milliseconds, and more on a
-/// busy machine.
+/// How long a node that ends may stay registered after it has closed its port. It is some
+/// milliseconds, and more on a busy machine.
 const ENDING: Duration = Duration::from_secs(1);
 
 /// Addresses of a node and the port that it listens on.
@@ -67,7 +67,8 @@ impl Location {
         }
     }
 
-    /// Explains why the port is closed on `ip`, if the node listens on the other address family only.
+    /// Explains why the port is closed on `ip`, if the node listens on the other address family
+    /// only.
     async fn listens_elsewhere(&self, ip: IpAddr) -> Option<String> {
         let family = Family::of(ip);
         let mut others = self.addresses.other_family.clone();
@@ -80,8 +81,8 @@ impl Location {
             let other = Family::of(open.ip());
             return Some(format!("the node's port {open} is open on {other} only"));
         }
-        // A node is registered as long as it runs, and by default it listens on IPv4 only. So a closed port on IPv6 has
-        // that cause.
+        // A node is registered as long as it runs, and by default it listens on IPv4 only. So a
+        // closed port on IPv6 has that cause.
         let all_v6 = self.addresses.usable.iter().all(IpAddr::is_ipv6);
         (all_v6 && self.is_registered_later(ip).await).then(|| {
             format!(
@@ -91,7 +92,8 @@ impl Location {
         })
     }
 
-    /// Whether the node is still registered with this port after [`ENDING`]. A node that ends closes its port first.
+    /// Whether the node is still registered with this port after [`ENDING`]. A node that ends
+    /// closes its port first.
     async fn is_registered_later(&self, ip: IpAddr) -> bool {
         let Some(Registered { alive, epmd_port }) = &self.registered else {
             return false;
@@ -119,8 +121,8 @@ async fn dial(
     .await
 }
 
-/// Runs all attempts at once, so that an address family without a route does not delay the other. Returns the first
-/// success, or all failures.
+/// Runs all attempts at once, so that an address family without a route does not delay the other.
+/// Returns the first success, or all failures.
 pub(super) async fn first_success<T, E>(
     attempts: impl Iterator<Item = impl Future<Output = Result<T, E>>>,
 ) -> Result<T, Vec<E>> {

@@ -10,8 +10,8 @@ use trunkline_proto::{NodeName, Reason, Step};
 
 use crate::Target;
 
-/// Resolves the hosts of node names. The default, [`SystemResolver`], asks the operating system. Implement this to use
-/// another resolver, as in a static binary or a test.
+/// Resolves the hosts of node names. The default, [`SystemResolver`], asks the operating system.
+/// Implement this to use another resolver, as in a static binary or a test.
 pub trait Resolve: Send + Sync + std::fmt::Debug {
     /// Every address of `host`, in order of preference. An empty list means that the name exists
     /// and has no address.

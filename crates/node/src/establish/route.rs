@@ -1,7 +1,8 @@
-//! The steps to a connection before the handshake: resolve, EPMD, port, TLS. Probes and dials both use them.
+//! The steps to a connection before the handshake: resolve, EPMD, port, TLS. Probes and dials both
+//! use them.
 //!
-//! Rare parts (several addresses, TLS, the search for a reason) are boxed where they are awaited. Otherwise the future
-//! of a dial has 30 KB, and it is copied several times before it runs.
+//! Rare parts (several addresses, TLS, the search for a reason) are boxed where they are awaited.
+//! Otherwise the future of a dial has 30 KB, and it is copied several times before it runs.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -50,7 +51,8 @@ impl Route {
         steps.watch(Step::Resolve, found).await
     }
 
-    /// The node's port: the known one, or the one that EPMD gives on the first address that answers.
+    /// The node's port: the known one, or the one that EPMD gives on the first address that
+    /// answers.
     pub(crate) async fn locate(
         &self,
         target: &Target,
@@ -87,7 +89,8 @@ impl Route {
         steps.watch(Step::Port, location.open(deadline)).await
     }
 
-    /// Runs the TLS handshake, if this node uses TLS. The result is ready for the handshake of nodes.
+    /// Runs the TLS handshake, if this node uses TLS. The result is ready for the handshake of
+    /// nodes.
     pub(crate) async fn secure(
         &self,
         stream: TcpStream,
@@ -140,8 +143,8 @@ impl Route {
     }
 }
 
-/// Looks for the node in the list of all registered ones: it may have registered after the first request, as nodes do
-/// that start together. Otherwise the reason shows the list.
+/// Looks for the node in the list of all registered ones: it may have registered after the first
+/// request, as nodes do that start together. Otherwise the reason shows the list.
 async fn find_in_names(addr: SocketAddr, alive: &str) -> Result<u16, Reason> {
     let names = client::names(addr, DETAIL_LIMIT).await.unwrap_or_default();
     if let Some(entry) = names.iter().find(|entry| entry.alive == alive) {

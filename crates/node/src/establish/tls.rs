@@ -18,8 +18,8 @@ use crate::establish::handshake::Framed;
 use crate::socket;
 use crate::transport::{Session, Transport};
 
-/// How long a called node may be silent before a second connection asks whether it speaks plain text. An OTP node loads
-/// its TLS modules at the first handshake.
+/// How long a called node may be silent before a second connection asks whether it speaks plain
+/// text. An OTP node loads its TLS modules at the first handshake.
 const PATIENCE: Duration = Duration::from_millis(1500);
 
 const CLOSED: Reason = Reason::Closed { step: Step::Tls };
@@ -64,7 +64,8 @@ pub(crate) async fn connect(
     Ok(session.into())
 }
 
-/// Runs the handshake with a caller. `allowed` are the hosts of the allow-list, empty when there is none.
+/// Runs the handshake with a caller. `allowed` are the hosts of the allow-list, empty when there is
+/// none.
 pub(crate) async fn accept(
     tls: &Tls,
     stream: TcpStream,
@@ -108,8 +109,8 @@ pub(crate) fn of_io(why: &io::Error) -> Option<Reason> {
 
 /// Whether a node answers there in plain text. It learns the name `me` only.
 ///
-/// A plain node reads the start of a TLS handshake as the length of a long message, and waits for the rest. It answers a
-/// plain name on a second connection at once.
+/// A plain node reads the start of a TLS handshake as the length of a long message, and waits for
+/// the rest. It answers a plain name on a second connection at once.
 async fn speaks_plain(addr: SocketAddr, me: &NodeName, peer: &NodeName, deadline: Instant) -> bool {
     let Ok(stream) = socket::dial(addr, left(deadline)).await else {
         return false;

@@ -1,10 +1,13 @@
-//! Merges two partitions after a node of each has connected to the other. Both nodes send the same messages:
+//! Merges two partitions after a node of each has connected to the other. Both nodes send the same
+//! messages:
 //!
 //! 1. `init_connect`, with a tag that the other side repeats in later messages.
-//! 2. `lock_set`, after locking all nodes of their own partition. `false` makes the other side unlock and retry.
+//! 2. `lock_set`, after locking all nodes of their own partition. `false` makes the other side
+//!    unlock and retry.
 //! 3. `exchange`, with all their names. The node with the smaller name resolves conflicts.
 //! 4. `resolved`, with the outcome and the nodes of their partition.
-//! 5. `new_nodes` to their own partition, whose nodes connect to the new ones and send them `in_sync`.
+//! 5. `new_nodes` to their own partition, whose nodes connect to the new ones and send them
+//!    `in_sync`.
 //!
 //! `init_connect_ack` is neither sent nor read: ADR 17 says why.
 
@@ -182,7 +185,8 @@ impl State {
         })
     }
 
-    /// The locker has tried to lock this partition. It keeps the lock as long as there is an exchange.
+    /// The locker has tried to lock this partition. It keeps the lock as long as there is an
+    /// exchange.
     pub(super) fn locked(&mut self, partner: &Partner, is_set: bool) -> Option<()> {
         let node = &partner.locker.node;
         let join = self
@@ -313,8 +317,8 @@ impl State {
         self.apply(ops);
     }
 
-    /// OTP resolves a conflict by an rpc to the node of its own partition's process. That fails on a Rust node. OTP then
-    /// gives the name to the other process and kills neither.
+    /// OTP resolves a conflict by an rpc to the node of its own partition's process. That fails on
+    /// a Rust node. OTP then gives the name to the other process and kills neither.
     fn kill_losers(&mut self, ops: &[Op]) {
         for op in ops {
             if let Op::Insert(winner) = op

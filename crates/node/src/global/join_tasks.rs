@@ -82,7 +82,8 @@ impl Server {
         Ok(())
     }
 
-    /// As in OTP, the method of this partition's entry decides, and the other entry wins if the method cannot be run.
+    /// As in OTP, the method of this partition's entry decides, and the other entry wins if the
+    /// method cannot be run.
     async fn resolve(&self, ours: Entry, theirs: Entry) -> Op {
         if ours.method == wire::default_method() {
             let (winner, loser) = if theirs.pid.node < ours.pid.node {

@@ -14,10 +14,11 @@ use super::server::Server;
 use super::state::State;
 use crate::Process;
 
-/// A lock on the nodes that were connected when it was taken: [`Global::lock`](super::Global::lock). Dropping it
-/// releases it in the background.
+/// A lock on the nodes that were connected when it was taken:
+/// [`Global::lock`](super::Global::lock). Dropping it releases it in the background.
 ///
-/// As in OTP, a node that loses its connection to this one forgets the lock, and the holder is not told.
+/// As in OTP, a node that loses its connection to this one forgets the lock, and the holder is not
+/// told.
 #[must_use = "the lock is released when this is dropped"]
 pub struct Lock {
     server: Arc<Server>,
@@ -103,8 +104,8 @@ impl Server {
         }))
     }
 
-    /// Locks all nodes or none. As in OTP, the partition's node with the greatest name is first, so that one of several
-    /// competitors wins. Nodes that join meanwhile are locked too.
+    /// Locks all nodes or none. As in OTP, the partition's node with the greatest name is first, so
+    /// that one of several competitors wins. Nodes that join meanwhile are locked too.
     pub(super) async fn set_lock(
         &self,
         id: Term,

@@ -1,6 +1,7 @@
 //! Names and locks for a whole cluster, shared with OTP's `global`.
 //!
-//! A [visible](crate::NodeBuilder::visible) node takes part from its start. On a hidden node, names and locks are local.
+//! A [visible](crate::NodeBuilder::visible) node takes part from its start. On a hidden node, names
+//! and locks are local.
 //!
 //! ```
 //! # #[tokio::main(flavor = "current_thread")]
@@ -23,15 +24,15 @@
 //! # }
 //! ```
 //!
-//! - **Mesh.** When two nodes connect, all nodes that they know connect to each other. A peer that runs with
-//!   `connect_all false` stays connected, and shares locks but neither names nor nodes.
-//! - **Conflicts.** If both sides have the same name, one process keeps it and the other is killed. Erlang code may
-//!   have registered its process with another rule.
-//! - **Partitions.** When two nodes lose their connection, the others disconnect from one or both, as with OTP's
-//!   `prevent_overlapping_partitions`. [`Node::disconnect`] counts as such a loss. [`Global::disconnect`] and
-//!   [`Node::shutdown`] leave the others connected.
-//! - **Limit.** A node keeps at most 512 MiB of names and locks, about a million. It ignores further names and refuses
-//!   further locks.
+//! - **Mesh.** When two nodes connect, all nodes that they know connect to each other. A peer that
+//!   runs with `connect_all false` stays connected, and shares locks but neither names nor nodes.
+//! - **Conflicts.** If both sides have the same name, one process keeps it and the other is killed.
+//!   Erlang code may have registered its process with another rule.
+//! - **Partitions.** When two nodes lose their connection, the others disconnect from one or both,
+//!   as with OTP's `prevent_overlapping_partitions`. [`Node::disconnect`] counts as such a loss.
+//!   [`Global::disconnect`] and [`Node::shutdown`] leave the others connected.
+//! - **Limit.** A node keeps at most 512 MiB of names and locks, about a million. It ignores
+//!   further names and refuses further locks.
 
 mod join;
 mod join_tasks;
@@ -74,20 +75,25 @@ impl Node {
     }
 }
 
-/// The names and locks of the cluster: [`Node::global`]. A cheap handle that does not keep the node running.
+/// The names and locks of the cluster: [`Node::global`]. A cheap handle that does not keep the node
+/// running.
 ///
-/// A name is any term. A `&str` is a binary, like `"leader"` in Elixir. `:leader` is `atom!("leader")`.
+/// A name is any term. A `&str` is a binary, like `"leader"` in Elixir. `:leader` is
+/// `atom!("leader")`.
 #[derive(Clone)]
 pub struct Global(Option<Arc<Server>>);
 
 impl Global {
-    /// Gives a process a name on all nodes, until it ends or is unregistered: `global:register_name/2`. Call
-    /// [`sync`](Self::sync) first after connecting, or a name that is in use shows up as a conflict.
+    /// Gives a process a name on all nodes, until it ends or is unregistered:
+    /// `global:register_name/2`. Call [`sync`](Self::sync) first after connecting, or a name that
+    /// is in use shows up as a conflict.
     ///
-    /// Waits for every node's answer. If the future is dropped, the name is registered on all nodes or on none.
+    /// Waits for every node's answer. If the future is dropped, the name is registered on all nodes
+    /// or on none.
     ///
     /// # Errors
-    /// When the name is taken, the process has a name already, the table is full, or the node has stopped.
+    /// When the name is taken, the process has a name already, the table is full, or the node has
+    /// stopped.
     pub async fn register(&self, name: impl Into<Term>, pid: &Pid) -> Result<(), GlobalError> {
         let entry = Entry {
             name: name.into(),
@@ -139,8 +145,9 @@ impl Global {
         names
     }
 
-    /// Waits until it gets the lock on this node and all visible ones: `global:set_lock({Resource, self()})`. The lock
-    /// is neither fair nor reentrant. The resource `global` is reserved: it blocks registrations. Cancel safe.
+    /// Waits until it gets the lock on this node and all visible ones:
+    /// `global:set_lock({Resource, self()})`. The lock is neither fair nor reentrant. The resource
+    /// `global` is reserved: it blocks registrations. Cancel safe.
     ///
     /// # Errors
     /// When the node has stopped.
@@ -151,7 +158,8 @@ impl Global {
         server.lock(&resource, Nodes::Visible).await
     }
 
-    /// Makes one attempt to [`lock`](Self::lock). `None`: another process holds the lock or is taking it.
+    /// Makes one attempt to [`lock`](Self::lock). `None`: another process holds the lock or is
+    /// taking it.
     ///
     /// # Errors
     /// When the node has stopped.
@@ -162,8 +170,8 @@ impl Global {
         server.try_lock(&resource, Nodes::Visible).await
     }
 
-    /// Waits until this node has the names of all its visible peers and is connected to the rest of their mesh:
-    /// `global:sync/0`. Cancel safe.
+    /// Waits until this node has the names of all its visible peers and is connected to the rest of
+    /// their mesh: `global:sync/0`. Cancel safe.
     ///
     /// # Errors
     /// When that takes more than 60 s, or the node has stopped.
@@ -179,8 +187,9 @@ impl Global {
         }
     }
 
-    /// Disconnects from all visible nodes so that they stay connected to each other, and returns them:
-    /// `global:disconnect/0`. Hidden connections stay. The next connection to a visible node joins its mesh again.
+    /// Disconnects from all visible nodes so that they stay connected to each other, and returns
+    /// them: `global:disconnect/0`. Hidden connections stay. The next connection to a visible node
+    /// joins its mesh again.
     pub async fn disconnect(&self) -> Vec<NodeName> {
         let Ok(server) = self.server() else {
             return Vec::new();

@@ -1,4 +1,5 @@
-//! OTP's `prevent_overlapping_partitions`: a node that loses a connection tells all others, and they drop the lost node.
+//! OTP's `prevent_overlapping_partitions`: a node that loses a connection tells all others, and
+//! they drop the lost node.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -103,7 +104,8 @@ impl State {
         Some(())
     }
 
-    /// Also obeys a node that was itself asked to disconnect: OTP ignores the request then, and the connection would stay.
+    /// Also obeys a node that was itself asked to disconnect: OTP ignores the request then, and the
+    /// connection would stay.
     pub(super) fn remove_connection(&mut self, node: &Atom) -> Option<()> {
         if !matches!(self.peers.get(node)?, Peer::Leaving) {
             self.effects.push(Effect::Excluded(node.clone()));

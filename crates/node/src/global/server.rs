@@ -20,7 +20,8 @@ use crate::{DownReason, Node, Process, Target};
 /// How long a node that cannot be dialled has to connect by itself.
 const PASSIVE_CONNECT: Duration = Duration::from_secs(2);
 
-/// How long a node that was asked to disconnect has to do so. If this node disconnects first, the other reports a loss.
+/// How long a node that was asked to disconnect has to do so. If this node disconnects first, the
+/// other reports a loss.
 const DISCONNECT: Duration = Duration::from_secs(30);
 
 pub(super) struct Server {
@@ -101,7 +102,8 @@ impl Server {
         self.update_both(|state, _| act(state))
     }
 
-    /// Effects whose order matters are carried out under the lock. Those that can run code of the program follow.
+    /// Effects whose order matters are carried out under the lock. Those that can run code of the
+    /// program follow.
     fn update_both<T>(self: &Arc<Self>, act: impl FnOnce(&mut State, &mut Service) -> T) -> T {
         let mut guard = lock(&self.state);
         let (state, service) = &mut *guard;
@@ -197,7 +199,8 @@ impl Server {
         }
     }
 
-    /// Calls the name server of a node. `None`: it is gone. Waits for a dial in progress, but starts none.
+    /// Calls the name server of a node. `None`: it is gone. Waits for a dial in progress, but
+    /// starts none.
     pub(super) async fn call(&self, from: &Pid, node: &Atom, request: &Term) -> Option<Term> {
         self.wait(|state| (!state.dialled.contains(node)).then_some(()))
             .await

@@ -1,4 +1,5 @@
-//! The name server, as a state machine without tasks, locks or a clock. `join` and `partitions` have the rest of it.
+//! The name server, as a state machine without tasks, locks or a clock. `join` and `partitions`
+//! have the rest of it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -52,7 +53,8 @@ pub(super) struct State {
     connected: HashSet<Atom>,
     pub(super) dialled: HashSet<Atom>,
     pub(super) peers: BTreeMap<Atom, Peer>,
-    /// The other nodes of this partition, with their protocol versions. Each is connected or dialled.
+    /// The other nodes of this partition, with their protocol versions. Each is connected or
+    /// dialled.
     pub(super) known: BTreeMap<Atom, u64>,
     /// The peers for which an [`Effect::ExpectDisconnect`] runs.
     pub(super) asked_to_leave: HashSet<Atom>,

@@ -32,7 +32,8 @@ impl Entry {
     }
 }
 
-/// The method of names that a Rust node registers: OTP's default, which kills one of the two processes.
+/// The method of names that a Rust node registers: OTP's default, which kills one of the two
+/// processes.
 pub(super) fn default_method() -> Term {
     Term::from(Export {
         module: atom!("global"),
@@ -81,7 +82,8 @@ pub(super) fn write_nodes(nodes: impl IntoIterator<Item = (Atom, u64)>) -> Term 
     )
 }
 
-/// The lock that both sides of a join take. They share it only if both sort the pids as Erlang does.
+/// The lock that both sides of a join take. They share it only if both sort the pids as Erlang
+/// does.
 pub(super) fn join_lock(one: &Pid, other: &Pid) -> Term {
     let mut lockers = [one, other];
     lockers.sort_by_key(|pid| (pid.serial, pid.id, &pid.node));

@@ -9,11 +9,13 @@ use trunkline_proto::control::PidOrName;
 pub enum Message {
     /// An ordinary message, as sent by `Dest ! Message`.
     Term(Term),
-    /// A linked process ended, or a process called `exit/2`. Only processes that trap exits receive this.
+    /// A linked process ended, or a process called `exit/2`. Only processes that trap exits receive
+    /// this.
     Exit {
         /// The process that ended or called `exit/2`.
         from: Pid,
-        /// The exit reason. `noproc`: the process does not exist. `noconnection`: the connection to its node was lost.
+        /// The exit reason. `noproc`: the process does not exist. `noconnection`: the connection to
+        /// its node was lost.
         reason: Term,
     },
     /// A monitored process ended or does not exist.
@@ -24,7 +26,8 @@ pub enum Message {
         node: Atom,
         /// The monitored process, by pid or by name as the monitor was given it.
         from: PidOrName,
-        /// The exit reason. `noproc`: the process does not exist. `noconnection`: the connection to its node was lost.
+        /// The exit reason. `noproc`: the process does not exist. `noconnection`: the connection to
+        /// its node was lost.
         reason: Term,
     },
     /// The connection to a monitored node was lost or could not be made.
@@ -43,8 +46,9 @@ impl Message {
         }
     }
 
-    /// The message as an Erlang process gets it: the term of an ordinary message, `{nodedown, Node}`,
-    /// `{'EXIT', Pid, Reason}`, or `{'DOWN', Reference, process, Who, Reason}` with a pid or `{Name, Node}`.
+    /// The message as an Erlang process gets it: the term of an ordinary message,
+    /// `{nodedown, Node}`, `{'EXIT', Pid, Reason}`, or `{'DOWN', Reference, process, Who, Reason}`
+    /// with a pid or `{Name, Node}`.
     pub fn into_term(self) -> Term {
         match self {
             Self::Term(term) => term,

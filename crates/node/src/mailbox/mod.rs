@@ -28,17 +28,19 @@ struct State {
     waker: Option<Waker>,
     /// The mailbox drops everything that arrives.
     closed: bool,
-    /// The process has ended, so a receiver gets `None` instead of waiting. This is not set while the future of a
-    /// stopped process still exists: that future must not run on, and is dropped where it waits.
+    /// The process has ended, so a receiver gets `None` instead of waiting. This is not set while
+    /// the future of a stopped process still exists: that future must not run on, and is dropped
+    /// where it waits.
     ended: bool,
     limit: Option<MaxMailbox>,
-    /// Messages and bytes that the process has taken out but not received. Only kept up to date while there is a limit.
+    /// Messages and bytes that the process has taken out but not received. Only kept up to date
+    /// while there is a limit.
     held: (usize, usize),
     dropped: u64,
 }
 
-/// A mailbox is full, and its process has to end. Holds the number of messages and bytes, including those that did not
-/// fit.
+/// A mailbox is full, and its process has to end. Holds the number of messages and bytes, including
+/// those that did not fit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Full(usize, usize);
 
@@ -70,7 +72,8 @@ impl Mailbox {
         Ok(())
     }
 
-    /// Appends a signal. The limit never drops a signal, but queued signals leave less room for messages.
+    /// Appends a signal. The limit never drops a signal, but queued signals leave less room for
+    /// messages.
     pub(crate) fn push_signal(&self, signal: Message, wakers: &mut Wakers) {
         let mut state = lock(&self.0);
         if !state.closed {
@@ -79,8 +82,8 @@ impl Mailbox {
         }
     }
 
-    /// Moves all queued messages into `to`, which must be empty. Waits while there are none. `to` stays empty
-    /// when the process has ended.
+    /// Moves all queued messages into `to`, which must be empty. Waits while there are none. `to`
+    /// stays empty when the process has ended.
     pub(crate) fn poll_take(&self, cx: &Context<'_>, to: &mut Queue) -> Poll<()> {
         let mut state = lock(&self.0);
         if state.queue.is_empty() {
@@ -95,7 +98,8 @@ impl Mailbox {
         }
         state.queue.move_all(to);
         if state.limit.is_some() {
-            // Updated under the lock, so that messages on their way to the process always count against the limit.
+            // Updated under the lock, so that messages on their way to the process always count
+            // against the limit.
             state.held = (state.held.0 + to.len(), state.held.1 + to.size());
         }
         Poll::Ready(())
@@ -116,8 +120,9 @@ impl Mailbox {
         lock(&self.0).queue.end()
     }
 
-    /// Drops the queued messages and everything that arrives later. `ended` says that the process has ended, so that a
-    /// receiver gets `None`. Without it a receiver waits until its future is dropped.
+    /// Drops the queued messages and everything that arrives later. `ended` says that the process
+    /// has ended, so that a receiver gets `None`. Without it a receiver waits until its future is
+    /// dropped.
     pub(crate) fn close(&self, ended: bool, wakers: &mut Wakers) {
         let mut state = lock(&self.0);
         state.closed = true;
@@ -130,8 +135,8 @@ impl Mailbox {
 
     // ---- limits ----
 
-    /// Sets the limit and returns the old one. `held` counts the messages and bytes that the process has taken out but
-    /// not received.
+    /// Sets the limit and returns the old one. `held` counts the messages and bytes that the
+    /// process has taken out but not received.
     pub(crate) fn set_limit(
         &self,
         limit: Option<MaxMailbox>,

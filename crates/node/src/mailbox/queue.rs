@@ -1,8 +1,9 @@
-//! A queue of messages and signals in the order of arrival. Encoded messages are decoded when they are popped.
+//! A queue of messages and signals in the order of arrival. Encoded messages are decoded when they
+//! are popped.
 //!
-//! The task that reads a connection fills a queue and moves it into a mailbox. The process moves it out again. Small
-//! messages are copied into one buffer that moves with the queue. So a small message needs no allocation of its own and
-//! does not keep the read buffer alive.
+//! The task that reads a connection fills a queue and moves it into a mailbox. The process moves it
+//! out again. Small messages are copied into one buffer that moves with the queue. So a small
+//! message needs no allocation of its own and does not keep the read buffer alive.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -19,8 +20,8 @@ use crate::message_limits::warn_undecodable;
 /// Payloads below this size are copied into the buffer that the queue's small messages share.
 pub(crate) const SMALL: usize = 4 << 10;
 
-/// Payloads below this size are copied out of the read buffer. A larger one keeps the whole read buffer alive. The
-/// limit is a quarter of the largest read.
+/// Payloads below this size are copied out of the read buffer. A larger one keeps the whole read
+/// buffer alive. The limit is a quarter of the largest read.
 const LARGE: usize = 64 << 10;
 
 /// Each message counts this many bytes in addition to its payload.
@@ -97,7 +98,8 @@ impl Queue {
         self.len
     }
 
-    /// About how many bytes are queued. The content of signals and of messages of this node does not count.
+    /// About how many bytes are queued. The content of signals and of messages of this node does
+    /// not count.
     pub(crate) const fn size(&self) -> usize {
         self.size
     }
@@ -109,7 +111,8 @@ impl Queue {
 
     // ---- in ----
 
-    /// Appends an encoded message of another node. The caller has to call [`charge`](Self::charge) afterwards.
+    /// Appends an encoded message of another node. The caller has to call [`charge`](Self::charge)
+    /// afterwards.
     pub(crate) fn push_raw(&mut self, raw: RawTerm) {
         let length = raw.bytes().len();
         if length >= LARGE {
@@ -153,7 +156,8 @@ impl Queue {
         self.places.push_front(Place::Charge(charge));
     }
 
-    /// Moves all messages of `other` to the end of this queue. No message of `other` may have been popped.
+    /// Moves all messages of `other` to the end of this queue. No message of `other` may have been
+    /// popped.
     pub(crate) fn append(&mut self, other: &mut Self) {
         if self.places.is_empty() {
             let next = self.end();
@@ -258,8 +262,8 @@ impl Queue {
         }
     }
 
-    /// Takes the charge of the message that was popped last. A process that skips a message calls this: the message is
-    /// still queued, so its bytes have to stay charged.
+    /// Takes the charge of the message that was popped last. A process that skips a message calls
+    /// this: the message is still queued, so its bytes have to stay charged.
     pub(crate) fn keep_charge(&mut self, taken: &Taken) -> Option<Charge> {
         let charge = self.charge.as_mut().filter(|_| taken.size > PLACE)?;
         Some(charge.split(taken.size))
@@ -335,7 +339,8 @@ impl Place {
     }
 }
 
-/// The memory of a frame's atoms. They count in full for each message, because a peer can send new atoms with each.
+/// The memory of a frame's atoms. They count in full for each message, because a peer can send new
+/// atoms with each.
 fn size_of_atoms(atoms: &[Atom]) -> usize {
     let texts: usize = atoms.iter().map(|atom| atom.as_str().len()).sum();
     size_of_val(atoms) + texts

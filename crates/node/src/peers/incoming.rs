@@ -9,8 +9,8 @@ use crate::DownReason;
 use crate::establish::handshake::acceptor::Verdict;
 
 impl<C: Clone, W> Peers<C, W> {
-    /// A node calls, and has shown its name. Returns the number of the call and the answer. `None`: the answer is `nok`, and
-    /// the call is over.
+    /// A node calls, and has shown its name. Returns the number of the call and the answer. `None`:
+    /// the answer is `nok`, and the call is over.
     pub(crate) fn called(&mut self, now: Instant, name: &NodeName) -> Option<(u64, Verdict)> {
         if self.closed {
             return None;
@@ -41,8 +41,9 @@ impl<C: Clone, W> Peers<C, W> {
         Some(number)
     }
 
-    /// The peer has proved the cookie, and is told so next: it drops its other connections then, and so does this node.
-    /// False: a later call or dial has overtaken this call, which has to end.
+    /// The peer has proved the cookie, and is told so next: it drops its other connections then,
+    /// and so does this node. False: a later call or dial has overtaken this call, which has to
+    /// end.
     pub(crate) fn proved(&mut self, name: &NodeName, call: u64) -> bool {
         self.with(name, |peers, peer| {
             let is_newest = !peer.is_overtaken(call);
@@ -54,7 +55,8 @@ impl<C: Clone, W> Peers<C, W> {
         })
     }
 
-    /// A call has ended, with a connection or without. False: the connection is not wanted, and has to be dropped.
+    /// A call has ended, with a connection or without. False: the connection is not wanted, and has
+    /// to be dropped.
     pub(crate) fn accepted(
         &mut self,
         now: Instant,

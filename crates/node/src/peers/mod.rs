@@ -1,8 +1,9 @@
 //! Which connection to a node exists.
 //!
-//! Both nodes may dial at the same time, dial again while an old connection is still there, or die in the middle of a
-//! handshake. [`Peers`] decides what becomes of each attempt. It is a state machine without tasks, locks or a clock: the
-//! router calls it under one lock, and carries out its [`Step`]s. It never sees a message. Each rule has a test in `tests.rs`.
+//! Both nodes may dial at the same time, dial again while an old connection is still there, or die
+//! in the middle of a handshake. [`Peers`] decides what becomes of each attempt. It is a state
+//! machine without tasks, locks or a clock: the router calls it under one lock, and carries out its
+//! [`Step`]s. It never sees a message. Each rule has a test in `tests.rs`.
 
 mod incoming;
 mod outgoing;
@@ -19,8 +20,8 @@ use crate::{DownReason, Target};
 
 /// The connections of a node, and how they come to be.
 ///
-/// `C` is a connection, `W` is a caller of [`connect`](Self::connect) that waits. Each dial and each call of a peer has a
-/// number; a later one has a higher number, and its connection keeps it.
+/// `C` is a connection, `W` is a caller of [`connect`](Self::connect) that waits. Each dial and
+/// each call of a peer has a number; a later one has a higher number, and its connection keeps it.
 #[derive(Debug)]
 pub(crate) struct Peers<C, W> {
     me: NodeName,
@@ -64,8 +65,8 @@ struct Peer<C, W> {
     /// Ready to be used as soon as `stopping` has ended.
     next: Option<Numbered<C>>,
     attempt: Option<Attempt>,
-    /// Handshakes that the peer began, and whether it has proved the cookie in them. It is told so, and uses the connection
-    /// from then on.
+    /// Handshakes that the peer began, and whether it has proved the cookie in them. It is told so,
+    /// and uses the connection from then on.
     calls: BTreeMap<u64, bool>,
     waiting: Vec<W>,
 }
@@ -106,7 +107,8 @@ impl<C: Clone, W> Peers<C, W> {
         dialled.map(|(name, _)| name)
     }
 
-    /// Whether there is a connection, or the peer has been told that there is one. A peer that asks (`alive`) means that one.
+    /// Whether there is a connection, or the peer has been told that there is one. A peer that asks
+    /// (`alive`) means that one.
     pub(crate) fn is_connected(&self, name: &NodeName) -> bool {
         self.peers.get(name).is_some_and(Peer::is_connected)
     }
@@ -170,7 +172,8 @@ impl<C: Clone, W> Peers<C, W> {
         result
     }
 
-    /// Replaces whatever connection the peer has. The new one is used when the old one has delivered its last message.
+    /// Replaces whatever connection the peer has. The new one is used when the old one has
+    /// delivered its last message.
     fn install(&mut self, peer: &mut Peer<C, W>, new: Numbered<C>) {
         self.stop(peer, &DownReason::Replaced);
         if peer.stopping.is_some() {
@@ -230,13 +233,15 @@ impl<C, W> Peer<C, W> {
         self.up.is_some() || self.next.is_some() || self.has_proved()
     }
 
-    /// Whether the peer has been acknowledged, and uses a connection that is about to be known here.
+    /// Whether the peer has been acknowledged, and uses a connection that is about to be known
+    /// here.
     fn has_proved(&self) -> bool {
         self.calls.values().any(|proved| *proved)
     }
 
-    /// Whether a later call or dial has got further than this call. A peer that dies in its handshake and dials again at
-    /// once is seen twice, and which of the two handshakes ends first is chance. The later one counts.
+    /// Whether a later call or dial has got further than this call. A peer that dies in its
+    /// handshake and dials again at once is seen twice, and which of the two handshakes ends first
+    /// is chance. The later one counts.
     fn is_overtaken(&self, call: u64) -> bool {
         let newest = self.next.as_ref().or(self.up.as_ref());
         let mut later = self.calls.range(call + 1..);

@@ -8,11 +8,13 @@ use super::{Numbered, Peer, Peers, Step, closed};
 use crate::Target;
 
 /// Pause after a dial that lost against the peer's own. Doubles each time. OTP dials once
-/// and leaves the rest to the next sender; here the peer's own attempt may fail, or this node may listen nowhere.
+/// and leaves the rest to the next sender; here the peer's own attempt may fail, or this node may
+/// listen nowhere.
 const PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// At most this many dials of one attempt yield to a call of the peer. A caller without the cookie can use the peer's name.
+/// At most this many dials of one attempt yield to a call of the peer. A caller without the cookie
+/// can use the peer's name.
 const MAX_YIELDS: u32 = 5;
 
 /// This node wants to connect.
@@ -115,7 +117,8 @@ impl<C: Clone, W> Peers<C, W> {
         });
     }
 
-    /// A call of the peer wins the race against this dial. The dial goes on if calls have taken enough of its time.
+    /// A call of the peer wins the race against this dial. The dial goes on if calls have taken
+    /// enough of its time.
     pub(super) fn yield_dial(&mut self, now: Instant, peer: &mut Peer<C, W>, number: u64) {
         if let Some(attempt) = &mut peer.attempt
             && let Some(until) = attempt.yields(now, self.limit)
@@ -186,8 +189,8 @@ impl<C: Clone, W> Peers<C, W> {
 }
 
 impl Attempt {
-    /// Until when this attempt yields to a call of the peer. `None`: it doesn't, so that calls without a proof always
-    /// leave time for a dial.
+    /// Until when this attempt yields to a call of the peer. `None`: it doesn't, so that calls
+    /// without a proof always leave time for a dial.
     fn yields(&self, now: Instant, limit: Duration) -> Option<Instant> {
         let left = self.until.saturating_since(now);
         (self.yields < MAX_YIELDS && left >= limit / 2).then(|| now + left / 2)

@@ -204,7 +204,8 @@ fn an_older_call_is_refused_behind_a_later_one() {
     let (older, later) = (call(&mut peers, at(0), &c), call(&mut peers, at(1), &c));
     assert!(peers.proved(&c, later));
     assert!(!peers.proved(&c, older), "the dead call is acknowledged");
-    // This node acknowledges both calls, the older one first. Only the newer one may become the connection.
+    // This node acknowledges both calls, the older one first. Only the newer one may become the
+    // connection.
     let (older, newest) = (call(&mut peers, at(2), &c), call(&mut peers, at(3), &c));
     assert!(peers.proved(&c, older) && peers.proved(&c, newest));
     assert!(!peers.accepted(at(4), &c, older, Some(1)));

@@ -1,7 +1,8 @@
 //! Process groups, shared with OTP's `pg`.
 //!
-//! A group is any term. Its members are processes of all connected [visible](crate::NodeBuilder::visible) nodes that run
-//! the same scope. OTP's default scope is `"pg"`. A hidden node has only its own members.
+//! A group is any term. Its members are processes of all connected
+//! [visible](crate::NodeBuilder::visible) nodes that run the same scope. OTP's default scope is
+//! `"pg"`. A hidden node has only its own members.
 //!
 //! ```
 //! # #[tokio::main(flavor = "current_thread")]
@@ -18,8 +19,8 @@
 //! # }
 //! ```
 //!
-//! A scope keeps at most 256 MiB of groups for each peer, about four million members. It logs and ignores a peer that
-//! exceeds this, until that peer connects again.
+//! A scope keeps at most 256 MiB of groups for each peer, about four million members. It logs and
+//! ignores a peer that exceeds this, until that peer connects again.
 
 mod groups;
 mod monitor;
@@ -39,15 +40,16 @@ use crate::Node;
 use crate::lock::lock;
 
 impl Node {
-    /// The process groups of a scope. The first call starts the scope, as `pg:start(Scope)`, and members on other nodes
-    /// appear a moment later. The scope runs until the node stops.
+    /// The process groups of a scope. The first call starts the scope, as `pg:start(Scope)`, and
+    /// members on other nodes appear a moment later. The scope runs until the node stops.
     ///
     /// A scope that cannot start has no members, and [`Pg::join`] reports why.
     pub fn pg(&self, scope: &str) -> Pg {
         Pg(self.scope(scope))
     }
 
-    /// Takes this node's processes out of their groups, in all scopes but one. False: none was in a group.
+    /// Takes this node's processes out of their groups, in all scopes but one. False: none was in a
+    /// group.
     // For the crate `trunkline`. It is no part of the public API.
     #[doc(hidden)]
     pub fn leave_groups(&self, except: &str) -> bool {
@@ -79,14 +81,16 @@ impl Node {
     }
 }
 
-/// The process groups of one scope: [`Node::pg`]. A cheap handle that does not keep the node running.
+/// The process groups of one scope: [`Node::pg`]. A cheap handle that does not keep the node
+/// running.
 ///
 /// A `&str` as a group is a binary, like `"orders"` in Elixir. `:orders` is `atom!("orders")`.
 #[derive(Clone)]
 pub struct Pg(Result<Server, PgError>);
 
 impl Pg {
-    /// Adds a process of this node to a group, until it leaves or ends. A process that joins twice is listed twice.
+    /// Adds a process of this node to a group, until it leaves or ends. A process that joins twice
+    /// is listed twice.
     ///
     /// # Errors
     /// When the process is on another node, or the scope is not running.
@@ -169,7 +173,8 @@ pub enum PgError {
     /// The name of the scope is no atom.
     #[error("the name of a pg scope has at most 255 characters")]
     ScopeTooLong,
-    /// The node has stopped, or the scope's process was killed. In that case [`Node::pg`] starts a new one.
+    /// The node has stopped, or the scope's process was killed. In that case [`Node::pg`] starts a
+    /// new one.
     #[error("the pg scope has stopped")]
     Stopped,
 }

@@ -73,8 +73,8 @@ impl Monitor {
 
     /// The next change. Cancel safe.
     ///
-    /// `None`: the scope has stopped, or about a million events (512 MiB) were left unread. A new monitor starts from
-    /// the current members.
+    /// `None`: the scope has stopped, or about a million events (512 MiB) were left unread. A new
+    /// monitor starts from the current members.
     pub async fn next(&mut self) -> Option<Event> {
         StreamExt::next(self).await
     }

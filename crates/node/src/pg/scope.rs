@@ -1,7 +1,8 @@
 //! The protocol of a scope, as a state machine without tasks, locks or a clock.
 //!
-//! OTP's scope crashes on a message that it doesn't know, and up to OTP 27 on a `leave` for a group that it was not told
-//! of. So a peer gets version 1 only after it has used that version, and gets all local groups before any change.
+//! OTP's scope crashes on a message that it doesn't know, and up to OTP 27 on a `leave` for a group
+//! that it was not told of. So a peer gets version 1 only after it has used that version, and gets
+//! all local groups before any change.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::{mem, slice};

@@ -55,7 +55,8 @@ impl Server {
         lock(&self.0).service.is_running()
     }
 
-    /// Calls `act` and carries out the effects under one lock, which keeps them in order. `None`: the scope has stopped.
+    /// Calls `act` and carries out the effects under one lock, which keeps them in order. `None`:
+    /// the scope has stopped.
     pub(super) fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> Option<T> {
         let mut state = lock(&self.0);
         if !state.service.is_running() {

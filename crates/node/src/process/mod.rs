@@ -1,7 +1,7 @@
 //! Processes of this node.
 //!
-//! [`Process`] is what a process holds of itself; [`Inner`] is what the node holds of it. `spawn` runs futures as processes,
-//! `remote_spawn` starts processes on other nodes.
+//! [`Process`] is what a process holds of itself; [`Inner`] is what the node holds of it. `spawn`
+//! runs futures as processes, `remote_spawn` starts processes on other nodes.
 
 mod blocking;
 mod reason;
@@ -30,9 +30,10 @@ use crate::{AliasMode, MaxMailbox, Node};
 
 /// A process of this node: it has a pid, receives, sends, links and monitors.
 ///
-/// [`Node::spawn`](crate::Node::spawn) runs a future as a process, which ends when the future returns or panics, or by
-/// an exit signal. [`Node::process`](crate::Node::process) makes a process for any other code. It ends when this is
-/// dropped, for the reason `shutdown` ([`Process::end`] gives another), or by an exit signal.
+/// [`Node::spawn`](crate::Node::spawn) runs a future as a process, which ends when the future
+/// returns or panics, or by an exit signal. [`Node::process`](crate::Node::process) makes a process
+/// for any other code. It ends when this is dropped, for the reason `shutdown` ([`Process::end`]
+/// gives another), or by an exit signal.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -103,8 +104,9 @@ impl Process {
         self.inner.pid.clone()
     }
 
-    /// Whether exit signals come as [`Message::Exit`](crate::Message::Exit), as `process_flag(trap_exit, Trap)`. Default:
-    /// no, they end the process unless their reason is `normal`. What it was before is returned.
+    /// Whether exit signals come as [`Message::Exit`](crate::Message::Exit), as
+    /// `process_flag(trap_exit, Trap)`. Default: no, they end the process unless their reason is
+    /// `normal`. What it was before is returned.
     pub fn trap_exit(&self, trap: bool) -> bool {
         let mut signals = self.router.lock_signals();
         signals.trap_exit(self.inner.number, trap)
@@ -113,7 +115,8 @@ impl Process {
     /// How much may wait for this process; `None` (the default): any amount. What it was before is
     /// returned.
     ///
-    /// All that has not been received counts, what [`recv_matching`](Self::recv_matching) has looked at and left too.
+    /// All that has not been received counts, what [`recv_matching`](Self::recv_matching) has
+    /// looked at and left too.
     pub fn max_mailbox(&self, limit: Option<MaxMailbox>) -> Option<MaxMailbox> {
         self.inner.set_limited(limit.is_some());
         self.inner.mailbox.set_limit(limit, self.received.held())
@@ -166,8 +169,8 @@ impl Process {
         signals.unalias(self.inner.number, alias)
     }
 
-    /// Ends the process for this reason; `normal` leaves linked processes alive. The future of a spawned process runs
-    /// on, but no signal reaches it any more.
+    /// Ends the process for this reason; `normal` leaves linked processes alive. The future of a
+    /// spawned process runs on, but no signal reaches it any more.
     pub fn end(self, reason: impl ExitReason) {
         self.router.end_process(&self.inner, reason.into_reason());
     }

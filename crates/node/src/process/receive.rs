@@ -90,8 +90,8 @@ impl Received {
 
 impl Process {
     /// The next message, in the order of arrival. `None` when the process was ended by an exit
-    /// signal: a spawned one never sees that, its future is dropped. A message that cannot be decoded
-    /// is dropped, and said in the log. Cancel safe.
+    /// signal: a spawned one never sees that, its future is dropped. A message that cannot be
+    /// decoded is dropped, and said in the log. Cancel safe.
     pub async fn recv(&mut self) -> Option<Message> {
         self.recv_matching(|_| true).await
     }
@@ -201,7 +201,8 @@ impl Process {
         Some(found)
     }
 
-    /// Takes the first wanted message that was not looked at yet. Those before it are kept as skipped.
+    /// Takes the first wanted message that was not looked at yet. Those before it are kept as
+    /// skipped.
     fn poll_wanted(
         &mut self,
         cx: &mut Context<'_>,

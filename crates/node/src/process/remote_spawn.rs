@@ -14,9 +14,9 @@ use crate::pending::Pending;
 use crate::{Message, SendError};
 
 impl Process {
-    /// Starts a process on another node, linked to this one: `spawn_link(Node, M, F, Args)`. It ends
-    /// when this one ends or the connection is lost, and its end is an exit signal here. What it
-    /// prints is dropped.
+    /// Starts a process on another node, linked to this one: `spawn_link(Node, M, F, Args)`. It
+    /// ends when this one ends or the connection is lost, and its end is an exit signal here. What
+    /// it prints is dropped.
     ///
     /// # Errors
     /// Why there is no new process. When this is cancelled the process may come to be; it

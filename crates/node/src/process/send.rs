@@ -8,8 +8,8 @@ use super::Process;
 use crate::{Dest, Node, SendError};
 
 impl Node {
-    /// Sends a message from no process, as `Dest ! Message`: what one handle after the other sends so to
-    /// one process arrives in that order. Otherwise as [`Process::send`].
+    /// Sends a message from no process, as `Dest ! Message`: what one handle after the other sends
+    /// so to one process arrives in that order. Otherwise as [`Process::send`].
     ///
     /// # Errors
     /// As those of [`Process::send`].
@@ -35,13 +35,13 @@ impl Node {
 
 impl Process {
     /// Sends a message, as `Dest ! Message`. To a node that is not connected it connects first
-    /// (unless [`auto_connect`](crate::NodeBuilder::auto_connect) is off), and it waits while more than
-    /// 1 MiB of this process waits for the connection. Between two processes messages arrive in the
-    /// order in which they were sent. Cancel safe: what was cancelled was not sent.
+    /// (unless [`auto_connect`](crate::NodeBuilder::auto_connect) is off), and it waits while more
+    /// than 1 MiB of this process waits for the connection. Between two processes messages arrive
+    /// in the order in which they were sent. Cancel safe: what was cancelled was not sent.
     ///
     /// # Errors
-    /// When the node is not connected, or no process of this node has the name. As in Erlang it is no error if the
-    /// process has ended, or if no process of another node has the name.
+    /// When the node is not connected, or no process of this node has the name. As in Erlang it is
+    /// no error if the process has ended, or if no process of another node has the name.
     pub async fn send<'a>(
         &self,
         to: impl Into<Dest<'a>>,

@@ -9,30 +9,32 @@ use crate::ids::atom_of;
 use crate::{AliasMode, Dest, Message, SendError};
 
 impl Process {
-    /// Links to a process: when one of them ends, the other gets an exit signal. It comes at once if there is no such
-    /// process (`noproc`), or its node cannot be reached (`noconnection`).
+    /// Links to a process: when one of them ends, the other gets an exit signal. It comes at once
+    /// if there is no such process (`noproc`), or its node cannot be reached (`noconnection`).
     pub fn link(&self, to: &Pid) {
         self.router
             .signals(|signals, fx| signals.link(self.inner.number, to, fx));
     }
 
-    /// Ends a link. From its return on nothing comes of it, but a [`Message::Exit`] that has come already.
+    /// Ends a link. From its return on nothing comes of it, but a [`Message::Exit`] that has come
+    /// already.
     pub fn unlink(&self, to: &Pid) {
         self.router
             .signals(|signals, fx| signals.unlink(self.inner.number, to, fx));
     }
 
-    /// Monitors a process, by pid or by name: when it ends, one [`Message::Down`] comes. It comes at once if there is no
-    /// such process (`noproc`), or its node cannot be reached (`noconnection`). A peer without the flags `DIST_MONITOR`
-    /// and `DIST_MONITOR_NAME`, which every BEAM has, reports only the loss of the connection, as in OTP.
+    /// Monitors a process, by pid or by name: when it ends, one [`Message::Down`] comes. It comes
+    /// at once if there is no such process (`noproc`), or its node cannot be reached
+    /// (`noconnection`). A peer without the flags `DIST_MONITOR` and `DIST_MONITOR_NAME`, which
+    /// every BEAM has, reports only the loss of the connection, as in OTP.
     pub fn monitor<'a>(&self, target: impl Into<Dest<'a>>) -> Reference {
         let reference = self.router.processes.reference();
         self.monitor_as(&reference, target.into());
         reference
     }
 
-    /// As [`monitor`](Self::monitor), and the reference is an alias of this process as long as `mode`
-    /// says: `monitor(process, Target, [{alias, Mode}])`.
+    /// As [`monitor`](Self::monitor), and the reference is an alias of this process as long as
+    /// `mode` says: `monitor(process, Target, [{alias, Mode}])`.
     pub fn monitor_with_alias<'a>(
         &self,
         target: impl Into<Dest<'a>>,
@@ -75,8 +77,8 @@ impl Process {
         was
     }
 
-    /// Monitors a node: when the connection to it is lost one [`Message::NodeDown`] comes for each call; at once when
-    /// there is none and none comes to be.
+    /// Monitors a node: when the connection to it is lost one [`Message::NodeDown`] comes for each
+    /// call; at once when there is none and none comes to be.
     pub fn monitor_node(&self, node: &NodeName) {
         let me = self.inner.number;
         let node = atom_of(node);
@@ -90,8 +92,8 @@ impl Process {
         signals.demonitor_node(self.inner.number, &atom_of(node));
     }
 
-    /// Sends an exit signal, as `exit(Pid, Reason)`. `kill` ends every process, `normal` only the sender itself, and
-    /// any other reason a process that does not trap exits.
+    /// Sends an exit signal, as `exit(Pid, Reason)`. `kill` ends every process, `normal` only the
+    /// sender itself, and any other reason a process that does not trap exits.
     ///
     /// # Errors
     /// When the node is not connected.

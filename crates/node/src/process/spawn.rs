@@ -20,17 +20,20 @@ use crate::router::Router;
 impl Node {
     /// Starts a process that runs this future, as a task of the runtime. It ends
     ///
-    /// - when the future returns, for the reason that it returns ([`ExitReason`]; `()` is `normal`);
-    /// - when it, or what makes it, panics, for the reason `{panic, <<"message">>, <<"file:line:column">>}`; nothing else of the
-    ///   node is hurt (with `panic = "abort"` all is);
+    /// - when the future returns, for the reason that it returns ([`ExitReason`]; `()` is
+    ///   `normal`);
+    /// - when it, or what makes it, panics, for the reason
+    ///   `{panic, <<"message">>, <<"file:line:column">>}`; nothing else of the node is hurt (with
+    ///   `panic = "abort"` all is);
     /// - by an exit signal, at the next point where it waits: the future is dropped there. A future
     ///   that never waits cannot be ended, as nothing can be in Rust.
     ///
-    /// A process that panics, or returns an `Err`, is logged once (level `ERROR`), with the reason, its pid, and its
-    /// name if it has one. The program's panic hook runs first, also for a panic that the future catches itself, which
-    /// is not logged.
+    /// A process that panics, or returns an `Err`, is logged once (level `ERROR`), with the reason,
+    /// its pid, and its name if it has one. The program's panic hook runs first, also for a panic
+    /// that the future catches itself, which is not logged.
     ///
-    /// All processes end with the node. A process that is started during its end or later does not run.
+    /// All processes end with the node. A process that is started during its end or later does not
+    /// run.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -124,7 +127,8 @@ pub(crate) struct Task {
     aborted: AbortRegistration,
 }
 
-/// Ends a process. This is dropped after its future, so that other processes learn of the end when the future is gone.
+/// Ends a process. This is dropped after its future, so that other processes learn of the end when
+/// the future is gone.
 struct End {
     router: Arc<Router>,
     inner: Arc<Inner>,
@@ -230,8 +234,8 @@ thread_local! {
     pub(super) static PLACE: Cell<Option<String>> = const { Cell::new(None) };
 }
 
-/// The place of a panic is known to the hook only. The hook that was there does what it did: it is the program's, and has the
-/// backtrace.
+/// The place of a panic is known to the hook only. The hook that was there does what it did: it is
+/// the program's, and has the backtrace.
 fn note_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -279,7 +283,8 @@ mod tests {
         fn exit(&self, _: &Id) {}
     }
 
-    /// A process that ends with an error is logged once. A panic that it catches, and an end on purpose, are not.
+    /// A process that ends with an error is logged once. A panic that it catches, and an end on
+    /// purpose, are not.
     #[tokio::test]
     async fn what_is_said_of_a_process_that_fails() {
         let errors = Errors::default();

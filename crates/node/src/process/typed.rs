@@ -22,8 +22,9 @@ pub enum Typed<T> {
 }
 
 impl Process {
-    /// As [`recv`](Self::recv), and converts the message by the table of [`trunkline_etf::to_term`].
-    /// A message from another node is read from its bytes, without building a term. Cancel safe.
+    /// As [`recv`](Self::recv), and converts the message by the table of
+    /// [`trunkline_etf::to_term`]. A message from another node is read from its bytes, without
+    /// building a term. Cancel safe.
     pub async fn recv_as<T: DeserializeOwned>(&mut self) -> Option<Typed<T>> {
         if let Some(skipped) = self.unskip(Mark(0), |_| true) {
             return Some(self.typed(skipped));

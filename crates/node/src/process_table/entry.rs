@@ -11,8 +11,8 @@ use crate::lock::lock;
 use crate::mailbox::Mailbox;
 use crate::wakers::Wakers;
 
-/// The part of a process that the node and senders use. The process itself holds a [`Process`](crate::Process). A call
-/// that waits for its answer has one too, which is in no table.
+/// The part of a process that the node and senders use. The process itself holds a
+/// [`Process`](crate::Process). A call that waits for its answer has one too, which is in no table.
 pub(crate) struct Inner {
     pub(crate) pid: Pid,
     pub(crate) number: u64,
@@ -73,7 +73,8 @@ impl Inner {
         self.held.load(Ordering::Relaxed) + self.mailbox.len()
     }
 
-    /// The registered name. Only [`Processes`](super::Processes) changes it, under the lock of its table of names.
+    /// The registered name. Only [`Processes`](super::Processes) changes it, under the lock of its
+    /// table of names.
     pub(super) fn name(&self) -> MutexGuard<'_, Option<Atom>> {
         lock(&self.name)
     }

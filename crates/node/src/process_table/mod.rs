@@ -81,12 +81,13 @@ impl Processes {
         read(&self.names).keys().cloned().collect()
     }
 
-    /// Returns false if the process already has a name or has ended, or if another process has the name.
+    /// Returns false if the process already has a name or has ended, or if another process has the
+    /// name.
     pub(crate) fn register(&self, name: &Atom, process: &Arc<Inner>) -> bool {
         let mut names = write(&self.names);
         let mut own = process.name();
-        // Checked under the lock. A process that ends is marked as over before its name is removed, so no name can stay
-        // behind.
+        // Checked under the lock. A process that ends is marked as over before its name is removed,
+        // so no name can stay behind.
         if process.is_over() || own.is_some() || names.contains_key(name) {
             return false;
         }
@@ -127,7 +128,8 @@ impl Processes {
             .pid(CALLERS.start + any % (CALLERS.end - CALLERS.start))
     }
 
-    /// The sender's pid for messages that no process sends. It is always the same one, so that they keep their order.
+    /// The sender's pid for messages that no process sends. It is always the same one, so that they
+    /// keep their order.
     pub(crate) fn sender(&self) -> Pid {
         self.id.pid(CALLERS.start)
     }

@@ -19,8 +19,8 @@ use crate::ids::random_creation;
 use crate::lock::lock;
 use crate::socket;
 
-/// The limit for each step of an incoming handshake, as OTP's default `net_setuptime`. A longer `connect_timeout`
-/// replaces it.
+/// The limit for each step of an incoming handshake, as OTP's default `net_setuptime`. A longer
+/// `connect_timeout` replaces it.
 const STEP_LIMIT: Duration = Duration::from_secs(7);
 
 /// Accepts connections until the node closes.
@@ -81,8 +81,8 @@ async fn shake(router: Arc<Router>, stream: TcpStream) -> Result<(), Reason> {
 /// An incoming connection during its handshake.
 struct Call {
     router: Arc<Router>,
-    /// The caller's name and its number in [`Peers`](crate::peers::Peers), from its admission to the end of the
-    /// handshake.
+    /// The caller's name and its number in [`Peers`](crate::peers::Peers), from its admission to
+    /// the end of the handshake.
     caller: Mutex<Option<(NodeName, u64)>>,
     /// The names in the caller's certificate, if it sent one.
     certified: Option<Names>,
@@ -126,8 +126,8 @@ impl Host for Call {
 }
 
 impl Call {
-    /// Whether the allow-list admits the caller. If there is an allow-list, a caller that sent a certificate must also
-    /// be on a host that the certificate names, as in OTP.
+    /// Whether the allow-list admits the caller. If there is an allow-list, a caller that sent a
+    /// certificate must also be on a host that the certificate names, as in OTP.
     fn admits(&self, caller: &NodeName) -> bool {
         let admission = self.router.admission();
         let certified = || {

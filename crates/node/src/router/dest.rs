@@ -6,7 +6,8 @@ use trunkline_proto::control::PidOrName;
 
 use crate::ids::atom_of;
 
-/// The destination of a message, a call or a monitor. Functions that take a destination accept each of these types:
+/// The destination of a message, a call or a monitor. Functions that take a destination accept each
+/// of these types:
 ///
 /// | Erlang | here |
 /// |---|---|

@@ -13,8 +13,8 @@ use crate::establish::handshake::Framed;
 use crate::establish::handshake::initiator::{self, OnAlive};
 use crate::peers::closed;
 
-/// Reports the result of a dial when dropped. So the report also comes when the node closes, or when the dial panics in
-/// a resolver, which is code of the program.
+/// Reports the result of a dial when dropped. So the report also comes when the node closes, or
+/// when the dial panics in a resolver, which is code of the program.
 struct Dial {
     router: Arc<Router>,
     peer: NodeName,
@@ -44,8 +44,8 @@ impl Router {
         let task = format!("dialling {}", target.name);
         self.life.spawn(task, async move {
             dial.result = tokio::select! {
-                // A cancelled dial takes no further step. If it answered the challenge, the peer would get a connection
-                // that this node drops.
+                // A cancelled dial takes no further step. If it answered the challenge, the peer
+                // would get a connection that this node drops.
                 biased;
                 () = cancelled.cancelled() => None,
                 result = dial.router.dial_now(number, &target, until) => Some(result),
@@ -74,7 +74,8 @@ impl Router {
         let me = Local::new(me, settings.flags, settings.creation);
         let on_alive = || {
             if self.is_connected(peer) {
-                // The peer has dialled this node in the meantime, and its `alive` refers to that connection.
+                // The peer has dialled this node in the meantime, and its `alive` refers to that
+                // connection.
                 OnAlive::GiveUp
             } else {
                 settings.on_alive

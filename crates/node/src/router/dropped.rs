@@ -9,7 +9,8 @@ use super::{Router, Work};
 const TRIPLE: [u8; 2] = [104, 3];
 
 impl Router {
-    /// Fires the caller's monitor with `system_limit`, if `start` begins a `gen` call of the process `server`.
+    /// Fires the caller's monitor with `system_limit`, if `start` begins a `gen` call of the
+    /// process `server`.
     pub(crate) fn fail_call(&self, server: u64, start: &RawTerm, work: &mut Work) {
         if let Some(monitor) = monitor_of_call(start) {
             self.lock_signals().fail_call(server, monitor, work);
@@ -17,7 +18,8 @@ impl Router {
     }
 }
 
-/// Reads `{'$gen_call', {Caller, Tag}, …`. The reference in the tag is also that of the caller's monitor.
+/// Reads `{'$gen_call', {Caller, Tag}, …`. The reference in the tag is also that of the caller's
+/// monitor.
 fn monitor_of_call(start: &RawTerm) -> Option<Reference> {
     let elements = start.bytes().strip_prefix(&TRIPLE)?;
     let elements = start.bytes().slice_ref(elements);

@@ -1,11 +1,12 @@
 //! The running node. The router calls two state machines and carries out their decisions.
 //!
-//! [`Peers`] decides which connection to a node exists. [`Signals`] decides what links, monitors and exits do.
+//! [`Peers`] decides which connection to a node exists. [`Signals`] decides what links, monitors
+//! and exits do.
 //!
-//! Locks are taken in this order: peers, signals, the tables of processes and connections, then one mailbox or one send
-//! queue. Effects whose order other tasks can observe are carried out in order, before the lock of the state machine is
-//! released. Tasks are started, stopped and woken after all locks are released, because a waker may run any code of the
-//! program.
+//! Locks are taken in this order: peers, signals, the tables of processes and connections, then one
+//! mailbox or one send queue. Effects whose order other tasks can observe are carried out in order,
+//! before the lock of the state machine is released. Tasks are started, stopped and woken after all
+//! locks are released, because a waker may run any code of the program.
 
 mod accepting;
 mod dest;
@@ -60,7 +61,8 @@ pub(crate) struct Settings {
     pub(crate) creation: Creation,
     /// The port on which the node listens, if it does.
     pub(crate) port: Option<u16>,
-    /// The peer that gave this node its name. The name is valid until the connection to that peer ends.
+    /// The peer that gave this node its name. The name is valid until the connection to that peer
+    /// ends.
     pub(crate) name_giver: Option<NodeName>,
     pub(crate) tick_time: Duration,
     pub(crate) tick_intensity: u32,
@@ -72,7 +74,8 @@ pub(crate) struct Settings {
     pub(crate) auto_connect: bool,
     /// Whether Rust values are read as [`Strict`](trunkline_etf::Strict).
     pub(crate) strict: bool,
-    /// The budget for waiting bytes from other nodes. Above it, peers above their fair share are throttled.
+    /// The budget for waiting bytes from other nodes. Above it, peers above their fair share are
+    /// throttled.
     pub(crate) mailboxes: usize,
     pub(crate) messages: MessageLimits,
     /// How many served calls may run at once, at the start.
@@ -170,7 +173,8 @@ impl Router {
         lock(&self.signals)
     }
 
-    /// Does the work that had to wait until no lock is held: stops processes, dials nodes and wakes tasks.
+    /// Does the work that had to wait until no lock is held: stops processes, dials nodes and wakes
+    /// tasks.
     pub(crate) fn finish(self: &Arc<Self>, work: Work) {
         let Work {
             dials,
@@ -199,8 +203,9 @@ impl Router {
             }
             let mut work = Work::new(&router.processes);
             {
-                // Under this lock no incoming connection of the peer can come up between the check and `node_down`.
-                // Otherwise `node_down` would end the links and monitors that use it.
+                // Under this lock no incoming connection of the peer can come up between the check
+                // and `node_down`. Otherwise `node_down` would end the links and monitors that use
+                // it.
                 let dialling = router.lock_peers();
                 if dialling.peers.connection(node.as_str()).is_none() {
                     router.lock_signals().node_down(&node, &mut work);
@@ -210,7 +215,8 @@ impl Router {
         });
     }
 
-    /// Registers a process. False: it already has a name or has ended, or the name is taken or reserved.
+    /// Registers a process. False: it already has a name or has ended, or the name is taken or
+    /// reserved.
     pub(crate) fn register(&self, name: &Atom, process: &Arc<Inner>) -> bool {
         let is_free = *name != "undefined" && !system::is_registered(name);
         is_free && self.processes.register(name, process)
@@ -239,8 +245,8 @@ impl Router {
         read(&self.connections).values().cloned().collect()
     }
 
-    /// Whether a node is connected. This includes a peer that has proved the cookie, although its connection is not up
-    /// yet.
+    /// Whether a node is connected. This includes a peer that has proved the cookie, although its
+    /// connection is not up yet.
     pub(crate) fn is_connected(&self, peer: &NodeName) -> bool {
         self.lock_peers().peers.is_connected(peer)
     }
@@ -250,7 +256,8 @@ impl Router {
         self.lock_peers().peers.dialled_nodes().cloned().collect()
     }
 
-    /// Returns the connection to a node, and dials it if necessary. The dial goes on if the caller drops this future.
+    /// Returns the connection to a node, and dials it if necessary. The dial goes on if the caller
+    /// drops this future.
     pub(crate) async fn connect(
         self: &Arc<Self>,
         target: &Target,
@@ -284,8 +291,8 @@ impl Router {
         lock(&self.peers)
     }
 
-    /// Converts a time of the state machines to the clock's time. A limit out of the clock's range becomes 30 years
-    /// from now.
+    /// Converts a time of the state machines to the clock's time. A limit out of the clock's range
+    /// becomes 30 years from now.
     fn moment(&self, at: trunkline_proto::Instant) -> Instant {
         let moment = self.begun.checked_add(at.since_start());
         moment.unwrap_or_else(|| deadline(Duration::MAX))

@@ -89,8 +89,8 @@ impl Router {
             Step::Down(connection, _) => {
                 self.changed.send_replace(());
                 if self.settings.name_giver.as_ref() == Some(&connection.info.peer) {
-                    // This peer gave the node its name, and may now give it to another node. So this node closes all
-                    // its connections.
+                    // This peer gave the node its name, and may now give it to another node. So
+                    // this node closes all its connections.
                     self.life.closing.cancel();
                     self.close();
                     self.disconnect_all();
@@ -121,7 +121,8 @@ impl Router {
         }
     }
 
-    /// Starts the task of a connection. With `follow_tick_time` another task asks the peer for its tick time.
+    /// Starts the task of a connection. With `follow_tick_time` another task asks the peer for its
+    /// tick time.
     fn run(self: &Arc<Self>, connection: Arc<Connection>) {
         let peer = &connection.info.peer;
         if self.settings.follow_tick_time && connection.info.flags.contains(Flags::SPAWN) {
@@ -152,7 +153,8 @@ impl Router {
         self.lock_peers().dials.remove(&number);
         let failure = result.as_ref().err().filter(|it| **it != closed()).cloned();
         let accepted = self.peers(|peers, now| peers.dialled(now, name, number, result));
-        // The callers of `connect` may have given up. A node that still counts as dialled is about to dial us.
+        // The callers of `connect` may have given up. A node that still counts as dialled is about
+        // to dial us.
         if let Some(reason) = failure
             && !self.lock_peers().peers.dialled_nodes().any(|it| it == name)
         {

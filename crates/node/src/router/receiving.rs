@@ -17,8 +17,9 @@ use crate::{DownReason, system};
 /// Messages above 64 KiB are not small: the reader does not yield early for their receivers.
 const LARGE: usize = 64 << 10;
 
-/// The last receiver, and its messages from the current read. The next message is usually for the same process. Then
-/// the router does not look up the process again, and locks its mailbox once for all these messages.
+/// The last receiver, and its messages from the current read. The next message is usually for the
+/// same process. Then the router does not look up the process again, and locks its mailbox once for
+/// all these messages.
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
     to: Option<Arc<Inner>>,
@@ -43,8 +44,8 @@ impl Receive for Router {
             connection,
             reading,
             work: Work::new(&self.processes),
-            // The first message is always decoded in full, because another process may have registered the receiver's
-            // name since the last read.
+            // The first message is always decoded in full, because another process may have
+            // registered the receiver's name since the last read.
             repeats: false,
         };
         let mut messages = 0;
@@ -95,7 +96,8 @@ impl Receive for Router {
     }
 
     fn ended(self: &Arc<Self>, connection: &Arc<Connection>, why: DownReason) {
-        // Both under one lock: in between, `connect` would return a connection that `connected` no longer lists.
+        // Both under one lock: in between, `connect` would return a connection that `connected` no
+        // longer lists.
         self.peers(|peers, _| {
             self.is_down(connection);
             peers.ended(&connection.info.peer, connection.number, why.clone());
@@ -170,7 +172,8 @@ impl Batch<'_> {
                 if matches!(control, Control::SpawnRequest { .. })
                     && self.router.processes.is_serving()
                 {
-                    // Iodata can have a level for each of its items. The limit on size still bounds the depth.
+                    // Iodata can have a level for each of its items. The limit on size still bounds
+                    // the depth.
                     let limits = limits.with_depth(usize::MAX);
                     let args = payload.map(|args| self.decode(&args, &limits));
                     system::spawn_request(self.router, control, args);
@@ -184,7 +187,8 @@ impl Batch<'_> {
         Ok(())
     }
 
-    /// Logs a message that is too large, and fails its call if it is one. `start` has its first bytes.
+    /// Logs a message that is too large, and fails its call if it is one. `start` has its first
+    /// bytes.
     #[cold]
     fn lost(&mut self, control: &Control, lost: Lost, start: Option<RawTerm>) {
         let router = self.router;
@@ -216,7 +220,8 @@ impl Batch<'_> {
         self.reading.messages.push_small(payload);
     }
 
-    /// Adds a message for the process that [`turn_to`](Self::turn_to) has got. There is none if `to` is a built-in process.
+    /// Adds a message for the process that [`turn_to`](Self::turn_to) has got. There is none if
+    /// `to` is a built-in process.
     fn message(&mut self, to: &Dest<'_>, payload: RawTerm) {
         if let Some(process) = &self.reading.to {
             self.repeats = !process.is_limited();
@@ -248,8 +253,9 @@ impl Batch<'_> {
     }
 }
 
-/// Moves an exit reason from the payload into the control message, where older nodes have it. One that was too long is
-/// replaced by `system_limit`, and one that can't be decoded by `{undecodable, Why}`, because the signal still has to arrive.
+/// Moves an exit reason from the payload into the control message, where older nodes have it. One
+/// that was too long is replaced by `system_limit`, and one that can't be decoded by
+/// `{undecodable, Why}`, because the signal still has to arrive.
 fn with_reason(
     control: Control,
     payload: impl FnOnce() -> Option<Result<Term, DecodeError>>,

@@ -37,8 +37,8 @@ impl Router {
         }
     }
 
-    /// Sends an answer of a system process, such as `net_kernel` or the group leader. It does not wait for room,
-    /// because the peer may not read.
+    /// Sends an answer of a system process, such as `net_kernel` or the group leader. It does not
+    /// wait for room, because the peer may not read.
     pub(crate) fn answer(self: &Arc<Self>, to: &Dest<'_>, answer: Term) {
         let node = to.node(&self.id.node);
         let from = self.processes.group_leader();
@@ -52,11 +52,13 @@ impl Router {
         }
     }
 
-    /// The destination of the reply to a `gen` call, and the reply as its caller expects it. `None`: `from` is invalid.
+    /// The destination of the reply to a `gen` call, and the reply as its caller expects it.
+    /// `None`: `from` is invalid.
     ///
-    /// The destination is the alias in the tag, or the caller's pid if the tag has none or the caller's node doesn't
-    /// support aliases. If that node is not connected, the alias is used. The call ended with the connection, and a
-    /// reply over a new connection must not reach the caller's mailbox.
+    /// The destination is the alias in the tag, or the caller's pid if the tag has none or the
+    /// caller's node doesn't support aliases. If that node is not connected, the alias is used. The
+    /// call ended with the connection, and a reply over a new connection must not reach the
+    /// caller's mailbox.
     pub(crate) fn reply<'a>(&self, from: &'a Term, reply: Term) -> Option<(Dest<'a>, Term)> {
         let [caller, tag] = from.as_tuple()? else {
             return None;
@@ -69,8 +71,8 @@ impl Router {
         Some((to, Term::tuple([tag.clone(), reply])))
     }
 
-    /// Returns the connection to a node as soon as it has [room](Connection::room) for a message of `from`. Dials the
-    /// node if it is not connected.
+    /// Returns the connection to a node as soon as it has [room](Connection::room) for a message of
+    /// `from`. Dials the node if it is not connected.
     pub(crate) async fn connection_for(
         self: &Arc<Self>,
         node: &Atom,
@@ -127,8 +129,8 @@ impl Router {
         }
     }
 
-    /// The same for an alias, or a call that waits for its answer. Under the lock, so that nothing comes by an alias after
-    /// `unalias` has returned.
+    /// The same for an alias, or a call that waits for its answer. Under the lock, so that nothing
+    /// comes by an alias after `unalias` has returned.
     pub(super) fn append_by(&self, to: &Reference, messages: &mut Queue, work: &mut Work) {
         let mut signals = self.lock_signals();
         if let Some(to) = signals.by_reference(to, work)
@@ -142,8 +144,8 @@ impl Router {
 }
 
 impl Connection {
-    /// The control message for a message to this peer. `None`: it is for an alias, and the peer doesn't support aliases,
-    /// so it has none. OTP drops such a message too.
+    /// The control message for a message to this peer. `None`: it is for an alias, and the peer
+    /// doesn't support aliases, so it has none. OTP drops such a message too.
     pub(crate) fn message_to(&self, from: &Pid, to: &Dest<'_>) -> Option<Control> {
         let from = from.clone();
         let token = None;

@@ -12,8 +12,8 @@ use crate::signals::Effects;
 use crate::wakers::Wakers;
 use crate::{Message, system};
 
-/// Carries out the effects of signals under the lock of [`Signals`](crate::signals::Signals). Work that must wait until
-/// no lock is held is collected for [`Router::finish`](super::Router::finish).
+/// Carries out the effects of signals under the lock of [`Signals`](crate::signals::Signals). Work
+/// that must wait until no lock is held is collected for [`Router::finish`](super::Router::finish).
 #[derive(Debug)]
 pub(crate) struct Work {
     processes: Arc<Processes>,
@@ -74,8 +74,8 @@ impl Effects for Work {
 }
 
 impl Connection {
-    /// Queues a signal, without waiting for room. The peer gets it in the form that it supports. It gets none about monitors if
-    /// it doesn't support them.
+    /// Queues a signal, without waiting for room. The peer gets it in the form that it supports. It
+    /// gets none about monitors if it doesn't support them.
     pub(crate) fn signal(&self, signal: Control) {
         let is_of_monitor = matches!(
             signal,

@@ -35,7 +35,8 @@ impl<E: Effects> Signals<E> {
         if !process.links.remove(to) {
             return;
         }
-        // The peer may have broken the link, or made one, before it hears of this: both are void until it acknowledges.
+        // The peer may have broken the link, or made one, before it hears of this: both are void
+        // until it acknowledges.
         self.last_unlink += 1;
         let id = self.last_unlink;
         let to = to.clone();
@@ -168,7 +169,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// The receiver of a message that comes by a reference. An alias that is good for one reply ends with it.
+    /// The receiver of a message that comes by a reference. An alias that is good for one reply
+    /// ends with it.
     pub(crate) fn by_reference(&mut self, reference: &Reference, fx: &mut E) -> Option<E::Process> {
         let (owner, mode) = match self.owner(reference)? {
             Owner::Call { call, .. } => return Some(call.clone()),

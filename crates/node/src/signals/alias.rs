@@ -9,7 +9,8 @@ pub enum AliasMode {
     /// Until one message has come by it: `reply`.
     Reply,
     /// With a monitor: until that ends, by itself or by
-    /// [`Process::demonitor`](crate::Process::demonitor): `{alias, demonitor}`. Without one as `Explicit`.
+    /// [`Process::demonitor`](crate::Process::demonitor): `{alias, demonitor}`. Without one as
+    /// `Explicit`.
     Demonitor,
     /// With a monitor: until that ends, or one message has come by it, which ends the monitor too:
     /// `{alias, reply_demonitor}`. Without one as `Reply`.

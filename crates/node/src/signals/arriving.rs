@@ -91,7 +91,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// Answers another node's request to spawn, and sets up the link and the monitor that `flags` name.
+    /// Answers another node's request to spawn, and sets up the link and the monitor that `flags`
+    /// name.
     pub(crate) fn answer_spawn(
         &mut self,
         request: Reference,
@@ -119,7 +120,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// Fires the monitor of a call whose request was dropped. The server goes on, and its other monitors stay.
+    /// Fires the monitor of a call whose request was dropped. The server goes on, and its other
+    /// monitors stay.
     pub(crate) fn fail_call(&mut self, server: u64, monitor: Reference, fx: &mut E) {
         let server = self.processes.get_mut(&server);
         if let Some(caller) = server.and_then(|server| server.watchers.remove(&monitor)) {
@@ -163,8 +165,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// What an exit signal does: see `erlang:exit/2`, and the chapter "Processes" of the reference manual. `called`: a process
-    /// has called `exit/2`. Otherwise a link broke.
+    /// What an exit signal does: see `erlang:exit/2`, and the chapter "Processes" of the reference
+    /// manual. `called`: a process has called `exit/2`. Otherwise a link broke.
     fn exit_arrives(&mut self, from: Pid, to: &Pid, reason: Term, called: bool, fx: &mut E) {
         let Some(number) = self.id.process(to) else {
             return;
@@ -183,7 +185,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// A monitored process has ended. The message names it as the monitor did, whatever the other node calls it.
+    /// A monitored process has ended. The message names it as the monitor did, whatever the other
+    /// node calls it.
     pub(super) fn down(&mut self, to: &Pid, reference: Reference, reason: Term, fx: &mut E) {
         if let Some(number) = self.id.process(to)
             && let Some(process) = self.processes.get_mut(&number)
@@ -214,8 +217,8 @@ impl<E: Effects> Signals<E> {
         }
     }
 
-    /// The answer to a request to spawn. The new process is linked and monitored from now on. Where no call waits for it any
-    /// more, the monitor ends.
+    /// The answer to a request to spawn. The new process is linked and monitored from now on. Where
+    /// no call waits for it any more, the monitor ends.
     fn spawned(&mut self, request: Reference, to: Pid, flags: u32, result: PidOrName, fx: &mut E) {
         let call = match self.owner(&request) {
             Some(Owner::Call { call, from, .. }) if *from == to => Some(call.clone()),

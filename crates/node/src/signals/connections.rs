@@ -150,7 +150,8 @@ impl<E: Effects> Signals<E> {
         is_there || self.auto_connect
     }
 
-    /// Sends a signal, behind those that wait while the node is being dialled. A signal to a lost node is dropped.
+    /// Sends a signal, behind those that wait while the node is being dialled. A signal to a lost
+    /// node is dropped.
     pub(super) fn send(&mut self, node: &Atom, signal: Control, fx: &mut E) {
         if *node == self.id.node {
             return self.local.push_back(signal);
@@ -173,8 +174,8 @@ impl<E: Effects> Signals<E> {
     }
 }
 
-/// Whether the peer takes a signal. One about a link to a process of an earlier incarnation makes OTP 25 to 29 end the
-/// connection.
+/// Whether the peer takes a signal. One about a link to a process of an earlier incarnation makes
+/// OTP 25 to 29 end the connection.
 const fn is_for(signal: &Control, creation: u32) -> bool {
     match signal {
         Control::UnlinkId { to, .. }

@@ -1,11 +1,12 @@
 //! Links, monitors, aliases and exits.
 //!
-//! [`Signals`] decides what they do, for processes of this node and of others. It is a state machine without tasks, locks or a
-//! clock: the router calls it under one lock, and carries out its [`Effects`] there, in order. It never sees a handshake or an
-//! ordinary message. Each rule has a test in `tests.rs`.
+//! [`Signals`] decides what they do, for processes of this node and of others. It is a state
+//! machine without tasks, locks or a clock: the router calls it under one lock, and carries out its
+//! [`Effects`] there, in order. It never sees a handshake or an ordinary message. Each rule has a
+//! test in `tests.rs`.
 //!
-//! Processes of this node send each other the same control messages that go to other nodes. The reason of an exit is in the
-//! control message, never in a payload.
+//! Processes of this node send each other the same control messages that go to other nodes. The
+//! reason of an exit is in the control message, never in a payload.
 
 mod acting;
 mod alias;
@@ -27,7 +28,8 @@ use self::process::Process;
 use crate::Message;
 use crate::ids::Identity;
 
-/// What the machine has done. Everything is called under its lock, in order: nothing here waits, or calls the machine.
+/// What the machine has done. Everything is called under its lock, in order: nothing here waits, or
+/// calls the machine.
 pub(crate) trait Effects {
     /// A process of this node, or a call that waits for its answer.
     type Process: Clone;

@@ -16,7 +16,8 @@ pub(super) struct Process<E: Effects> {
     /// It ends when no process monitors it.
     pub(super) needs_watcher: bool,
     pub(super) links: HashSet<Pid>,
-    /// Links that this process has ended and the other one has not acknowledged, with the id of the signal.
+    /// Links that this process has ended and the other one has not acknowledged, with the id of the
+    /// signal.
     pub(super) unlinking: HashMap<Pid, u64>,
     pub(super) monitors: HashMap<Reference, Monitored>,
     /// The processes that monitor this one.

@@ -317,8 +317,8 @@ fn a_call_hears_that_its_node_is_lost() {
 #[test]
 fn exit_signals_end_a_process_or_become_messages() {
     let table = [
-        // Whether a process called `exit/2` and no link broke, whether it called itself, whether exits are trapped, the
-        // reason, and what it does.
+        // Whether a process called `exit/2` and no link broke, whether it called itself, whether
+        // exits are trapped, the reason, and what it does.
         (false, false, false, "oops", "oops"),
         (false, false, false, "kill", "kill"),
         (false, false, false, "normal", "nothing"),

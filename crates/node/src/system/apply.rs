@@ -57,7 +57,8 @@ impl Call {
             )
     }
 
-    /// The stack trace for an error. It has the arity instead of the arguments, because it is logged.
+    /// The stack trace for an error. It has the arity instead of the arguments, because it is
+    /// logged.
     pub(crate) fn stack(&self) -> Term {
         let [module, function] = &self.name;
         term!([{(module), (function), (self.args.len()), []}])
@@ -76,7 +77,8 @@ impl Call {
         let meter = function.as_ref().and_then(|it| it.meters.clone());
         let meter = meter.map(Meter::new);
 
-        // Tools and agents call the built-in functions and those of `trunkline`, also during a stop.
+        // Tools and agents call the built-in functions and those of `trunkline`, also during a
+        // stop.
         let is_of_program = function.is_some() && call.name[0] != "trunkline";
         // The token comes before the check, so that a stop either waits for the call or refuses it.
         let calls = &router.exports.of_program;
@@ -181,15 +183,16 @@ impl Admitted {
         self.task.pid()
     }
 
-    /// Makes the call end if it loses its monitor while it waits: its caller has timed out or ended.
+    /// Makes the call end if it loses its monitor while it waits: its caller has timed out or
+    /// ended.
     pub(super) fn drop_if_abandoned(&self, router: &Arc<Router>) {
         if matches!(&self.place, Place::Waits(waiting) if waiting.drops_abandoned()) {
             router.signals(|signals, fx| signals.need_watcher(&self.pid(), true, fx));
         }
     }
 
-    /// Runs the function. `finish` gets the outcome and the stack trace, and returns the exit reason.
-    /// It is dropped if an exit signal ends the process.
+    /// Runs the function. `finish` gets the outcome and the stack trace, and returns the exit
+    /// reason. It is dropped if an exit signal ends the process.
     ///
     /// A waiting call that a stop refuses exits with `shutdown` and an empty stack trace.
     pub(crate) fn run(self, finish: impl FnOnce(Outcome, Term) -> Term + Send + 'static) {

@@ -48,8 +48,8 @@ impl Node {
     /// Each call runs in a new process. The handler gets the arguments, however many there are, and
     /// that process. A panic reaches the caller as the error `{panic, Text, Place}`.
     ///
-    /// The handler replaces an earlier or built-in function of that name. If it holds a clone of the
-    /// node, the node runs until [`shutdown`](Self::shutdown).
+    /// The handler replaces an earlier or built-in function of that name. If it holds a clone of
+    /// the node, the node runs until [`shutdown`](Self::shutdown).
     ///
     /// ```
     /// # fn export(node: &trunkline_node::Node) {
@@ -77,7 +77,8 @@ impl Node {
         self.export_queued(module, function, BTreeMap::new(), handler);
     }
 
-    /// As [`export`](Self::export). A call whose arity has a queue waits there, and the handler gets its turn.
+    /// As [`export`](Self::export). A call whose arity has a queue waits there, and the handler
+    /// gets its turn.
     // For the crate `trunkline`. It is no part of the public API.
     #[doc(hidden)]
     pub fn export_queued<F>(
@@ -101,7 +102,8 @@ impl Node {
         self.serve_calls();
     }
 
-    /// Makes the node answer calls as an Erlang node does. Without this it refuses them with `notsup`.
+    /// Makes the node answer calls as an Erlang node does. Without this it refuses them with
+    /// `notsup`.
     ///
     /// - `rex`, `init` and `net_kernel` answer, and so do the functions that tools call, such as
     ///   `erlang:nodes/0` and `init:get_status/0`. A process that registers as `rex` or `init`

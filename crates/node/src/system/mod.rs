@@ -1,7 +1,9 @@
-//! Built-in processes that every node has. They have no mailbox: `net_kernel`, the group leader, and the callers, whose
-//! pids stand for calls that no process makes. A node that serves calls also has `rex`, `init` and exported functions.
+//! Built-in processes that every node has. They have no mailbox: `net_kernel`, the group leader,
+//! and the callers, whose pids stand for calls that no process makes. A node that serves calls also
+//! has `rex`, `init` and exported functions.
 //!
-//! To add a registered process, add a file here and a row to [`REGISTERED`]. No other process can then register that name.
+//! To add a registered process, add a file here and a row to [`REGISTERED`]. No other process can
+//! then register that name.
 
 mod apply;
 mod builtins;
@@ -62,8 +64,8 @@ pub(crate) fn receive(router: &Arc<Router>, to: &Dest<'_>, message: Term) -> boo
     match to {
         Dest::Name(name) | Dest::NameAt(name, _) => {
             let Some(receive) = find(&router.processes, name) else {
-                // OTP sends some messages unasked: to `rex`, to `global_name_server`, and to `logger_proxy` the error
-                // reports of processes whose group leader is on this node.
+                // OTP sends some messages unasked: to `rex`, to `global_name_server`, and to
+                // `logger_proxy` the error reports of processes whose group leader is on this node.
                 tracing::debug!(%name, "a message for a name that no process has");
                 return false;
             };
@@ -79,7 +81,8 @@ pub(crate) fn receive(router: &Arc<Router>, to: &Dest<'_>, message: Term) -> boo
     true
 }
 
-/// Delivers the reply to a call. A node that doesn't support aliases sends `{Reference, Reply}` to the caller's pid.
+/// Delivers the reply to a call. A node that doesn't support aliases sends `{Reference, Reply}` to
+/// the caller's pid.
 fn call_is_answered(router: &Arc<Router>, reply: Term) {
     let first = reply.as_tuple().and_then(|parts| parts.first());
     if let Some(reference) = first.and_then(Term::as_reference).cloned() {

@@ -60,7 +60,8 @@ impl Queue {
         self.max_waiting.store(calls, Relaxed);
     }
 
-    /// Gives a call of `bytes`, or a cast, its place. `None`: the waiting calls are too many, or hold `max_bytes`.
+    /// Gives a call of `bytes`, or a cast, its place. `None`: the waiting calls are too many, or
+    /// hold `max_bytes`.
     pub(super) fn enter(
         self: &Arc<Self>,
         [module, function]: [&str; 2],

@@ -72,7 +72,8 @@ impl Transport {
 }
 
 impl ReadHalf {
-    /// Appends the available bytes to `buf`, or waits for some. Returns 0 at the end of the stream. Cancel safe.
+    /// Appends the available bytes to `buf`, or waits for some. Returns 0 at the end of the stream.
+    /// Cancel safe.
     pub(crate) async fn read_buf(&mut self, buf: &mut BytesMut) -> io::Result<usize> {
         match self {
             Self::Tcp(half) => half.read_buf(buf).await,
@@ -100,8 +101,8 @@ impl WriteHalf {
         }
     }
 
-    /// Takes as many bytes from the front of `slices` as can be written now, and returns their number. TLS may keep
-    /// some of them until [`try_flush`](Self::try_flush).
+    /// Takes as many bytes from the front of `slices` as can be written now, and returns their
+    /// number. TLS may keep some of them until [`try_flush`](Self::try_flush).
     ///
     /// # Errors
     /// `WouldBlock` when the socket takes no bytes. Try again when it is writable.

@@ -30,8 +30,8 @@ impl Session {
         }
     }
 
-    /// Sends what the handshake begins with, and returns the peer's first bytes, which stay in the socket. Empty: the
-    /// peer has closed the connection.
+    /// Sends what the handshake begins with, and returns the peer's first bytes, which stay in the
+    /// socket. Empty: the peer has closed the connection.
     pub(crate) async fn first_answer(&self) -> Vec<u8> {
         let mut first = vec![0; FIRST];
         let heard = async {
@@ -87,7 +87,8 @@ impl Session {
                     connection.reader().consume(count);
                     return Ok(count);
                 }
-                // The peer closed without `close_notify`. Frames have lengths, so a truncated one is noticed.
+                // The peer closed without `close_notify`. Frames have lengths, so a truncated one
+                // is noticed.
                 Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => return Ok(0),
                 Err(_) => {}
             }

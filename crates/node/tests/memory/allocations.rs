@@ -1,5 +1,5 @@
-//! A small message costs no allocation, from the sender to the receiver. Both nodes are in this program, so one counter sees
-//! both.
+//! A small message costs no allocation, from the sender to the receiver. Both nodes are in this
+//! program, so one counter sees both.
 
 use crate::allocator::allocations;
 use crate::support::{LIMIT, pair};

@@ -60,8 +60,8 @@ async fn small_messages_take_little_memory() {
     assert!(held < 4 << 20, "{held} bytes are still held");
 }
 
-/// Messages of 4 to 8 KiB wait. Between them arrive five times as many bytes for a process that receives at once. What waits
-/// takes at most twice its size.
+/// Messages of 4 to 8 KiB wait. Between them arrive five times as many bytes for a process that
+/// receives at once. What waits takes at most twice its size.
 async fn waiting_messages_keep_no_read_buffers() {
     const COUNT: usize = 4_000;
     let (one, two) = pair().await;
@@ -98,7 +98,8 @@ async fn waiting_messages_keep_no_read_buffers() {
     assert!(held < 2 * bytes, "{held} bytes for {bytes}");
 }
 
-/// The receiver does nothing for longer than the tick time. The connection stays, and no message is lost.
+/// The receiver does nothing for longer than the tick time. The connection stays, and no message is
+/// lost.
 async fn slow_process_throttles_its_senders(by_alias: bool) {
     // On a busy machine a thread may not run for half a second.
     let tick = Duration::from_millis(3000);
@@ -110,7 +111,8 @@ async fn slow_process_throttles_its_senders(by_alias: bool) {
     let mut slow = two.process();
     let before = bytes_in_use();
     let (pid, alias) = (slow.pid(), slow.alias(AliasMode::Explicit));
-    // 125 MiB: twice what the budget, the throttled reads and socket buffers of 32 MiB take together.
+    // 125 MiB: twice what the budget, the throttled reads and socket buffers of 32 MiB take
+    // together.
     let (told, sent, count) = (Arc::new(AtomicUsize::new(0)), 32 << 10, 4_000);
     let counter = Arc::clone(&told);
     one.spawn(async move |process| {
@@ -135,8 +137,8 @@ async fn slow_process_throttles_its_senders(by_alias: bool) {
         "{left} of {count} messages left, {} KiB are held",
         held >> 10
     );
-    // Both nodes are in this program. Apart from the budget that is the queue of the sender, read buffers, and what a throttled
-    // connection still reads: 1 MiB a second.
+    // Both nodes are in this program. Apart from the budget that is the queue of the sender, read
+    // buffers, and what a throttled connection still reads: 1 MiB a second.
     assert!(held < budget + (16 << 20), "{held} bytes are held");
     assert_eq!(
         one.connected(),

@@ -1,4 +1,5 @@
-//! `max_mailboxes`: a node that floods is throttled, other nodes are not, and every node makes progress.
+//! `max_mailboxes`: a node that floods is throttled, other nodes are not, and every node makes
+//! progress.
 
 use std::future::pending;
 use std::io::Write as _;
@@ -60,8 +61,8 @@ async fn calls(node: &Node, to: &Node, count: u32) {
 
 /// The flood waits in the mailbox of another process, and came by the same connection.
 ///
-/// The server itself sends a fixed amount before each answer. An endless flood would put as much before it as the
-/// sockets hold, and the kernel chooses that size.
+/// The server itself sends a fixed amount before each answer. An endless flood would put as much
+/// before it as the sockets hold, and the kernel chooses that size.
 #[tokio::test(flavor = "multi_thread")]
 async fn call_is_answered_behind_a_flood() {
     let budget = 8 << 20;
@@ -90,7 +91,8 @@ async fn call_is_answered_behind_a_flood() {
     }
 }
 
-/// The answers share the send queue with a flood that never ends. Its receiver keeps up, so nothing is throttled.
+/// The answers share the send queue with a flood that never ends. Its receiver keeps up, so nothing
+/// is throttled.
 #[tokio::test(flavor = "multi_thread")]
 async fn call_is_answered_while_another_process_floods() {
     let (one, two) = pair_with(1 << 30).await;
@@ -200,8 +202,8 @@ async fn flood_of_one_node_does_not_slow_another() {
     assert!(begun.elapsed() < LIMIT);
 }
 
-/// Both send 1.5 times the other's budget before they receive anything. In OTP, where mailboxes have no limit, that
-/// ends too.
+/// Both send 1.5 times the other's budget before they receive anything. In OTP, where mailboxes
+/// have no limit, that ends too.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_flood_each_other_make_progress() {
     let budget = 16 << 20;
@@ -216,7 +218,8 @@ async fn nodes_that_flood_each_other_make_progress() {
                 let message = term!({(n), (binary.clone())});
                 process.send(&to, message).await.expect("connected");
             }
-            // Large sockets could hold the excess, so the end of sending does not show that the node read on.
+            // Large sockets could hold the excess, so the end of sending does not show that the
+            // node read on.
             until("all messages wait", || process.waiting() == count).await;
             for n in 0..count as u64 {
                 let Some(Message::Term(message)) = process.recv().await else {
@@ -304,8 +307,8 @@ async fn messages_of_a_throttled_peer_arrive_after_a_reset() {
 /// Reading pauses for longer than the tick time.
 #[tokio::test]
 async fn throttled_peer_is_not_taken_for_silent() {
-    // Reading pauses for an hour. The test skips seconds of it: each is longer than the tick time, and too short to count as
-    // a halt of the whole program.
+    // Reading pauses for an hour. The test skips seconds of it: each is longer than the tick time,
+    // and too short to count as a halt of the whole program.
     let one = builder("one@127.0.0.1").max_mailboxes(1 << 10);
     let one = start(one.tick_time(Duration::from_millis(720))).await;
     // It sends ticks often, and accepts a minute of silence.

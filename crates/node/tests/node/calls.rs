@@ -175,7 +175,8 @@ async fn erpc_is_forgotten_after_its_timeout() {
         call(Duration::from_millis(500)).await,
         Err(RpcError::Timeout)
     );
-    // The node may still have to answer the peer, so the test must not block the runtime's only thread.
+    // The node may still have to answer the peer, so the test must not block the runtime's only
+    // thread.
     let given_up = tokio::task::spawn_blocking(move || {
         [0; 19].map(|_| late.recv_timeout(LIMIT).expect("the peer goes on"))
     });

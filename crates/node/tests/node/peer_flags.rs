@@ -148,7 +148,8 @@ async fn two_nodes_with_altact_exchange_signals() {
     );
 }
 
-/// As OTP (`erts_dsig_send_monitor`): a monitor there reports only the loss of the connection. A C node may be such a peer.
+/// As OTP (`erts_dsig_send_monitor`): a monitor there reports only the loss of the connection. A C
+/// node may be such a peer.
 #[tokio::test]
 async fn peer_without_dist_monitor_gets_no_monitors() {
     let flags = Flags::hidden_default() & !Flags::DIST_MONITOR;

@@ -8,7 +8,8 @@ use rcgen::{
 };
 use tempfile::TempDir;
 
-/// An authority with its folder: `ca.pem`, and `NAME.pem` with `NAME.key` for each certificate that it issues.
+/// An authority with its folder: `ca.pem`, and `NAME.pem` with `NAME.key` for each certificate that
+/// it issues.
 pub(crate) struct Pki {
     dir: TempDir,
     issuer: Issuer<'static, KeyPair>,

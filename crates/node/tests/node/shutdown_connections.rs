@@ -20,7 +20,8 @@ async fn shutdown_sends_everything_and_leaves_nothing_behind() {
     let mut events = two.monitor_nodes_of(NodeType::All);
     let before = tasks();
     for round in 0..3 {
-        // Keeps the port from other tests after the shutdown. With `SO_REUSEADDR` the node can still listen on it.
+        // Keeps the port from other tests after the shutdown. With `SO_REUSEADDR` the node can
+        // still listen on it.
         let reserved = TcpSocket::new_v4().expect("a socket");
         reserved.set_reuseaddr(true).expect("an option");
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));

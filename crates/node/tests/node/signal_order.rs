@@ -23,8 +23,8 @@ async fn bursts_of_answers_arrive_in_order_on_many_threads() {
     bursts().await;
 }
 
-/// Answers each question with a burst. Its first message is written at once, the next ones by the task of the connection, and
-/// some are larger than a fragment. Another process sends meanwhile.
+/// Answers each question with a burst. Its first message is written at once, the next ones by the
+/// task of the connection, and some are larger than a fragment. Another process sends meanwhile.
 async fn bursts() {
     let (one, two) = pair().await;
     let mut asker = one.process();

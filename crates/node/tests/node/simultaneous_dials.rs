@@ -18,7 +18,8 @@ use trunkline_proto::{Creation, Flags, Reason};
 /// Messages sent after either dial arrive, and each node sees one connection.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn simultaneous_dials_make_one_connection() {
-    // The last check waits for the timer of a dial that yielded, which runs for half of this timeout.
+    // The last check waits for the timer of a dial that yielded, which runs for half of this
+    // timeout.
     let node = |name| start(builder(name).connect_timeout(LIMIT / 4));
     let (one, two) = (node("one@127.0.0.1").await, node("two@127.0.0.1").await);
     let (mut a, mut b) = (one.process(), two.process());
@@ -223,7 +224,8 @@ async fn dial_that_has_yielded_does_not_answer_a_waiting_challenge() {
     });
     let (mut dial, hello) = told(dials).await;
     let caller = silent_call(&node);
-    // The node accepts in order: when it answers the second caller, it waits for the name of the first.
+    // The node accepts in order: when it answers the second caller, it waits for the name of the
+    // first.
     let mut second = call(&node, "other@127.0.0.1");
     let answered = tokio::task::spawn_blocking(move || status(&mut second));
     assert_eq!(answered.await.expect("no panic"), b"sok");

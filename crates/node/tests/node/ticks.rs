@@ -195,8 +195,8 @@ impl Longest {
     }
 }
 
-/// Runs `attempt` until it succeeds. A failure counts only if the script was never idle for longer than a quarter of `tick`.
-/// `attempt` returns its longest idle time, and what is wrong.
+/// Runs `attempt` until it succeeds. A failure counts only if the script was never idle for longer
+/// than a quarter of `tick`. `attempt` returns its longest idle time, and what is wrong.
 async fn retry_if_starved<F: Future<Output = (Duration, Option<String>)>>(
     tick: Duration,
     mut attempt: impl FnMut() -> F,
@@ -210,7 +210,8 @@ async fn retry_if_starved<F: Future<Output = (Duration, Option<String>)>>(
     panic!("the machine is too busy");
 }
 
-/// Reads `left` bytes in pieces, with a pause after each. Returns how many are missing when the connection ends.
+/// Reads `left` bytes in pieces, with a pause after each. Returns how many are missing when the
+/// connection ends.
 fn read_all(stream: &mut TcpStream, left: usize, piece: usize, pause: Duration) -> usize {
     read_timed(stream, left, piece, pause).0
 }
@@ -235,7 +236,8 @@ fn read_timed(
     (left, turns.longest)
 }
 
-/// Reads `all` bytes evenly within `time`. Returns how many are missing when the connection ends, and the longest idle time.
+/// Reads `all` bytes evenly within `time`. Returns how many are missing when the connection ends,
+/// and the longest idle time.
 fn read_in(stream: &mut TcpStream, all: usize, time: Duration) -> (usize, Duration) {
     let (begun, mut read) = (Instant::now(), 0);
     let (mut bytes, mut turns) = ([0; 1024], Longest::new());

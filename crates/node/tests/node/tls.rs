@@ -46,8 +46,8 @@ async fn probe_two(epmd: &Server, tls: Option<Tls>) -> Probe {
     probe(&config, &Target::new(name("two@127.0.0.1"))).await
 }
 
-/// As [`probe_two`]. After a success it waits until `two` has dropped the connection: until then `two` answers the next
-/// probe with `alive`.
+/// As [`probe_two`]. After a success it waits until `two` has dropped the connection: until then
+/// `two` answers the next probe with `alive`.
 async fn reach(epmd: &Server, two: &Node, tls: Option<Tls>) -> Probe {
     let mut events = two.monitor_nodes_of(NodeType::All);
     let found = probe_two(epmd, tls).await;
@@ -220,7 +220,8 @@ async fn plain_and_tls_ends_recognise_each_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_plain_node_is_told_from_a_dead_one() {
-    // An OTP node takes a TLS record for the start of a long message and waits for the rest. It answers a plain name.
+    // An OTP node takes a TLS record for the start of a long message and waits for the rest. It
+    // answers a plain name.
     let silent = |answer: Option<&'static [u8]>| {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let port = listener.local_addr().expect("bound").port();

@@ -1,5 +1,5 @@
-//! The node holds no lock when it wakes a task, so a waker may call the node, run the task, or panic. Those of tokio only
-//! schedule the task, those of other executors may do more.
+//! The node holds no lock when it wakes a task, so a waker may call the node, run the task, or
+//! panic. Those of tokio only schedule the task, those of other executors may do more.
 
 use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering;
@@ -13,7 +13,8 @@ use trunkline_etf::{Term, atom, term};
 use trunkline_node::{Message, NodeEvent, NodeKind, NodeType, Process};
 use trunkline_proto::control::Control;
 
-/// Runs `test` on its own runtime and thread, so that a deadlock fails the test and does not stop the program.
+/// Runs `test` on its own runtime and thread, so that a deadlock fails the test and does not stop
+/// the program.
 fn with_deadline<F: Future<Output = ()>>(test: impl FnOnce() -> F + Send + 'static) {
     let (done, is_done) = mpsc::channel();
     std::thread::spawn(move || {
@@ -146,7 +147,8 @@ fn waker_of_node_events_may_list_nodes_and_subscribe() {
     });
 }
 
-/// Not once for each message. A waker that blocks keeps the reader waiting, so the test sees each wake-up.
+/// Not once for each message. A waker that blocks keeps the reader waiting, so the test sees each
+/// wake-up.
 #[test]
 fn one_read_wakes_each_receiver_once() {
     const EACH: u64 = 200;

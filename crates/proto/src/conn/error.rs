@@ -51,7 +51,8 @@ pub enum ConnectionError {
     /// More unfinished messages than [`Limits::sequences`](super::Limits::sequences).
     #[error("too many unfinished messages")]
     TooManySequences,
-    /// Control messages of unfinished messages beyond [`Limits::unfinished`](super::Limits::unfinished).
+    /// Control messages of unfinished messages beyond
+    /// [`Limits::unfinished`](super::Limits::unfinished).
     #[error("control messages of unfinished messages take more than {limit} bytes")]
     UnfinishedTooLarge {
         /// The limit.

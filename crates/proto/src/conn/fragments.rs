@@ -77,7 +77,8 @@ struct Unfinished {
 #[derive(Clone)]
 enum Payload {
     Kept(BytesMut),
-    /// The payload exceeded a limit. Its first bytes are kept, and the rest is received and dropped.
+    /// The payload exceeded a limit. Its first bytes are kept, and the rest is received and
+    /// dropped.
     Lost(Lost, Box<[u8]>),
 }
 

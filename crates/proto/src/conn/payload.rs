@@ -18,8 +18,8 @@ pub enum Payload<'a> {
     /// A term that was encoded before, without a version byte and without cached atoms. So a
     /// message for many peers is encoded once.
     Encoded(&'a Bytes),
-    /// A term in two parts: bytes that were encoded before, as above, and a last part that is still to
-    /// be encoded.
+    /// A term in two parts: bytes that were encoded before, as above, and a last part that is still
+    /// to be encoded.
     #[deprecated(note = "use `Term`")]
     Last(&'a [u8], &'a Term),
     /// `{First, Second}`.

@@ -1,4 +1,5 @@
-//! The 8 × 256 slots of an atom cache, for either direction (`erl_ext_dist`, "Distribution Header").
+//! The 8 × 256 slots of an atom cache, for either direction (`erl_ext_dist`, "Distribution
+//! Header").
 
 use alloc::boxed::Box;
 use core::fmt;

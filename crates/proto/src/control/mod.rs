@@ -1,8 +1,8 @@
 //! Control messages (`erl_dist_protocol`, "Protocol between Connected Nodes"): the tuple at the
 //! start of every message. Order and names are those of the specification.
 
-// What a message does: `signal` in `crates/node/src/router/receiving.rs` if it carries a message for a mailbox, otherwise `handle` in
-// `crates/node/src/signals/arriving.rs`.
+// What a message does: `signal` in `crates/node/src/router/receiving.rs` if it carries a message
+// for a mailbox, otherwise `handle` in `crates/node/src/signals/arriving.rs`.
 
 mod decode;
 mod encode;

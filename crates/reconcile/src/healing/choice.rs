@@ -63,7 +63,8 @@ impl Healing {
             }
         }
 
-        // With claims an outdated mesh is noticed before the dials, and its test may still give evidence.
+        // With claims an outdated mesh is noticed before the dials, and its test may still give
+        // evidence.
         if self.calm > self.now && self.claims.is_none() {
             return Phase::AGAIN;
         }

@@ -25,7 +25,8 @@ pub(super) struct Join {
     trial: Trial,
     step: Step,
     pub(super) until: Instant,
-    /// An earlier claim that doesn't fit with ours is awaited until then. It may be waiting for ours.
+    /// An earlier claim that doesn't fit with ours is awaited until then. It may be waiting for
+    /// ours.
     patience: Instant,
 }
 
@@ -137,8 +138,8 @@ impl Healing {
         let ours = answers.get(&mine.via)?.as_ref()?;
         let theirs = answers.get(&other.via)?.as_ref()?;
 
-        // A single node needs no test against a waiting peer, which its agent has reached. But a new
-        // leader must join alone: its queue would lack the claims of the joins beside it.
+        // A single node needs no test against a waiting peer, which its agent has reached. But a
+        // new leader must join alone: its queue would lack the claims of the joins beside it.
         let leader = other.agents.first().cloned();
         let follows = |node: &NodeName| leader.as_ref().is_some_and(|leader| leader < node);
         let is_single = mine.nodes.len() == 1 && follows(&self.me);

@@ -193,7 +193,8 @@ impl Findings {
         self.unsettled.values_mut().for_each(|end| *end = until);
     }
 
-    /// Drops these unsettled paths without a report. `is_over` also gets the end of each one's time.
+    /// Drops these unsettled paths without a report. `is_over` also gets the end of each one's
+    /// time.
     pub(super) fn settle(&mut self, is_over: impl Fn(&Path, Instant) -> bool) {
         self.unsettled.retain(|path, until| {
             let is_over = is_over(path, *until);
@@ -224,8 +225,8 @@ impl Findings {
         self.found.iter().chain(failed.map(|(path, _)| path))
     }
 
-    /// The paths to test while a failed test keeps these meshes apart: all that have not passed one.
-    /// A node that has joined either mesh since then may have a broken path too.
+    /// The paths to test while a failed test keeps these meshes apart: all that have not passed
+    /// one. A node that has joined either mesh since then may have a broken path too.
     pub(super) fn to_test(&self, one: &Side, other: &Side) -> Vec<Path> {
         if !self.found.iter().any(|path| one.crosses(other, path)) {
             return Vec::new();

@@ -164,7 +164,8 @@ impl Healing {
         }
     }
 
-    /// A link of our node came up. A driver that calls [`Healing::listed`] reports visible ones only.
+    /// A link of our node came up. A driver that calls [`Healing::listed`] reports visible ones
+    /// only.
     pub fn link_up(&mut self, now: Instant, peer: &NodeName) {
         self.now = now;
         if is_helper(peer) {
@@ -194,8 +195,8 @@ impl Healing {
         }
     }
 
-    /// What the sources list now. Without it no node counts as unlisted. A driver that calls this carries
-    /// out every [`Ask`].
+    /// What the sources list now. Without it no node counts as unlisted. A driver that calls this
+    /// carries out every [`Ask`].
     pub fn listed(&mut self, now: Instant, listing: Listing) {
         self.now = now;
         self.claims.get_or_insert_default();

@@ -65,8 +65,8 @@ impl Healing {
         self.go_on(phase);
     }
 
-    /// Ends a round. The wait is cut short for a peer whose deadline is near. Otherwise a slow round
-    /// makes it as long as the round was, so that overloaded nodes get fewer.
+    /// Ends a round. The wait is cut short for a peer whose deadline is near. Otherwise a slow
+    /// round makes it as long as the round was, so that overloaded nodes get fewer.
     pub(super) fn pause(&mut self, wait: Duration) -> Phase {
         let took = self.began.take().map(|at| self.now.saturating_since(at));
         let wait = match self.everyones_turn() {

@@ -16,8 +16,9 @@ const BATCH: usize = 2;
 /// more than these are read at once, so that slow answers don't cause more load.
 const SAMPLE: usize = 6;
 
-/// This many waiting peers outside the meshes that were read are a cold start. Their tests would take
-/// several times as long as their handshakes, and their time-outs would look like broken paths.
+/// This many waiting peers outside the meshes that were read are a cold start. Their tests would
+/// take several times as long as their handshakes, and their time-outs would look like broken
+/// paths.
 pub(super) const CROWD: usize = 16;
 
 /// One mesh of a round.
@@ -48,7 +49,8 @@ impl Side {
         first.unwrap_or(&self.via)
     }
 
-    /// Whether a join with `other` needs this path. A node may be in both while `global` joins them.
+    /// Whether a join with `other` needs this path. A node may be in both while `global` joins
+    /// them.
     pub(super) fn crosses(&self, other: &Self, path: &Path) -> bool {
         let only = |side: &Self, rest: &Self, node| {
             side.nodes.contains(node) && !rest.nodes.contains(node)
@@ -81,8 +83,8 @@ impl Healing {
         self.findings.expire(self.now);
         self.release();
 
-        // While `global` cuts links, a mesh is outdated as soon as it is read. But a test must begin
-        // before the deadline.
+        // While `global` cuts links, a mesh is outdated as soon as it is read. But a test must
+        // begin before the deadline.
         let turn = self.everyones_turn();
         let calm = turn
             .filter(|_| self.claims.is_some())
@@ -164,7 +166,8 @@ impl Healing {
         match &mut self.phase {
             Phase::Looking(open, _) => {
                 open.remove(node);
-                // Our own mesh may have a dead link to a peer, so it doesn't stand in for that peer's.
+                // Our own mesh may have a dead link to a peer, so it doesn't stand in for that
+                // peer's.
                 let peers = self.views.iter().filter(|(via, _)| **via != self.me);
                 for (_, view) in peers {
                     open.retain(|peer| *peer == self.me || !view.mesh.nodes.contains(peer));

@@ -22,7 +22,8 @@ impl Healing {
         self.now = now;
     }
 
-    /// Forgets the look and the knock that are under way, which say nothing about this peer's next link.
+    /// Forgets the look and the knock that are under way, which say nothing about this peer's next
+    /// link.
     pub(super) fn outdate(&mut self, peer: &NodeName) {
         self.reading.remove(peer);
         self.listing.departed.remove(peer);

@@ -44,10 +44,12 @@ pub(super) const QUEUE: Duration = ms(200);
 pub(super) const SETTLE: Duration = ms(10_000);
 /// The wait before a pair's failed dial is repeated. With [`RETRY`] that is 5 s at most.
 pub(super) const REDIAL: Duration = ms(3000);
-/// A lost link, a failed dial or an unlisted node's broken path is forgotten when it isn't seen again for this time.
+/// A lost link, a failed dial or an unlisted node's broken path is forgotten when it isn't seen
+/// again for this time.
 pub(super) const REMEMBERED: Duration = ms(60_000);
-/// A broken path stays known for this time after our mesh has changed, because the rounds may not see it
-/// between several cuts. With the age of its [`EVIDENCE`] that is a minute after its last failure.
+/// A broken path stays known for this time after our mesh has changed, because the rounds may not
+/// see it between several cuts. With the age of its [`EVIDENCE`] that is a minute after its last
+/// failure.
 pub(super) const UNSETTLED: Duration = ms(50_000);
 /// The time between the questions whether the ends of such a path are linked.
 pub(super) const SETTLING: Duration = ms(500);

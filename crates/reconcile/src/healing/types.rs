@@ -120,13 +120,15 @@ impl fmt::Display for Path {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Ask {
-    /// Read the mesh of this node, our own or a waiting peer; then [`viewed`](super::Healing::viewed).
-    /// If that node is being read already, its answer serves both requests.
+    /// Read the mesh of this node, our own or a waiting peer; then
+    /// [`viewed`](super::Healing::viewed). If that node is being read already, its answer serves
+    /// both requests.
     Look {
         /// The node.
         node: NodeName,
     },
-    /// Have `from` open and close a connection to each of `to`; then [`tested`](super::Healing::tested).
+    /// Have `from` open and close a connection to each of `to`; then
+    /// [`tested`](super::Healing::tested).
     Test {
         /// A node that the agent is connected to and that has a link to `from`, or is `from`.
         via: NodeName,

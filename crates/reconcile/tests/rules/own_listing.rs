@@ -26,7 +26,8 @@ fn dns(nodes: u8) -> World {
     world
 }
 
-/// Answers with `size` random ones of `records`, `times` times. A cache keeps each answer for `ttl` seconds.
+/// Answers with `size` random ones of `records`, `times` times. A cache keeps each answer for `ttl`
+/// seconds.
 fn rotate(world: &mut World, records: RangeInclusive<u8>, size: usize, ttl: u64, times: u64) {
     let mut random = Jitter::new(ttl);
     for _ in 0..times {

@@ -102,7 +102,8 @@ impl Agent {
         }
     }
 
-    /// The joiner has an answer for a peer. Before a direct dial the agent asks whether it has left.
+    /// The joiner has an answer for a peer. Before a direct dial the agent asks whether it has
+    /// left.
     pub(super) fn joined(&mut self, peer: &NodeName, answer: Answer, shared: &mut Shared) {
         let number = self.joining.get(peer).copied().unwrap_or_default();
         let Some(task) = self.tasks.get_mut(&number) else {

@@ -132,8 +132,9 @@ impl JoinTask {
     }
 }
 
-/// Whether a test or dial has failed between the meshes of these nodes, or between the mesh of `node`
-/// and one that is larger than the peer's. A mesh counts as it was at any time that a round may have seen.
+/// Whether a test or dial has failed between the meshes of these nodes, or between the mesh of
+/// `node` and one that is larger than the peer's. A mesh counts as it was at any time that a round
+/// may have seen.
 fn has_evidence(node: usize, peer: usize, shared: &Shared) -> bool {
     let Shared { otp, truth, .. } = shared;
     let is_within = |at: Instant, span| shared.now.saturating_since(at) <= span;

@@ -15,7 +15,8 @@ fn six(ticktime: u64, config: Config, rule: Rule, source: Source) -> World {
     World::beside(Otp::new(otp, 1), config, rule, source, 1)
 }
 
-/// Plays the faults with true inputs, which breaks no rule, and with false ones, which breaks this one.
+/// Plays the faults with true inputs, which breaks no rule, and with false ones, which breaks this
+/// one.
 #[track_caller]
 fn fires(world: &World, faults: &[Fault], lie: fn(Input) -> Input, breach: &str) {
     let play = |mut world: World| {

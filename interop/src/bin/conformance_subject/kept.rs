@@ -28,8 +28,8 @@ impl Puppet {
         Term::list(taken)
     }
 
-    /// Summarises the next `count` messages `{Tag, Number, Binary}`: their number, the Adler-32 of all binaries, and
-    /// whether the numbers of each tag were consecutive.
+    /// Summarises the next `count` messages `{Tag, Number, Binary}`: their number, the Adler-32 of
+    /// all binaries, and whether the numbers of each tag were consecutive.
     pub(crate) async fn tallied(&mut self, count: u64, limit: Duration) -> Term {
         let deadline = Instant::now() + limit;
         let (mut found, mut sum, mut in_order) = (0, 1, true);

@@ -1,5 +1,6 @@
-//! Our node as the subject of the conformance suite: does what `interop/conformance/subject.erl` does, with the public API of
-//! `trunkline-node`. The commands are in `interop/conformance/README.md`.
+//! Our node as the subject of the conformance suite: does what `interop/conformance/subject.erl`
+//! does, with the public API of `trunkline-node`. The commands are in
+//! `interop/conformance/README.md`.
 //!
 //! `conformance_subject NAME [KEY=VALUE…]`, with the port mapper's port in `ERL_EPMD_PORT`.
 

@@ -82,7 +82,8 @@ impl Puppet {
         }
     }
 
-    /// The next message that is not a command, waiting until the deadline. Kept messages come first.
+    /// The next message that is not a command, waiting until the deadline. Kept messages come
+    /// first.
     pub(crate) async fn next(&mut self, deadline: tokio::time::Instant) -> Option<Term> {
         if let Some(first) = self.kept.pop_front() {
             return Some(first);

@@ -48,7 +48,8 @@ async fn peer_that_leaves_in_the_queue_is_not_dialled() -> Result<()> {
     Ok(())
 }
 
-/// An attached node with direct joins. A peer has greeted it, and waits behind one that doesn't finish its handshake.
+/// An attached node with direct joins. A peer has greeted it, and waits behind one that doesn't
+/// finish its handshake.
 struct Queue {
     peer: Otp,
     attempt: JoinHandle<Attempt>,

@@ -6,7 +6,8 @@ use trunkline_reconcile::PeerState;
 
 use crate::attached::site::{Agent, neighbours, quick, recorded, start, until, until_on};
 
-/// Starts nodes with OTP's own mesh (`connect_all`, `prevent_overlapping_partitions`), to see which links it cuts.
+/// Starts nodes with OTP's own mesh (`connect_all`, `prevent_overlapping_partitions`), to see which
+/// links it cuts.
 fn mesh(epmd: &Epmd, n: u8) -> Result<Vec<Otp>> {
     (1..=n).map(|i| start(epmd, i, &[])).collect()
 }
@@ -48,7 +49,8 @@ async fn unlisted_node_leaves_and_the_others_keep_their_links() -> Result<()> {
         "['rem-trunkline-app4@127.0.0.5']"
     );
 
-    // Its application keeps sending, which reconnects it. The agent logs that once and cuts no link.
+    // Its application keeps sending, which reconnects it. The agent logs that once and cuts no
+    // link.
     nodes[3].eval("{nobody, 'app1@127.0.0.2'} ! hello")?;
     agents[0]
         .until_said("unlisted but connected · app4@127.0.0.5")

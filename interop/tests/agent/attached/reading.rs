@@ -10,7 +10,8 @@ use crate::attached::site::{
     Agent, COOKIE, NO_MESH, SOON, name, neighbours, start, until, until_recorded, until_within,
 };
 
-/// The agent polls the links every second and audits them every 30 s. A change seen within this time came from polling.
+/// The agent polls the links every second and audits them every 30 s. A change seen within this
+/// time came from polling.
 const SECONDS: Duration = Duration::from_secs(20);
 
 const READ: &str = "polling links every second";
@@ -172,7 +173,8 @@ async fn repeatedly_killed_watcher_is_replaced_by_polling() -> Result<()> {
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.list(1..=2);
     agent.until_connected(1).await;
-    // Only a watcher that waits for events is killed. One that dies before it has subscribed gives another reason.
+    // Only a watcher that waits for events is killed. One that dies before it has subscribed gives
+    // another reason.
     a.eval(&format!(
         "spawn(fun Hunt() -> \
          [{KILL} || W <- [whereis(trunkline_agent)], is_pid(W), process_info(W, status) =:= {{status, waiting}}], \

@@ -27,7 +27,8 @@ async fn cookie_mismatch_is_reported_and_adds_few_lines_to_the_peers_log() -> Re
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(lines(), 2, "{}", b.output());
 
-    // After a restart with the right cookie, the peer is retried long before the backoff of ten minutes ends.
+    // After a restart with the right cookie, the peer is retried long before the backoff of ten
+    // minutes ends.
     drop(b);
     let _b = start(&epmd, 2, NO_MESH)?;
     let connected = || agent.cluster.status().engine.connected() == 1;

@@ -63,7 +63,8 @@ pub(crate) fn recorded(node: &Otp) -> Result<String> {
     node.eval(RECORDED)
 }
 
-/// Waits until the recorder of a node has seen exactly this. A peer may see a link later than the attached node.
+/// Waits until the recorder of a node has seen exactly this. A peer may see a link later than the
+/// attached node.
 pub(crate) fn until_recorded(node: &Otp, seen: &str) {
     until_on(node, RECORDED, seen);
 }

@@ -119,7 +119,8 @@ impl Browser {
         Ok(())
     }
 
-    /// Checks the layout at three sizes, the names for screen readers, the requests and the console.
+    /// Checks the layout at three sizes, the names for screen readers, the requests and the
+    /// console.
     pub(crate) fn audit(&self) -> Result<()> {
         for width in [360, 820, 1440] {
             let size =

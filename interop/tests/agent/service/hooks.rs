@@ -83,7 +83,8 @@ fn hooks_learn_of_joins_losses_and_alarms() -> Result<()> {
 #[test]
 fn programs_of_the_agent_keep_their_exit_status_under_exec() -> Result<()> {
     let epmd = Epmd::start()?;
-    // The background job keeps the pipes open, so the agent asks for the status long after the shell has ended.
+    // The background job keeps the pipes open, so the agent asks for the status long after the
+    // shell has ended.
     let topology =
         "[topologies.program]\nstrategy = 'exec'\ncommand = ['sh', '-c', 'sleep 0.3 & exit 7']";
     let site = Site::new(

@@ -33,7 +33,8 @@ fn metrics_follow_the_cluster_and_pass_promtool() -> Result<()> {
     until("trunkline_links_lost_total", 1.0);
     let _b = node(&epmd, B, COOKIE)?;
     until("trunkline_reconnects_total", 1.0);
-    // The agent reads the status before the counters, so only the next page is sure to show the new link.
+    // The agent reads the status before the counters, so only the next page is sure to show the new
+    // link.
     let (head, page) = site.get("/metrics")?;
     for (series, wanted) in [
         ("trunkline_node_info{node=\"a@127.0.0.1\"}", 1.0),

@@ -1,4 +1,5 @@
-//! The agent as a service beside real nodes: how it deals with limits, secrets and tools that change under it.
+//! The agent as a service beside real nodes: how it deals with limits, secrets and tools that
+//! change under it.
 
 mod hidden_nodes;
 mod hooks;

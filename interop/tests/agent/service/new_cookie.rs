@@ -70,8 +70,8 @@ fn agent_attaches_once_the_file_has_the_cookie_of_the_node() -> Result<()> {
     Ok(())
 }
 
-/// As a Kubernetes secret does, the file changes first. Both meshes are tried: one that `global` keeps whole, and one that
-/// it doesn't.
+/// As a Kubernetes secret does, the file changes first. Both meshes are tried: one that `global`
+/// keeps whole, and one that it doesn't.
 #[test]
 fn lost_link_returns_after_the_cookie_was_changed_on_running_nodes() -> Result<()> {
     for flags in [&[][..], &["-kernel", "connect_all", "false"]] {

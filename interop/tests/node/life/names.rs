@@ -130,7 +130,8 @@ async fn per_peer_cookie_applies_to_that_peer_only() -> Result<()> {
         assert_eq!(otp.eval("net_adm:ping('rust@127.0.0.1')")?, "pang");
         node.set_cookie(name(otp.name()), cookie("theirs"));
         node.connect(&target).await?;
-        // Our side is ready first. Until OTP is, its empty list does not mean that the connection has ended.
+        // Our side is ready first. Until OTP is, its empty list does not mean that the connection
+        // has ended.
         until("listed there", || {
             otp.eval("nodes(hidden)")
                 .is_ok_and(|nodes| nodes == "['rust@127.0.0.1']")

@@ -67,7 +67,8 @@ async fn nodes_connect_on_a_fixed_port_without_epmd() -> Result<()> {
     Ok(())
 }
 
-/// The agent knows its own node's port from the configuration, and that of the others from the node.
+/// The agent knows its own node's port from the configuration, and that of the others from the
+/// node.
 #[test]
 fn agent_connects_nodes_without_epmd() -> Result<()> {
     for release in RELEASES {

@@ -112,7 +112,8 @@ impl Service {
     }
 
     /// A bridge without a MAC address of its own changes it when containers come and go. The others
-    /// then lose the name server until their ARP entries expire. The first container makes the bridge.
+    /// then lose the name server until their ARP entries expire. The first container makes the
+    /// bridge.
     fn pin_bridge(&self) -> Result<()> {
         let pin = ["link", "set", "podman1", "address", "02:42:00:00:00:01"];
         self.podman.host().run("ip", &pin)?;

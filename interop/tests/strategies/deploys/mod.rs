@@ -118,7 +118,8 @@ fn links(status: &str) -> Option<usize> {
     Some(status["links"].as_array()?.len())
 }
 
-/// A release with the package. Call this before a node's time to start begins: it may be built first.
+/// A release with the package. Call this before a node's time to start begins: it may be built
+/// first.
 pub(crate) fn built() -> Result<PathBuf> {
     hex::release("singleton_app")
 }
@@ -148,7 +149,8 @@ impl Replica {
         Ok(Self { host, process })
     }
 
-    /// Waits for the application's start. Returns the peers that it saw then, and the singleton's node.
+    /// Waits for the application's start. Returns the peers that it saw then, and the singleton's
+    /// node.
     pub(crate) fn seen_at_start(&self) -> String {
         let seen = wait::within(PATIENCE, || {
             let output = self.process.output();

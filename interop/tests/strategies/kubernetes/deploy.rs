@@ -1,4 +1,5 @@
-//! The Deployment of the guide, with the package and no topology: three pods start together, and are replaced in turn.
+//! The Deployment of the guide, with the package and no topology: three pods start together, and
+//! are replaced in turn.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! `trunkline firewall kubernetes`. The server validates and stores the policies; no network plugin enforces them.
+//! `trunkline firewall kubernetes`. The server validates and stores the policies; no network plugin
+//! enforces them.
 
 use std::fs;
 

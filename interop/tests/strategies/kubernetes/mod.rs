@@ -1,5 +1,5 @@
-//! `kubernetes` with a real API server and real nodes: a rolling update of all pods, in the middle of which the server restarts and the
-//! token is renewed.
+//! `kubernetes` with a real API server and real nodes: a rolling update of all pods, in the middle
+//! of which the server restarts and the token is renewed.
 
 mod deploy;
 mod firewall;

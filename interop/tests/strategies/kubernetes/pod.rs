@@ -84,7 +84,8 @@ impl Pod {
             .collect()
     }
 
-    /// Waits until its agent reports the link to this node, which it does for nodes of its topology.
+    /// Waits until its agent reports the link to this node, which it does for nodes of its
+    /// topology.
     pub(crate) fn until_agent_reports(&self, node: &str) {
         let what = format!("the agent of {} reports {node}", self.node);
         wait::until(what, PATIENCE, || {

@@ -1,4 +1,5 @@
-//! A real API server with its etcd, on a host of the lab. There is no kubelet: the test writes the pods' status itself.
+//! A real API server with its etcd, on a host of the lab. There is no kubelet: the test writes the
+//! pods' status itself.
 
 use std::fs;
 use std::net::IpAddr;
@@ -175,7 +176,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks a pod to stop. It keeps running until [`end_pod`](Self::end_pod), which stands in for the kubelet.
+    /// Asks a pod to stop. It keeps running until [`end_pod`](Self::end_pod), which stands in for
+    /// the kubelet.
     pub(crate) fn stop_pod(&self, name: &str) -> Result<()> {
         self.ask("DELETE", &format!("{PODS}/{name}"), None)?;
         Ok(())

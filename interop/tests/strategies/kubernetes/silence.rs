@@ -1,4 +1,5 @@
-//! A relay in front of the API server that stalls. It still acknowledges packets, so TCP notices nothing.
+//! A relay in front of the API server that stalls. It still acknowledges packets, so TCP notices
+//! nothing.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,5 +1,6 @@
-//! Strategies with a registry, each against the real server. Nodes find each other. A node that stops is removed at
-//! once, and a killed one when its lease ends. No node is dropped while the server restarts. `aws` only lists.
+//! Strategies with a registry, each against the real server. Nodes find each other. A node that
+//! stops is removed at once, and a killed one when its lease ends. No node is dropped while the
+//! server restarts. `aws` only lists.
 
 mod aws;
 mod consul;
@@ -24,8 +25,9 @@ use server::Server;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The scenario for every registry. `options` name the server and set leases that outlast the test. `short` sets leases
-/// that end during it. Returns the node with the short lease and one other node.
+/// The scenario for every registry. `options` name the server and set leases that outlast the test.
+/// `short` sets leases that end during it. Returns the node with the short lease and one other
+/// node.
 fn scenario(server: &mut Server, options: &str, short: &str) -> (Member, Member) {
     let [a, b, c] = ["app@10.0.0.1", "app@10.0.0.2", "app@10.0.0.3"];
     let first = Member::start(a, options);
@@ -50,7 +52,8 @@ fn scenario(server: &mut Server, options: &str, short: &str) -> (Member, Member)
     (first, third)
 }
 
-/// Checks that the entry of a killed node ends with its lease, also for a `reader` whose connection is silent.
+/// Checks that the entry of a killed node ends with its lease, also for a `reader` whose connection
+/// is silent.
 fn killed_ends_for_a_silenced_reader(members: (Member, Member), reader: &Member) {
     let (first, third) = members;
     third.kill();

@@ -56,7 +56,8 @@ impl Server {
     }
 }
 
-/// Ports on which nothing listens. The kernel gives none of them to another socket while a server starts or restarts.
+/// Ports on which nothing listens. The kernel gives none of them to another socket while a server
+/// starts or restarts.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     [(); N].map(|()| free_port().expect("a free port"))
 }

@@ -146,7 +146,8 @@ fn loss_and_black_hole_are_named_with_their_direction() -> Result<()> {
     hosts[0].open_firewall()?;
     healthy(&site);
 
-    // A black hole in front of the third node stalls the command's own connection, and none of the links.
+    // A black hole in front of the third node stalls the command's own connection, and none of the
+    // links.
     hosts[2].firewall(&["meta length > 1400 drop"])?;
     let own_path = format!("cannot ask {C}: it answers other members, but not this command");
     shows(

@@ -12,8 +12,8 @@ use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
 const A: &str = "app@10.20.0.1";
 const B: &str = "app@10.20.0.2";
 
-/// Starts processes that are always ready to run, until `stop`. Each turn holds the scheduler for a millisecond and uses no processor,
-/// so the wait is about the same on every machine.
+/// Starts processes that are always ready to run, until `stop`. Each turn holds the scheduler for a
+/// millisecond and uses no processor, so the wait is about the same on every machine.
 fn start(node: &Otp, count: u32, priority: &str) -> Result<String> {
     node.eval(&format!(
         "erts_debug:set_internal_state(available_internal_state, true),

@@ -1,4 +1,5 @@
-//! Clusters that never formed. The nodes' processes have the shapes of libcluster's and `dns_cluster`'s.
+//! Clusters that never formed. The nodes' processes have the shapes of libcluster's and
+//! `dns_cluster`'s.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;

@@ -79,8 +79,8 @@ impl Site {
         self.finds(args, expected, &[])
     }
 
-    /// Also asserts that `warnings` are among the warnings. Many faults cost a whole timeout, so a short one comes first. An overloaded
-    /// machine needs the longer ones.
+    /// Also asserts that `warnings` are among the warnings. Many faults cost a whole timeout, so a
+    /// short one comes first. An overloaded machine needs the longer ones.
     pub(crate) fn finds(
         &self,
         args: &[&str],
@@ -112,7 +112,8 @@ impl Checks<'_> {
             .collect()
     }
 
-    /// Asserts that a line of this check contains `text`. A short timeout can give the right code for another cause, so a long one decides.
+    /// Asserts that a line of this check contains `text`. A short timeout can give the right code
+    /// for another cause, so a long one decides.
     #[track_caller]
     pub(crate) fn says(&self, check: &str, text: &str) -> &Self {
         if !self.lines_of(check).contains(text) {

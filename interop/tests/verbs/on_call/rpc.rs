@@ -166,7 +166,8 @@ fn elixir(release: Release) -> Result<()> {
 #[test]
 fn large_argument_in_a_stack_trace_is_not_copied() -> Result<()> {
     let epmd = Epmd::start()?;
-    // The list shares its elements. A copy takes 40 million words, and the node kills a process with 20 million.
+    // The list shares its elements. A copy takes 40 million words, and the node kills a process
+    // with 20 million.
     let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &["+hmax", "20000000"])?;
     let text = "maps:get(k, lists:duplicate(1000, lists:seq(1, 20000)))";
     let said = Desk::new(&epmd, COOKIE)?.say(&["rpc", otp.name(), text, "--timeout", "60s"])?;

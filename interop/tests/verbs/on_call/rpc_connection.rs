@@ -14,7 +14,8 @@ use crate::on_call::{COOKIE, PATIENCE};
 
 const NODE: &str = "app@127.0.0.1";
 
-/// Root would also find the agents of other tests. So the command runs with another user id, and the same rights to files.
+/// Root would also find the agents of other tests. So the command runs with another user id, and
+/// the same rights to files.
 fn trunkline(host: &Host, args: &[&str]) -> Command {
     let mut command = host.command("unshare");
     command.arg("--map-user=4370").arg(workspace::trunkline());
@@ -114,7 +115,8 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let start = |name| Otp::on(&host, Release::Otp25, name, COOKIE, &[]);
     let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
-    // Until the node has finished its handshake, a second caller with the same name replaces the first.
+    // Until the node has finished its handshake, a second caller with the same name replaces the
+    // first.
     other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;
     assert_value(&mut rpc(&host, NODE, "length(nodes(hidden))"), "2")?;
     Ok(())

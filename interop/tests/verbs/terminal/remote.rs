@@ -185,7 +185,8 @@ fn pipe_prints_only_values(release: Release) -> Result<()> {
 fn idle_prompt_survives_a_short_tick_time_and_reports_the_nodes_death() -> Result<()> {
     let site = Site::erlang(Release::Otp25, &["-kernel", "net_ticktime", "8"])?;
     let mut pty = open(&site.remote(&[]))?;
-    // The node drops a silent peer after 10 s. With the default tick time the first tick would come after 15 s.
+    // The node drops a silent peer after 10 s. With the default tick time the first tick would come
+    // after 15 s.
     wait::stays("the prompt", Duration::from_secs(11), || {
         let screen = pty.screen().contents();
         if screen.contains("lost") {

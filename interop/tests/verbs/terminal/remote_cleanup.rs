@@ -1,4 +1,5 @@
-//! What `trunkline remote` leaves on a `mix release`. A release loads all code at its start, so each new atom is the shell's.
+//! What `trunkline remote` leaves on a `mix release`. A release loads all code at its start, so
+//! each new atom is the shell's.
 //!
 //! `REMOTE_SECONDS=600` keeps the first shell busy for ten minutes.
 
@@ -56,8 +57,8 @@ fn release_keeps_only_the_typed_atoms(release: otp::Release) -> Result<()> {
     );
     let is_clean = || becomes_empty(|| app.eval(&left));
     let count = || app.eval(":erlang.system_info(:atom_count)");
-    // The tag 75 of the external term format is an index into the atom table. OTP makes `Argument__N` when a
-    // process of `proc_lib` exits, here when the application `iex` stops.
+    // The tag 75 of the external term format is an index into the atom table. OTP makes
+    // `Argument__N` when a process of `proc_lib` exits, here when the application `iex` stops.
     let atoms_since = |first: &str| {
         app.eval(&format!(
             "for it <- {first}..(:erlang.system_info(:atom_count) - 1)//1, \
@@ -146,7 +147,8 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let start = |name| otp::Otp::on(&host, otp::Release::Otp25, name, COOKIE, &[]);
     let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
-    // Until the node has finished its handshake, a second caller with the same name replaces the first.
+    // Until the node has finished its handshake, a second caller with the same name replaces the
+    // first.
     other.eval(&format!("pong = net_adm:ping('{NODE}')"))?;
     let both = "{2,'rem-trunkline-cli-2@127.0.0.1'}";
     let typed = "{length(nodes(hidden)), lists:max(nodes(hidden))}.\r";

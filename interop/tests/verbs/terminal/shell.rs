@@ -37,7 +37,8 @@ pub(crate) fn open(command: &Command) -> Result<Pty> {
     Ok(pty)
 }
 
-/// Types `keys`, and waits for `answer` with an empty prompt after it. No earlier line may contain `answer`.
+/// Types `keys`, and waits for `answer` with an empty prompt after it. No earlier line may contain
+/// `answer`.
 pub(crate) fn enter(pty: &Pty, keys: &str, answer: &str) -> Result<String> {
     pty.press(keys)?;
     pty.until(answer, |screen| {

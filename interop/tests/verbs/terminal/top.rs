@@ -18,7 +18,8 @@ const NO_MESH: &[&str] = &["-connect_all", "false"];
 const FULL_MAILBOX: &str =
     "register(slow, spawn(timer, sleep, [infinity])), [slow ! N || N <- lists:seq(1, 1234)], ok";
 
-/// A busy process with a label, a mailbox that grows, a large process without a name, two tables, and a trace of each scan.
+/// A busy process with a label, a mailbox that grows, a large process without a name, two tables,
+/// and a trace of each scan.
 const LOAD: &str = r#"
     register(busy, spawn(fun() ->
         put('$process_label', <<"busy\e[2J\n">>),

@@ -13,7 +13,8 @@ fn add(store: &watch::Sender<Store>, at_ms: u64) {
     store.send_modify(|it| it.push(Record::new(at_ms, Kind::LinkDown), Readers::SHARED));
 }
 
-/// One run of an agent that records events at these times. Returns the times of all records that it had.
+/// One run of an agent that records events at these times. Returns the times of all records that it
+/// had.
 fn run(path: &Path, times: impl IntoIterator<Item = u64>) -> Vec<u64> {
     let store = watch::Sender::default();
     let mut file = EventFile::open(path, &store).unwrap();

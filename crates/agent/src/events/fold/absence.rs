@@ -57,7 +57,8 @@ impl<'a> Absence<'a> {
         (draft.subject, draft.whole_at) = (Some(self.node), back);
         let follows = |seen: &&Seen<'_>| match seen.record.event {
             Kind::Detached | Kind::Crashed | Kind::AgentStopped => seen.at <= self.until,
-            // After a restart within `SKEW`, the node's own records of its links are not paired with the losses.
+            // After a restart within `SKEW`, the node's own records of its links are not paired
+            // with the losses.
             Kind::LinkUp => back.is_some_and(|back| (at..=back + SKEW).contains(&seen.at)),
             Kind::Log => !seen.record.warning && seen.at > at,
             Kind::AgentStarted | Kind::Attached | Kind::Restarted => seen.at > at,

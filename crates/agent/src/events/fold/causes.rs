@@ -1,7 +1,8 @@
 //! Names the causes of links that fell together.
 //!
-//! OTP gives three reasons that matter. A silent peer is `net_tick_timeout`. A cut, which is what `global` does after a loss, is
-//! `disconnect` at one end and `connection_closed` at the other. A node that ends is `connection_closed` at its peers.
+//! OTP gives three reasons that matter. A silent peer is `net_tick_timeout`. A cut, which is what
+//! `global` does after a loss, is `disconnect` at one end and `connection_closed` at the other. A
+//! node that ends is `connection_closed` at its peers.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,8 @@ pub(super) const GLOBAL_GIVES_UP: u64 = 15_000;
 /// How long an incident waits for its links to come back, before it counts as settled.
 const PATIENCE: u64 = 6000;
 
-/// The incidents in one burst. Nodes that went by themselves are taken out first, each as an incident of its own.
+/// The incidents in one burst. Nodes that went by themselves are taken out first, each as an
+/// incident of its own.
 pub(super) fn explain<'a>(mut losses: Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
     let mut drafts = Vec::new();
     while let Some((node, own)) = take_gone(&mut losses, all) {
@@ -253,12 +255,14 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     draft
 }
 
-/// The `nodeup` of a visible node that no source lists, if links between other nodes fell just after it.
+/// The `nodeup` of a visible node that no source lists, if links between other nodes fell just
+/// after it.
 fn unlisted_arrival<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
     let at = losses.first()?.at();
     let near = || all.around(GLOBAL_GIVES_UP, at, CASCADE);
     let is_listed = |node: &str| near().any(|it| it.peer() == node && it.record.is_about_member());
-    // `global` cuts the unlisted node too. A new member that the sources don't list yet keeps its links.
+    // `global` cuts the unlisted node too. A new member that the sources don't list yet keeps its
+    // links.
     let is_cause = |came: &Seen<'a>| {
         came.at <= at + SKEW
             && losses.iter().any(|it| it.has(came.peer()))

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{SKEW, Seen};
 use crate::events::record::{CLOSED, DISCONNECT, Kind, TIMEOUT};
 
-/// `global` cuts links within milliseconds of a loss. This leaves room for a busy node and for [`SKEW`].
+/// `global` cuts links within milliseconds of a loss. This leaves room for a busy node and for
+/// [`SKEW`].
 pub(super) const CASCADE: u64 = 2000;
 /// A cluster that keeps losing links gets a new incident after this time.
 const MAX_BURST: u64 = 120_000;
@@ -47,7 +48,8 @@ impl<'a> Loss<'a> {
         self.start.at
     }
 
-    /// Whether a source listed the peer during this link. Older agents don't record that at its end.
+    /// Whether a source listed the peer during this link. Older agents don't record that at its
+    /// end.
     pub(super) fn is_of_member(&self) -> bool {
         self.start.is_member || self.ends().any(|end| end.record.is_about_member())
     }
@@ -190,7 +192,8 @@ struct Burst<'a> {
 }
 
 impl<'a> Burst<'a> {
-    /// Each node checks its links every quarter of the tick time, so the time-outs of one fault are that far apart.
+    /// Each node checks its links every quarter of the tick time, so the time-outs of one fault are
+    /// that far apart.
     fn takes(&self, loss: &Loss<'a>) -> bool {
         let is_same_fault = |earlier: &Loss<'_>| {
             let is_near = |tick: u64| loss.at() <= earlier.at() + tick / 2;
@@ -205,8 +208,9 @@ impl<'a> Burst<'a> {
             && (follows || loss.tick().is_some() && self.losses.iter().any(is_same_fault))
     }
 
-    /// Whether all links were back before `loss`. The records of two nodes need a margin for their clocks. A node that recorded a
-    /// return and then `loss` needs none, unless `loss` may be a late cut of `global`.
+    /// Whether all links were back before `loss`. The records of two nodes need a margin for their
+    /// clocks. A node that recorded a return and then `loss` needs none, unless `loss` may be a
+    /// late cut of `global`.
     fn is_over_at(&self, loss: &Loss<'a>) -> bool {
         let are_back = |margin: u64| {
             let is_back = |it: &Loss<'_>| it.back().is_some_and(|back| back + margin < loss.at());

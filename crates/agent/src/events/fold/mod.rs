@@ -1,4 +1,5 @@
-//! Folds the records of all agents into incidents. It reads no clock and does no I/O. Each rule has a scenario in `tests.rs`.
+//! Folds the records of all agents into incidents. It reads no clock and does no I/O. Each rule has
+//! a scenario in `tests.rs`.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -205,7 +206,8 @@ impl Draft<'_> {
     }
 }
 
-/// The incidents in `seen`, which is [in order](in_order), oldest first. Each lists at most `events` records.
+/// The incidents in `seen`, which is [in order](in_order), oldest first. Each lists at most
+/// `events` records.
 pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) -> Vec<Incident> {
     let all = All(seen);
     let mut losses = losses::losses(seen);

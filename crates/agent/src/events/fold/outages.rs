@@ -1,7 +1,9 @@
-//! Finds the nodes that went silent together with their agent and came back restarted, as after a power loss.
+//! Finds the nodes that went silent together with their agent and came back restarted, as after a
+//! power loss.
 //!
-//! A peer ends the old link when it times out, when the rebooted kernel resets it, or when the new node dials. These
-//! losses can be far apart, so they are taken out before the others are grouped by time.
+//! A peer ends the old link when it times out, when the rebooted kernel resets it, or when the new
+//! node dials. These losses can be far apart, so they are taken out before the others are grouped
+//! by time.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +16,11 @@ use crate::events::record::Kind;
 const REPLACED: &str = "wait_pending";
 /// How the agent's note begins when it starts before its node.
 const WAITING: &str = "waiting for the node to start";
-/// An agent records a restart within this time after it has attached. Both ends record a new link within it.
+/// An agent records a restart within this time after it has attached. Both ends record a new link
+/// within it.
 const SOON: u64 = 5000;
-/// An agent under `run` starts at most this long after its node's links are back. The old links end as soon after it.
+/// An agent under `run` starts at most this long after its node's links are back. The old links end
+/// as soon after it.
 const BOOT: u64 = 60_000;
 /// An alarm ends with the next reading of the links.
 const ALARM_OVER: u64 = 15_000;
@@ -123,7 +127,8 @@ fn open_alarm<'a>(loss: &Loss<'a>, all: All<'a>) -> Option<Seen<'a>> {
     alarms(loss, 0, all).last().filter(|it| it.is(Kind::Alarm))
 }
 
-/// The peer's alarms about the link, until `after` ms after its end. Those about an earlier link are left out.
+/// The peer's alarms about the link, until `after` ms after its end. Those about an earlier link
+/// are left out.
 fn alarms<'a>(loss: &Loss<'a>, after: u64, all: All<'a>) -> impl Iterator<Item = Seen<'a>> {
     let end = loss.first;
     let before = loss.tick().unwrap_or(BOOT).max(end.record.silent_ms);

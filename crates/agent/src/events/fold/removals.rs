@@ -1,6 +1,7 @@
 //! Finds the nodes whose links the agents ended, because they had left the list.
 //!
-//! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in the log names the cause.
+//! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in
+//! the log names the cause.
 
 use super::absence::{AFTERMATH, Absence};
 use super::causes::{add_cuts, bare_draft, leaver};
@@ -68,7 +69,8 @@ impl<'a> Removal<'a> {
         Some(Self { line, node, act })
     }
 
-    /// `None` if no link ended, or if the node had announced a stop. That says more than its silence afterwards.
+    /// `None` if no link ended, or if the node had announced a stop. That says more than its
+    /// silence afterwards.
     fn take_own(self, losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<Vec<Loss<'a>>> {
         let at = self.line.at;
         let mut later = all.around(0, at, OTHERS);

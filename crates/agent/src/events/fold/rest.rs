@@ -114,7 +114,8 @@ fn describe_join(draft: &mut Draft<'_>) {
     };
 }
 
-/// Lines of the log. Those of one kind from several agents, or about several peers, are one incident.
+/// Lines of the log. Those of one kind from several agents, or about several peers, are one
+/// incident.
 pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
     let mut drafts: Vec<Draft<'a>> = Vec::new();
     let mut latest = BTreeMap::new();
@@ -197,7 +198,8 @@ fn with_subject(line: &str) -> String {
     }
 }
 
-/// Folds planned stops that follow each other, if the nodes came back or others took their place. `drafts` are in order.
+/// Folds planned stops that follow each other, if the nodes came back or others took their place.
+/// `drafts` are in order.
 pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
     let (stops, mut others): (Vec<_>, Vec<_>) = drafts
         .into_iter()

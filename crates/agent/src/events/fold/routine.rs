@@ -1,4 +1,5 @@
-//! Tells the joins and the lines of the log that belong to an orderly deploy from those that need a line of their own.
+//! Tells the joins and the lines of the log that belong to an orderly deploy from those that need a
+//! line of their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -77,7 +78,8 @@ impl<'a, 'b> Routine<'a, 'b> {
         self.stops.iter().filter(move |it| it.subject == Some(node))
     }
 
-    /// Whether `node` is yet to stop or away, within `margin` of `at`. A node that is back runs the new release.
+    /// Whether `node` is yet to stop or away, within `margin` of `at`. A node that is back runs the
+    /// new release.
     fn is_going(&self, node: &str, at: u64, margin: u64) -> bool {
         let begun = self.stops_of(node).filter(|it| it.at <= at + margin);
         let stop = begun.last().or_else(|| self.stops_of(node).next());
@@ -93,7 +95,8 @@ impl<'a, 'b> Routine<'a, 'b> {
                 Some(joined) => seen.at <= joined + LEAD,
                 None => has_stopped && seen.at >= self.first_stop,
             },
-            // The links of a new node may come up far apart. A remote shell on it is no part of the deploy.
+            // The links of a new node may come up far apart. A remote shell on it is no part of the
+            // deploy.
             Kind::LinkUp => {
                 let is_new = |node| self.joined.get(node).is_some_and(|at| seen.at <= at + LEAD);
                 is_new(seen.peer()) || is_new(seen.node) && seen.record.listed != Some(false)
@@ -149,7 +152,8 @@ impl<'a, 'b> Routine<'a, 'b> {
     }
 }
 
-/// The nodes that `join` adds to a cluster of which `stopped` are replaced. Several may start at once.
+/// The nodes that `join` adds to a cluster of which `stopped` are replaced. Several may start at
+/// once.
 pub(super) fn newcomers<'a>(
     join: &Draft<'a>,
     stopped: &BTreeSet<&str>,
@@ -176,8 +180,9 @@ pub(super) fn newcomers<'a>(
     new
 }
 
-/// The new nodes that `stopped` had dialled before their agent attached, so that no record has their join. Each is
-/// first heard of when its agent starts within `times`, and has the time of that start.
+/// The new nodes that `stopped` had dialled before their agent attached, so that no record has
+/// their join. Each is first heard of when its agent starts within `times`, and has the time of
+/// that start.
 pub(super) fn found<'a>(
     stopped: &BTreeSet<&str>,
     times: RangeInclusive<u64>,

@@ -1,4 +1,5 @@
-//! Names the cause of links that timed out: a frozen node if its own agent saw that, else only who heard nothing from whom.
+//! Names the cause of links that timed out: a frozen node if its own agent saw that, else only who
+//! heard nothing from whom.
 
 use std::collections::BTreeSet;
 

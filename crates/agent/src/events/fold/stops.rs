@@ -1,5 +1,5 @@
-//! What the records show of how a node stopped or exited. They never show why: a deploy and `System.stop(1)` look
-//! alike to the peers.
+//! What the records show of how a node stopped or exited. They never show why: a deploy and
+//! `System.stop(1)` look alike to the peers.
 
 use super::causes::leaver;
 use super::{All, Draft, SKEW, Seen, words};
@@ -8,8 +8,8 @@ use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
 /// Older agents record a `leave` and a stop alike.
 const LEFT_OR_STOPPING: &str = "left or began to stop";
 
-/// The records until `until` in which peers noted the exit of `node` that caused `loss`. A node that has left, or that
-/// loses further links, has outlived `loss`.
+/// The records until `until` in which peers noted the exit of `node` that caused `loss`. A node
+/// that has left, or that loses further links, has outlived `loss`.
 pub(super) fn exits<'a>(node: &str, loss: &Draft<'_>, until: u64, all: All<'a>) -> Vec<Seen<'a>> {
     if has_left(&loss.core) {
         return Vec::new();
@@ -27,7 +27,8 @@ pub(super) fn exits<'a>(node: &str, loss: &Draft<'_>, until: u64, all: All<'a>) 
         .collect()
 }
 
-/// The cause and the text, if `exec` saw the node `exit` or its end was planned. `losses` are the records of its links.
+/// The cause and the text, if `exec` saw the node `exit` or its end was planned. `losses` are the
+/// records of its links.
 pub(super) fn describe(
     node: &str,
     exit: Option<&Seen<'_>>,

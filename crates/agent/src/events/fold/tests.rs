@@ -1,4 +1,5 @@
-//! The scenarios named `recorded_…` have the times and reasons of four nodes of OTP 25 at its default settings.
+//! The scenarios named `recorded_…` have the times and reasons of four nodes of OTP 25 at its
+//! default settings.
 
 mod deploys;
 mod outages;

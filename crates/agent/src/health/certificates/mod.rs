@@ -1,9 +1,9 @@
-//! The rule of `certificate_expires`, for the agent and for `doctor`. `watch.rs` says when the agent asks, and
-//! `crates/tls/src/chain.rs` follows a chain.
+//! The rule of `certificate_expires`, for the agent and for `doctor`. `watch.rs` says when the
+//! agent asks, and `crates/tls/src/chain.rs` follows a chain.
 //!
-//! Each member is asked for its certificates over a link that exists. A handshake would miss a client certificate and a
-//! root, and the peer would log one that fails. The question and its answer can each fill a packet, so they can stall a
-//! link with an MTU black hole.
+//! Each member is asked for its certificates over a link that exists. A handshake would miss a
+//! client certificate and a root, and the peer would log one that fails. The question and its
+//! answer can each fill a packet, so they can stall a link with an MTU black hole.
 
 mod watch;
 
@@ -55,7 +55,8 @@ pub struct Expiring<'a> {
     pub cure: &'static str,
 }
 
-/// The certificates that end within [`SOON`], the earliest first. One that several nodes have is there once.
+/// The certificates that end within [`SOON`], the earliest first. One that several nodes have is
+/// there once.
 pub fn expiring<'a>(
     ends: impl IntoIterator<Item = (&'a NodeName, &'a Earliest)>,
     now: SystemTime,

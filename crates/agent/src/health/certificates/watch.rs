@@ -23,8 +23,8 @@ const ROUND: Duration = Duration::from_secs(5);
 const OWN_EVERY: Duration = Duration::from_secs(60);
 const PEER_EVERY: Duration = Duration::from_secs(60 * 60);
 
-/// A node whose certificate ends soon is asked again after this time for each member. So it gets one question in this
-/// time from all agents together, however large the cluster is.
+/// A node whose certificate ends soon is asked again after this time for each member. So it gets
+/// one question in this time from all agents together, however large the cluster is.
 const FOR_EACH_MEMBER: Duration = Duration::from_secs(3);
 
 /// The alarm of a node outlasts its restart.
@@ -134,7 +134,8 @@ impl Known {
                 entry.asked = Some((Instant::now(), true));
                 entry.end = Some(end);
             }
-            // A node that never told is of an older version. One that did may be replacing its files.
+            // A node that never told is of an older version. One that did may be replacing its
+            // files.
             Answer::Unable => entry.asked = Some((Instant::now(), entry.end.is_none())),
             Answer::Silence => entry.asked = Some((Instant::now(), false)),
             // Once the node has been away as long as a peer may, only the files count.

@@ -1,7 +1,8 @@
-//! The rule of `mnesia_partitioned`, for the agent and for `doctor`. `watch.rs` says when the agent asks.
+//! The rule of `mnesia_partitioned`, for the agent and for `doctor`. `watch.rs` says when the agent
+//! asks.
 //!
-//! `mnesia:system_info(running_db_nodes)` loads the application and calls every member, unless Mnesia runs. It may stop
-//! at any moment, so the table that this function reads is read directly.
+//! `mnesia:system_info(running_db_nodes)` loads the application and calls every member, unless
+//! Mnesia runs. It may stop at any moment, so the table that this function reads is read directly.
 
 mod watch;
 
@@ -15,7 +16,8 @@ use trunkline_proto::NodeName;
 pub(super) use self::watch::watch;
 use super::questions::some_of;
 
-/// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes` and `db_nodes`. Each clause is one lookup.
+/// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes` and `db_nodes`. Each clause is
+/// one lookup.
 const ROWS: &str = "[{{mnesia_status, '$1'}, [], [{{mnesia_status, '$1'}}]},
     {{{current, db_nodes}, '$1'}, [], [{{running, '$1'}}]},
     {{{schema, disc_copies}, '$1'}, [], [{{db_nodes, '$1'}}]},
@@ -38,11 +40,13 @@ pub struct Database {
 pub enum Apart {
     /// Each has the other in its schema.
     Split,
-    /// The second has a schema without the first. That is normal for a moment, when a node with its schema in RAM starts.
+    /// The second has a schema without the first. That is normal for a moment, when a node with its
+    /// schema in RAM starts.
     NotJoined,
 }
 
-/// Asks the node at the end of `route`. `None`: Mnesia doesn't run there, or is starting or stopping.
+/// Asks the node at the end of `route`. `None`: Mnesia doesn't run there, or is starting or
+/// stopping.
 ///
 /// # Errors
 /// When the node doesn't answer.
@@ -58,7 +62,8 @@ pub async fn read(route: Route<'_>) -> Result<Option<Database>, RpcError> {
 }
 
 impl Database {
-    /// The status becomes `running` after the schema is merged with those of all members that can be reached.
+    /// The status becomes `running` after the schema is merged with those of all members that can
+    /// be reached.
     fn of(rows: &Term) -> Option<Self> {
         let rows = rows.as_list()?;
         let values = |key: &'static str| {
@@ -83,7 +88,8 @@ impl Database {
 /// A node and its answer.
 pub type Side<'a> = (&'a NodeName, &'a Database);
 
-/// What is wrong between two connected nodes. The answers are of different moments, so a later look has to confirm it.
+/// What is wrong between two connected nodes. The answers are of different moments, so a later look
+/// has to confirm it.
 pub fn apart((a, of_a): Side<'_>, (b, of_b): Side<'_>) -> Option<Apart> {
     let is_apart = of_a.missing().any(|node| node == b) && !of_b.running.contains(a);
     is_apart.then(|| match of_b.members.contains(a) {
@@ -92,7 +98,8 @@ pub fn apart((a, of_a): Side<'_>, (b, of_b): Side<'_>) -> Option<Apart> {
     })
 }
 
-/// The text and the fix for pairs that are [`apart`]. A split takes precedence. `None` without a pair.
+/// The text and the fix for pairs that are [`apart`]. A split takes precedence. `None` without a
+/// pair.
 pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
     let (worst, [(first, _), _]) = pairs.iter().min_by_key(|(why, _)| *why)?;
     let pairs = pairs.iter().filter(|(why, _)| why == worst);

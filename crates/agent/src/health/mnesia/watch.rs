@@ -19,7 +19,8 @@ use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
 
 const ROUND: Duration = Duration::from_secs(5);
 
-/// How long two nodes are apart before the alarm. An application may join long after Mnesia has started.
+/// How long two nodes are apart before the alarm. An application may join long after Mnesia has
+/// started.
 const fn patience(why: Apart) -> Duration {
     match why {
         Apart::Split => Duration::from_secs(10),
@@ -106,7 +107,8 @@ impl Known {
         }
     }
 
-    /// Takes the local node's answers. Returns the members to ask now, those that have waited longest first.
+    /// Takes the local node's answers. Returns the members to ask now, those that have waited
+    /// longest first.
     fn update(&mut self, own: Option<Database>, connected: &BTreeSet<NodeName>) -> Vec<NodeName> {
         let now = Instant::now();
         let mut before = std::mem::take(&mut self.missing);
@@ -150,7 +152,8 @@ impl Known {
         }
     }
 
-    /// Takes how the local node answered. One that has ended or left is in no partition; a silent one may be.
+    /// Takes how the local node answered. One that has ended or left is in no partition; a silent
+    /// one may be.
     fn end_round(&mut self, answered: &Answer<()>, is_silent: bool) {
         if matches!(answered, Answer::NotConnected) && !is_silent {
             self.update(None, &BTreeSet::new());
@@ -178,7 +181,8 @@ mod tests {
     use super::super::tests::{database, name};
     use super::*;
 
-    /// Rounds in which `a` runs alone and `b` gives this answer. Returns whether the alarm is raised afterwards.
+    /// Rounds in which `a` runs alone and `b` gives this answer. Returns whether the alarm is
+    /// raised afterwards.
     async fn rounds(known: &mut Known, count: u32, of_b: Answer<Option<Database>>) -> bool {
         for _ in 0..count {
             for node in known.update(Some(database("abc", "a")), &[name('b')].into()) {

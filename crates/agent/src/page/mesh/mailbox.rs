@@ -1,4 +1,5 @@
-//! The longest mailbox of a member. Finding it visits every process, so scans are bounded and paced.
+//! The longest mailbox of a member. Finding it visits every process, so scans are bounded and
+//! paced.
 
 use std::time::Duration;
 

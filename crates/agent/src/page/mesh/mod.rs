@@ -1,7 +1,7 @@
 //! Reads all members that this node reaches, breadth first, and around links that are full.
 //!
-//! A figure of a node comes from `crates/cluster/src/attached/figures.erl`. It has a field in `Member` here, and an entry in `COLUMNS`
-//! in `crates/agent/src/page/assets/nodes.js`.
+//! A figure of a node comes from `crates/cluster/src/attached/figures.erl`. It has a field in
+//! `Member` here, and an entry in `COLUMNS` in `crates/agent/src/page/assets/nodes.js`.
 
 mod mailbox;
 mod row;
@@ -61,7 +61,8 @@ pub(super) struct Mesh {
 #[derive(Default)]
 struct Known {
     row: Option<Row>,
-    /// Takes about 1 KiB for each link, so it is kept for one round, and only for rates that are shown or for a second look.
+    /// Takes about 1 KiB for each link, so it is kept for one round, and only for rates that are
+    /// shown or for a second look.
     reading: Option<Reading>,
     /// The member answered, but its links weren't read yet.
     waits_for_row: bool,
@@ -76,7 +77,8 @@ impl Known {
 }
 
 impl Mesh {
-    /// This node comes first, and the others follow by their distance from it. A node that is silent gets no request.
+    /// This node comes first, and the others follow by their distance from it. A node that is
+    /// silent gets no request.
     pub(super) async fn read(
         &mut self,
         sampler: &Sampler,
@@ -100,7 +102,8 @@ impl Mesh {
         members
     }
 
-    /// Frees the figures of links while no page is open. The pauses between scans still hold for the next page.
+    /// Frees the figures of links while no page is open. The pauses between scans still hold for
+    /// the next page.
     pub(super) fn rest(&mut self) {
         self.members.values_mut().for_each(Known::forget_links);
     }

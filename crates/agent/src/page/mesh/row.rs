@@ -1,4 +1,5 @@
-//! The health of one member's links: a row of the matrix. 200 members have 40,000 links, so a row keeps 8 bytes for each.
+//! The health of one member's links: a row of the matrix. 200 members have 40,000 links, so a row
+//! keeps 8 bytes for each.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +104,8 @@ impl Row {
     }
 }
 
-/// The rows that keep their last reading in this round, and how many links are left for members without a row.
+/// The rows that keep their last reading in this round, and how many links are left for members
+/// without a row.
 pub(super) fn postpone<'a>(
     rows: impl Iterator<Item = (&'a NodeName, &'a Row)>,
     reserved: usize,

@@ -53,7 +53,8 @@ fn judge(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
     findings
 }
 
-/// Whether a finding of one of the kinds in `same` is about the alarm's node. Check and code match by their beginning.
+/// Whether a finding of one of the kinds in `same` is about the alarm's node. Check and code match
+/// by their beginning.
 fn is_reported(
     alarm: &ActiveAlarm,
     own: &NodeName,

@@ -41,8 +41,9 @@ const CHECKS: &[Row] = &[
 enum Row {
     /// A check of this host.
     Host(Judge),
-    /// The findings on the route to each node: name, resolver, epmd, port, family, tls, handshake and cookie.
-    /// Each of these steps needs the result of the one before, so `route.rs` takes them while it dials.
+    /// The findings on the route to each node: name, resolver, epmd, port, family, tls, handshake
+    /// and cookie. Each of these steps needs the result of the one before, so `route.rs` takes them
+    /// while it dials.
     Routes(fn(&Examination) -> Vec<(NodeName, Finding)>),
     /// A check of the cluster.
     Cluster(Judge),
@@ -50,7 +51,8 @@ enum Row {
     Beam(Judge),
     /// Checks that run for each group of members that must agree.
     Compare(&'static [Compare]),
-    /// A check of the cluster that sends requests of its own. All such checks run at once, before the others.
+    /// A check of the cluster that sends requests of its own. All such checks run at once, before
+    /// the others.
     Ask(fn(&Examination) -> LocalBoxFuture<'_, Vec<Finding>>),
     /// A check of the sources.
     Sources(Judge),

@@ -1,4 +1,5 @@
-//! When the certificates of all members end, and those of their authorities, and whether the members verify them.
+//! When the certificates of all members end, and those of their authorities, and whether the
+//! members verify them.
 
 use std::time::SystemTime;
 

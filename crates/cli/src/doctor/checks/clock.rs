@@ -10,7 +10,8 @@ const CLOCK: Check = Check("clock");
 
 /// In milliseconds. NTP keeps clocks much closer than this.
 const WARNING: i64 = 1_000;
-/// In milliseconds. Members that differ by this much disagree about leases, tokens and the last write.
+/// In milliseconds. Members that differ by this much disagree about leases, tokens and the last
+/// write.
 const FAILURE: i64 = 30_000;
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {

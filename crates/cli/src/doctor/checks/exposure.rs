@@ -1,4 +1,5 @@
-//! EPMDs and distribution ports that listen on public addresses. These are warnings, because a firewall outside the host may cover them.
+//! EPMDs and distribution ports that listen on public addresses. These are warnings, because a
+//! firewall outside the host may cover them.
 
 use std::collections::BTreeSet;
 

@@ -21,7 +21,8 @@ pub(crate) fn check(answered: SocketAddr, addresses: &[IpAddr]) -> Finding {
     }
 }
 
-/// The members that dial only IPv6, and are named after an IPv4 address. Nodes without that flag can still dial them.
+/// The members that dial only IPv6, and are named after an IPv4 address. Nodes without that flag
+/// can still dial them.
 pub(super) fn of_members(exam: &Examination) -> Vec<Finding> {
     let answers = exam.answers();
     let findings = answers.iter().filter_map(|(node, facts)| {

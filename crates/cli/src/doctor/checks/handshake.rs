@@ -13,7 +13,8 @@ use crate::reach::peer::Peer;
 
 pub(crate) const HANDSHAKE: Check = Check("handshake");
 
-/// The name that asks for the greeting. It is always the same, because it becomes an atom on the node.
+/// The name that asks for the greeting. It is always the same, because it becomes an atom on the
+/// node.
 pub(crate) const PROBE: &str = "rem-trunkline-doctor";
 
 pub(crate) async fn probe_name(peer: &Peer) -> Result<NodeName, Reason> {
@@ -27,7 +28,8 @@ pub(crate) async fn probe_name(peer: &Peer) -> Result<NodeName, Reason> {
     })
 }
 
-/// A node before OTP 23 closes the connection without a reply. Only its entry in EPMD shows the reason.
+/// A node before OTP 23 closes the connection without a reply. Only its entry in EPMD shows the
+/// reason.
 pub(crate) async fn too_old(peer: &Peer, addresses: &[IpAddr]) -> Option<Reason> {
     if peer.target().port.is_some() {
         return None;

@@ -108,7 +108,8 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
     }
 }
 
-/// The nodes with the old cookie and those with the new one. `None` unless a session has two cookies.
+/// The nodes with the old cookie and those with the new one. `None` unless a session has two
+/// cookies.
 pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
     let cluster = &exam.cluster;
     let fingerprints = &exam.routes.fingerprints;
@@ -170,8 +171,8 @@ mod tests {
 
     const BOTH: Known = Some([[b'n'; 16], [b'o'; 16]]);
 
-    /// Judges the connected members `a@h` and `b@h`. Each has a letter for its own cookie, and one for the cookie that it uses
-    /// for the other.
+    /// Judges the connected members `a@h` and `b@h`. Each has a letter for its own cookie, and one
+    /// for the cookie that it uses for the other.
     fn judged(a: &[u8; 2], b: &[u8; 2], known: Known) -> String {
         let names: [NodeName; 2] = ["a@h", "b@h"].map(|name| name.parse().unwrap());
         let digests = [(a, 1), (b, 0)].map(|(&[own, used], peer)| Digests {

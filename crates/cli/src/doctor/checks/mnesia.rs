@@ -1,4 +1,5 @@
-//! Whether connected members that run Mnesia share their tables. There is no finding where none runs it.
+//! Whether connected members that run Mnesia share their tables. There is no finding where none
+//! runs it.
 
 use std::collections::BTreeMap;
 

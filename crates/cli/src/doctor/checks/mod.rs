@@ -1,4 +1,5 @@
-//! The checks, one in each file. `all.rs` lists them. Each has a fault in `interop/tests/verbs/doctor/`.
+//! The checks, one in each file. `all.rs` lists them. Each has a fault in
+//! `interop/tests/verbs/doctor/`.
 
 mod alarms;
 pub(super) mod all;

@@ -31,7 +31,8 @@ pub(super) fn of_targets(exam: &Examination) -> Vec<Finding> {
     exam.targets.findings.clone()
 }
 
-/// The members that were started with `-name` and a host without a dot. Nodes with `-sname` can still dial them.
+/// The members that were started with `-name` and a host without a dot. Nodes with `-sname` can
+/// still dial them.
 pub(super) fn without_dot(exam: &Examination) -> Vec<Finding> {
     let why = Reason::LONG_NAME_WITHOUT_DOT;
     let misnamed = exam

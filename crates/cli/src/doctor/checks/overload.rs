@@ -4,7 +4,8 @@ use super::members::MEMBERS;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::finding::Finding;
 
-/// A member that still answers soon gets a warning, because a batch job or processes of low priority look the same.
+/// A member that still answers soon gets a warning, because a batch job or processes of low
+/// priority look the same.
 pub(super) fn check(cluster: &Cluster) -> impl Iterator<Item = Finding> {
     cluster.members.iter().filter_map(|(node, member)| {
         let load = member.load?;

@@ -142,7 +142,8 @@ fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = String> {
         .map(|nodes| format!("[{}]", list(nodes)))
 }
 
-/// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is no failure.
+/// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is
+/// no failure.
 pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let pairs = status.broken_paths.iter();

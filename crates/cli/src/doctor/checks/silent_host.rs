@@ -1,4 +1,5 @@
-//! Tells a host that has stopped answering from a port that was never open. A dial alone can't, but a link to that host can.
+//! Tells a host that has stopped answering from a port that was never open. A dial alone can't, but
+//! a link to that host can.
 
 use trunkline::health::LinkState;
 use trunkline_agent::health::Health;
@@ -46,7 +47,8 @@ enum Symptom {
     Stalled,
     /// Its link timed out this many milliseconds ago.
     TimedOut(u64),
-    /// Its link ended in another way, or long ago. The node may have dialled from behind a firewall.
+    /// Its link ended in another way, or long ago. The node may have dialled from behind a
+    /// firewall.
     Ended(u64),
 }
 
@@ -95,7 +97,8 @@ fn of_survey(node: &NodeName, survey: &Survey) -> Option<Symptom> {
 
 fn of_agent(node: &NodeName, health: &Health) -> Option<Symptom> {
     if let Some(link) = health.links.get(node.as_str()) {
-        // The kernel of a frozen node still acknowledges our ticks. They go out at least twice in the time that makes its tick overdue.
+        // The kernel of a frozen node still acknowledges our ticks. They go out at least twice in
+        // the time that makes its tick overdue.
         let is_unacknowledged = link.last_ack_ms? >= OLD_ACK_MS.max(link.last_input_ms? / 2);
         return (link.state == LinkState::Stalled && is_unacknowledged).then_some(Symptom::Stalled);
     }

@@ -1,4 +1,5 @@
-//! The answer and the quota of each source. A running agent knows them; without one each source is asked once.
+//! The answer and the quota of each source. A running agent knows them; without one each source is
+//! asked once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -72,8 +73,9 @@ fn may_have_topology(cx: &Context) -> bool {
 }
 
 impl Sources {
-    /// Some strategies name their peers after the node `me`. Nodes that find their peers with `libraries` don't use the source that the
-    /// environment suggests, so only a configured one is asked then.
+    /// Some strategies name their peers after the node `me`. Nodes that find their peers with
+    /// `libraries` don't use the source that the environment suggests, so only a configured one is
+    /// asked then.
     pub(crate) async fn collect(
         agents: &[LocalAgent],
         me: Option<&NodeName>,
@@ -329,7 +331,8 @@ fn asks_dns(strategy: &str) -> bool {
     matches!(strategy, "dns" | "kubernetes_dns")
 }
 
-/// The check and the code for a reason that depends on the name or the flags of the node that dials.
+/// The check and the code for a reason that depends on the name or the flags of the node that
+/// dials.
 fn of_local_node(code: &str) -> Option<(Check, &'static str)> {
     let known = [
         (NAME, "name_form"),

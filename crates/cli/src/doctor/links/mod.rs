@@ -1,4 +1,5 @@
-//! Sends messages over each link in both directions, and reads what the kernels at its ends have counted.
+//! Sends messages over each link in both directions, and reads what the kernels at its ends have
+//! counted.
 
 pub(super) mod senders;
 pub(super) mod verdict;
@@ -42,7 +43,8 @@ const LARGE: Burst = Burst {
     pause: Duration::ZERO,
 };
 
-/// A link that has carried this many bytes of the large message has passed large packets, also where they have 9,000 bytes.
+/// A link that has carried this many bytes of the large message has passed large packets, also
+/// where they have 9,000 bytes.
 const LARGE_PASSED: u64 = 16 << 10;
 
 /// The kernel sends a lost segment again after 200 ms and a round trip.
@@ -113,7 +115,8 @@ impl Survey {
         BTreeSet::from_iter(links).len()
     }
 
-    /// Finds the links that carry small packets and no large ones. Such a link relays no question afterwards.
+    /// Finds the links that carry small packets and no large ones. Such a link relays no question
+    /// afterwards.
     pub(super) async fn send_large(&mut self, cluster: &Cluster, limit: Duration) {
         self.has_sent_large = true;
         // Small messages pass an MTU black hole, so only a large one on the real link shows it.

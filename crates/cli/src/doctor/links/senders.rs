@@ -35,7 +35,8 @@ pub(crate) enum Trace {
     Failed,
     /// The node has no trace sessions.
     TooOld,
-    /// The trace shows no large sender, and these processes are in the middle of a message that it misses.
+    /// The trace shows no large sender, and these processes are in the middle of a message that it
+    /// misses.
     Large {
         pids: Vec<Term>,
         /// The link's bytes a second that the trace doesn't explain.
@@ -108,7 +109,8 @@ fn parse(answer: &Term, link_rate: Option<u64>) -> Option<(Trace, Vec<Term>)> {
     let total = total.as_u64()?.max(1);
     let traced_rate = total.saturating_mul(1000) / ms;
     let link_rate = link_rate.unwrap_or(traced_rate);
-    // A trace that has ended early has seen a pause and part of a burst. In the long run the senders are as fast as the link.
+    // A trace that has ended early has seen a pause and part of a burst. In the long run the
+    // senders are as fast as the link.
     let rate = match Duration::from_millis(ms) < TRACE {
         true => link_rate,
         false => traced_rate.min(link_rate),

@@ -1,4 +1,5 @@
-//! The peers that a running node tries to reach with libcluster or dns_cluster: the value of `lists.erl`.
+//! The peers that a running node tries to reach with libcluster or dns_cluster: the value of
+//! `lists.erl`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -42,7 +43,8 @@ pub(super) fn libraries(asked: &Asked) -> BTreeSet<&str> {
 pub(super) struct Wanted {
     pub(super) node: NodeName,
     pub(super) form: NameForm,
-    /// `libcluster`, `dns_cluster` and our package, as far as it uses them. A library may have no list.
+    /// `libcluster`, `dns_cluster` and our package, as far as it uses them. A library may have no
+    /// list.
     libraries: Vec<String>,
     pub(super) lists: Vec<List>,
     /// The topologies in `config :libcluster`, if no `Cluster.Supervisor` was found.
@@ -91,7 +93,8 @@ pub(super) enum Kind {
     Once,
     /// All nodes in the local EPMD, also those of other applications.
     Local,
-    /// A host of `.hosts.erlang` whose EPMD has told the node no name. The list has the node's own name at that host.
+    /// A host of `.hosts.erlang` whose EPMD has told the node no name. The list has the node's own
+    /// name at that host.
     EmptyHost,
     /// The peers come from this resource of Kubernetes' API: `endpoints` or `pods`.
     Kubernetes(String),
@@ -139,7 +142,8 @@ impl Wanted {
         }
     }
 
-    /// Whether `peer`, whose host has these addresses, is the node itself. One EPMD has each name once.
+    /// Whether `peer`, whose host has these addresses, is the node itself. One EPMD has each name
+    /// once.
     pub(super) fn is_itself(&self, peer: &NodeName, addresses: &[IpAddr]) -> bool {
         let is_own = |ip: &IpAddr| self.addresses.contains(&ip.to_canonical());
         *peer == self.node || (peer.alive() == self.node.alive() && addresses.iter().any(is_own))

@@ -6,7 +6,8 @@ use super::Child;
 use crate::os;
 
 impl Child {
-    /// The child if it is a BEAM, else the BEAMs below it, each with its pid. What a BEAM starts is left out.
+    /// The child if it is a BEAM, else the BEAMs below it, each with its pid. What a BEAM starts is
+    /// left out.
     pub(crate) fn beams(&self) -> Vec<(u32, Beam)> {
         let beam = |pid| Some((pid, Beam::of(os::arguments_of(pid)?)?));
         if let Some(own) = beam(self.pid()) {

@@ -1,5 +1,5 @@
-//! Finds the calls of a release's scripts in a command such as `sh -c '/app/bin/migrate && /app/bin/server'`, without
-//! running it.
+//! Finds the calls of a release's scripts in a command such as
+//! `sh -c '/app/bin/migrate && /app/bin/server'`, without running it.
 
 use std::env::split_paths;
 use std::fs::File;
@@ -22,8 +22,8 @@ pub(super) struct Call {
     pub(super) is_last: bool,
 }
 
-/// The calls in shell code, in order. A relative path starts in the working directory, in the folder of the last `cd`,
-/// or in `folder`.
+/// The calls in shell code, in order. A relative path starts in the working directory, in the
+/// folder of the last `cd`, or in `folder`.
 pub(super) fn calls(code: &str, folder: &Path, env: &Env) -> Vec<Call> {
     let lines = code.lines().filter(|line| !line.trim().starts_with('#'));
     let commands = lines.flat_map(|line| line.split([';', '&', '|']));

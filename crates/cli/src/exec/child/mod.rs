@@ -1,7 +1,8 @@
 //! CMD as a child process: find it, start it, pass signals on, reap it.
 //!
-//! `exec` may be PID 1 of a container, so it reaps every process that dies. The child stays in the same session
-//! and process group, so that it keeps the terminal: `iex` works, and ctrl-C reaches it directly.
+//! `exec` may be PID 1 of a container, so it reaps every process that dies. The child stays in the
+//! same session and process group, so that it keeps the terminal: `iex` works, and ctrl-C reaches
+//! it directly.
 
 mod beams;
 mod calls;
@@ -41,8 +42,8 @@ pub(crate) enum Ended {
 }
 
 impl Child {
-    /// Starts `program` with the variables of `env`. It inherits stdin, stdout and stderr. Its notifications to systemd
-    /// are relayed.
+    /// Starts `program` with the variables of `env`. It inherits stdin, stdout and stderr. Its
+    /// notifications to systemd are relayed.
     pub(crate) fn start(program: &Program, env: &Env) -> Result<Self, Failure> {
         #[cfg(target_os = "linux")]
         let env = &notify::relay(env.clone());
@@ -57,7 +58,8 @@ impl Child {
         })
     }
 
-    /// Replaces this process by `program`, with exactly the variables of `env`. Returns only when that fails.
+    /// Replaces this process by `program`, with exactly the variables of `env`. Returns only when
+    /// that fails.
     pub(crate) fn replace_us(program: &Program, env: &Env) -> Failure {
         stderr::flush();
         program.not_started(&command(program, env).exec())
@@ -86,9 +88,10 @@ impl Child {
         })
     }
 
-    /// Reaps all dead processes, also those that PID 1 of a container inherits. Returns how the child ended when it
-    /// is among them. Must run on the main thread, which is the parent of the child and of orphans. The agent starts
-    /// its programs on other threads, and waits for them itself.
+    /// Reaps all dead processes, also those that PID 1 of a container inherits. Returns how the
+    /// child ended when it is among them. Must run on the main thread, which is the parent of the
+    /// child and of orphans. The agent starts its programs on other threads, and waits for them
+    /// itself.
     pub(crate) fn reap(&self) -> Option<Ended> {
         let mut ours = None;
         while let Some((pid, status)) = os::reap_one(self.pid) {

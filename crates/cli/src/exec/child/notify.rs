@@ -1,8 +1,8 @@
 //! Relays CMD's notifications to systemd (`Type=notify`, `WatchdogSec=`).
 //!
-//! systemd accepts notifications only from the main process of a unit (`NotifyAccess=main`), which is `exec`. So CMD gets
-//! another socket, and a thread relays its messages. CMD can't become the main process itself, because systemd wouldn't
-//! learn its exit code.
+//! systemd accepts notifications only from the main process of a unit (`NotifyAccess=main`), which
+//! is `exec`. So CMD gets another socket, and a thread relays its messages. CMD can't become the
+//! main process itself, because systemd wouldn't learn its exit code.
 
 use std::ffi::OsString;
 use std::io::{self, IoSliceMut};
@@ -24,7 +24,8 @@ use trunkline_discovery::platform::Env;
 /// The longest notification, in bytes.
 const LONGEST: usize = 4096;
 
-/// Starts the relay and names its socket in `env`, the environment of CMD. Does nothing without systemd.
+/// Starts the relay and names its socket in `env`, the environment of CMD. Does nothing without
+/// systemd.
 pub(super) fn relay(mut env: Env) -> Env {
     let systemd = Notifier::new(&env);
     if !systemd.is_some() {
@@ -33,8 +34,8 @@ pub(super) fn relay(mut env: Env) -> Env {
     match open() {
         Ok((socket, name)) => {
             env.set("NOTIFY_SOCKET", name);
-            // The variable holds the process id of `exec`. Without it CMD takes the watchdog as its own
-            // (sd_watchdog_enabled(3)).
+            // The variable holds the process id of `exec`. Without it CMD takes the watchdog as its
+            // own (sd_watchdog_enabled(3)).
             env.remove("WATCHDOG_PID");
             thread::spawn(move || forward(&socket, &systemd));
         }
@@ -78,7 +79,8 @@ fn forward(socket: &OwnedFd, systemd: &Notifier) {
     }
 }
 
-/// Receives one message. `None` for messages from another user, since every process on the host can send to an abstract name.
+/// Receives one message. `None` for messages from another user, since every process on the host can
+/// send to an abstract name.
 fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> io::Result<Option<String>> {
     // Without room for file descriptors the kernel closes them. `systemd-notify` waits for that.
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmCredentials(1))];
@@ -95,7 +97,8 @@ fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> io::Result<Option<String>> {
     Ok(is_ours.then(|| String::from_utf8_lossy(text).into_owned()))
 }
 
-/// Removes `MAINPID=`, since `exec` stays the main process, and `BARRIER=`, whose file descriptor is closed by now.
+/// Removes `MAINPID=`, since `exec` stays the main process, and `BARRIER=`, whose file descriptor
+/// is closed by now.
 fn for_systemd(text: &str) -> String {
     let ours = |line: &&str| !line.starts_with("MAINPID=") && !line.starts_with("BARRIER=");
     let lines: Vec<_> = text.lines().filter(ours).collect();

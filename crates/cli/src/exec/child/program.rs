@@ -12,7 +12,8 @@ use trunkline_discovery::platform::Env;
 use super::calls::{Call, calls, text_of};
 use crate::console::failure::Failure;
 
-/// Commands of releases (mix, relx) that don't start the application's node. They may run while it runs.
+/// Commands of releases (mix, relx) that don't start the application's node. They may run while it
+/// runs.
 const WITHOUT_NODE: [&str; 22] = [
     "attach",
     "daemon_attach",
@@ -80,7 +81,8 @@ impl Program {
         })
     }
 
-    /// Refuses `daemon`, which starts the node in the background and ends. The agent would end with it.
+    /// Refuses `daemon`, which starts the node in the background and ends. The agent would end with
+    /// it.
     pub(crate) fn refuse_daemon(&self) -> Result<(), Failure> {
         let word = self.argv.get(1).and_then(|word| word.to_str());
         let (daemons, other) = match self.is_relx() {
@@ -114,8 +116,8 @@ impl Program {
         }
     }
 
-    /// Whether it starts no node of the application: `bin/my_app eval …`, or a script that calls that, like Phoenix's
-    /// `bin/migrate`.
+    /// Whether it starts no node of the application: `bin/my_app eval …`, or a script that calls
+    /// that, like Phoenix's `bin/migrate`.
     pub(crate) fn starts_no_node(&self) -> bool {
         if self.release.is_none() {
             return false;
@@ -182,7 +184,8 @@ fn is_without_node(script: &Path, argument: Option<&str>) -> bool {
     }
 }
 
-/// Whether the last command of a release in the script starts no node, as in `exec ./my_app eval …`.
+/// Whether the last command of a release in the script starts no node, as in
+/// `exec ./my_app eval …`.
 fn ends_without_node(script: &str) -> bool {
     let lines = script.lines().filter(|line| !line.trim().starts_with('#'));
     let words: Vec<_> = lines.flat_map(str::split_whitespace).collect();

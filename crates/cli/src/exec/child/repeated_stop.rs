@@ -1,11 +1,12 @@
 //! Repeats the signal to stop for a BEAM that was still starting.
 //!
-//! A BEAM ignores `SIGTERM` from about 0.04 s after its start until `erl_signal_server` runs. That takes 0.15 to
-//! 0.3 s on an idle machine and seconds on a slow one. On OTP 25, without Trunkline, each of 30 such signals was lost.
-//! A deploy that is cancelled at once would then wait for the platform's SIGKILL.
+//! A BEAM ignores `SIGTERM` from about 0.04 s after its start until `erl_signal_server` runs. That
+//! takes 0.15 to 0.3 s on an idle machine and seconds on a slow one. On OTP 25, without Trunkline,
+//! each of 30 such signals was lost. A deploy that is cancelled at once would then wait for the
+//! platform's SIGKILL.
 //!
-//! A node that was up has handled the signal. It gets no second one, which could cut its draining short.
-//! Programs other than a BEAM never get the signal twice.
+//! A node that was up has handled the signal. It gets no second one, which could cut its draining
+//! short. Programs other than a BEAM never get the signal twice.
 
 use std::future::pending;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Child;
 
-/// The agent may never see the node, because it has another name or no distribution. Then a BEAM that is younger than
-/// this gets the signal again after this time.
+/// The agent may never see the node, because it has another name or no distribution. Then a BEAM
+/// that is younger than this gets the signal again after this time.
 const YOUNG: Duration = Duration::from_secs(5);
 
 /// The first signal to stop, as long as the child may have lost it.

@@ -26,8 +26,8 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    /// Handles the signals from now on, so that they don't end this process. The kernel delivers only handled signals
-    /// to PID 1.
+    /// Handles the signals from now on, so that they don't end this process. The kernel delivers
+    /// only handled signals to PID 1.
     pub(crate) fn listen() -> Result<Self, Failure> {
         let (sender, queue) = mpsc::unbounded_channel();
         let own = [Signal::CHILD, Signal::TERM, Signal::INT];
@@ -103,8 +103,9 @@ impl Default for StopSignal {
 }
 
 impl StopSignal {
-    /// The action for `signal`. The first `SIGTERM` or `SIGINT` is translated: a BEAM drains on `SIGTERM` but dies of
-    /// `SIGINT`, which some platforms send. Later ones are forwarded unchanged.
+    /// The action for `signal`. The first `SIGTERM` or `SIGINT` is translated: a BEAM drains on
+    /// `SIGTERM` but dies of `SIGINT`, which some platforms send. Later ones are forwarded
+    /// unchanged.
     pub(crate) fn action(&mut self, signal: Signal) -> Action {
         self.decide(signal, at_the_terminal())
     }
@@ -132,10 +133,12 @@ impl StopSignal {
     }
 }
 
-/// Whether `exec` runs under `nohup`. CMD inherits the ignored signal, and a handler here would undo that.
+/// Whether `exec` runs under `nohup`. CMD inherits the ignored signal, and a handler here would
+/// undo that.
 #[expect(unsafe_code, reason = "only sigaction(2) tells this on every system")]
 fn ignores_hangups() -> bool {
-    // SAFETY: all zeros are a valid `sigaction`. Without a new action the call only fills `current`.
+    // SAFETY: all zeros are a valid `sigaction`. Without a new action the call only fills
+    // `current`.
     unsafe {
         let mut current: libc::sigaction = std::mem::zeroed();
         libc::sigaction(libc::SIGHUP, std::ptr::null(), &raw mut current) == 0

@@ -14,7 +14,8 @@ const ALL_SET: &[(&str, &str)] = &[
     ("PGDATABASE", "shop"),
 ];
 
-/// The settings beside the channel and `url` with the warnings, or the refusal. `options` are Erlang.
+/// The settings beside the channel and `url` with the warnings, or the refusal. `options` are
+/// Erlang.
 fn seen(strategy: &str, options: &str, variables: &[(&str, &str)]) -> String {
     let spec = format!("[{{strategy, {strategy}}}, {{config, [{{channel_name, c}}, {options}]}}]");
     let spec = Data::from(&spec.parse::<Term>().unwrap());

@@ -55,7 +55,8 @@ impl Reader<'_, '_> {
         Some((branches.collect(), block.end))
     }
 
-    /// The value at `at`, if only a part of it is used: `all[name]`, `Keyword.take(all, names)`, `all |> Enum.filter(…)`.
+    /// The value at `at`, if only a part of it is used: `all[name]`, `Keyword.take(all, names)`,
+    /// `all |> Enum.filter(…)`.
     pub(super) fn selected_from(self, at: usize) -> Option<Span> {
         let source = self.source;
         let selects = |module: usize| {
@@ -159,7 +160,8 @@ impl Reader<'_, '_> {
         branches
     }
 
-    /// Whether `subject` fits each of the patterns between the commas, and the guard behind them holds.
+    /// Whether `subject` fits each of the patterns between the commas, and the guard behind them
+    /// holds.
     pub(super) fn fits(self, head: &Span, subject: &Data) -> Truth {
         let source = self.source;
         let (mut patterns, mut truth) = match source.split(head, &["when"]) {

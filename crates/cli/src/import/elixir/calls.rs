@@ -6,7 +6,8 @@ use super::tokens::Kind;
 use super::values::Reader;
 
 impl Reader<'_, '_> {
-    /// The value of a call, whose first argument may come through `|>`. `None` for any other function.
+    /// The value of a call, whose first argument may come through `|>`. `None` for any other
+    /// function.
     pub(super) fn call(self, span: &Span, piped: Option<Data>) -> Option<Data> {
         let source = self.source;
         let last = source.outer(span).last()?;

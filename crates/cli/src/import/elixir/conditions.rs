@@ -53,7 +53,8 @@ impl Truth {
         }
     }
 
-    /// Whether `value` equals `literal`. Code that is compared with `:prod`, `:dev` or `:test` is taken to be the environment.
+    /// Whether `value` equals `literal`. Code that is compared with `:prod`, `:dev` or `:test` is
+    /// taken to be the environment.
     pub(super) fn equal(value: &Data, literal: &Data) -> Self {
         match (value, literal) {
             (Data::Code(_), Data::Atom(env)) if ENVIRONMENTS.contains(&env.as_str()) => {

@@ -1,5 +1,6 @@
-//! Finds the topologies in a file of Elixir, wherever they are: `config :libcluster`, another application's configuration, a variable,
-//! a function. Only those that production is known to use are switched on.
+//! Finds the topologies in a file of Elixir, wherever they are: `config :libcluster`, another
+//! application's configuration, a variable, a function. Only those that production is known to use
+//! are switched on.
 
 mod branches;
 mod calls;
@@ -68,7 +69,8 @@ fn find(file: &str, text: &str) -> Found {
     found
 }
 
-/// The topologies, each with what the branches around it and the other settings of its name mean for it.
+/// The topologies, each with what the branches around it and the other settings of its name mean
+/// for it.
 fn judged(source: &Source<'_>, scan: &mut Scan<'_, '_>) -> Vec<Original> {
     let reader = Reader::new(source, &scan.names);
     let reach = &mut scan.reach;

@@ -13,7 +13,8 @@ pub(super) struct Names {
     scopes: Vec<Scope>,
     /// The number of the newest scope. The file itself is 0.
     newest: usize,
-    /// How much work is left: tokens to read, and values to copy from `bound`. A file can't take long by nesting or repeating them.
+    /// How much work is left: tokens to read, and values to copy from `bound`. A file can't take
+    /// long by nesting or repeating them.
     work: Cell<usize>,
     /// Whether `get_env` means `System.get_env`.
     pub(super) imports_system: bool,
@@ -67,7 +68,8 @@ impl Names {
         self.scopes.push(Scope { end, number });
     }
 
-    /// Begins the next clause of `case`, `if` or `fn`, which doesn't see the names of the one before.
+    /// Begins the next clause of `case`, `if` or `fn`, which doesn't see the names of the one
+    /// before.
     pub(super) fn next_clause(&mut self) {
         if let Some(Scope { end, .. }) = self.scopes.pop() {
             self.enter(end);

@@ -1,5 +1,5 @@
-//! Whether production uses a place of the file. That depends on the branches around it. In a variable or a function it also depends on the
-//! branches around their uses.
+//! Whether production uses a place of the file. That depends on the branches around it. In a
+//! variable or a function it also depends on the branches around their uses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -237,7 +237,8 @@ impl Reach {
         Some(uses)
     }
 
-    /// The choices that have one of `uses` directly in each branch, so that it doesn't matter which is taken.
+    /// The choices that have one of `uses` directly in each branch, so that it doesn't matter which
+    /// is taken.
     fn choices_with(&self, source: &Source<'_>, uses: &[usize]) -> Vec<usize> {
         let mut taken: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
         for at in uses {

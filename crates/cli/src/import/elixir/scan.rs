@@ -1,4 +1,5 @@
-//! Walks once through the tokens, and collects what configures the two libraries and the conditions around it.
+//! Walks once through the tokens, and collects what configures the two libraries and the conditions
+//! around it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +29,8 @@ pub(super) struct Scan<'s, 'a> {
     pub(super) unread: Vec<(usize, Note)>,
     /// Strategies that are named outside of a topology.
     pub(super) strays: BTreeMap<&'a str, usize>,
-    /// Whether the query of dns_cluster is in the application's configuration, which is in another file.
+    /// Whether the query of dns_cluster is in the application's configuration, which is in another
+    /// file.
     pub(super) reads_query: bool,
     /// The arrows of `cond`. No pattern stands before them.
     conditions: BTreeSet<usize>,
@@ -138,7 +140,8 @@ impl<'s, 'a> Scan<'s, 'a> {
         }
     }
 
-    /// Forgets the names in the pattern before the arrow or `=` at `at`, which binds them to something else.
+    /// Forgets the names in the pattern before the arrow or `=` at `at`, which binds them to
+    /// something else.
     fn forget_pattern(&mut self, at: usize) {
         for before in (0..at).rev() {
             match self.source.kind(before) {
@@ -193,7 +196,8 @@ impl<'s, 'a> Scan<'s, 'a> {
         }
     }
 
-    /// Takes the topology at `at`, and returns the place behind it: `name: [strategy: …]`, `{:name, [strategy: …]}` or `name = [strategy: …]`.
+    /// Takes the topology at `at`, and returns the place behind it: `name: [strategy: …]`,
+    /// `{:name, [strategy: …]}` or `name = [strategy: …]`.
     fn topology(&mut self, at: usize) -> Option<usize> {
         let source = self.source;
         let (name, list) = match (source.kind(at)?, source.kind(at + 1)?) {
@@ -207,7 +211,8 @@ impl<'s, 'a> Scan<'s, 'a> {
             _ => return None,
         }
         let spec = self.reader().value_at(list);
-        // A key is not in its own value, so a topology may be called `dev`. A variable is used through its value.
+        // A key is not in its own value, so a topology may be called `dev`. A variable is used
+        // through its value.
         let at = if source.word(at + 1) == "=" { list } else { at };
         if !is_topology(&spec) {
             if spec.get("strategy").is_none() {

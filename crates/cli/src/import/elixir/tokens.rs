@@ -1,4 +1,5 @@
-//! Cuts the text of an Elixir file into tokens. It never fails: what it does not know is an operator.
+//! Cuts the text of an Elixir file into tokens. It never fails: what it does not know is an
+//! operator.
 
 use std::ops::Range;
 

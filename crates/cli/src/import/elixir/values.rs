@@ -1,5 +1,5 @@
-//! Reads data from tokens: lists, tuples, maps, texts, atoms, numbers, environment variables, and names that are bound to such data.
-//! Everything else is [`Data::Code`] with its text and line.
+//! Reads data from tokens: lists, tuples, maps, texts, atoms, numbers, environment variables, and
+//! names that are bound to such data. Everything else is [`Data::Code`] with its text and line.
 
 use super::super::data::{Data, MAX_DEPTH};
 use super::conditions::Truth;

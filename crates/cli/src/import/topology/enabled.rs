@@ -52,7 +52,8 @@ impl Topology {
         self.set("enabled", false.into(), None);
     }
 
-    /// Whether it can't run without the variable `name`. An empty list of hosts switches it off, as an unset query does.
+    /// Whether it can't run without the variable `name`. An empty list of hosts switches it off, as
+    /// an unset query does.
     fn needs(&mut self, name: &str, place: &str) -> bool {
         let [bare, empty] =
             [None, Some(String::new())].map(|default| environment::variable(name, default));

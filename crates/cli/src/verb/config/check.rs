@@ -90,7 +90,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     })
 }
 
-/// Adds the application's findings to those of the file. Returns why there are none, if it could not be asked.
+/// Adds the application's findings to those of the file. Returns why there are none, if it could
+/// not be asked.
 fn add(answer: Answer, checked: &mut Checked) -> Option<Unread> {
     match answer {
         Answer::Read(warnings) => checked.warnings.extend(warnings.into_iter().map(finding)),

@@ -1,4 +1,5 @@
-//! `trunkline config import NODE|FILE`: prints a configuration that replaces libcluster or dns_cluster.
+//! `trunkline config import NODE|FILE`: prints a configuration that replaces libcluster or
+//! dns_cluster.
 
 use std::fs::File;
 use std::io::Write as _;

@@ -1,5 +1,5 @@
-//! `trunkline config example|check|import`: prints a commented file, finds all mistakes in one, and writes one for those who move from
-//! libcluster or dns_cluster.
+//! `trunkline config example|check|import`: prints a commented file, finds all mistakes in one, and
+//! writes one for those who move from libcluster or dns_cluster.
 
 mod check;
 mod import;

@@ -123,8 +123,8 @@ fn check_name(name: &str) -> Result<(), Failure> {
 }
 
 impl Mapper {
-    /// Tries the addresses of `host` until one answers. `if_closed` is the fix for a connection that ends without an
-    /// answer.
+    /// Tries the addresses of `host` until one answers. `if_closed` is the fix for a connection
+    /// that ends without an answer.
     async fn ask<T, F: Future<Output = Result<T, QueryError>>>(
         &self,
         host: &str,

@@ -60,7 +60,8 @@ pub(super) fn run(flags: &Flags, env: &Env) -> Result<(), Failure> {
     })
 }
 
-/// Serves until the runtime ends. The `epmd -daemon` that `erl` starts finds the port taken, and exits.
+/// Serves until the runtime ends. The `epmd -daemon` that `erl` starts finds the port taken, and
+/// exits.
 pub(crate) async fn serve_in_background(env: &Env) -> Result<(), Failure> {
     let mut settings = Settings::new(&Flags::default(), env)?;
     settings.options.refuse_kill = true;

@@ -28,7 +28,8 @@ pub(super) struct Flags {
     address: Vec<String>,
     #[command(flatten)]
     port: PortFlag,
-    /// Answer only this host and these networks, like 10.0.0.0/8 [env: TRUNKLINE_EPMD_ALLOW; default: all]
+    /// Answer only this host and these networks, like 10.0.0.0/8
+    /// [env: TRUNKLINE_EPMD_ALLOW; default: all]
     #[arg(long, value_name = "NETWORK,...")]
     allow: Vec<String>,
     /// Serve /metrics for Prometheus here [env: TRUNKLINE_EPMD_METRICS]
@@ -37,7 +38,8 @@ pub(super) struct Flags {
     /// Close a connection after this time, unless it has registered a name [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     packet_timeout: Option<u32>,
-    /// Allow `stop NAME`, and `stop` while nodes are registered [env: ERL_EPMD_RELAXED_COMMAND_CHECK]
+    /// Allow `stop NAME`, and `stop` while nodes are registered
+    /// [env: ERL_EPMD_RELAXED_COMMAND_CHECK]
     #[arg(long)]
     relaxed_command_check: bool,
     /// Use the sockets that systemd passes, in place of --address and --port
@@ -213,7 +215,8 @@ fn addresses(mut ips: Vec<IpAddr>) -> Vec<IpAddr> {
     if TcpListener::bind((v6, 0)).is_ok() {
         ips.push(v6.into());
     }
-    // A wildcard sorts first in its family, and no other address of that family can be bound beside it.
+    // A wildcard sorts first in its family, and no other address of that family can be bound beside
+    // it.
     ips.sort();
     ips.dedup_by(|ip, kept| {
         ip == kept || (kept.is_unspecified() && kept.is_ipv4() == ip.is_ipv4())

@@ -28,7 +28,8 @@ pub(super) fn listeners(env: &Env) -> Result<Vec<TcpListener>, Failure> {
             "start trunkline-epmd.socket, or leave the flag out",
         ));
     }
-    // SAFETY: the descriptors are open, and they were inherited, so nothing else in this process owns them.
+    // SAFETY: the descriptors are open, and they were inherited, so nothing else in this process
+    // owns them.
     Ok(fds
         .map(|fd| unsafe { TcpListener::from_raw_fd(fd) })
         .collect())

@@ -8,8 +8,8 @@ use crate::context::Context;
 use crate::reach::agents;
 use crate::reach::peer::PeerArgs;
 
-/// The files for a command that has found no node to ask: those that NODE names. Without NODE, and while its own
-/// agent is down, those of all nodes that no agent answers for.
+/// The files for a command that has found no node to ask: those that NODE names. Without NODE, and
+/// while its own agent is down, those of all nodes that no agent answers for.
 pub(super) async fn without_peer(args: &PeerArgs, cx: &Context) -> Vec<Stored> {
     let mut files = Stored::all(&cx.env);
     match &args.node {
@@ -27,7 +27,8 @@ pub(super) async fn without_peer(args: &PeerArgs, cx: &Context) -> Vec<Stored> {
     files
 }
 
-/// Reads the first of `files`, and the others that were written since `from_ms`. Returns those that could be read.
+/// Reads the first of `files`, and the others that were written since `from_ms`. Returns those that
+/// could be read.
 pub(super) fn read(merged: &mut Merged, files: Vec<Stored>, from_ms: u64) -> Vec<Stored> {
     let mut read = Vec::new();
     for (rank, file) in files.into_iter().enumerate() {

@@ -70,12 +70,14 @@ pub(super) async fn run(
     }
 }
 
-/// For each record of a printed incident, the cause that was printed and whether its links were back.
+/// For each record of a printed incident, the cause that was printed and whether its links were
+/// back.
 #[derive(Default)]
 struct Printed(BTreeMap<u64, (&'static str, bool)>);
 
 impl Printed {
-    /// The incidents that have settled and are new, and a line for each printed one whose links have come back since.
+    /// The incidents that have settled and are new, and a line for each printed one whose links
+    /// have come back since.
     fn news(&mut self, incidents: Vec<Incident>, now_ms: u64) -> Vec<Incident> {
         let before = std::mem::take(&mut self.0);
         let mut news = Vec::new();

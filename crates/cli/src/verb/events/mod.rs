@@ -50,7 +50,8 @@ struct Out<'a> {
     incomplete: Vec<&'a str>,
 }
 
-/// Records are read from this much earlier than `--since`, so that an incident at the limit has its cause.
+/// Records are read from this much earlier than `--since`, so that an incident at the limit has its
+/// cause.
 const MARGIN: Duration = Duration::from_secs(600);
 /// The most records that an incident lists in JSON.
 const MAX_EVENTS: usize = 100;

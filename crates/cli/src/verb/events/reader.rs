@@ -1,4 +1,5 @@
-//! Reads the agents' records: from the agent on this host directly, and from all others through one node.
+//! Reads the agents' records: from the agent on this host directly, and from all others through one
+//! node.
 
 use std::time::Duration;
 
@@ -16,7 +17,8 @@ pub(super) struct Reader {
     pub(super) merged: Merged,
     /// The node that the user named, or that the agent on this host serves.
     named: NodeName,
-    /// The node through which the others are asked. It is another member while the named node doesn't answer.
+    /// The node through which the others are asked. It is another member while the named node
+    /// doesn't answer.
     entry: Peer,
     caller: Option<Caller>,
     /// How many other members were tried.
@@ -34,7 +36,8 @@ impl Reader {
         }
     }
 
-    /// Asks all agents for what is new. Fails if the named node doesn't answer; other agents may have answered all the same.
+    /// Asks all agents for what is new. Fails if the named node doesn't answer; other agents may
+    /// have answered all the same.
     pub(super) async fn round(&mut self) -> Result<(), Failure> {
         self.merged.begin_round();
         if let Some(agent) = self.entry.agent.as_ref().filter(|it| it.node == self.named) {

@@ -16,7 +16,8 @@ use crate::remote::shell::Language;
 pub(super) struct History {
     entries: FileHistory,
     file: Option<PathBuf>,
-    /// The lines of the expression that is being typed or evaluated. Only the next prompt shows that it is complete.
+    /// The lines of the expression that is being typed or evaluated. Only the next prompt shows
+    /// that it is complete.
     lines: Vec<String>,
 }
 
@@ -40,7 +41,8 @@ impl History {
 
     /// Adds a line to the current expression.
     pub(super) fn push(&mut self, line: &str) {
-        // After a blank line Erlang's shell continues. The first line with code decides whether the entry is kept.
+        // After a blank line Erlang's shell continues. The first line with code decides whether the
+        // entry is kept.
         if !self.lines.is_empty() || !line.trim().is_empty() {
             self.lines.push(line.to_owned());
         }

@@ -25,7 +25,8 @@ use crate::remote::log;
 use crate::remote::shell::{Input, Language, Prompt, Request, Shell};
 use crate::runtime::block_on;
 
-/// How long the node may take to close the connection. Until then the next command would need another name.
+/// How long the node may take to close the connection. Until then the next command would need
+/// another name.
 const CLOSE: Duration = Duration::from_secs(1);
 
 #[derive(clap::Args)]

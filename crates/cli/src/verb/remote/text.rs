@@ -24,7 +24,8 @@ pub(super) fn without_colours(text: &str) -> String {
     pieces(text).map(|(_, plain)| plain).collect()
 }
 
-/// Cuts before each ESC. A piece is a colour (`ESC [ digits m`), which may be missing, and the text after it.
+/// Cuts before each ESC. A piece is a colour (`ESC [ digits m`), which may be missing, and the text
+/// after it.
 fn pieces(text: &str) -> impl Iterator<Item = (&str, &str)> {
     let ends = text
         .match_indices('\x1b')
@@ -40,7 +41,8 @@ fn pieces(text: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// The name and version in a shell's banner. The rest of a banner names keys that work differently here.
+/// The name and version in a shell's banner. The rest of a banner names keys that work differently
+/// here.
 pub(super) fn banner(text: &str) -> Option<&str> {
     let (name, _) = match text {
         _ if text.starts_with("Interactive Elixir (") => text.split_once(" - press Ctrl+C")?,

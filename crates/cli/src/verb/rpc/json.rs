@@ -8,8 +8,9 @@ use trunkline_etf::Term;
 /// Deeper parts become strings. A node can send any depth.
 const DEPTH: usize = 100;
 
-/// Atoms and UTF-8 binaries are strings, but `true`, `false` and `nil` are JSON's own. What JSON lacks is an object with one key: `tuple`,
-/// `base64`, `pairs` for a map with other keys, and `term` for pids, functions and large numbers.
+/// Atoms and UTF-8 binaries are strings, but `true`, `false` and `nil` are JSON's own. What JSON
+/// lacks is an object with one key: `tuple`, `base64`, `pairs` for a map with other keys, and
+/// `term` for pids, functions and large numbers.
 pub(super) fn json(term: &Term) -> Value {
     value(term, DEPTH)
 }

@@ -21,7 +21,8 @@ pub(super) fn urgency(peer: &PeerStatus) -> u8 {
 
 pub(super) fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
     let label = |key: &str| peer.labels.get(key).map(String::as_str);
-    // A node may be named after its Service. If it refuses us for another reason, that reason is the cause.
+    // A node may be named after its Service. If it refuses us for another reason, that reason is
+    // the cause.
     let of_service = [
         "timeout",
         "epmd_unreachable",

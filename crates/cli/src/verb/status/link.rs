@@ -41,7 +41,8 @@ pub(super) fn last_loss(peer: &PeerStatus, health: &Health) -> String {
     })
 }
 
-/// The agent's own count begins again when the agent restarts, so the node's figure takes precedence.
+/// The agent's own count begins again when the agent restarts, so the node's figure takes
+/// precedence.
 fn age(peer: &PeerStatus, health: &Health) -> Option<u64> {
     let link = health.links.get(&peer.node);
     link.and_then(|link| link.age_ms).or(peer.connected_ms)

@@ -101,7 +101,8 @@ pub(super) fn run(args: &Args) -> Result<ExitCode, Failure> {
     output::done()
 }
 
-/// Returns the expiry. A renewal keeps the key, so that a node never reads a certificate with the wrong key.
+/// Returns the expiry. A renewal keeps the key, so that a node never reads a certificate with the
+/// wrong key.
 fn write(args: &Args, authority: &Authority, host: &str, dir: &Path) -> Result<String, Failure> {
     let keyfile = dir.join("key.pem");
     if !args.renew {

@@ -24,10 +24,12 @@ pub(super) struct Args {
     /// A running node to try a handshake with, name@host
     #[arg(value_name = "NODE")]
     node: Option<String>,
-    /// OTP's option file [default: the configuration, the flags in the environment, or the agent on this host]
+    /// OTP's option file
+    /// [default: the configuration, the flags in the environment, or the agent on this host]
     #[arg(long, value_name = "FILE")]
     optfile: Option<PathBuf>,
-    /// The host that the certificate here must be for [default: from the configuration, RELEASE_NODE, or the agent that has the files]
+    /// The host that the certificate here must be for
+    /// [default: from the configuration, RELEASE_NODE, or the agent that has the files]
     #[arg(long, value_parser = super::add::host)]
     host: Option<String>,
     /// Exit with 1 after a warning, too
@@ -91,7 +93,8 @@ async fn examine(args: &Args, cx: &Context) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-/// The agent that `ping` would ask. One that can't be asked is a failure, because it may well have TLS.
+/// The agent that `ping` would ask. One that can't be asked is a failure, because it may well have
+/// TLS.
 async fn agent(args: &Args, cx: &Context) -> Result<Option<LocalAgent>, Failure> {
     if let Some(text) = &args.node {
         let node = node_arg::resolve(text, Some(&args.connection), cx).await?;

@@ -7,7 +7,8 @@ use ratatui::widgets::{List, ListState};
 
 use super::text::Lines;
 
-/// Stays on the first row until it is moved. Then it follows its item, and keeps its row when the item goes.
+/// Stays on the first row until it is moved. Then it follows its item, and keeps its row when the
+/// item goes.
 pub(super) struct Cursor<T> {
     item: Option<T>,
     list: ListState,

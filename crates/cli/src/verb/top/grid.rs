@@ -14,7 +14,8 @@ const NARROWEST: usize = 16;
 const GAP: &str = "  ";
 
 pub(super) struct Grid {
-    /// Each title begins with `<` or `>` for its alignment, or with `*` for text that may be shortened.
+    /// Each title begins with `<` or `>` for its alignment, or with `*` for text that may be
+    /// shortened.
     heading: Vec<&'static str>,
     rows: Vec<Vec<Cell>>,
 }
@@ -66,7 +67,8 @@ impl Grid {
         }
     }
 
-    /// The heading and the rows. Text is shortened to fit into `width`, and then the last columns are left out.
+    /// The heading and the rows. Text is shortened to fit into `width`, and then the last columns
+    /// are left out.
     pub(super) fn lines(&self, width: u16) -> Lines {
         let mut lines = self.align(width.into(), |cell| format!("{}{}", cell.mark, cell.text));
         lines[0] = std::mem::take(&mut lines[0]).bold();

@@ -1,6 +1,7 @@
 //! `trunkline top`: the cluster live in the terminal, or one snapshot of it.
 //!
-//! A view has a file here and a `Page` in `view.rs`. `crates/cli/src/top/focus.rs` reads what only one view needs.
+//! A view has a file here and a `Page` in `view.rs`. `crates/cli/src/top/focus.rs` reads what only
+//! one view needs.
 
 mod cursor;
 mod draw;

@@ -29,7 +29,8 @@ pub(crate) struct Host {
 
 impl Host {
     pub(crate) fn new() -> Self {
-        // macOS's `TMPDIR` is too long for the agent's socket, and is behind a symbolic link, as its `/tmp` is.
+        // macOS's `TMPDIR` is too long for the agent's socket, and is behind a symbolic link, as
+        // its `/tmp` is.
         let dir = tempfile::tempdir_in(fs::canonicalize("/tmp").unwrap()).unwrap();
         let number = HOSTS.fetch_add(1, Ordering::Relaxed);
         let node = format!("app-{}-{number}@127.0.0.1", std::process::id());
@@ -69,7 +70,8 @@ impl Host {
             .env("ERL_EPMD_PORT", "1");
     }
 
-    /// As [`seen`], with placeholders for folder and node, and without log lines about the missing node.
+    /// As [`seen`], with placeholders for folder and node, and without log lines about the missing
+    /// node.
     pub(crate) fn seen(&self, command: &mut Command) -> String {
         let seen = seen(command)
             .replace(self.dir.path().to_str().unwrap(), "DIR")
@@ -87,7 +89,8 @@ impl Host {
     }
 }
 
-/// Resets SIGHUP for the command. These tests may run under `nohup`, and `exec` leaves an ignored SIGHUP ignored.
+/// Resets SIGHUP for the command. These tests may run under `nohup`, and `exec` leaves an ignored
+/// SIGHUP ignored.
 fn with_hangups(command: &Command) -> Command {
     let mut outer = Command::new("/usr/bin/env");
     outer

@@ -34,7 +34,8 @@ pub(crate) fn trunkline(args: &str) -> Command {
     command
 }
 
-/// Sends the signal with this name. The shell's `kill` is there on every system, `/bin/kill` is not.
+/// Sends the signal with this name. The shell's `kill` is there on every system, `/bin/kill` is
+/// not.
 pub(crate) fn signal(pid: u32, name: &str) {
     let sent = sh(&format!("kill -s {name} {pid}")).status().unwrap();
     assert!(sent.success());
@@ -76,8 +77,8 @@ fn untimed(line: &str) -> &str {
     }
 }
 
-/// A free port on loopback, below the range from 32,768 on that the kernel assigns itself. Each test process uses another hundred ports, except
-/// when two process ids are equal modulo 19.
+/// A free port on loopback, below the range from 32,768 on that the kernel assigns itself. Each
+/// test process uses another hundred ports, except when two process ids are equal modulo 19.
 pub(crate) fn free_port() -> u16 {
     const EACH: u32 = 100;
     static NEXT: AtomicU32 = AtomicU32::new(0);
@@ -89,8 +90,8 @@ pub(crate) fn free_port() -> u16 {
         .expect("a hundred ports are not all taken")
 }
 
-/// Binds the port without listening. A child of another test inherits the socket until its `exec`. A listening copy would keep the
-/// port taken and accept connections.
+/// Binds the port without listening. A child of another test inherits the socket until its `exec`.
+/// A listening copy would keep the port taken and accept connections.
 fn is_free(port: u16) -> bool {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -99,8 +100,9 @@ fn is_free(port: u16) -> bool {
         .is_ok()
 }
 
-/// Writes a file that may be executed. A shell writes it, because a child of another test would inherit this process's descriptor
-/// until its `exec`. Linux refuses to execute a file that is open for writing (`ETXTBSY`).
+/// Writes a file that may be executed. A shell writes it, because a child of another test would
+/// inherit this process's descriptor until its `exec`. Linux refuses to execute a file that is open
+/// for writing (`ETXTBSY`).
 pub(crate) fn write_program(path: &Path, text: &str) {
     stdout(sh("printf %s \"$1\" >\"$0\"").arg(path).arg(text));
 }

@@ -12,7 +12,8 @@ use crate::support::host::Host;
 #[ignore = "needs unshare: cargo xtask test system"]
 fn pid_1_reaps_orphans_and_forwards_signals() {
     let host = Host::new();
-    // The inner shell ends at once, so that its background job becomes PID 1's child and dies there.
+    // The inner shell ends at once, so that its background job becomes PID 1's child and dies
+    // there.
     let script = "sh -c 'sleep 0.1 & :'; echo ready; trap 'exit 4' TERM; i=0; \
                   while [ $i -lt 60 ]; do sleep 0.05; i=$((i+1)); \
                   z=$(cat /proc/[0-9]*/stat | cut -d' ' -f3 | grep -c Z); [ $i -gt 20 ] && [ $z -eq 0 ] && break; done; \
@@ -51,7 +52,8 @@ fn pid_1_reaps_orphans_and_forwards_signals() {
 #[ignore = "needs script: cargo xtask test system"]
 fn ctrl_c_reaches_cmd_once() {
     let host = Host::new();
-    // The shell delays a trap until `read` returns when the signal comes just before the system call.
+    // The shell delays a trap until `read` returns when the signal comes just before the system
+    // call.
     host.script(
         "cmd",
         "#!/bin/sh\ntrap 'echo int; int=1' INT; trap 'echo term; exit 5' TERM\ntty; echo ready\nuntil [ \"$int\" ]; do sleep 0.02; done\nuntil read line; do :; done; echo \"got $line\"; read line; exit 6\n",

@@ -1,5 +1,6 @@
-//! The name on a host that looks like a Droplet, or has two address families. Each test runs in its own mount and network
-//! namespace, with the firmware, the name server and the metadata service that it makes there.
+//! The name on a host that looks like a Droplet, or has two address families. Each test runs in its
+//! own mount and network namespace, with the firmware, the name server and the metadata service
+//! that it makes there.
 
 use std::process::Command;
 use std::{env, fs, thread};

@@ -1,4 +1,5 @@
-//! Tests that need programs of Linux. `cargo test` lists them as ignored, and `cargo xtask test system` runs them.
+//! Tests that need programs of Linux. `cargo test` lists them as ignored, and
+//! `cargo xtask test system` runs them.
 
 mod exec;
 mod guesses;

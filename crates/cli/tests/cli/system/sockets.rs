@@ -1,5 +1,5 @@
-//! Agents whose unix socket is missing or doesn't answer. Each test has its own mount and network namespace, so that it doesn't
-//! see other agents on this machine.
+//! Agents whose unix socket is missing or doesn't answer. Each test has its own mount and network
+//! namespace, so that it doesn't see other agents on this machine.
 
 use std::process::Command;
 
@@ -8,8 +8,8 @@ use crate::support::TRUNKLINE;
 use crate::support::host::Host;
 use insta::assert_snapshot;
 
-/// Runs `script` with `trunkline` on `PATH`. The host's folder is `/mnt` and the working directory. `/run` and `/tmp` are empty and
-/// mounted with `options`.
+/// Runs `script` with `trunkline` on `PATH`. The host's folder is `/mnt` and the working directory.
+/// `/run` and `/tmp` are empty and mounted with `options`.
 fn alone(host: &Host, options: &str, script: &str) -> String {
     let mut command = Command::new("/usr/bin/unshare");
     if !rustix::process::getuid().is_root() {

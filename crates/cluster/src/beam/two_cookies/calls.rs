@@ -15,7 +15,8 @@ use crate::remote::eval::{Program, Route, node_atom, node_names};
 static READ: Program = Program::new(include_str!("read.erl"));
 static TELL: Program = Program::new(include_str!("tell.erl"));
 
-/// The cookies of `via` and its members. `cookie` is the one that `via` has accepted. `None` if it doesn't answer.
+/// The cookies of `via` and its members. `cookie` is the one that `via` has accepted. `None` if it
+/// doesn't answer.
 pub(super) async fn read_mesh(
     caller: &Node,
     via: &NodeName,
@@ -82,8 +83,9 @@ async fn read(route: Route<'_>, node: &NodeName, challenge: u32) -> Option<Cooki
     })
 }
 
-/// Corrects the entries of `node` for `peers`, which are members or about to join. Links to those in `stale` are from their
-/// last run. Returns whether the node has confirmed it, or needs no entries.
+/// Corrects the entries of `node` for `peers`, which are members or about to join. Links to those
+/// in `stale` are from their last run. Returns whether the node has confirmed it, or needs no
+/// entries.
 pub(super) async fn correct(
     caller: &Node,
     via: &NodeName,

@@ -1,12 +1,13 @@
 //! Lets nodes with a new cookie and nodes with the old one form one mesh.
 //!
-//! A node with the new cookie has an entry (`erlang:set_cookie/2`) for each peer with the old one. Nodes with the old cookie
-//! need nothing. One process on the node owns the entries (`keep.erl`). Before a join, the agent reads the cookies of both
-//! meshes and has all members correct their entries, because one refused dial would make `global` cut other links.
-//! Only names and digests travel between nodes.
+//! A node with the new cookie has an entry (`erlang:set_cookie/2`) for each peer with the old one.
+//! Nodes with the old cookie need nothing. One process on the node owns the entries (`keep.erl`).
+//! Before a join, the agent reads the cookies of both meshes and has all members correct their
+//! entries, because one refused dial would make `global` cut other links. Only names and digests
+//! travel between nodes.
 //!
-//! `pairs.rs` says which node takes the other's cookie, and `keep.erl` for how long. Each rule has a step in
-//! `interop/tests/fleet/new_cookie.rs`.
+//! `pairs.rs` says which node takes the other's cookie, and `keep.erl` for how long. Each rule has
+//! a step in `interop/tests/fleet/new_cookie.rs`.
 
 mod calls;
 mod pairs;
@@ -37,7 +38,8 @@ static KEEP: Program = Program::new(include_str!("keep.erl"));
 /// How long to wait for a member that is expected to be silent. Its neighbour then answers for it.
 const MEMBER_LIMIT: Duration = Duration::from_secs(2);
 
-/// A mesh that was prepared this recently isn't read again for its other members. No node restarts that fast.
+/// A mesh that was prepared this recently isn't read again for its other members. No node restarts
+/// that fast.
 const FRESH: Duration = Duration::from_secs(1);
 
 /// For this time a member of that mesh is expected to have the same cookie.
@@ -46,13 +48,15 @@ const RECENT: Duration = Duration::from_secs(10);
 /// How long a peer's agent may take to attach after its node has started.
 const ATTACHING: Duration = Duration::from_secs(20);
 
-/// How often the own mesh is read, for each 8 members. So the calls of a cluster don't grow with the square of its size.
+/// How often the own mesh is read, for each 8 members. So the calls of a cluster don't grow with
+/// the square of its size.
 const RECOUNT: Duration = Duration::from_secs(2);
 
 /// Bounds the memory beside peers whose names keep changing.
 const MAX_APART: usize = 256;
 
-/// The attached node and its members, by the cookie that each has as its own. No part of the stable API.
+/// The attached node and its members, by the cookie that each has as its own. No part of the stable
+/// API.
 #[derive(Clone, Debug, Default)]
 pub struct CookieOwners {
     /// The nodes with the new cookie.
@@ -82,7 +86,8 @@ struct State {
     by_old: BTreeMap<NodeName, Node>,
     /// The peers that have no cookie in common with a member, and since when.
     apart: BTreeMap<NodeName, (Option<Creation>, Instant)>,
-    /// The members that missed their last question. Each holds up only one join, so silence keeps no node out.
+    /// The members that missed their last question. Each holds up only one join, so silence keeps
+    /// no node out.
     silent: BTreeSet<NodeName>,
 }
 
@@ -124,8 +129,8 @@ impl TwoCookies {
         lock(&self.owners).clone()
     }
 
-    /// Connects the agent to a peer with either cookie, and prepares both meshes for a join. `None` with one cookie.
-    /// `is_whole` says whether `global` keeps the node's mesh complete.
+    /// Connects the agent to a peer with either cookie, and prepares both meshes for a join. `None`
+    /// with one cookie. `is_whole` says whether `global` keeps the node's mesh complete.
     pub(crate) async fn admit(
         &self,
         peer: &Target,
@@ -177,8 +182,8 @@ impl TwoCookies {
         }))
     }
 
-    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if either node is silent,
-    /// or a member has missed its correction for the first time.
+    /// Corrects the entries of both meshes. `cookie` is the one that `peer` has accepted. `None` if
+    /// either node is silent, or a member has missed its correction for the first time.
     async fn prepare(
         &self,
         caller: &Node,
@@ -309,7 +314,8 @@ impl TwoCookies {
         }
     }
 
-    /// Reads who has which cookie, and corrects the local node's entries. Returns the number of members.
+    /// Reads who has which cookie, and corrects the local node's entries. Returns the number of
+    /// members.
     async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
         let caller = &self.beam.node;
         let me = &self.beam.name;
@@ -353,7 +359,8 @@ impl State {
         self.by_old.contains_key(peer) || last.is_some_and(|it| it.is_old.get(peer) == Some(&true))
     }
 
-    /// The agent of a node that has just started may still bring the missing cookie, so the reason passes at first.
+    /// The agent of a node that has just started may still bring the missing cookie, so the reason
+    /// passes at first.
     fn reason(
         &mut self,
         peer: &NodeName,

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use trunkline_proto::{Digest, NodeName};
 
-/// The cookies of one node, as digests for one challenge. It has no `Debug`, because a weak cookie can be guessed from a digest.
+/// The cookies of one node, as digests for one challenge. It has no `Debug`, because a weak cookie
+/// can be guessed from a digest.
 #[derive(Clone, Copy)]
 pub(super) struct Cookies {
     pub(super) own: Digest,
     /// The cookie that it can take for a peer.
     pub(super) old: Option<Digest>,
-    /// Whether the node itself has answered. Otherwise `own` is the cookie that a neighbour uses for it.
+    /// Whether the node itself has answered. Otherwise `own` is the cookie that a neighbour uses
+    /// for it.
     pub(super) is_told: bool,
 }
 
@@ -20,7 +22,8 @@ pub(super) type Mesh = BTreeMap<NodeName, Cookies>;
 /// One node of a mesh, with its cookies.
 pub(super) type Member<'a> = (&'a NodeName, &'a Cookies);
 
-/// Whether `node` takes the cookie of `peer` for it. Both can, when a rollback has swapped the list. Then the greater name does.
+/// Whether `node` takes the cookie of `peer` for it. Both can, when a rollback has swapped the
+/// list. Then the greater name does.
 pub(super) fn gives_way((name, node): Member<'_>, (peer_name, peer): Member<'_>) -> bool {
     node.own != peer.own
         && node.old == Some(peer.own)

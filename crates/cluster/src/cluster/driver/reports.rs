@@ -154,8 +154,8 @@ impl Driver {
         self.tell(Engine::me_down);
     }
 
-    /// Drops the events that wait for the first list of links. The local node's notice still counts,
-    /// because it explains why the node is gone.
+    /// Drops the events that wait for the first list of links. The local node's notice still
+    /// counts, because it explains why the node is gone.
     fn end_attaching(&mut self) {
         let me = self.shared.engine().me().clone();
         for event in self.attaching.take().unwrap_or_default().later {

@@ -17,8 +17,8 @@ use crate::member::notice::{AWAY_LIMIT, Detail, MAX_AWAY, Notice, Word};
 /// every 30 s.
 const WARM_UP: Duration = Duration::from_secs(60);
 
-/// The last notice of a quick stop races with the end of its link. Only a stop that has lasted this long
-/// counts as unfinished without it.
+/// The last notice of a quick stop races with the end of its link. Only a stop that has lasted this
+/// long counts as unfinished without it.
 const SLOW_STOP: Duration = Duration::from_secs(2);
 
 /// Up to OTP 27 a node accepts links for a second after its applications have stopped, and may send
@@ -37,7 +37,8 @@ pub(crate) struct Plans {
     membership: Membership,
     /// Until when the local node's stop explains anything. It is set when that stop begins.
     own_stop: Option<Instant>,
-    /// Whether the local node got the signal to stop. A node that is still starting attaches after that.
+    /// Whether the local node got the signal to stop. A node that is still starting attaches after
+    /// that.
     is_signalled: bool,
     peers: BTreeMap<NodeName, Plan>,
     /// Nodes that came back, and the end of their [`WARM_UP`].
@@ -164,7 +165,8 @@ impl Plans {
         }
     }
 
-    /// Whether health checks and sources may lack this node: it has a plan, or is just back from one.
+    /// Whether health checks and sources may lack this node: it has a plan, or is just back from
+    /// one.
     pub(super) fn excuses(&self, node: &NodeName) -> bool {
         self.has(node) || self.back.get(node).copied().is_some_and(is_ahead)
     }
@@ -201,7 +203,8 @@ impl Plans {
         };
         let notice = Notice {
             away: stopped.take(MAX_AWAY).collect(),
-            // The watcher says nothing before `init:stop/0`, which a signalled node may never reach.
+            // The watcher says nothing before `init:stop/0`, which a signalled node may never
+            // reach.
             detail: (self.is_signalled && word == Word::Stopping).then_some(Detail::UnderWay),
             ..Notice::new(&self.me, word)
         };

@@ -30,7 +30,8 @@ const REPEAT: Duration = Duration::from_secs(60);
 /// At most this many peers are asked at once.
 const MAX_ASKED: usize = 8;
 
-/// How long a notice may take through a peer. It delays the exit of `exec`, which is promised within a second.
+/// How long a notice may take through a peer. It delays the exit of `exec`, which is promised
+/// within a second.
 const RELAY_LIMIT: Duration = Duration::from_millis(800);
 
 pub(crate) struct Telling {
@@ -39,7 +40,8 @@ pub(crate) struct Telling {
     to_hail: BTreeSet<NodeName>,
     to_inform: BTreeSet<NodeName>,
     repeat_at: Option<Instant>,
-    /// The task that sends notices. There is at most one, so that no requests pile up on a frozen node.
+    /// The task that sends notices. There is at most one, so that no requests pile up on a frozen
+    /// node.
     sending: JoinSet<()>,
     /// The task that passes a notice through a peer. There is at most one, until the agent ends.
     relaying: JoinSet<()>,
@@ -115,8 +117,8 @@ impl Telling {
         self.repeat_at
     }
 
-    /// Sends what waits, unless earlier notices are still on their way. `links` is called only if it
-    /// is needed.
+    /// Sends what waits, unless earlier notices are still on their way. `links` is called only if
+    /// it is needed.
     pub(crate) fn flush(&mut self, plans: &Plans, links: impl FnOnce() -> BTreeSet<NodeName>) {
         let now = Instant::now();
         let is_ordered = plans.drains_or_has_left();

@@ -49,13 +49,13 @@ impl Node {
     }
 
     /// `MyAppWeb.Endpoint.broadcast/3`, where `pubsub` is the endpoint's `:pubsub_server`. The
-    /// clients of the topic's channels get the event, after `handle_out/3` if the channel intercepts
-    /// it. Other subscribers, such as LiveViews, get a `%Phoenix.Socket.Broadcast{}`.
+    /// clients of the topic's channels get the event, after `handle_out/3` if the channel
+    /// intercepts it. Other subscribers, such as LiveViews, get a `%Phoenix.Socket.Broadcast{}`.
     ///
     /// The payload is a struct or a map that has a JSON form, or `{:binary, data}`. Two mistakes
     /// can't be seen from here, and crash the PubSub's worker on each node with a client on the
-    /// topic: an Elixir struct without a JSON encoder, and `{:binary, data}` for a client of protocol
-    /// version 1. The guide's page on Phoenix has the details.
+    /// topic: an Elixir struct without a JSON encoder, and `{:binary, data}` for a client of
+    /// protocol version 1. The guide's page on Phoenix has the details.
     ///
     /// # Errors
     /// [`Error::Encode`] if the payload is not a map, or holds what JSON lacks, such as a tuple, a

@@ -100,7 +100,8 @@ impl NodeBuilder {
 }
 
 impl<C> NodeBuilder<C> {
-    /// The cookie of the cluster. White space at its end is dropped, such as the line end of a file.
+    /// The cookie of the cluster. White space at its end is dropped, such as the line end of a
+    /// file.
     pub fn cookie(self, cookie: impl AsRef<[u8]>) -> NodeBuilder<Cookie> {
         let cookie = Cookie::new(cookie.as_ref().trim_ascii_end());
         self.exact_cookie(cookie.map_err(|why| why.to_string()))
@@ -123,9 +124,10 @@ impl<C> NodeBuilder<C> {
 
     /// Turns on two corrections that change what a program sees. Use it in every new program.
     ///
-    /// - `nil`, `undefined`, `true` and `false` are not read as strings. `%User{name: nil}` is then an error
-    ///   that names the field. By default it gives the name `"nil"`.
-    /// - A time-out is [`Error::NoAnswer`], which names the callee. By default it is `Error::Timeout`.
+    /// - `nil`, `undefined`, `true` and `false` are not read as strings. `%User{name: nil}` is then
+    ///   an error that names the field. By default it gives the name `"nil"`.
+    /// - A time-out is [`Error::NoAnswer`], which names the callee. By default it is
+    ///   `Error::Timeout`.
     pub const fn strict(mut self) -> Self {
         self.settings.strict = true;
         self
@@ -191,8 +193,9 @@ impl<C> NodeBuilder<C> {
         self
     }
 
-    /// Whether atoms are sent through the protocol's cache, as OTP sends them. Default: yes, because
-    /// BEAM nodes then read small messages about twice as fast. Rust nodes alone are faster without.
+    /// Whether atoms are sent through the protocol's cache, as OTP sends them. Default: yes,
+    /// because BEAM nodes then read small messages about twice as fast. Rust nodes alone are faster
+    /// without.
     pub const fn atom_cache(mut self, cache: bool) -> Self {
         self.settings.atom_cache = cache;
         self
@@ -234,8 +237,8 @@ impl<C> NodeBuilder<C> {
         self
     }
 
-    /// Runs an `erpc` call of a [blocking export](Node::export_blocking) even if its caller has timed
-    /// out or ended while it waited for a thread. By default it is dropped.
+    /// Runs an `erpc` call of a [blocking export](Node::export_blocking) even if its caller has
+    /// timed out or ended while it waited for a thread. By default it is dropped.
     pub const fn run_abandoned_calls(mut self) -> Self {
         self.settings.drops_abandoned = false;
         self

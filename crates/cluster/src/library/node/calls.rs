@@ -15,14 +15,15 @@ use crate::lock::lock;
 use crate::{Error, Node, To};
 
 impl Node {
-    /// `GenServer.call/3`. `to` is a pid or a name: see [`To`]. Connects first if necessary, as all of
-    /// these methods do.
+    /// `GenServer.call/3`. `to` is a pid or a name: see [`To`]. Connects first if necessary, as all
+    /// of these methods do.
     ///
     /// Calls, casts and sends come from one pid, so they arrive in order. Messages to that pid are
     /// dropped. To receive them, call from a [`process`](Self::process).
     ///
     /// # Errors
-    /// If the server can't be reached, exits, does not answer in time, or answers with another type.
+    /// If the server can't be reached, exits, does not answer in time, or answers with another
+    /// type.
     pub async fn call<'a, R: DeserializeOwned>(
         &self,
         to: impl Into<To<'a>>,

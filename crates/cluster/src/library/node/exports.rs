@@ -1,4 +1,5 @@
-//! Typed functions that other nodes call. `crates/node/src/system/apply.rs` admits and runs each call.
+//! Typed functions that other nodes call. `crates/node/src/system/apply.rs` admits and runs each
+//! call.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -38,9 +39,9 @@ impl Node {
     /// `(a, b)`. Any other type is a single argument. A name can be exported with several arities.
     ///
     /// The caller gets the error `{:badarg, text}` for arguments of another type, and
-    /// `{:panic, text, place}` for a panic. An `Err` is an ordinary value: `{:error, reason}`. For an
-    /// error that isn't serializable use [`try_export`](Self::try_export), and for work that blocks
-    /// [`export_blocking`](Self::export_blocking).
+    /// `{:panic, text, place}` for a panic. An `Err` is an ordinary value: `{:error, reason}`. For
+    /// an error that isn't serializable use [`try_export`](Self::try_export), and for work that
+    /// blocks [`export_blocking`](Self::export_blocking).
     ///
     /// # Panics
     /// If a name has more than 255 characters.
@@ -88,11 +89,11 @@ impl Node {
     ///
     /// A call is refused with `system_limit` while the waiting ones hold a quarter of
     /// [`max_mailboxes`](crate::NodeBuilder::max_mailboxes), or are as many as
-    /// [`max_waiting`](Self::max_waiting) allows. A waiting `erpc` call from another node is dropped when
-    /// its caller has timed out or ended.
+    /// [`max_waiting`](Self::max_waiting) allows. A waiting `erpc` call from another node is
+    /// dropped when its caller has timed out or ended.
     ///
-    /// A thread can't be killed. It keeps its place in the limit until `run` returns, and tokio waits
-    /// for it at the end of `main`.
+    /// A thread can't be killed. It keeps its place in the limit until `run` returns, and tokio
+    /// waits for it at the end of `main`.
     ///
     /// # Panics
     /// If a name has more than 255 characters.
@@ -127,7 +128,8 @@ impl Node {
         );
     }
 
-    /// [`export_blocking`](Self::export_blocking) with the results of [`try_export`](Self::try_export).
+    /// [`export_blocking`](Self::export_blocking) with the results of
+    /// [`try_export`](Self::try_export).
     ///
     /// # Panics
     /// If a name has more than 255 characters.
@@ -147,9 +149,9 @@ impl Node {
         });
     }
 
-    /// Lets at most `calls` calls of a [blocking export](Self::export_blocking) wait for a thread, for
-    /// each arity that is exported by now. Further ones fail at once with `system_limit`, so that the
-    /// caller can try another node. Casts are neither counted nor refused.
+    /// Lets at most `calls` calls of a [blocking export](Self::export_blocking) wait for a thread,
+    /// for each arity that is exported by now. Further ones fail at once with `system_limit`, so
+    /// that the caller can try another node. Casts are neither counted nor refused.
     ///
     /// Choose a number that the threads work off well within the callers' time-out.
     pub fn max_waiting(&self, module: &str, function: &str, calls: usize) {

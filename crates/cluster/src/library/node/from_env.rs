@@ -31,7 +31,8 @@ impl Node {
     }
 }
 
-/// No error shows a value, because a misplaced quote in a manifest can put the cookie into any of them.
+/// No error shows a value, because a misplaced quote in a manifest can put the cookie into any of
+/// them.
 fn builder(env: &Env) -> Result<NodeBuilder<Cookie>, Error> {
     let name = name(env).map_err(Error::Invalid)?;
     let cookie = cookie(env).map_err(Error::Invalid)?;
@@ -50,7 +51,8 @@ fn name(env: &Env) -> Result<NodeName, String> {
 
     let text = env.get("RELEASE_NODE").unwrap_or_default();
     let text = text.to_string_lossy();
-    // The script of a release passes the name without quotes, so the shell drops white space around it.
+    // The script of a release passes the name without quotes, so the shell drops white space around
+    // it.
     let text = text.trim_ascii();
     if text.is_empty() {
         return Err(format!("RELEASE_NODE is not set · {NAME_FIX}"));

@@ -64,7 +64,8 @@ impl PortMapper {
         }));
     }
 
-    /// Ends the port mapper. The warning about the nodes that lose it is logged before this returns.
+    /// Ends the port mapper. The warning about the nodes that lose it is logged before this
+    /// returns.
     pub(super) fn stop(&self) {
         self.stopped.cancel();
         let mut server = lock(&self.server);

@@ -21,8 +21,9 @@ impl Node {
 
     /// Starts the server that `new` makes under `name`, and a new one whenever it exits.
     ///
-    /// Returns the pid of the supervisor, as `Supervisor.start_link/2` does. Reach the server by its
-    /// name. Above the restart limit the supervisor exits with `:shutdown`, and [`Node::run`] fails.
+    /// Returns the pid of the supervisor, as `Supervisor.start_link/2` does. Reach the server by
+    /// its name. Above the restart limit the supervisor exits with `:shutdown`, and [`Node::run`]
+    /// fails.
     ///
     /// # Errors
     /// If the first start fails, as in [`Node::start_server`].

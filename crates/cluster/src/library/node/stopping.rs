@@ -47,10 +47,10 @@ impl Node {
 
     /// Stops the node in these steps. The result names what was cut short in the last one.
     ///
-    /// 1. Takes the program's processes out of their `pg` groups, and stops discovery. The agents of
-    ///    visible peers learn that the stop is planned, and log no warning.
-    /// 2. Refuses new calls of exports, and waits for the others, for at most half of `limit`. Calls
-    ///    that still wait for a thread after a quarter of `limit` are refused too.
+    /// 1. Takes the program's processes out of their `pg` groups, and stops discovery. The agents
+    ///    of visible peers learn that the stop is planned, and log no warning.
+    /// 2. Refuses new calls of exports, and waits for the others, for at most half of `limit`.
+    ///    Calls that still wait for a thread after a quarter of `limit` are refused too.
     /// 3. Terminates the servers, newest first. A server that still runs at half of the remaining
     ///    time is killed, and the older ones get another quarter.
     /// 4. Sends what is queued and closes the connections.
@@ -132,8 +132,9 @@ impl Node {
     }
 }
 
-/// How long a node stays after it has left its groups. A caller may have chosen it just before, and would
-/// not know whether a call ran that met a closed connection. This is a round trip between continents.
+/// How long a node stays after it has left its groups. A caller may have chosen it just before, and
+/// would not know whether a call ran that met a closed connection. This is a round trip between
+/// continents.
 const LINGER: Duration = Duration::from_millis(250);
 
 #[cfg(unix)]

@@ -1,8 +1,8 @@
 //! Phoenix.PubSub 2 with its default adapter, `Phoenix.PubSub.PG2`.
 //!
-//! Each node of a PubSub runs a pool of workers, `NAME.Adapter`, `NAME.Adapter_2` and so on. A worker
-//! is registered under its name, and is a member of the `pg` group of that name. A sender picks one
-//! group, so a subscribing node needs a worker in each.
+//! Each node of a PubSub runs a pool of workers, `NAME.Adapter`, `NAME.Adapter_2` and so on. A
+//! worker is registered under its name, and is a member of the `pg` group of that name. A sender
+//! picks one group, so a subscribing node needs a worker in each.
 
 pub(crate) mod payload;
 mod unread;
@@ -31,7 +31,8 @@ pub(crate) type PubSubs = Mutex<HashMap<Atom, Topics>>;
 
 type Topics = Arc<Mutex<HashMap<Vec<u8>, HashMap<Pid, Arc<Mutex<Unread>>>>>>;
 
-/// Subscribes to a topic of the PubSub whose first worker is `adapter`. The first subscription starts the workers.
+/// Subscribes to a topic of the PubSub whose first worker is `adapter`. The first subscription
+/// starts the workers.
 pub(crate) fn subscribe<M>(
     core: &Node,
     pubsubs: &PubSubs,
@@ -86,8 +87,8 @@ impl<M> Subscription<M> {
     /// How many bytes of unread messages may wait. A message counts with its encoded size and 128
     /// bytes more. Default: 256 MiB.
     ///
-    /// Above it, the oldest messages are [dropped](Self::dropped), and the first loss is logged as a
-    /// warning. The newest message always stays, so 0 keeps only that one.
+    /// Above it, the oldest messages are [dropped](Self::dropped), and the first loss is logged as
+    /// a warning. The newest message always stays, so 0 keeps only that one.
     #[must_use]
     pub fn max_unread(self, bytes: usize) -> Self {
         lock(&self.unread).max = bytes;
@@ -212,8 +213,8 @@ async fn deliver(mut worker: Process, topics: Topics) {
             // The box gives back the spare capacity, which the bound doesn't count.
             let message = Bytes::from(message.to_vec().into_boxed_slice());
             for (subscriber, unread) in subscribers.drain(..) {
-                // In a burst, the subscriber may only be waiting for this thread. One that is behind
-                // gets no such turn, because it would slow down the worker at every message.
+                // In a burst, the subscriber may only be waiting for this thread. One that is
+                // behind gets no such turn, because it would slow down the worker at every message.
                 if lock(&unread).would_fall_behind(&message) {
                     tokio::task::yield_now().await;
                 }

@@ -1,8 +1,9 @@
 //! The unread messages of one subscriber, bounded in bytes.
 //!
-//! A mailbox can't hold them: it doesn't count the content of local messages, and a sender can't drop what the process
-//! has taken out. So the subscriber's mailbox holds only a token for each message, which wakes it. The messages are
-//! encoded, because a term can take many times the memory of its bytes.
+//! A mailbox can't hold them: it doesn't count the content of local messages, and a sender can't
+//! drop what the process has taken out. So the subscriber's mailbox holds only a token for each
+//! message, which wakes it. The messages are encoded, because a term can take many times the memory
+//! of its bytes.
 
 use std::collections::VecDeque;
 
@@ -96,7 +97,8 @@ fn size(message: &Bytes) -> usize {
 /// A quarter of the default of `max_mailboxes`.
 const MAX_UNREAD: usize = 256 << 20;
 
-/// About what a message takes beside its bytes: its place in the queue, its token and two allocations.
+/// About what a message takes beside its bytes: its place in the queue, its token and two
+/// allocations.
 const OVERHEAD: usize = 128;
 
 /// An empty queue keeps room for this many messages, which takes 16 KiB.

@@ -19,7 +19,8 @@ pub use timer::Timer;
 use crate::BoxError;
 
 /// A process that handles one request at a time. Start it with
-/// [`Node::start_server`](crate::Node::start_server) or [`Node::supervise`](crate::Node::supervise).
+/// [`Node::start_server`](crate::Node::start_server) or
+/// [`Node::supervise`](crate::Node::supervise).
 ///
 /// A call that does not fit [`Call`](Self::Call) is answered with `{:error, {:bad_request, text}}`.
 /// A cast that does not fit is logged. The server keeps running in both cases. A panic ends it.
@@ -60,13 +61,15 @@ pub trait GenServer: Sized + Send + 'static {
         async {}
     }
 
-    /// `handle_info/2`: all other messages, timers, monitors and trapped exits. Default: does nothing.
+    /// `handle_info/2`: all other messages, timers, monitors and trapped exits. Default: does
+    /// nothing.
     fn info(&mut self, _message: Message, _cx: &mut Context) -> impl Future<Output = ()> + Send {
         async {}
     }
 
     /// `terminate/2`. Runs after `GenServer.stop`, [`Context::stop`], a panic in a handler, and
-    /// [`Node::shutdown`](crate::Node::shutdown). As in OTP, an exit signal ends the server without it.
+    /// [`Node::shutdown`](crate::Node::shutdown). As in OTP, an exit signal ends the server without
+    /// it.
     fn terminate(&mut self, _reason: &Term) -> impl Future<Output = ()> + Send {
         async {}
     }

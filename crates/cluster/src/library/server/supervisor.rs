@@ -57,7 +57,8 @@ impl Default for Restart {
 }
 
 impl Servers {
-    /// Starts a supervisor for the servers that `new` makes. Above the restart limit it sends `name` to `given_up`.
+    /// Starts a supervisor for the servers that `new` makes. Above the restart limit it sends
+    /// `name` to `given_up`.
     pub(crate) async fn supervise<S: GenServer>(
         &self,
         core: &trunkline_node::Node,

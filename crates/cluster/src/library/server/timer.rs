@@ -21,7 +21,8 @@ impl Timer {
 }
 
 impl Context {
-    /// `Process.send_after/3` to the server itself. [`info`](super::GenServer::info) gets the message.
+    /// `Process.send_after/3` to the server itself. [`info`](super::GenServer::info) gets the
+    /// message.
     pub fn send_after(&mut self, message: impl Into<Term>, delay: Duration) -> Timer {
         let sender = Arc::clone(&self.replier);
         let server = self.pid();

@@ -1,8 +1,10 @@
-//! The rule for which link may carry a relayed request. `top`, `nodes --matrix`, the page and the exchange of events share it.
+//! The rule for which link may carry a relayed request. `top`, `nodes --matrix`, the page and the
+//! exchange of events share it.
 
 use crate::remote::link::LinkState;
 
-/// What a reader knows about the step from a relay to one of its peers. By default nothing is known, and the link may carry a request.
+/// What a reader knows about the step from a relay to one of its peers. By default nothing is
+/// known, and the link may carry a request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Hop {
     /// The relay is the first node of the route.
@@ -11,15 +13,16 @@ pub struct Hop {
     pub lacks_eval: bool,
     /// The state of the link as the relay sees it, and as the peer does.
     pub states: [LinkState; 2],
-    /// The peer recently left a request through this relay unanswered. [`Misses`](super::Misses) tracks that over many rounds.
+    /// The peer recently left a request through this relay unanswered. [`Misses`](super::Misses)
+    /// tracks that over many rounds.
     pub missed: bool,
 }
 
 impl Hop {
     /// Whether the link may carry the request.
     ///
-    /// On a full link the request or its answer would wait behind everything else. Most nodes without `erl_eval` relay no
-    /// calls, but no route avoids the first node.
+    /// On a full link the request or its answer would wait behind everything else. Most nodes
+    /// without `erl_eval` relay no calls, but no route avoids the first node.
     pub fn is_open(self) -> bool {
         let is_full = self.states.iter().any(|it| *it >= LinkState::Saturated);
         !is_full && !self.missed && (self.from_first || !self.lacks_eval)

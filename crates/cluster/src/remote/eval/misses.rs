@@ -8,7 +8,8 @@ use trunkline_proto::NodeName;
 /// How long a relay is avoided after the member didn't answer it.
 const DETOUR: Duration = Duration::from_secs(60);
 
-/// A member that didn't answer on two ways, or on the only one, is asked only every `PAUSE_S` seconds.
+/// A member that didn't answer on two ways, or on the only one, is asked only every `PAUSE_S`
+/// seconds.
 #[derive(Debug, Default)]
 pub struct Misses<const PAUSE_S: u64> {
     /// The last node before the member on each way, and when the request failed.

@@ -68,13 +68,14 @@ impl Program {
         route.eval(self.load(route, variables).await?).await
     }
 
-    /// As [`run`](Self::run), but sends the program compressed, so that a short one fits into one packet. A larger request would
-    /// stall a link with an MTU black hole.
+    /// As [`run`](Self::run), but sends the program compressed, so that a short one fits into one
+    /// packet. A larger request would stall a link with an MTU black hole.
     pub async fn run_packed(&self, route: Route<'_>) -> Result<Term, RpcError> {
         route.eval(self.load_packed(route, &[]).await?).await
     }
 
-    /// As [`load`](Self::load), with the program compressed if the first node of `route` can do that.
+    /// As [`load`](Self::load), with the program compressed if the first node of `route` can do
+    /// that.
     pub async fn load_packed(
         &self,
         route: Route<'_>,

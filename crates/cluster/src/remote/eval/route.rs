@@ -39,7 +39,8 @@ pub struct Route<'a> {
 }
 
 impl<'a> Route<'a> {
-    /// The route to `node`, which is `caller` itself or connected to it. Each call may take `limit`.
+    /// The route to `node`, which is `caller` itself or connected to it. Each call may take
+    /// `limit`.
     pub const fn new(caller: &'a Node, node: &'a NodeName, limit: Duration) -> Self {
         Self {
             caller,
@@ -59,7 +60,8 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// The first node runs each call at high priority, ahead of its run queue. Only for work that is short, or lowers its priority.
+    /// The first node runs each call at high priority, ahead of its run queue. Only for work that
+    /// is short, or lowers its priority.
     pub const fn urgent(self) -> Self {
         Self {
             is_urgent: true,

@@ -6,11 +6,13 @@ use trunkline_node::RpcError;
 use super::{NATIVE_MODULE, Route};
 
 impl Route<'_> {
-    /// Whether the last node is a Rust node. Ask only after a program has failed there, so that most BEAM nodes never get the call.
+    /// Whether the last node is a Rust node. Ask only after a program has failed there, so that
+    /// most BEAM nodes never get the call.
     ///
     /// # Errors
     ///
-    /// The answer is unknown: the node is silent or refuses the call, or a link on the route is missing.
+    /// The answer is unknown: the node is silent or refuses the call, or a link on the route is
+    /// missing.
     pub async fn is_rust(self) -> Result<bool, RpcError> {
         // Every version of the Rust node has this function built in, and OTP has no such module.
         is_from_rust(self.call(NATIVE_MODULE, "follows_tick_time", vec![]).await)

@@ -1,4 +1,5 @@
-//! Builds expressions in Erlang's abstract format, for code that must run on a node without a parser.
+//! Builds expressions in Erlang's abstract format, for code that must run on a node without a
+//! parser.
 
 use trunkline_etf::Term;
 

@@ -6,27 +6,29 @@ use super::{LinkHealth, LinkState};
 /// The kernel's timer starts at 200 ms or more and doubles, so four attempts take at least 3 s.
 const STALLED_ATTEMPTS: u8 = 4;
 
-/// OTP sends a tick only after a whole quarter of the tick time without output, so a healthy link can be silent for half of the
-/// tick time. This much is added for a timer that fires late.
+/// OTP sends a tick only after a whole quarter of the tick time without output, so a healthy link
+/// can be silent for half of the tick time. This much is added for a timer that fires late.
 const LATE_TICK_MS: u64 = 5000;
 
 /// OTP's default `net_ticktime`.
 const USUAL_TICK_TIME_MS: u64 = 60_000;
 
-/// A backlog that drains within this time is a burst. It is a tenth of the default timeout of a `gen_server` call.
+/// A backlog that drains within this time is a burst. It is a tenth of the default timeout of a
+/// `gen_server` call.
 const BURST_MS: u64 = 500;
 
 /// OTP's default limit of the queue.
 const USUAL_QUEUE_BYTES: u64 = 1 << 20;
 
-/// From here on TCP often loses the retransmission too, and then waits 200 ms or more. Congestion alone costs about 1 %.
+/// From here on TCP often loses the retransmission too, and then waits 200 ms or more. Congestion
+/// alone costs about 1 %.
 const LOSSY_PERCENT: f64 = 5.0;
 
 /// One or two lost segments are chance.
 const LOSSY_SEGMENTS: f64 = 3.0;
 
-/// One outage that the link survives costs at most 9 retransmissions at the default tick time. A first reading can't tell how
-/// long ago that was, so it ignores fewer than this many.
+/// One outage that the link survives costs at most 9 retransmissions at the default tick time. A
+/// first reading can't tell how long ago that was, so it ignores fewer than this many.
 const ONE_OUTAGE: u32 = 10;
 
 /// A first reading weighs the link's past like this many recent segments.
@@ -113,12 +115,14 @@ impl Counters {
         }
     }
 
-    /// Whether a second reading could show trouble that this one doesn't. Only a loss shrinks the window below 4 segments.
+    /// Whether a second reading could show trouble that this one doesn't. Only a loss shrinks the
+    /// window below 4 segments.
     pub(super) fn is_doubtful(&self, limits: Limits) -> bool {
         self.is_full(limits) || self.tcp.is_some_and(|tcp| tcp.window < 4)
     }
 
-    /// The share of segments that the path lost lately, or in the link's life if there is no earlier reading.
+    /// The share of segments that the path lost lately, or in the link's life if there is no
+    /// earlier reading.
     pub(super) fn losses(&self, earlier: Option<Earlier<'_>>) -> Option<Losses> {
         let Some(earlier) = earlier else {
             return self.recent.or_else(|| self.losses_of_life());
@@ -135,7 +139,8 @@ impl Counters {
         Some(if has_begun { new } else { both })
     }
 
-    /// A retransmission that arrives as a duplicate shows a late or lost acknowledgement, and no loss in this direction.
+    /// A retransmission that arrives as a duplicate shows a late or lost acknowledgement, and no
+    /// loss in this direction.
     fn losses_since(&self, earlier: &Self) -> Option<Losses> {
         let (now, then) = (self.tcp?, earlier.tcp?);
         let again = now.retransmissions.wrapping_sub(then.retransmissions);
@@ -174,7 +179,8 @@ impl Counters {
         }
     }
 
-    /// Whether a tick is overdue. `None` without the kernel's figures, and after a long silence if the tick time is unknown.
+    /// Whether a tick is overdue. `None` without the kernel's figures, and after a long silence if
+    /// the tick time is unknown.
     fn is_silent(&self, limits: Limits) -> Option<bool> {
         let tick_time = limits.tick_time_ms.unwrap_or(USUAL_TICK_TIME_MS);
         let is_overdue = u64::from(self.tcp?.last_data_ms) > tick_time / 2 + LATE_TICK_MS;
@@ -194,8 +200,8 @@ impl Counters {
         tcp.timeouts >= STALLED_ATTEMPTS || is_shut_out
     }
 
-    /// A full link is a burst, unless its backlog drains slowly or the socket has had no rest since it was last seen full. The queue
-    /// of a link that is full again counts as at its peak.
+    /// A full link is a burst, unless its backlog drains slowly or the socket has had no rest since
+    /// it was last seen full. The queue of a link that is full again counts as at its peak.
     fn is_saturated(&self, limits: Limits, earlier: Option<Earlier<'_>>) -> bool {
         let earlier = earlier.filter(|it| it.counters.is_full(limits));
         let drains_slowly = || {
@@ -220,8 +226,8 @@ impl Counters {
         self.is_full(limits) && (stays_full || drains_slowly() == Some(true))
     }
 
-    /// The queue of a flooded link swings between its limit and 0, because OTP resumes the senders only after a whole batch. The
-    /// socket refuses data all that time.
+    /// The queue of a flooded link swings between its limit and 0, because OTP resumes the senders
+    /// only after a whole batch. The socket refuses data all that time.
     fn is_full(&self, limits: Limits) -> bool {
         let queue = self.queued_bytes.zip(limits.queue_bytes);
         queue.is_some_and(|(queued, limit)| queued >= limit / 2)

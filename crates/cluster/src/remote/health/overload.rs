@@ -9,8 +9,8 @@ use trunkline_node::RpcError;
 
 use crate::remote::eval::Route;
 
-/// A run queue of this length for each scheduler is long. 1,000 processes reach it with up to 20 schedulers.
-/// `crates/cli/src/top/mod.rs` has the same number.
+/// A run queue of this length for each scheduler is long. 1,000 processes reach it with up to 20
+/// schedulers. `crates/cli/src/top/mod.rs` has the same number.
 const PER_SCHEDULER: u64 = 50;
 
 /// A broadcast fills the run queue for a moment. An overload shows in this many looks in a row.
@@ -37,7 +37,8 @@ impl Overload {
 
     /// The overload of the last node on `route`, if it lasts. A Rust node has none.
     ///
-    /// Each request fits into one packet and needs no evaluator. So it passes where a program would wait for many turns.
+    /// Each request fits into one packet and needs no evaluator. So it passes where a program would
+    /// wait for many turns.
     ///
     /// # Errors
     ///

@@ -34,7 +34,8 @@ struct Row {
 }
 
 impl Reading {
-    /// Reads the last node of `route`. A node that can't run the program gives its links without figures.
+    /// Reads the last node of `route`. A node that can't run the program gives its links without
+    /// figures.
     ///
     /// # Errors
     ///
@@ -67,7 +68,8 @@ impl Reading {
         self.limits.queue_bytes.is_some()
     }
 
-    /// The health of each link. An earlier reading of the same node adds the rates, and makes the state surer.
+    /// The health of each link. An earlier reading of the same node adds the rates, and makes the
+    /// state surer.
     pub fn links(&self, earlier: Option<&Self>) -> Links {
         let limits = self.limits_after(earlier);
         let health = |peer| {
@@ -85,7 +87,8 @@ impl Reading {
             .collect()
     }
 
-    /// What the link to `peer` has carried since `earlier`. `None` without the kernel's figures, or if it is another link now.
+    /// What the link to `peer` has carried since `earlier`. `None` without the kernel's figures, or
+    /// if it is another link now.
     pub fn traffic(&self, earlier: &Self, peer: &NodeName) -> Option<Traffic> {
         let row = self.rows.get(peer)?;
         let earlier = earlier.before(self.at_ms, peer, row)?;
@@ -98,8 +101,9 @@ impl Reading {
         !self.peers.contains(peer) || rows.is_some_and(|(then, now)| then.id != now.id)
     }
 
-    /// Takes over the tick time and the recent losses from the previous reading. A caller that reads again and again does this before
-    /// it keeps a reading, because a link with little traffic shows its losses only over several of them.
+    /// Takes over the tick time and the recent losses from the previous reading. A caller that
+    /// reads again and again does this before it keeps a reading, because a link with little
+    /// traffic shows its losses only over several of them.
     #[must_use]
     pub fn after(mut self, earlier: Option<&Self>) -> Self {
         self.limits = self.limits_after(earlier);

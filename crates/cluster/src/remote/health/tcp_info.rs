@@ -41,7 +41,8 @@ pub(super) struct TcpInfo {
 const LISTENING: u8 = 10;
 
 impl TcpInfo {
-    /// `None` unless the bytes describe a connection. gVisor leaves the segment size and most other fields at 0.
+    /// `None` unless the bytes describe a connection. gVisor leaves the segment size and most other
+    /// fields at 0.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
         let [state, _, timeouts, probes, backoff] = *bytes.first_chunk()?;
 

@@ -1,4 +1,5 @@
-//! What one link has carried between two readings. The counts of both ends together show which direction loses packets.
+//! What one link has carried between two readings. The counts of both ends together show which
+//! direction loses packets.
 
 use super::tcp_info::TcpInfo;
 
@@ -19,7 +20,8 @@ pub struct Traffic {
     pub packets: Packets,
     /// The same since the link was made. The counts wrap.
     pub packets_ever: Packets,
-    /// Data waits at the later reading because the peer doesn't read, and the peer's kernel answers.
+    /// Data waits at the later reading because the peer doesn't read, and the peer's kernel
+    /// answers.
     pub is_window_closed: bool,
 }
 

@@ -19,8 +19,8 @@ use crate::env::Env;
 pub struct Resolved<'a> {
     /// The options. Those in `errors` are left out.
     pub table: Table,
-    /// The references that are wrong, or that name something that this host doesn't have. The key of
-    /// an entry in a map is a path: `labels.color`.
+    /// The references that are wrong, or that name something that this host doesn't have. The key
+    /// of an entry in a map is a path: `labels.color`.
     pub errors: Vec<ConfigError>,
     place: &'a str,
     written: &'a Table,

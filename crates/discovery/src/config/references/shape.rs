@@ -15,8 +15,8 @@ pub(crate) enum Shape {
     TextOrList,
     /// A table, with its example. It is never a reference itself: `{ env = "prod" }` is a label.
     Map(Table),
-    /// `query` of `dns`, whole or as an element. A plain `{ env = "NAME" }` is left to the strategy,
-    /// which is off while the variable is unset.
+    /// `query` of `dns`, whole or as an element. A plain `{ env = "NAME" }` is left to the
+    /// strategy, which is off while the variable is unset.
     Query {
         whole: bool,
     },

@@ -85,8 +85,8 @@ impl Refusal {
         }
     }
 
-    /// The error for the action `ec2:DescribeInstances` with the keys from `origin`. Its text is the
-    /// same for each repetition.
+    /// The error for the action `ec2:DescribeInstances` with the keys from `origin`. Its text is
+    /// the same for each repetition.
     pub(super) fn error(&self, reply: &Reply, action: &str, origin: &str) -> DiscoverError {
         let api = reply.from();
         let code = reply.quote(&self.code);

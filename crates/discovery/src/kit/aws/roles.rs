@@ -20,8 +20,8 @@ use crate::kit::token;
 use crate::platform::{Env, metadata};
 
 const CONTAINER: &str = "http://169.254.170.2";
-/// The hosts that AWS's SDKs ask for credentials over plain http, beside loopback: the agents of ECS
-/// and of EKS Pod Identity.
+/// The hosts that AWS's SDKs ask for credentials over plain http, beside loopback: the agents of
+/// ECS and of EKS Pod Identity.
 const CONTAINER_HOSTS: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
 const TIMEOUT: Duration = Duration::from_secs(5);
 

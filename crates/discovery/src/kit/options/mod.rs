@@ -29,8 +29,8 @@ use crate::config::{ConfigError, Field, check_keys};
 /// ```
 ///
 /// - The field's name is the key. Its doc comment is the summary that users read, one clause.
-/// - A [`Declaration`] follows the `=`: a new one from [`takes`], or a shared one, which has its own
-///   summary.
+/// - A [`Declaration`] follows the `=`: a new one from [`takes`], or a shared one, which has its
+///   own summary.
 /// - An option that has no default and is not required is an `Option`.
 /// - A field without `=` is another struct of options, whose keys are in the same table.
 macro_rules! options {

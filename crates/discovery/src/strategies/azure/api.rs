@@ -24,8 +24,8 @@ const INTERFACES: &str = "2024-05-01";
 const SCALE_SET: &str = "2018-10-01";
 /// `VirtualMachines_ListAll`.
 const MACHINES: &str = "2024-07-01";
-/// An account has 250 reads in hand and gets 25 new ones each second ("Understand how Azure Resource
-/// Manager throttles requests").
+/// An account has 250 reads in hand and gets 25 new ones each second ("Understand how Azure
+/// Resource Manager throttles requests").
 const READS: u64 = 250;
 const REFILL: Duration = Duration::from_secs(10);
 

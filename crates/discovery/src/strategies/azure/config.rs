@@ -108,8 +108,8 @@ impl fmt::Display for Wanted {
 }
 
 impl Config {
-    /// Takes what `table` doesn't set from the variables that Terraform and go-discover read, and from
-    /// those of a workload identity. As in Azure's SDKs, a secret takes precedence over that.
+    /// Takes what `table` doesn't set from the variables that Terraform and go-discover read, and
+    /// from those of a workload identity. As in Azure's SDKs, a secret takes precedence over that.
     pub(super) fn with_env(mut self, table: &Table, env: &Env) -> Self {
         let text = |name| env.text(name).map(str::to_owned);
         let is_off = self

@@ -1,5 +1,5 @@
-//! `azure`: the virtual machines of an Azure subscription with a tag, or those of a scale set. It has
-//! the options of go-discover's `azure`.
+//! `azure`: the virtual machines of an Azure subscription with a tag, or those of a scale set. It
+//! has the options of go-discover's `azure`.
 
 mod api;
 mod config;

@@ -199,8 +199,8 @@ impl Listing {
                 Ok(droplet) => self.droplets.push(droplet),
                 Err(why) => {
                     self.odd.push(skipped(entry, &why));
-                    // Only running Droplets are listed, so an invalid one with another status can be
-                    // skipped.
+                    // Only running Droplets are listed, so an invalid one with another status can
+                    // be skipped.
                     let status = entry["status"].as_str();
                     if status.is_none_or(|status| status == ACTIVE) {
                         self.unread.get_or_insert_with(|| error.clone());

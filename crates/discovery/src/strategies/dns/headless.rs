@@ -1,5 +1,5 @@
-//! Names the causes for which the DNS of Kubernetes lists no pods: a Service that isn't headless, and
-//! pods that aren't ready. The sections are those of `docs/specification.md` in kubernetes/dns.
+//! Names the causes for which the DNS of Kubernetes lists no pods: a Service that isn't headless,
+//! and pods that aren't ready. The sections are those of `docs/specification.md` in kubernetes/dns.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -80,8 +80,8 @@ impl Poll for Headless {
     }
 }
 
-/// SRV and PTR records lead to `SERVICE.NAMESPACE.svc.DOMAIN` for a cluster IP (2.3.2, 2.3.3). For a
-/// pod one more label comes first (2.4.2, 2.4.3), and its namespace may be called `svc`.
+/// SRV and PTR records lead to `SERVICE.NAMESPACE.svc.DOMAIN` for a cluster IP (2.3.2, 2.3.3). For
+/// a pod one more label comes first (2.4.2, 2.4.3), and its namespace may be called `svc`.
 fn is_service(name: &str) -> bool {
     let mut labels = name.split('.').skip(2);
     labels.next() == Some("svc") && labels.next().is_some_and(|label| label != "svc")

@@ -16,7 +16,8 @@ const MAX_HOSTS: usize = 16;
 /// answers to the others.
 const DEADLINE: Duration = Duration::from_millis(2500);
 
-/// Our address in the network of the hosts that `queries` list. `None` if a name server is malformed.
+/// Our address in the network of the hosts that `queries` list. `None` if a name server is
+/// malformed.
 pub(super) fn address(queries: &[String], config: &Config) -> Option<OwnAddress> {
     let servers = config
         .nameservers

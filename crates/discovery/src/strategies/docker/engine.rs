@@ -1,5 +1,5 @@
-//! Requests to the Engine API, <https://docs.docker.com/reference/api/engine/>. Podman answers them,
-//! too.
+//! Requests to the Engine API, <https://docs.docker.com/reference/api/engine/>. Podman answers
+//! them, too.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

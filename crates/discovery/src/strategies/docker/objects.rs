@@ -109,8 +109,8 @@ struct Task {
     id: String,
     #[serde(rename = "Status")]
     status: Status,
-    /// `shutdown` in an update or on a drained host, `remove` when the service shrinks. The status is
-    /// `running` until the container has ended (`design/task_model.md` in moby/swarmkit).
+    /// `shutdown` in an update or on a drained host, `remove` when the service shrinks. The status
+    /// is `running` until the container has ended (`design/task_model.md` in moby/swarmkit).
     #[serde(rename = "DesiredState")]
     desired: Option<String>,
     #[serde(rename = "NetworksAttachments")]

@@ -28,7 +28,8 @@ pub(super) fn address(
     })
 }
 
-/// The id of our own container. Docker and Podman mount `/etc/hostname` from a folder with this name.
+/// The id of our own container. Docker and Podman mount `/etc/hostname` from a folder with this
+/// name.
 fn container(env: &Env) -> Option<String> {
     let mounts = fs::read_to_string(env.system_path("proc/self/mountinfo")).ok()?;
     // The fifth field is where it is mounted, the fourth what (`man 5 proc_pid_mountinfo`).

@@ -20,8 +20,9 @@ const VERSION: &str = "2016-11-15";
 /// Half of the largest page. An instance takes a few kilobytes, and an answer may have 8 MiB.
 const PER_PAGE: &str = "500";
 
-/// The states in which a node may run ("Amazon EC2 instance state changes" in the user guide). In the
-/// last two the operating system shuts down. The others are `pending`, `stopped` and `terminated`.
+/// The states in which a node may run ("Amazon EC2 instance state changes" in the user guide). In
+/// the last two the operating system shuts down. The others are `pending`, `stopped` and
+/// `terminated`.
 const STATES: &[&str] = &[RUNNING, "stopping", "shutting-down"];
 const RUNNING: &str = "running";
 

@@ -270,9 +270,9 @@ fn id(arn: &str) -> &str {
 }
 
 impl Task {
-    /// See "Amazon ECS task lifecycle" in the developer guide. A load balancer registers a task that
-    /// is `ACTIVATING` and drains one that is `DEACTIVATING`. In `STOPPING` the containers have their
-    /// stop signal.
+    /// See "Amazon ECS task lifecycle" in the developer guide. A load balancer registers a task
+    /// that is `ACTIVATING` and drains one that is `DEACTIVATING`. In `STOPPING` the containers
+    /// have their stop signal.
     fn state(&self) -> State {
         match self.last_status.as_str() {
             "ACTIVATING" | "RUNNING" if self.desired_status != "STOPPED" => State::Running,

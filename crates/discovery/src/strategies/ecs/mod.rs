@@ -1,5 +1,5 @@
-//! `ecs`: the running tasks of a service or family in ECS. It has the options of the libraries named
-//! libcluster_ecs.
+//! `ecs`: the running tasks of a service or family in ECS. It has the options of the libraries
+//! named libcluster_ecs.
 
 mod listing;
 

@@ -177,8 +177,8 @@ impl Etcd {
         };
         let mut entries = self.api.list(&self.prefix).await?;
         if let Some((lease, key)) = own {
-            // Missing at first, after it was deleted by hand, or bound to the lease of an agent that
-            // was killed.
+            // Missing at first, after it was deleted by hand, or bound to the lease of an agent
+            // that was killed.
             if entries.get(&key) != Some(&lease) {
                 self.api.put(&key, &lease).await?;
                 entries = self.api.list(&self.prefix).await?;

@@ -58,7 +58,8 @@ pub(super) struct Checked {
     pub(super) interval: Duration,
     /// The names to look up instead of the app's own ones.
     pub(super) queries: Vec<String>,
-    /// The app; of several, that of this machine. Only absent if a `query` outside Fly's DNS is set.
+    /// The app; of several, that of this machine. Only absent if a `query` outside Fly's DNS is
+    /// set.
     pub(super) app: Option<String>,
 }
 

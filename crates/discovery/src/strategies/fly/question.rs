@@ -204,16 +204,16 @@ impl Question {
         }
     }
 
-    /// Recognises the local node by its machine, if each has one node, or by its name, if names were
-    /// learned.
+    /// Recognises the local node by its machine, if each has one node, or by its name, if names
+    /// were learned.
     fn is_self(&self, peer: &Peer, addresses: &[IpAddr], me: Option<&NodeName>) -> bool {
         if me.is_some_and(|me| me.canonical() == peer.node) {
             return true;
         }
         let here = match (self.own.ip, &self.own.machine) {
             (Some(ip), _) if addresses.contains(&ip) => peer.address == Some(ip),
-            // The list of machines may be older than the addresses, so the machine's id is only used
-            // if our address is not listed.
+            // The list of machines may be older than the addresses, so the machine's id is only
+            // used if our address is not listed.
             (_, Some(id)) => peer.labels.get("machine_id") == Some(id),
             _ => false,
         };

@@ -1,5 +1,6 @@
-//! Workload identity federation: exchanges the token of another identity provider for one of Google.
-//! The file of type `external_account` and the steps are in <https://google.aip.dev/auth/4117>.
+//! Workload identity federation: exchanges the token of another identity provider for one of
+//! Google. The file of type `external_account` and the steps are
+//! in <https://google.aip.dev/auth/4117>.
 
 use std::path::Path;
 

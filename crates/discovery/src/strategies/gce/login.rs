@@ -37,7 +37,8 @@ const ELSEWHERE: &str =
 #[derive(Debug)]
 pub(super) struct Google {
     pub(super) client: Client,
-    /// The key of a service account, or an external account. Without it the account of this machine is used.
+    /// The key of a service account, or an external account. Without it the account of this machine
+    /// is used.
     pub(super) key_file: Option<PathBuf>,
     pub(super) metadata: Service,
 }

@@ -66,7 +66,8 @@ impl Protocol {
         }
     }
 
-    /// Counts a packet before it is read. Returns when the next one may be read, if that is not now.
+    /// Counts a packet before it is read. Returns when the next one may be read, if that is not
+    /// now.
     pub(super) fn count(&mut self, now: Instant) -> Option<Instant> {
         self.flood.count(now)
     }

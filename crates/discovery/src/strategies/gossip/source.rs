@@ -30,7 +30,8 @@ const FIRST: u32 = 3;
 /// Time until the first answer, and between two answers. libcluster sends within 5 s.
 const INTERVAL: Duration = Duration::from_millis(5_500);
 
-/// Time until the first answer in a cluster, where an application may wait for it. Every agent has sent a heartbeat by then.
+/// Time until the first answer in a cluster, where an application may wait for it. Every agent has
+/// sent a heartbeat by then.
 const FIRST_IN_CLUSTER: Duration = Duration::from_millis(PACE.end + 200);
 
 /// Nodes that appear within this time are in one answer.
@@ -108,7 +109,8 @@ impl<'a> Running<'a> {
         }
     }
 
-    /// Returns without an error when nothing is heard: new sockets find an interface that came back.
+    /// Returns without an error when nothing is heard: new sockets find an interface that came
+    /// back.
     async fn exchange(&mut self, sockets: &Sockets) -> Result<(), DiscoverError> {
         let mut buffer = [0; LONGEST];
         loop {

@@ -16,8 +16,8 @@ use crate::source::{PollCx, Quota};
 
 /// The largest page.
 const PER_PAGE: &str = "50";
-/// The project's quota is one request a second, of which an hour's can be saved. So it is never used
-/// up for long, although its headers say when the whole hour is saved again.
+/// The project's quota is one request a second, of which an hour's can be saved. So it is never
+/// used up for long, although its headers say when the whole hour is saved again.
 const REFILL: Duration = Duration::from_secs(60);
 
 /// A project.
@@ -100,7 +100,8 @@ const ADVICE: Advice<'_> = Advice {
 };
 
 impl Server {
-    /// Whether a node on it may live. The status is `unknown` while Hetzner does not reach the host.
+    /// Whether a node on it may live. The status is `unknown` while Hetzner does not reach the
+    /// host.
     pub(super) fn runs(&self) -> bool {
         matches!(self.status.as_str(), "running" | "migrating" | "unknown") || self.is_stopping()
     }

@@ -60,7 +60,8 @@ impl Exec {
         }
     }
 
-    /// Runs the program. `unusable` makes an error of a clause, which never has the program's output.
+    /// Runs the program. `unusable` makes an error of a clause, which never has the program's
+    /// output.
     pub(super) async fn run(
         &self,
         patience: Duration,

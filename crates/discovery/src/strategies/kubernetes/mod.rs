@@ -1,5 +1,5 @@
-//! `kubernetes`: the pods behind a service, or with given labels. It has the options and defaults of
-//! libcluster's `Cluster.Strategy.Kubernetes`, and follows changes as they happen.
+//! `kubernetes`: the pods behind a service, or with given labels. It has the options and defaults
+//! of libcluster's `Cluster.Strategy.Kubernetes`, and follows changes as they happen.
 
 mod access;
 mod config;

@@ -3,8 +3,8 @@
 use super::server::Server;
 use crate::DiscoverError;
 
-/// Labels that the pods of one application share: those that Kubernetes recommends, and older habits.
-/// The first set of which a pod has all is used.
+/// Labels that the pods of one application share: those that Kubernetes recommends, and older
+/// habits. The first set of which a pod has all is used.
 const SETS: [&[&str]; 6] = [
     &["app.kubernetes.io/name", "app.kubernetes.io/instance"],
     &["app.kubernetes.io/name"],

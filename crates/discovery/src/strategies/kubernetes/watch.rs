@@ -1,9 +1,9 @@
 //! The changes after a list, as a series of short watches.
 //!
-//! A watch without events looks like a stalled connection, and bookmarks come once a minute at best.
-//! So each watch has a short `timeoutSeconds`. Its punctual end proves that the connection works and
-//! that no event is missing. The next one goes on from the last version, on the same connection and
-//! without a list ("Efficient detection of changes" in "Kubernetes API Concepts").
+//! A watch without events looks like a stalled connection, and bookmarks come once a minute at
+//! best. So each watch has a short `timeoutSeconds`. Its punctual end proves that the connection
+//! works and that no event is missing. The next one goes on from the last version, on the same
+//! connection and without a list ("Efficient detection of changes" in "Kubernetes API Concepts").
 
 use std::ops::Range;
 use std::time::Duration;
@@ -16,12 +16,13 @@ use super::view::{Change, View};
 use crate::DiscoverError;
 use crate::http::Lines;
 
-/// The seconds that a watch lasts. With [`OVERTIME`] a silent connection is replaced within a minute.
+/// The seconds that a watch lasts. With [`OVERTIME`] a silent connection is replaced within a
+/// minute.
 const LASTS: Range<u64> = 30..40;
 /// How much longer than promised a watch may last.
 const OVERTIME: Duration = Duration::from_secs(10);
-/// After a list or a change this many watches last only one `polling_interval`. By default the engine
-/// needs three answers without a node before it acts.
+/// After a list or a change this many watches last only one `polling_interval`. By default the
+/// engine needs three answers without a node before it acts.
 const CONFIRMATIONS: u8 = 2;
 
 /// The watches for one question.

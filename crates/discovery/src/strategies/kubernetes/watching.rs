@@ -201,8 +201,8 @@ impl Watching {
         })
     }
 
-    /// Reports the pods now, after each change, and at the end of each watch. So every report follows
-    /// an answer of the server, and has its age.
+    /// Reports the pods now, after each change, and at the end of each watch. So every report
+    /// follows an answer of the server, and has its age.
     async fn follow(
         &self,
         server: &Server,

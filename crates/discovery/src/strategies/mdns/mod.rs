@@ -69,8 +69,8 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     Ok(Sources::one(place, "mdns", Mdns(settings)))
 }
 
-/// `_epmd._tcp.local.` from `_epmd._tcp`, also where it is written with its domain. Its form is that
-/// of RFC 6335.
+/// `_epmd._tcp.local.` from `_epmd._tcp`, also where it is written with its domain. Its form is
+/// that of RFC 6335.
 fn service_type(text: &str) -> Option<String> {
     let text = text.trim().trim_end_matches('.').to_ascii_lowercase();
     let text = text.strip_suffix(".local").unwrap_or(&text);

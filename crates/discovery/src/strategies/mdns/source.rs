@@ -18,8 +18,8 @@ use crate::kit::basename::Basenames;
 use crate::kit::entries;
 use crate::source::{PollCx, Source, SourceCx};
 
-/// Time until the first answer. Hosts answer a query within 120 ms (RFC 6762, section 6), and a lost
-/// one is repeated after a second.
+/// Time until the first answer. Hosts answer a query within 120 ms (RFC 6762, section 6), and a
+/// lost one is repeated after a second.
 const FIRST: Duration = Duration::from_millis(1_500);
 
 /// Time between two answers without a change.

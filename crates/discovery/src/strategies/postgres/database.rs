@@ -30,7 +30,8 @@ const URL: &str = "expected postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=
 
 options! {
     pub(super) struct DatabaseOptions {
-        /// the database's address as libpq or Ecto take it; other options take precedence over its parts
+        /// the database's address as libpq or Ecto take it; other options take precedence over its
+        /// parts
         url: Option<Secret> = SECRET.example(r#"{ env = "DATABASE_URL" }"#),
         /// the database's host
         hostname: String = takes("a host's name or address").not_empty().default(r#""localhost""#),
@@ -46,7 +47,8 @@ options! {
         ssl: bool = FLAG,
         /// whether TLS is used and what is checked, as in libpq
         sslmode: Option<Mode> = takes(MODES).example(r#""verify-full""#),
-        /// trust only the CAs in this file, not those of the web and of the system; without sslmode, demand TLS
+        /// trust only the CAs in this file, not those of the web and of the system; without
+        /// sslmode, demand TLS
         cacertfile: Option<PathBuf> = PEM_FILE.example(r#""/etc/ssl/certs/ca-certificates.crt""#),
         /// the name in the server's certificate, also sent as SNI; by default the database's host
         tls_server_name: Option<String> = takes("a host name").not_empty().example(r#""db.example.com""#),
@@ -207,7 +209,8 @@ impl Database {
             format!("the login was sent as plain text, after an {why}")
         });
 
-        // This code is for a way to connect that `pg_hba.conf` lacks. Then the first error says more.
+        // This code is for a way to connect that `pg_hba.conf` lacks. Then the first error says
+        // more.
         let is_news = |code: &SqlState| *code != SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
         match self.attempt(server, second).await? {
             Ok((client, connection)) => {

@@ -1,4 +1,5 @@
-//! A database's address in the forms of libpq and Ecto: `postgres://USER:PASSWORD@HOST:PORT/DATABASE?…`.
+//! A database's address in the forms of libpq and Ecto:
+//! `postgres://USER:PASSWORD@HOST:PORT/DATABASE?…`.
 //!
 //! The module is public only for the command, and no part of the stable API.
 

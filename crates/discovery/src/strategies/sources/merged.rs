@@ -35,8 +35,8 @@ type Said = Option<Result<Answer, DiscoverError>>;
 type Outcome = Option<Result<Answer, DiscoverError>>;
 
 impl Merged {
-    /// The answer of the first group that lists nodes. It is a sample: the next group may know fewer
-    /// nodes, and the others live on.
+    /// The answer of the first group that lists nodes. It is a sample: the next group may know
+    /// fewer nodes, and the others live on.
     pub(super) fn first(groups: Vec<Group>) -> Self {
         Self {
             groups,

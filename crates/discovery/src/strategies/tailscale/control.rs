@@ -1,4 +1,5 @@
-//! Tailscale's API, <https://tailscale.com/api>. It has no pages, and publishes no limit for requests.
+//! Tailscale's API, <https://tailscale.com/api>. It has no pages, and publishes no limit for
+//! requests.
 
 use std::net::IpAddr;
 use std::time::Duration;

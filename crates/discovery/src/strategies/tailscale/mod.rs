@@ -1,5 +1,5 @@
-//! `tailscale`: the machines of a tailnet, from the daemon of this host or from Tailscale's API. It has
-//! the options of `Cluster.Strategy.Tailscale` in libcluster_tailscale.
+//! `tailscale`: the machines of a tailnet, from the daemon of this host or from Tailscale's API. It
+//! has the options of `Cluster.Strategy.Tailscale` in libcluster_tailscale.
 
 mod control;
 mod daemon;

@@ -9,8 +9,8 @@ use crate::strategies::{COMMON, find, name_of};
 
 impl Names {
     /// Reads a topology's options, which include `strategy`. The result is empty if the topology is
-    /// switched off or has a mistake, which is reported when it is built. An option whose variable or
-    /// file is missing counts as not set.
+    /// switched off or has a mistake, which is reported when it is built. An option whose variable
+    /// or file is missing counts as not set.
     pub fn of(table: &Table, env: &Env) -> Self {
         let resolved = references::topology("", table, env);
         let table = &resolved.table;

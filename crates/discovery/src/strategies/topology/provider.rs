@@ -1,4 +1,5 @@
-//! The API of a topology's provider, with the topology's credentials, for requests other than discovery.
+//! The API of a topology's provider, with the topology's credentials, for requests other than
+//! discovery.
 
 use reqwest::{Method, Url};
 use serde_json::Value;

@@ -16,8 +16,8 @@ pub fn instead(name: &str) -> Option<&'static str> {
     found.map(|(_, instead)| *instead)
 }
 
-/// How the nodes of the strategy `name` differ from those that ours finds, and what to do; `None` if
-/// they don't.
+/// How the nodes of the strategy `name` differ from those that ours finds, and what to do; `None`
+/// if they don't.
 pub fn renamed(name: &str) -> Option<(&'static str, &'static str)> {
     let module = name.strip_prefix("Elixir.").unwrap_or(name);
     let found = RENAMED.iter().find(|(renamed, ..)| *renamed == module);

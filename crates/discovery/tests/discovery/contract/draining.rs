@@ -1,5 +1,5 @@
-//! Draining is not gone. A machine that was told to stop and may still serve stays in the answer, so
-//! that its node keeps its links and its own agent doesn't leave. Its label says not to dial it.
+//! Draining is not gone. A machine that was told to stop and may still serve stays in the answer,
+//! so that its node keeps its links and its own agent doesn't leave. Its label says not to dial it.
 
 use serde_json::{Value, json};
 use trunkline_reconcile::evidence::NOT_DIALLED;
@@ -108,8 +108,8 @@ const STATES: &[(&str, &[(&str, Listed)])] = &[
             ("rebuilding", No),
         ],
     ),
-    // "Pod Lifecycle" in the documentation of Kubernetes: the phase, and whether the pod was deleted.
-    // A `Pending` pod with an address is listed as not ready.
+    // "Pod Lifecycle" in the documentation of Kubernetes: the phase, and whether the pod was
+    // deleted. A `Pending` pod with an address is listed as not ready.
     (
         "kubernetes",
         &[
@@ -200,7 +200,8 @@ async fn ec2(state: &'static str) -> StandIn {
     (options, Box::new(server))
 }
 
-/// Lists by the desired status, which is `RUNNING` by default ("ListTasks" in the ECS API reference).
+/// Lists by the desired status, which is `RUNNING` by default ("ListTasks" in the ECS API
+/// reference).
 async fn ecs(state: &'static str) -> StandIn {
     let (last, desired) = state.split_once(' ').unwrap();
     let mut task = aws::task("1", Some(HOST));

@@ -1,5 +1,5 @@
-//! A stream of changes that says nothing may have stalled. It is replaced within a minute, and the last
-//! answer is not repeated meanwhile.
+//! A stream of changes that says nothing may have stalled. It is replaced within a minute, and the
+//! last answer is not repeated meanwhile.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use tokio::time::{Instant, timeout};
 use super::stand_ins::{Mode, stand_in};
 use crate::support;
 
-/// The strategies that follow a stream. Their stand-ins accept it and then stay silent, as a stalled
-/// relay does.
+/// The strategies that follow a stream. Their stand-ins accept it and then stay silent, as a
+/// stalled relay does.
 const STREAMS: [&str; 2] = ["docker", "kubernetes"];
 
 const MINUTE: Duration = Duration::from_secs(60);

@@ -318,7 +318,8 @@ pub(crate) async fn stand_in(strategy: &str, mode: Mode) -> Option<StandIn> {
             let options = format!("key = 'my_app'\nredis = 'redis://:{SECRET}@127.0.0.1:{port}'\n");
             Some((options, Box::new(server)))
         }
-        // It would join groups on every interface. `interop/tests/strategies/mdns.rs` runs it on hosts of its own.
+        // It would join groups on every interface. `interop/tests/strategies/mdns.rs` runs it on
+        // hosts of its own.
         "mdns" => None,
         "tailscale" => {
             let dir = tempfile::tempdir().unwrap();

@@ -27,7 +27,8 @@ fn engine(list: &str, change: impl Fn(&mut Value)) -> Engine {
     engine
 }
 
-/// The states are those of `design/task_model.md` in moby/swarmkit, and `remove` of its orchestrator.
+/// The states are those of `design/task_model.md` in moby/swarmkit, and `remove` of its
+/// orchestrator.
 #[tokio::test]
 async fn task_is_listed_while_it_runs() {
     for (state, desired, expected) in [
@@ -50,8 +51,8 @@ async fn task_is_listed_while_it_runs() {
     }
 }
 
-/// `stopping` is a state of Podman alone (`libpod/define/containerstate.go`), so only Podman is asked
-/// for all containers. Its newer versions call it `running` (`LibpodToContainer`).
+/// `stopping` is a state of Podman alone (`libpod/define/containerstate.go`), so only Podman is
+/// asked for all containers. Its newer versions call it `running` (`LibpodToContainer`).
 #[tokio::test]
 async fn container_of_podman_is_listed_while_it_stops() {
     for (podman, state, status, expected) in [

@@ -42,8 +42,8 @@ pub fn hosts() -> Hosts {
 /// Advances this test's clock in steps of 10 ms, so that a stall of the thread expires no timeout.
 /// For tests whose servers run on the same runtime. A second call changes nothing.
 ///
-/// A paused clock alone jumps to the next timer while an answer is in a socket. Tokio doesn't let it
-/// jump while a blocking task runs.
+/// A paused clock alone jumps to the next timer while an answer is in a socket. Tokio doesn't let
+/// it jump while a blocking task runs.
 pub fn ignore_stalls() {
     step_clock(Duration::from_millis(10), Duration::from_millis(5));
 }

@@ -127,7 +127,8 @@ async fn talk(
                         shared.told.send((number, told)).ok();
                     }
                 }
-                // After the notifications, so that the client has read them all when the statement returns.
+                // After the notifications, so that the client has read them all when the statement
+                // returns.
                 answer.extend(&ready);
                 shared.queries.lock().unwrap().push(query.into());
                 answer

@@ -23,7 +23,8 @@ const LOGIN: &str = "Proxy-Authorization: Basic bWU6aHVzaEAx\r\n";
 
 impl Between {
     /// A proxy for `CONNECT` (RFC 9110, section 9.3.6), which demands [`LOGIN`], and for SOCKS 5
-    /// (RFC 1928). Every host is 127.0.0.1 behind a [`front`](Self::front). It logs what is asked for.
+    /// (RFC 1928). Every host is 127.0.0.1 behind a [`front`](Self::front). It logs what is asked
+    /// for.
     pub async fn proxy(tls: TlsAcceptor) -> Self {
         Self::start(move |mut socket, log| {
             let tls = tls.clone();

@@ -24,12 +24,14 @@ pub fn daemon(request: &Request, state: &str) -> Reply {
     }
 }
 
-/// A daemon with `--tun=userspace-networking`: `Status.TUN` in Tailscale's `ipn/ipnstate/ipnstate.go`.
+/// A daemon with `--tun=userspace-networking`: `Status.TUN` in Tailscale's
+/// `ipn/ipnstate/ipnstate.go`.
 pub fn userspace_daemon(_: &Request) -> Reply {
     ok(fixture("tailscale/status.json").replace("\"TUN\": true", "\"TUN\": false"))
 }
 
-/// Lists the devices of the tailnet of a token. `secret` is that of an OAuth client with the id `k7`.
+/// Lists the devices of the tailnet of a token. `secret` is that of an OAuth client with the id
+/// `k7`.
 pub fn api(request: &Request, tailnet: &str, token: &str, secret: &str) -> Reply {
     let authorization = request.header("authorization").unwrap_or_default();
     let devices = format!("/api/v2/tailnet/{tailnet}/devices");

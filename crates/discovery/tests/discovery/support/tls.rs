@@ -33,8 +33,8 @@ impl Signed {
         folder
     }
 
-    /// The certificate with the number of X.509 version 1 (RFC 5280, section 4.1), and a server that
-    /// has it. Its signature is void.
+    /// The certificate with the number of X.509 version 1 (RFC 5280, section 4.1), and a server
+    /// that has it. Its signature is void.
     pub fn as_version_1(&self) -> (String, TlsAcceptor) {
         let der = CertificateDer::from_pem_slice(self.certificate.as_bytes());
         let mut der = der.unwrap().to_vec();

@@ -1,7 +1,8 @@
 //! A second, simple reader of the format. It rewrites the output of any release in the form that
 //! the crate writes.
 
-/// `bytes` with version byte: inflated, atoms in UTF-8, floats as eight bytes, ports with 64-bit ids.
+/// `bytes` with version byte: inflated, atoms in UTF-8, floats as eight bytes, ports with 64-bit
+/// ids.
 pub(crate) fn modern(bytes: &[u8]) -> Vec<u8> {
     let mut out = vec![131];
     match bytes {

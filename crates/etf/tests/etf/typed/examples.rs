@@ -1,4 +1,5 @@
-//! The table of `docs/rust/terms.md`. Programs depend on these forms: add examples, never change one.
+//! The table of `docs/rust/terms.md`. Programs depend on these forms: add examples, never change
+//! one.
 
 use std::{collections::BTreeMap, fmt::Debug};
 

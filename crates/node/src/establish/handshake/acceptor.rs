@@ -29,14 +29,15 @@ pub(crate) trait Host {
     /// The answer to this caller.
     fn verdict(&self, caller: &Greeting) -> Verdict;
 
-    /// The name and creation for a caller that has none, with this part after the `@`. `None`: the caller is refused.
+    /// The name and creation for a caller that has none, with this part after the `@`. `None`: the
+    /// caller is refused.
     fn name_for(&self, host: &str) -> Option<(NodeName, Creation)>;
 
     /// The cookie that this peer has to prove.
     fn cookie(&self, peer: &NodeName) -> Cookie;
 
-    /// The caller has proved the cookie, and is acknowledged next. Ends the connection that this one replaces. `false`:
-    /// a later call of the same peer was faster.
+    /// The caller has proved the cookie, and is acknowledged next. Ends the connection that this
+    /// one replaces. `false`: a later call of the same peer was faster.
     fn proved(&self, peer: &NodeName) -> bool;
 }
 

@@ -18,8 +18,8 @@ pub(crate) enum OnAlive {
     GiveUp,
 }
 
-/// Finds the node, connects, and runs the whole handshake. `on_alive` is called if the peer still has a connection to
-/// our name.
+/// Finds the node, connects, and runs the whole handshake. `on_alive` is called if the peer still
+/// has a connection to our name.
 pub(crate) async fn connect(
     route: &Route,
     me: Local,
@@ -30,8 +30,8 @@ pub(crate) async fn connect(
 ) -> Result<(Connected, Framed), Reason> {
     let mut framed = route.walk(target, deadline).await?;
     let greeted = greet(&mut framed, me, &target.name, on_alive).await?;
-    // One poll can run through the whole handshake if its thread is preempted. The caller can cancel a dial only between
-    // two polls, and after the proof the peer has a connection.
+    // One poll can run through the whole handshake if its thread is preempted. The caller can
+    // cancel a dial only between two polls, and after the proof the peer has a connection.
     tokio::task::yield_now().await;
     let connected = prove(&mut framed, greeted, cookie).await?;
     Ok((connected, framed))

@@ -43,7 +43,8 @@ impl Framed {
         self.deadline = deadline;
     }
 
-    /// The next message of this `step`. `closed` is the reason if the connection ends between two messages.
+    /// The next message of this `step`. `closed` is the reason if the connection ends between two
+    /// messages.
     pub(crate) async fn read(&mut self, step: Step, closed: Reason) -> Result<Bytes, Reason> {
         loop {
             match self.framer.next_frame() {
@@ -70,8 +71,8 @@ impl Framed {
         self.held.extend(self.framer.frame(message));
     }
 
-    /// Writes one message, after those that were kept. An error is only logged: the next read reports the end of the
-    /// connection, and may return a last message that explains it.
+    /// Writes one message, after those that were kept. An error is only logged: the next read
+    /// reports the end of the connection, and may return a last message that explains it.
     pub(crate) async fn write(&mut self, message: &[u8]) {
         let mut frame = std::mem::take(&mut self.held);
         frame.extend(self.framer.frame(message));

@@ -281,8 +281,8 @@ impl World {
     }
 }
 
-/// Nodes that connect and disconnect at random agree on their connections in the end, and each `connect` gets one
-/// answer.
+/// Nodes that connect and disconnect at random agree on their connections in the end, and each
+/// `connect` gets one answer.
 #[test]
 fn nodes_agree_on_one_connection_in_every_order_of_events() {
     for seed in 0..3000 {

@@ -12,7 +12,8 @@ use crate::ids::FIRST_PROCESS;
 /// Three nodes. Signals of one connection arrive in order, those of different ones in any.
 struct World {
     nodes: Vec<Node3>,
-    /// By the nodes that send and receive: signals on their way, and the number of the connection. `None`: not connected.
+    /// By the nodes that send and receive: signals on their way, and the number of the connection.
+    /// `None`: not connected.
     wires: BTreeMap<(usize, usize), Option<VecDeque<Control>>>,
     rng: Rc<RefCell<StdRng>>,
     connections: u32,
@@ -206,8 +207,8 @@ fn receiver(control: &Control) -> Pid {
     }
 }
 
-/// Whatever breaks, and in whatever order signals arrive: in the end both ends of each link and each monitor know it, or
-/// neither does.
+/// Whatever breaks, and in whatever order signals arrive: in the end both ends of each link and
+/// each monitor know it, or neither does.
 #[test]
 fn both_ends_agree_on_links_and_monitors() {
     for seed in 0..1000 {

@@ -26,7 +26,8 @@ pub(crate) fn cookie(text: &str) -> Cookie {
     Cookie::new(text).expect("a cookie")
 }
 
-/// A node that listens on a free port. It dials only on `connect`, so no test asks the host's own port mapper.
+/// A node that listens on a free port. It dials only on `connect`, so no test asks the host's own
+/// port mapper.
 pub(crate) fn builder(text: &str) -> NodeBuilder<Cookie> {
     Node::builder(name(text))
         .cookie(cookie("monster"))

@@ -5,7 +5,8 @@
 //! many dials at once miss the time limits of OTP's handshakes, and `global` cuts links.
 //!
 //! [`Mode::Auto`] adds two conditions. A peer enters the rounds only after a failure. And evidence
-//! keeps at most one node out: `global` leaves one out in any case, but two can be a cluster of their own.
+//! keeps at most one node out: `global` leaves one out in any case, but two can be a cluster of
+//! their own.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -75,7 +76,8 @@ impl Joiner {
             .insert(peer, (now, later(now, DEADLINE)));
     }
 
-    /// Whether a link or a dial to this peer has failed, or a broken path ends at it or at our node.
+    /// Whether a link or a dial to this peer has failed, or a broken path ends at it or at our
+    /// node.
     fn has_failed(&self, peer: &NodeName) -> bool {
         let healing = &self.healing;
         let dials = &self.dials;
@@ -119,10 +121,10 @@ impl Joiner {
         }
     }
 
-    /// Ends the wait of the peers that evidence keeps out past their deadline, if there are several.
-    /// Both ends of one broken path are out after a cut, but by then the rounds have taken one back.
-    /// A node without links is itself the one that is out. A link over a broken path, which waits for
-    /// OTP's tick, doesn't count.
+    /// Ends the wait of the peers that evidence keeps out past their deadline, if there are
+    /// several. Both ends of one broken path are out after a cut, but by then the rounds have taken
+    /// one back. A node without links is itself the one that is out. A link over a broken path,
+    /// which waits for OTP's tick, doesn't count.
     fn keep_at_most_one_out(&mut self) {
         let healing = &self.healing;
         let is_dead = |peer: &NodeName| {

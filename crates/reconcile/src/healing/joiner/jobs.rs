@@ -53,7 +53,8 @@ impl Jobs {
         }
     }
 
-    /// A link to this peer has ended, so what a running look has read is outdated. The peer may have left.
+    /// A link to this peer has ended, so what a running look has read is outdated. The peer may
+    /// have left.
     pub(super) fn outdate_look(&mut self, peer: &NodeName) {
         let look = Job::Ask(Ask::Look { node: peer.clone() });
         let looks = self.all.values_mut().filter(|it| it.job == look);
@@ -173,7 +174,8 @@ impl Joiner {
         }
     }
 
-    /// A peer without a view leaves the rounds, and is dialled directly unless its attempt has ended.
+    /// A peer without a view leaves the rounds, and is dialled directly unless its attempt has
+    /// ended.
     fn looked(&mut self, node: &NodeName, seen: Result<Option<View>, Reason>) {
         let view = seen.unwrap_or_else(|reason| {
             // The peer may refuse only the agent. Our node may be allowed, or have a cookie for it.

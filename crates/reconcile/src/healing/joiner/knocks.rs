@@ -88,7 +88,8 @@ impl Joiner {
     }
 }
 
-/// Whether an answer to knocks that stop at `end` still counts. A suspended agent gets it minutes later.
+/// Whether an answer to knocks that stop at `end` still counts. A suspended agent gets it minutes
+/// later.
 fn is_awaited(now: Instant, end: Instant) -> bool {
     now < later(end, KNOCK)
 }

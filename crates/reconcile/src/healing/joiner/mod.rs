@@ -1,5 +1,5 @@
-//! What an agent decides about joins. `crates/cluster` and `crates/sim` add only the I/O. No part of
-//! the stable API.
+//! What an agent decides about joins. `crates/cluster` and `crates/sim` add only the I/O. No part
+//! of the stable API.
 //!
 //! A [`Joiner`] runs the rounds of a [`Healing`], and keeps two invariants whatever they do:
 //!
@@ -59,9 +59,11 @@ pub enum Input {
     Up(NodeName),
     /// It has ended.
     Down(NodeName),
-    /// The driver begins to read the links. The list may be older than an event that comes before it.
+    /// The driver begins to read the links. The list may be older than an event that comes before
+    /// it.
     Audit,
-    /// All visible links of our node. Those that have changed since [`Input::Audit`] stay as they are.
+    /// All visible links of our node. Those that have changed since [`Input::Audit`] stay as they
+    /// are.
     Links(BTreeSet<NodeName>),
     /// What the sources list.
     Listed(Listing),
@@ -93,7 +95,8 @@ pub enum Output {
 /// How an attempt goes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Dial the peer directly. No other peer gets this answer before its link is up, or its attempt has ended.
+    /// Dial the peer directly. No other peer gets this answer before its link is up, or its attempt
+    /// has ended.
     Dial,
     /// The peer is linked, or can't be.
     Over(Result<(), Reason>),
@@ -123,7 +126,8 @@ pub enum Job {
 pub enum Outcome {
     /// Of [`Ask::Look`]. `None` if `global` doesn't keep that node's mesh complete.
     Looked(Result<Option<View>, Reason>),
-    /// Of [`Ask::Test`], [`Ask::Dial`] and [`Job::Links`]: the nodes that were reached. `None` without a report.
+    /// Of [`Ask::Test`], [`Ask::Dial`] and [`Job::Links`]: the nodes that were reached. `None`
+    /// without a report.
     Reached(Option<BTreeSet<NodeName>>),
     /// Of [`Ask::Claim`].
     Claimed(Option<Claims>),
@@ -301,7 +305,8 @@ impl Joiner {
         }
     }
 
-    /// A broken path to an unlisted node holds no join back. It is reported once, while it is seen again.
+    /// A broken path to an unlisted node holds no join back. It is reported once, while it is seen
+    /// again.
     fn unlisted_tested(&mut self, from: &NodeName, to: &[NodeName], reached: &BTreeSet<NodeName>) {
         let until = later(self.healing.now, REMEMBERED);
         for unlisted in to {

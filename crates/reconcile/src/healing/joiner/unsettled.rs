@@ -1,9 +1,9 @@
 //! Keeps broken paths reported while the meshes change.
 //!
-//! A round knows only the paths between the meshes that it has read. After an untested dial our node
-//! is linked to both ends of a broken path, until `global` cuts links some seconds later. So a path
-//! that was broken before such a change stays known until its ends are linked, its test passes or
-//! one end is gone, and for a minute at most after the last failure.
+//! A round knows only the paths between the meshes that it has read. After an untested dial our
+//! node is linked to both ends of a broken path, until `global` cuts links some seconds later. So a
+//! path that was broken before such a change stays known until its ends are linked, its test passes
+//! or one end is gone, and for a minute at most after the last failure.
 
 use alloc::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ impl Joiner {
         }
     }
 
-    /// A round may go on now. With several broken paths the other meshes change too, and it then sees only some.
+    /// A round may go on now. With several broken paths the other meshes change too, and it then
+    /// sees only some.
     pub(super) fn before_round(&mut self) {
         let findings = &self.healing.findings;
         let first = findings.known().next();
@@ -30,8 +31,8 @@ impl Joiner {
         }
     }
 
-    /// A link of our node ends. While several paths are broken that is a cut after a failed dial. It
-    /// counts as a failure of each, because the rounds test only the path to the best mesh.
+    /// A link of our node ends. While several paths are broken that is a cut after a failed dial.
+    /// It counts as a failure of each, because the rounds test only the path to the best mesh.
     pub(super) fn note_cut(&mut self) {
         self.unsettle();
         if self.healing.findings.unsettled().count() > 1 {

@@ -1,5 +1,6 @@
-//! The command and botocore get the same files and variables. They must ask the same host, for the same region, with the
-//! same key. On the test's own host AWS's names lead to the stand-in in `chain.py`.
+//! The command and botocore get the same files and variables. They must ask the same host, for the
+//! same region, with the same key. On the test's own host AWS's names lead to the stand-in in
+//! `chain.py`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,4 +1,5 @@
-//! `a` and `b` are replaced by `c` and `d`, and only the records of these are left. The lines are the engine's own.
+//! `a` and `b` are replaced by `c` and `d`, and only the records of these are left. The lines are
+//! the engine's own.
 
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::evidence::TopologyId;

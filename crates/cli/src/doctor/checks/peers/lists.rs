@@ -20,7 +20,8 @@ impl Lister<'_> {
             .collect()
     }
 
-    /// What may keep a node without any peer from finding one. These are warnings, because it may be the only replica.
+    /// What may keep a node without any peer from finding one. These are warnings, because it may
+    /// be the only replica.
     pub(super) fn of_lone_node(&self, seen: &BTreeMap<NodeName, Seen>) -> Vec<Finding> {
         let Wanted {
             node, lists, idle, ..
@@ -39,7 +40,8 @@ impl Lister<'_> {
             findings.push(PEERS.warn("alone", text, cure));
         }
 
-        // A node that has dialled a living host has got its address from the API. A host that is gone may be a former peer's.
+        // A node that has dialled a living host has got its address from the API. A host that is
+        // gone may be a former peer's.
         let has_found_a_host = self.wanted.known.iter().any(
             |peer| matches!(seen.get(peer), Some(Seen::Fault(fault, _)) if !matches!(fault.code, Some("epmd_unreachable" | "unresolved"))),
         );

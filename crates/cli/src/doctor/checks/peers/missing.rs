@@ -62,7 +62,8 @@ impl Lister<'_> {
         }
     }
 
-    /// Says what runs on the host of `peer` in its place. `registered` has the names in that host's EPMD.
+    /// Says what runs on the host of `peer` in its place. `registered` has the names in that host's
+    /// EPMD.
     fn of_other_nodes(
         &self,
         text: &str,

@@ -1,4 +1,5 @@
-//! Whether a node is connected to the peers that its libcluster or dns_cluster lists, and if not, why.
+//! Whether a node is connected to the peers that its libcluster or dns_cluster lists, and if not,
+//! why.
 
 mod lists;
 mod missing;
@@ -98,7 +99,8 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     findings
 }
 
-/// Removes the warning of `paths` that a node is alone, if its lists show a problem. They tell better whether it should have a peer.
+/// Removes the warning of `paths` that a node is alone, if its lists show a problem. They tell
+/// better whether it should have a peer.
 pub(super) fn review(_: &Examination, report: &mut Report) {
     let Some(findings) = report.findings.get_mut(&Subject::Cluster) else {
         return;
@@ -111,7 +113,8 @@ pub(super) fn review(_: &Examination, report: &mut Report) {
     }
 }
 
-/// Checks the route to `node` with the cookie and the TLS files that the node of `session` has accepted.
+/// Checks the route to `node` with the cookie and the TLS files that the node of `session` has
+/// accepted.
 async fn look(
     node: &NodeName,
     session: &Session,
@@ -129,7 +132,8 @@ async fn look(
         };
 
         let mut addresses = resolve(node).await;
-        // A name that resolves to loopback here means this host. Only `localhost` means the node's host there too.
+        // A name that resolves to loopback here means this host. Only `localhost` means the node's
+        // host there too.
         if addresses.iter().any(IpAddr::is_loopback)
             && node.host() != "localhost"
             && !is_here().await
@@ -186,7 +190,8 @@ impl<'a> Lister<'a> {
         listed
     }
 
-    /// The listed nodes that are not connected. A node without any peer and without a readable list has only the nodes that it knows of.
+    /// The listed nodes that are not connected. A node without any peer and without a readable list
+    /// has only the nodes that it knows of.
     fn missing(&self) -> BTreeMap<&NodeName, &List> {
         let mut missing = self.listed();
         if missing.keys().any(|node| !self.is_other_family(node)) {
@@ -251,7 +256,8 @@ impl<'a> Lister<'a> {
         })
     }
 
-    /// A missing peer fails only if the node has none of its listed peers, because a deploy has some missing ones.
+    /// A missing peer fails only if the node has none of its listed peers, because a deploy has
+    /// some missing ones.
     fn judge(
         &self,
         seen: &BTreeMap<NodeName, Seen>,

@@ -1,6 +1,7 @@
 use super::*;
 
-/// The status and the code of each finding for `app@10.0.0.1`, whose missing peers accept this command.
+/// The status and the code of each finding for `app@10.0.0.1`, whose missing peers accept this
+/// command.
 fn judged(lists: &str, connected: &str) -> String {
     judged_as("app@10.0.0.1", lists, connected)
 }

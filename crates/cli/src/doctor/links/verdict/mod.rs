@@ -1,7 +1,8 @@
 //! Turns the counts at the ends of the links into faults.
 //!
-//! Retransmissions show that a link loses packets, but not where: an end also sends again when the acknowledgement was lost.
-//! The direction comes from comparing the packets that left one end with those that arrived at the other.
+//! Retransmissions show that a link loses packets, but not where: an end also sends again when the
+//! acknowledgement was lost. The direction comes from comparing the packets that left one end with
+//! those that arrived at the other.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use trunkline_proto::NodeName;
 /// One or two lost segments are chance.
 const MANY: u32 = 3;
 
-/// A link is lossy when it loses one in this many segments. Congestion alone costs about one in a hundred.
+/// A link is lossy when it loses one in this many segments. Congestion alone costs about one in a
+/// hundred.
 const ONE_IN: u32 = 10;
 
 /// With this many packets, a loss of 30 % can't stay hidden.
@@ -118,7 +120,8 @@ impl End {
             .is_some_and(|it| it.lost_segments >= MANY.max(it.segments.div_ceil(ONE_IN)))
     }
 
-    /// A full link gets all bursts. If it has room during one of them, it has only carried a transfer of the application.
+    /// A full link gets all bursts. If it has room during one of them, it has only carried a
+    /// transfer of the application.
     fn stays_full(&self) -> bool {
         self.bursts > 1 && self.is_full
     }
@@ -222,7 +225,8 @@ fn blocked(sender: End, receiver: End) -> Option<Kind> {
     (there.packets.received == 0 && is_one_way).then_some(Kind::Blocked)
 }
 
-/// The loss in the direction from `sender` to `receiver`, if that is more than the readings can be off.
+/// The loss in the direction from `sender` to `receiver`, if that is more than the readings can be
+/// off.
 fn loses(sender: End, receiver: End) -> Option<Kind> {
     let (here, there) = (sender.traffic?, receiver.traffic?);
     let sent = here.packets.sent;

@@ -112,7 +112,8 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
         }
     };
 
-    // A low window keeps half of its height for the rows, and the heading of their columns above them.
+    // A low window keeps half of its height for the rows, and the heading of their columns above
+    // them.
     let room = usize::from(body.height.div_ceil(2)).max(2);
     if head.len() > room {
         head.drain(room - 1..head.len() - 1);
