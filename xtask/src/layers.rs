@@ -210,12 +210,12 @@ const CLI: Layers = Layers {
         "reach",
         "local_agent",
         // The work of the large verbs.
+        "import",
         "release",
         "exec",
         "connect",
         "demo",
         "firewall",
-        "import",
         "matrix",
         "remote",
         "rpc",
