@@ -15,6 +15,13 @@ use crate::events::record::Kind;
 const BROKEN: &str = " can't connect, so the nodes can't all be in one cluster";
 /// The same for repaired paths.
 const REPAIRED: &str = " can connect again";
+/// What follows the pair in a line about a failed handshake, which makes `global` cut links too.
+const REFUSED: [&str; 2] = [
+    " have different cookies for each other",
+    " reach each other, but their dial fails",
+];
+/// What stands before the pair in such a line.
+const HELD_BACK: &str = "a join is held back: ";
 /// How the lines about the effects of a broken path begin.
 const EFFECTS: [&str; 3] = [
     "cannot connect (kept_out)",
@@ -77,7 +84,7 @@ impl<'a> Fault<'a> {
     fn take(&mut self, burst: &mut Vec<Loss<'a>>, at: u64, all: All<'a>) {
         let mut paths = self.paths.clone();
         for line in all.around(SKEW, at, REPORTED) {
-            for path in pairs(line, BROKEN) {
+            for path in pairs(line, BROKEN).into_iter().chain(refused(line)) {
                 paths.entry(path).or_insert(line);
             }
         }
@@ -184,6 +191,14 @@ fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
     };
     let ends = list.split(", ").filter_map(|it| it.split_once(" and "));
     ends.map(|(one, other)| pair(one, other)).collect()
+}
+
+/// The pair whose handshake fails, if the line holds a join back for that.
+fn refused(line: Seen<'_>) -> Option<Pair<'_>> {
+    let cause = line.record.text.strip_prefix(HELD_BACK)?;
+    let (ends, _) = REFUSED.iter().find_map(|it| cause.split_once(it))?;
+    let (one, other) = ends.split_once(" and ")?;
+    line.is(Kind::Log).then(|| pair(one, other))
 }
 
 fn pair<'a>(one: &'a str, other: &'a str) -> Pair<'a> {

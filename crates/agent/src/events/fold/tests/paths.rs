@@ -70,6 +70,20 @@ fn cuts_that_the_application_undoes_are_one_incident() {
 }
 
 #[test]
+fn cut_after_a_refused_cookie_blames_no_crash_or_firewall() {
+    let line =
+        "a join is held back: b and c have different cookies for each other · a · align them";
+    let records = format!("0 a closed c; 2000 a log {}", line.replace(' ', "+"));
+    let told = texts(&parse(&records)).join("\n");
+    assert!(
+        told.contains("b and c can't connect, so 1 link fell"),
+        "{told}"
+    );
+    assert!(told.contains("different cookies"), "{told}");
+    assert!(!told.contains("firewall"), "{told}");
+}
+
+#[test]
 fn broken_path_hides_no_other_cause() {
     for (records, cause) in [
         ("0 a closed d", "d crashed"),
