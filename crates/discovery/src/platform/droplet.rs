@@ -19,22 +19,22 @@ pub const METADATA_URL: &str = "http://169.254.169.254/metadata/v1";
 #[derive(Clone, Debug)]
 pub struct Metadata {
     service: Service,
+    has_default_url: bool,
 }
 
 impl Metadata {
     /// Uses the service at `url`, or at [`METADATA_URL`]. Sends nothing yet.
     pub fn new(url: Option<&str>) -> Result<Self, PlatformError> {
-        let service = Service::new(url.unwrap_or(METADATA_URL))?;
-        Ok(Self { service })
+        let url = url.unwrap_or(METADATA_URL);
+        Ok(Self {
+            service: Service::new(url)?,
+            has_default_url: url == METADATA_URL,
+        })
     }
 
     /// The Droplet's id, which identifies it in a listing.
     pub async fn id(&self) -> Result<u64, PlatformError> {
-        let ask = || async {
-            let text = self.service.required("id").await?;
-            text.parse().map_err(|_| self.service.nonsense("id", &text))
-        };
-        self.service.in_time(ask).await
+        self.service.in_time(|| self.find_id()).await
     }
 
     /// The Droplet's name.
@@ -66,6 +66,11 @@ impl Metadata {
             Ok(NodeName::from_ip(&basename, ip))
         };
         self.service.in_time(ask).await
+    }
+
+    async fn find_id(&self) -> Result<u64, PlatformError> {
+        let text = self.service.required("id").await?;
+        text.parse().map_err(|_| self.service.nonsense("id", &text))
     }
 
     async fn find_basename(&self, naming: Option<&Naming>) -> Result<Basename, PlatformError> {
@@ -119,7 +124,14 @@ impl Metadata {
         let family = if ipv6 { "ipv6" } else { "ipv4" };
         let path = format!("interfaces/{network}/0/{family}/address");
         match self.service.address(&path).await? {
-            None => Err(PlatformError::NoAddress { network, ipv6 }),
+            None => {
+                // Other clouds have a service at the same address, which answers 404 to a Droplet's
+                // paths. A Droplet without this address still has an id.
+                if self.has_default_url {
+                    self.find_id().await?;
+                }
+                Err(PlatformError::NoAddress { network, ipv6 })
+            }
             Some(ip) if ip.is_ipv6() == ipv6 => Ok(ip),
             Some(ip) => Err(self.service.nonsense(&path, &ip.to_string())),
         }

@@ -5,8 +5,7 @@ use std::net::IpAddr;
 
 use trunkline_proto::NodeName;
 
-use super::droplet::Metadata;
-use super::{Env, NameOptions, NameSource, Named, Network, Platform, PlatformError, detect, host};
+use super::{NameOptions, NameSource, Named, Network, Platform, host};
 use crate::dns::Family;
 
 /// Whether neither a flag nor a topology asks for the address that `platform` gives.
@@ -20,24 +19,6 @@ pub(super) fn is_guess(platform: Platform, options: &NameOptions) -> bool {
             Platform::Kubernetes => true,
             _ => false,
         }
-}
-
-/// Whether only a token suggests a Droplet, and `error` is not from a Droplet's metadata service.
-pub(super) async fn is_no_droplet(error: &PlatformError, env: &Env) -> bool {
-    if !detect(env).is_some_and(|detected| detected.is_guess()) {
-        return false;
-    }
-
-    match error {
-        PlatformError::Metadata { .. } => true,
-        // Other clouds have a service at the same address, which answers 404 to a Droplet's paths.
-        // A Droplet without a private address still has an id.
-        PlatformError::NoAddress { .. } => {
-            let id = async { Metadata::new(None)?.id().await };
-            matches!(id.await, Err(PlatformError::Metadata { .. }))
-        }
-        _ => false,
-    }
 }
 
 /// `guessed` with a listed address of this host, if the peers can't use the guessed one.

@@ -179,7 +179,9 @@ pub async fn name_preferring(
         let better = match &found {
             Ok(node) => guess::corrected(node, platform, options, preferred).await,
             Err(_) if platform != Platform::Droplet => None,
-            Err(error) if guess::is_no_droplet(error, env).await => {
+            Err(PlatformError::Metadata { .. })
+                if detect(env).is_some_and(|detected| detected.is_guess()) =>
+            {
                 return on_other_host(options, preferred).await.ok_or(unnamed);
             }
             Err(_) => guess::from_list(options, preferred).await,

@@ -156,21 +156,30 @@ fn token_off_digitalocean_changes_no_name() {
     });
 }
 
+fn assert_token_changes_no_name(metadata: &[(&str, &str)]) {
+    add_address("169.254.169.254");
+    Metadata::at("169.254.169.254:80", metadata);
+    for query in ["others", "containers", "unreadable"] {
+        let without_token = start("", &[(QUERY, query)]);
+        assert_eq!(name_in(&without_token), "hello@172.18.0.2");
+        assert_eq!(start("", &[TOKEN, (QUERY, query)]), without_token);
+    }
+    assert_named(POSTGRES, &[TOKEN], "hello@172.18.0.2");
+    assert_named("", &[TOKEN], ALONE);
+    assert_named(DIGITALOCEAN, &[TOKEN], "stops");
+}
+
 #[test]
 #[ignore = "needs unshare: cargo xtask test system"]
 fn token_on_another_cloud_changes_no_name() {
-    in_namespaces(|| {
-        add_address("169.254.169.254");
-        Metadata::at("169.254.169.254:80", &[]);
-        for query in ["others", "containers", "unreadable"] {
-            let without_token = start("", &[(QUERY, query)]);
-            assert_eq!(name_in(&without_token), "hello@172.18.0.2");
-            assert_eq!(start("", &[TOKEN, (QUERY, query)]), without_token);
-        }
-        assert_named(POSTGRES, &[TOKEN], "hello@172.18.0.2");
-        assert_named("", &[TOKEN], ALONE);
-        assert_named(DIGITALOCEAN, &[TOKEN], "stops");
-    });
+    in_namespaces(|| assert_token_changes_no_name(&[]));
+}
+
+/// The name and the address are requested at once. Here the address always has the first 404.
+#[test]
+#[ignore = "needs unshare: cargo xtask test system"]
+fn token_on_another_cloud_that_has_a_hostname_changes_no_name() {
+    in_namespaces(|| assert_token_changes_no_name(&[("hostname", "web-1")]));
 }
 
 #[test]
