@@ -96,6 +96,8 @@ impl Engine {
     }
 
     /// Whether an [`Action::Leave`] is still wanted. If not, it can be ended without a result.
+    /// For Trunkline's own crates.
+    #[doc(hidden)]
     pub fn is_leaving(&self, topology: &TopologyId) -> bool {
         self.topologies.get(topology).is_some_and(|it| it.leaving)
     }

@@ -32,7 +32,7 @@ pub(super) struct Findings {
     /// The paths that an event has called broken.
     reported: BTreeSet<Path>,
     /// The reported paths that our agent then saw work, and until when others may not know that.
-    mended: BTreeMap<Path, Instant>,
+    repaired: BTreeMap<Path, Instant>,
     /// The causes that [`HealingEvent::HeldBack`] has reported.
     said: BTreeSet<Hold>,
     /// Peers that connected although our node has a broken path to another member. `None` once
@@ -61,7 +61,7 @@ impl Findings {
             unsettled: BTreeMap::new(),
             observed: BTreeMap::new(),
             reported: BTreeSet::new(),
-            mended: BTreeMap::new(),
+            repaired: BTreeMap::new(),
             said: BTreeSet::new(),
             early: Some(BTreeSet::new()),
             events: VecDeque::new(),
@@ -334,7 +334,7 @@ impl Findings {
         let paths: Vec<_> = paths.into_iter().collect();
         for path in &paths {
             if self.reported.contains(path) {
-                self.mended.insert(path.clone(), later(now, OUTDATED));
+                self.repaired.insert(path.clone(), later(now, OUTDATED));
             }
             self.broken.remove(path);
             self.found.remove(path);
@@ -399,8 +399,8 @@ impl Findings {
     /// Reports the broken paths of a round. Other agents publish a path until their next test, so
     /// just after its repair only our own test counts.
     fn report_current(&mut self, mut paths: BTreeSet<Path>, now: Instant) {
-        self.mended.retain(|_, until| *until > now);
-        paths.retain(|path| self.found.contains(path) || !self.mended.contains_key(path));
+        self.repaired.retain(|_, until| *until > now);
+        paths.retain(|path| self.found.contains(path) || !self.repaired.contains_key(path));
         self.report_broken(paths);
     }
 
