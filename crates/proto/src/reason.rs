@@ -156,29 +156,7 @@ impl Reason {
     }
 
     const fn is_kept_out(&self) -> bool {
-        self.differs_by(KEPT_OUT)
-    }
-
-    /// This reason, for a peer that other nodes reach. A refused connection then doesn't mean that
-    /// the peer is down.
-    #[must_use]
-    pub fn on_broken_path(self) -> Self {
-        match self {
-            Self::EpmdUnreachable { refused: true, .. }
-            | Self::PortUnreachable { refused: true, .. } => {
-                let detail = format!("{BROKEN_PATH}{self}");
-                Self::DiffersFromHere { detail }
-            }
-            _ => self,
-        }
-    }
-
-    const fn is_broken_path(&self) -> bool {
-        self.differs_by(BROKEN_PATH)
-    }
-
-    const fn differs_by(&self, prefix: &str) -> bool {
-        matches!(self, Self::DiffersFromHere { detail } if starts_with(detail.as_bytes(), prefix.as_bytes()))
+        matches!(self, Self::DiffersFromHere { detail } if starts_with(detail.as_bytes(), KEPT_OUT.as_bytes()))
     }
 }
 
@@ -195,7 +173,6 @@ const fn starts_with(mut text: &[u8], mut prefix: &[u8]) -> bool {
 
 const DUPLICATE: &str = "two nodes have the name ";
 const KEPT_OUT: &str = "this node is alone, gets no broadcasts and runs its own singletons: ";
-const BROKEN_PATH: &str = "the path to that node is broken: ";
 
 impl Reason {
     /// The stable code, as in `ping --json`.
@@ -203,7 +180,6 @@ impl Reason {
         match self {
             _ if self.is_duplicate_name() => "duplicate_name",
             _ if self.is_kept_out() => "kept_out",
-            _ if self.is_broken_path() => "broken_path",
             Self::BadName { .. } => "bad_name",
             Self::NameForm { .. } => "name_form",
             Self::Unresolved { .. } => "unresolved",
@@ -257,9 +233,6 @@ impl Reason {
             }
             _ if self.is_kept_out() => {
                 "repair that pair's connection, and this node joins by itself; trunkline status names the fix"
-            }
-            _ if self.is_broken_path() => {
-                "open the distribution port and EPMD's (4369) between these hosts"
             }
             Self::BadName { .. } => "write it as name@host",
             Self::NameForm {
@@ -381,7 +354,7 @@ impl fmt::Display for Reason {
             Self::CookieMismatch => f.write_str("the cookies differ"),
             Self::Timeout { step } => write!(f, "no answer in time ({step})"),
             Self::Closed { step } => write!(f, "the other end closed the connection ({step})"),
-            Self::DiffersFromHere { detail } if self.is_kept_out() || self.is_broken_path() => f.write_str(detail),
+            Self::DiffersFromHere { detail } if self.is_kept_out() => f.write_str(detail),
             Self::DiffersFromHere { detail } => {
                 write!(
                     f,

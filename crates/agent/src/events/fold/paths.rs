@@ -165,7 +165,7 @@ impl<'a> Fault<'a> {
         let mut parts = seen.record.text.split(" · ");
         let what = parts.next().unwrap_or_default();
         // A failed dial has a `peer` only if its reason passes by itself.
-        if !seen.peer().is_empty() || what.starts_with("cannot connect (broken_path)") {
+        if !seen.peer().is_empty() {
             parts.next().is_some_and(|peer| has(&pair(seen.node, peer)))
         } else if EFFECTS.iter().any(|start| what.starts_with(start)) {
             let is_named = |node: &&str| what.split(' ').any(|word| word == *node);

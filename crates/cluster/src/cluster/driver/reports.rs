@@ -68,15 +68,7 @@ impl Driver {
         self.link_lines.note_drop(peer);
     }
 
-    fn say(&mut self, mut event: Event) {
-        // The engine knows no paths, and would advise to start a peer that runs.
-        if let Event::CannotConnect { peer, reason } = &mut event {
-            let path = Path::new(self.shared.engine().me().clone(), peer.clone());
-            if self.work.member().broken_paths().contains(&path) {
-                *reason = reason.clone().on_broken_path();
-            }
-        }
-
+    fn say(&mut self, event: Event) {
         let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);
         let Some(event) = self.images.report(event, is_linked) else {
             return;
@@ -86,7 +78,12 @@ impl Driver {
             self.link_lines.log(&self.shared.plans());
             self.shared.publish(&event);
         } else if self.bursts.admit(&event, connect_timeout) {
-            self.shared.say(&event);
+            let is_broken = |peer: &NodeName| {
+                let path = Path::new(self.shared.engine().me().clone(), peer.clone());
+                self.work.member().broken_paths().contains(&path)
+            };
+            event.log(&log_line(&event, is_broken));
+            self.shared.publish(&event);
         } else {
             self.shared.say_counted(&event);
         }
@@ -182,5 +179,48 @@ impl Driver {
         self.presence = Presence::Away;
         self.shared.plans().stays_away();
         self.shared.say(event);
+    }
+}
+
+/// The event's text, with another fix if the path to a refusing peer `is_broken`. The engine knows
+/// no paths, and would advise to start a peer that runs.
+fn log_line(event: &ClusterEvent, is_broken: impl Fn(&NodeName) -> bool) -> String {
+    let line = event.to_string();
+    let ClusterEvent::Engine(Event::CannotConnect { peer, reason }) = event else {
+        return line;
+    };
+
+    let is_refused = matches!(
+        reason,
+        Reason::EpmdUnreachable { refused: true, .. }
+            | Reason::PortUnreachable { refused: true, .. }
+    );
+    match is_refused && is_broken(peer) {
+        true => line.replace(reason.cure(), OPEN_PATH),
+        false => line,
+    }
+}
+
+const OPEN_PATH: &str =
+    "the path is broken: open the distribution port and EPMD's (4369) between these hosts";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusal_on_a_broken_path_keeps_its_code_and_gets_another_fix() {
+        let event = ClusterEvent::Engine(Event::CannotConnect {
+            peer: "app@10.0.0.1".parse().unwrap(),
+            reason: Reason::EpmdUnreachable {
+                addr: "10.0.0.1:4369".parse().unwrap(),
+                refused: true,
+            },
+        });
+        let fact =
+            "cannot connect (epmd_unreachable): epmd at 10.0.0.1:4369 refuses the connection";
+        let expected = format!("{fact} · app@10.0.0.1 · {OPEN_PATH}");
+        assert_eq!(log_line(&event, |_| true), expected);
+        assert_eq!(log_line(&event, |_| false), event.to_string());
     }
 }

@@ -267,18 +267,6 @@ fn missing_link_is_no_broken_path_when_its_test_passes_or_an_end_is_silent() {
     }
 }
 
-#[test]
-fn refused_connection_on_a_broken_path_does_not_advise_to_start_the_node() {
-    let addr = "10.0.0.1:4369".parse().unwrap();
-    let reason = Reason::EpmdUnreachable {
-        addr,
-        refused: true,
-    }
-    .on_broken_path();
-    assert_eq!(reason.code(), "broken_path");
-    assert!(reason.cure().starts_with("open the"), "{reason:?}");
-}
-
 /// Every look says that another agent found our path to node 2 broken. Tests fail at `broken`.
 fn published(broken: u8) -> Box<Script> {
     Box::new(move |job| {

@@ -10,7 +10,7 @@ const OPENED: &str = "51822 b log REPAIRED; 51838 b log BROKEN; 51893 a link_up 
     51908 b link_up a; 51916 a log REPAIRED";
 const REJECTED: &str = "16165 a link_up c; 16172 c link_up a; 16400 b disconnect a
     16404 a closed b; 16732 b log BROKEN; 16931 a log BROKEN; 24994 c log BROKEN
-    26733 b log KEPT_OUT; 42489 b log REFUSED";
+    26733 b log KEPT_OUT; 42489 b log REFUSED c";
 const JOIN: &str = "a and c connected";
 
 /// Puts in the lines of the log, with shorter fixes.
@@ -31,7 +31,7 @@ fn logged(records: &str) -> String {
         ),
         (
             "REFUSED",
-            "cannot connect (broken_path): the path to that node is broken: epmd at 10.0.9.3:4369 refuses the connection · c · open it",
+            "cannot connect (epmd_unreachable): epmd at 10.0.9.3:4369 refuses the connection · c · open it",
         ),
     ];
     lines
