@@ -7,6 +7,7 @@ use trunkline_discovery::strategies::{Strategy, postgres_url};
 
 use super::data::Data;
 use super::original::UNREADABLE;
+use super::postgrex::is_unsupported;
 use super::topology::{Note, field};
 
 type Options = Vec<(String, Data)>;
@@ -107,6 +108,9 @@ fn translate_tls(options: &mut Options, in_url: &[&str]) -> Vec<Note> {
         return Vec::new();
     };
 
+    // Beside a URL's `ssl=true` earlier versions ignore `ssl_opts`, so nothing in it stops a boot.
+    let lenient = list.as_ref().filter(|_| !is_list && !is_true);
+
     let mut kept = Vec::new();
     let mut notes = Vec::new();
     for (key, value) in pairs {
@@ -119,8 +123,13 @@ fn translate_tls(options: &mut Options, in_url: &[&str]) -> Vec<Note> {
                 let what = format!("ignoring {key}: the agent can't run this check");
                 notes.push(Note::new(what, "leave it out of this topology"));
             }
-            _ if TLS_KEYS.contains(&key) => kept.push((Data::atom(key), value.clone())),
-            _ => {}
+            _ if !TLS_KEYS.contains(&key) => {}
+            _ if lenient.is_some_and(|list| is_unsupported(list, key)) => {
+                let what = format!("ignoring {key} in ssl_opts: it is not supported");
+                let fix = "leave it out of this topology, and name a private CA in cacertfile";
+                notes.push(Note::new(what, fix));
+            }
+            _ => kept.push((Data::atom(key), value.clone())),
         }
     }
 

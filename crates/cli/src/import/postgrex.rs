@@ -41,6 +41,12 @@ pub(super) fn advice(key: &str) -> Option<&'static str> {
         .then_some("only the system's list is taken: name a PEM file with these CAs in cacertfile")
 }
 
+/// Whether the option `key` in the TLS options `list` has no counterpart.
+pub(super) fn is_unsupported(list: &Data, key: &str) -> bool {
+    let mut options = ours(list).into_iter().flatten();
+    options.any(|(name, _)| name.strip_prefix("ssl.") == Some(key))
+}
+
 /// `None` if `list` is no keyword list. An option without a counterpart is called `ssl.NAME`.
 fn ours(list: &Data) -> Option<Options> {
     let is = |key: &str, atom: &str| list.get(key).is_some_and(|value| value.is_atom(atom));

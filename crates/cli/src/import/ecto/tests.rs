@@ -87,6 +87,16 @@ fn tls_options_apply_as_in_postgrex() {
             "sslmode=require",
         ),
         (
+            "ssl=true",
+            "{ssl_opts, [{cacerts, [<<48, 1>>]}]}",
+            "ssl=true ignoring cacerts in ssl_opts: it is not supported",
+        ),
+        (
+            "ssl=true",
+            r#"{ssl_opts, [{verify, verify_none}, {certfile, "me.pem"}]}"#,
+            "sslmode=require ignoring certfile in ssl_opts: it is not supported",
+        ),
+        (
             "sslmode=verify-full",
             "{ssl_opts, [{verify, verify_none}]}",
             "left out: ssl_opts",
