@@ -101,7 +101,7 @@ async fn order(
 
     // `global` can undo a leave that comes just after a join.
     let still_connected = match to {
-        Membership::Left => links(&me.node, &peer).await?,
+        Membership::Left => links(&me.node, &peer).await,
         _ => Vec::new(),
     };
 
@@ -131,16 +131,20 @@ async fn order(
 }
 
 /// The visible nodes that a node is connected to after it has left, sorted.
-async fn links(caller: &Node, peer: &Peer) -> Result<Vec<String>, Failure> {
+async fn links(caller: &Node, peer: &Peer) -> Vec<String> {
     let answer = caller.erpc(&peer.node, "erlang", "nodes", vec![], peer.timeout);
-    let answer = answer.await.map_err(|why| {
-        let what = format!("it has left, but didn't say whether a link remains: {why}");
-        Failure::operation(what, peer.node.as_str(), "try again")
-    })?;
+    let answer = match answer.await {
+        Ok(answer) => answer,
+        Err(why) => {
+            let node = &peer.node;
+            tracing::warn!("the node didn't say whether a link remains: {why} · {node}");
+            return Vec::new();
+        }
+    };
 
     let nodes = answer.as_list().unwrap_or_default().iter();
     let nodes = nodes.filter_map(|it| it.as_atom()?.as_str().parse::<NodeName>().ok());
     let mut names = Vec::from_iter(nodes.map(|it| it.as_str().to_owned()));
     names.sort();
-    Ok(names)
+    names
 }

@@ -202,6 +202,18 @@ fn leave_ends_a_link_three_times_and_names_one_that_remains() -> Result<()> {
     wait::until("the new link stays", PATIENCE, || {
         a.eval("nodes()").ok()?.find(NAMES[1])
     });
+
+    // The node ends between the disconnect and the look at its links.
+    a.eval(
+        "Waiting = self(),
+         spawn(fun() ->
+             Waiting ! net_kernel:monitor_nodes(true),
+             receive {nodedown, _} -> timer:sleep(400), halt() end
+         end),
+         receive ok -> ok end",
+    )?;
+    let out = leave(0, &[])?;
+    assert!(out.contains("has left · no agent dials it"), "{out}");
     Ok(())
 }
 
