@@ -58,8 +58,9 @@ struct Built {
     cache: Cache,
 }
 
-/// The modification times of `/etc/resolv.conf` and `/etc/hosts`.
-type Stamp = [Option<SystemTime>; 2];
+/// The modification times and lengths of `/etc/resolv.conf` and `/etc/hosts`. A file that is
+/// rewritten in place is empty for a moment, and may have the same time before and after.
+type Stamp = [Option<(SystemTime, u64)>; 2];
 
 /// An address family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -335,7 +336,7 @@ fn localhost(kind: RecordType) -> Found {
 fn system_stamp() -> Stamp {
     [servers::PATH, hosts::PATH].map(|path| {
         std::fs::metadata(path)
-            .and_then(|meta| meta.modified())
+            .and_then(|meta| Ok((meta.modified()?, meta.len())))
             .ok()
     })
 }
