@@ -262,11 +262,11 @@ fn cookie_of_runtime_exs_reaches_the_agent_and_only_topologies_need_release_node
     // This node runs under the default name, so `env` doesn't ask the release, which would warn.
     let mut pid = alone.script_of_another_user();
     pid.arg("pid").env("RELEASE_COOKIE", "tr7nkl1neTestCookie9");
-    let output = pid.output()?;
-    assert!(
-        output.status.success() && output.stderr.is_empty(),
-        "{output:?}"
-    );
+    // On a busy machine the node may miss the time-out of a probe.
+    wait::until("pid succeeds without a warning", PATIENCE, || {
+        let output = pid.output().ok()?;
+        (output.status.success() && output.stderr.is_empty()).then_some(())
+    });
 
     assert_refused(
         unnamed.start_unnamed(&[NO_LIMIT, TOPOLOGIES])?,

@@ -1,4 +1,4 @@
-use trunkline_reconcile::evidence::Kind;
+use trunkline_reconcile::evidence::{Kind, TopologyId};
 use trunkline_reconcile::{Action, Event, PeerState};
 
 use crate::world::{Behaviour, World, node};
@@ -70,8 +70,11 @@ fn our_node_returns_at_once_when_it_is_listed_again_while_it_leaves() {
         world.engine.link_down(world.at(), &node(i), "disconnect");
     }
     assert_eq!(world.engine.poll_action(), None);
+    assert!(world.engine.is_leaving(&TopologyId("web".into())));
+
     world.list("api", 1..=5);
     world.poll();
+    assert!(!world.engine.is_leaving(&TopologyId("web".into())));
     assert_eq!(world.links.len(), 4);
 }
 
