@@ -213,7 +213,9 @@ fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
     )?;
     browser.shows("#problems", "What to do: give both the same cookie")?;
     browser.shows("#nodes", "held back")?;
-    browser.shows(&cell(a, "has no link to", c), "")?;
+    // `global` decides which end stays out.
+    let either = [b, c].map(|end| cell(a, "has no link to", end));
+    browser.shows(&either.join(", "), "")?;
     // Until the cause reaches the incidents, the latest one lists all that can close a link.
     let blames_firewall = "const latest = document.getElementById('latest-text').innerText; \
         return document.body.innerText.replace(latest, '').includes('firewall')";
