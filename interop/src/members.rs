@@ -97,17 +97,17 @@ impl Members {
         }
     }
 
-    /// Waits until the agent of each of these members has logged all the others as connected.
+    /// Waits until the agent of each of these members has logged all the others as connected, and
+    /// its admin address. It binds that only after its node answers, so either line may be last.
     ///
     /// # Panics
     /// When one does not.
     pub fn until_settled(&self, numbers: &[u8]) {
         let settled = |n: &u8| {
             let log = self.member(*n).agent_log();
-            self.others(*n, numbers).iter().all(|other| {
-                let line = format!("connected · {other}");
-                log.iter().any(|said| said.contains(&line))
-            })
+            let has = |line: &str| log.iter().any(|said| said.contains(line));
+            let mut others = self.others(*n, numbers).into_iter();
+            has("status at http") && others.all(|other| has(&format!("connected · {other}")))
         };
         if wait::within(PATIENCE, || numbers.iter().all(settled).then_some(())).is_none() {
             panic!("not all agents saw all links:\n{}", self.report());
