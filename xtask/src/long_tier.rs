@@ -23,6 +23,7 @@ const STEPS: &[Step] = &[
     ("repeats", &[], "xtask test fleet --run-ignored only"),
     ("repeats", &[], "xtask test verbs --run-ignored only"),
     ("repeats", &[], "xtask test strategies --run-ignored only"),
+    ("repeats", &[], "xtask test packaging --run-ignored only"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),
     ("platforms", &[], "xtask platforms"),

@@ -115,8 +115,9 @@ fn newer(package: &Path, folder: &Path) -> PathBuf {
         .find(|line| line.starts_with("Version: "))
         .unwrap();
     fs::write(&control, text.replace(version, "Version: 99")).unwrap();
+    // The default, xz, takes half a minute.
     run(Command::new("dpkg-deb")
-        .arg("--build")
+        .args(["-Znone", "--build"])
         .args([&tree, &newer]))
     .unwrap();
     newer

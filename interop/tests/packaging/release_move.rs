@@ -36,6 +36,7 @@ const MOVES: [(usize, Way); 8] = [
 ];
 
 #[test]
+#[ignore = "repeats the next test: cargo xtask test --all repeats"]
 fn hosts_move_from_dns_cluster_to_the_package_and_to_exec_on_elixir_1_14() {
     hosts_move(Elixir::V1_14);
 }
