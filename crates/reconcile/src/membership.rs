@@ -49,6 +49,7 @@ impl Engine {
         }
         self.membership = membership;
         self.timers.cancel(&Timer::LinkAfterLeave);
+        self.first_after_leave = None;
         self.settle_all();
         let node = self.me.clone();
         self.say(Event::Membership { node, membership });
@@ -63,11 +64,14 @@ impl Engine {
         } else if self.connected_peers().len() == 1 {
             let at = self.after(NEXT_DISCONNECT);
             self.timers.set(Timer::LinkAfterLeave, at);
+            self.first_after_leave = Some(peer);
         }
     }
 
     pub(crate) fn report_link_after_leave(&mut self) {
-        if let Some(peer) = self.connected_peers().into_iter().next() {
+        if let Some(peer) = self.first_after_leave.take()
+            && !self.connected_peers().is_empty()
+        {
             self.say(Event::ConnectedAfterLeave { peer });
         }
     }

@@ -1,6 +1,6 @@
 use trunkline_reconcile::{Event, Membership, PeerState};
 
-use crate::world::World;
+use crate::world::{World, node};
 
 #[test]
 fn node_that_left_dials_no_peer_until_it_joins() {
@@ -19,15 +19,17 @@ fn node_that_left_dials_no_peer_until_it_joins() {
 }
 
 #[test]
-fn links_after_a_leave_are_reported_once() {
+fn links_after_a_leave_are_reported_once_with_the_first_peer() {
     let mut world = World::fleet(3);
     world.run(21);
     world.engine.set_membership(world.at(), Membership::Left);
     world.cut(2);
     world.cut(3);
-    world.dial_in(2);
     world.dial_in(3);
+    world.dial_in(2);
     world.run(600);
+    let first = Event::ConnectedAfterLeave { peer: node(3) };
+    assert_eq!(world.count(|e| *e == first), 1);
     assert_eq!(
         world.count(|e| matches!(e, Event::ConnectedAfterLeave { .. })),
         1
