@@ -16,6 +16,7 @@ mod run;
 mod setup;
 mod sim;
 mod test;
+mod test_runner;
 
 use std::process::ExitCode;
 
@@ -49,6 +50,7 @@ fn main() -> ExitCode {
         Some("check") => check::run(),
         Some("test") if rest.first().is_some_and(|it| it == "--all") => long_tier::run(&rest[1..]),
         Some("test") => test::run(&rest),
+        Some(test_runner::VERB) => test_runner::run(&rest),
         Some("lint") => lint::run(),
         Some("book") => book::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::dist::{self, Profile};
 use crate::run::{cargo, output, report_not_run, shown};
-use crate::setup;
+use crate::{setup, test_runner};
 
 /// `system` is the ignored tests of the crates, `lab` the unit tests of `interop/`. Each other
 /// topic is a program in `interop/tests/`.
@@ -82,7 +82,9 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     if matches!(topic, None | Some("packaging")) {
         dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
     }
+
     let mut nextest = nextest();
+    nextest.arg("--config").arg(test_runner::config());
     match topic {
         None => &mut nextest,
         Some("lab") => nextest.args(["--lib", "--bins"]),
