@@ -2,9 +2,11 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use trunkline_interop::process::{installed, run};
+use trunkline_interop::wait;
 
 use crate::serving::{COOKIE, NAME, Server};
 
@@ -18,6 +20,12 @@ fn check(client: &mut Command, rest: &str) -> Result<()> {
     let mut output = || run(client).map(|text| text.trim().replace(' ', ""));
     let undef = "{badrpc,{'EXIT',{undef,[{calc,sum,2,[]}]}}}";
     assert_eq!(output()?, format!("{undef}{rest}"));
+
+    // The second client has the first one's name, even with `erl_call -r`, which takes it from the
+    // clock. libei gives up when a node answers that this name is still connected.
+    wait::until("the first client is gone", Duration::from_secs(60), || {
+        server.node.connected().is_empty().then_some(())
+    });
     server.export();
     assert_eq!(output()?, format!("1002{rest}"));
     Ok(())
