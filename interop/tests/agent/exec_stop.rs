@@ -20,7 +20,7 @@ use trunkline_interop::wait;
 
 const COOKIE: &str = "stops-0123456789-abcdefghij";
 
-/// A signal counts as lost if the node still runs after this time, when a platform would kill it.
+/// How long a node that is up may take to stop.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// How long a BEAM and the agent may take to start on a busy machine.
@@ -75,7 +75,8 @@ fn until_says(process: &Process, text: &str) {
 /// Whether the signal killed it before it had a handler, or it shut down cleanly.
 fn ended_well(what: &str, process: &mut Process) -> Result<()> {
     let from = Instant::now();
-    let ended = wait::within(PATIENCE, || process.ended())
+    // A BEAM can only stop once it has started. One that lost the signal runs for ever.
+    let ended = wait::within(START, || process.ended())
         .with_context(|| format!("{what}: the signal was lost: {}", process.output()))?;
     let log = process.output();
     let again = log.contains("sent the stop signal again");

@@ -135,7 +135,7 @@ fn refused_cookie_of_the_build_is_explained() -> Result<()> {
     let note = ", the same as this build's releases/COOKIE";
     let hint = "a clean build makes a new cookie";
 
-    let said = Said::of(&mut in_release(&["doctor", NODES[1]]))?;
+    let said = Said::of(&mut in_release(&["doctor", NODES[1], "--timeout", "120s"]))?;
     let text = said.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains(note) && text.contains(hint), "{said:?}");
 

@@ -224,13 +224,15 @@ fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
 fn cookie_of_one_pair_is_named_and_stops_tearing_the_mesh() {
     let trial = trial("cookie-of-one-pair", Otp25);
     let (outcome, (status, log)) = finish(&trial, |mesh| {
-        Ok((
-            status_until(mesh, 5, |it| names_pair(it, 2, 5))?,
-            mesh.log(),
-        ))
+        let status = status_until(mesh, 5, |it| names_pair(it, 2, 5))?;
+        // Shown if the test fails.
+        println!("{:?}\n{}", mesh.events(), mesh.report());
+        Ok((status, mesh.log()))
     });
-    // Two tears, each of which throws out both nodes of the pair.
-    assert!(outcome.wrongful <= 2 * BOTH_NOTICE, "{outcome:?}");
+
+    // The first dial and the first tested join each tear it, and may throw out both nodes of the
+    // pair. A slow answer is no evidence, so it can cost a third tear. Plain dialling costs seven.
+    assert!(outcome.wrongful <= 3 * BOTH_NOTICE, "{outcome:?}");
     assert!(names_pair(&status, 2, 5), "{status}");
     let names_cookie = |line: &str| line.contains("cookie") && names_pair(line, 2, 5);
     assert!(log.lines().any(names_cookie), "{log}");

@@ -70,8 +70,11 @@ fn joins_and_waits_for_global(release: &Release<'_>) -> Result<()> {
     dns.serve("internal", vec![record])?;
     b.resolve_with(&[dns.host().private().into()], &[])?;
 
+    // The silent member must keep its link however long the third node takes to boot.
+    let tick = ("ERL_AFLAGS", "-kernel net_ticktime 600");
+
     // The first node omits the child, so it dials no peer.
-    let first = release.start(&a, &[(CHILDREN, "[]")])?;
+    let first = release.start(&a, &[(CHILDREN, "[]"), tick])?;
     line(&first, "[info] trunkline: waiting for the child");
     line(&first, "init: peers []");
 
@@ -79,7 +82,7 @@ fn joins_and_waits_for_global(release: &Release<'_>) -> Result<()> {
         %{id: 1, start: {Agent, :start_link, [fn -> IO.inspect({Node.list(), Trunkline.status()}, label: "before") end]}},
         {Trunkline, query: System.get_env("DNS_CLUSTER_QUERY")}
     ]"#;
-    let second = release.start(&b, &[(CHILDREN, children), QUERY])?;
+    let second = release.start(&b, &[(CHILDREN, children), QUERY, tick])?;
     line(&second, "before: {[], {:error, :no_agent}}");
     line(&second, "peers [app@10.20.0.1], singleton on app@10.20.0.1");
     line(&second, "(dns), because the child {Trunkline, ...} says so");
@@ -87,7 +90,7 @@ fn joins_and_waits_for_global(release: &Release<'_>) -> Result<()> {
 
     // `global` lets no node join while a member is silent.
     second.signal(Signal::STOP);
-    let vars = [(CHILDREN, &*child_that_lists(&a)), ("AWAIT", "15000")];
+    let vars = [(CHILDREN, &*child_that_lists(&a)), ("AWAIT", "15000"), tick];
     let third = release.start(&c, &vars)?;
     let warning = line(&third, "after 15000 ms, the application starts anyway");
     assert!(warning.contains("global has not exchanged"), "{warning}");
