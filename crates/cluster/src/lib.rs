@@ -125,10 +125,11 @@ pub mod epmd {
     pub use crate::cluster::epmd::{Epmd, build_cx};
 }
 
-/// Notices of nodes that go on purpose. For Trunkline's own crates, and no part of the stable API.
+/// Notices of nodes that go on purpose or are dropped. For Trunkline's own crates, and no part of the stable API.
 #[doc(hidden)]
 pub mod planned {
     pub use crate::cluster::planned::{End, LATE, is_closed};
+    pub use crate::member::dropped::Dropped;
     pub use crate::member::exit::{Dump, Exit};
     pub use crate::member::notice::{Detail, Notice, Word};
 }

@@ -17,6 +17,7 @@ use trunkline_reconcile::{Attempt, Dial, Proof};
 use crate::beam::membership;
 use crate::beam::membership::is_stopping;
 use crate::joining::{Greeter, JoinTask, Joining, Local, Native, Programs, Seen, Steps, Turn};
+use crate::member::dropped::Dropped;
 use crate::member::notice::{Detail, Notice, send_from};
 use crate::member::{Board, Joins, Member, MemberError, MemberEvent, MemberEvents};
 use crate::remote::hidden_nodes::HiddenNodes;
@@ -191,11 +192,10 @@ async fn forward(
     events: mpsc::UnboundedSender<MemberEvent>,
 ) {
     let pass_on = |message| {
-        if let Message::Term(term) = message
-            && let Some(notice) = Notice::parse(&term)
-        {
-            events.send(MemberEvent::Notice(notice)).ok();
-        }
+        let Message::Term(term) = message else { return };
+        let notice = Notice::parse(&term).map(MemberEvent::Notice);
+        let event = notice.or_else(|| Dropped::parse(&term).map(MemberEvent::Dropped));
+        event.map(|event| events.send(event));
     };
 
     loop {
@@ -209,7 +209,7 @@ async fn forward(
         };
         let Some(event) = event else { return };
 
-        // The notice of a peer that stops came before the end of its link.
+        // The notice of a peer that stops, or of a drop, came before the end of its link.
         if matches!(event, NodeEvent::Down { .. }) {
             while let Ok(message) = agent.recv_timeout(Duration::ZERO).await {
                 pass_on(message);

@@ -81,6 +81,7 @@ mod events;
 pub mod global;
 mod ids;
 mod lifetime;
+mod link_state;
 mod lock;
 mod mailbox;
 mod membership;
@@ -110,6 +111,8 @@ pub use call::CallError;
 pub use connection::SendError;
 pub use establish::resolve::{Family, Resolve, SystemResolver};
 pub use events::{DownReason, NodeEvent, NodeEvents, NodeType};
+#[doc(hidden)]
+pub use link_state::LinkState;
 pub use mailbox::{MaxMailbox, Message, WhenFull};
 pub use membership::NodeKind;
 pub use node::{ConnectError, Connected, Node};

@@ -31,6 +31,11 @@ impl Engine {
                 false => &mut listing.missing,
             };
             names.insert(member.name().clone());
+
+            if member.info.address.is_some() || member.info.port.is_some() {
+                let dial = self.dial(member.name());
+                listing.dials.insert(dial.node.clone(), dial);
+            }
         }
         listing
     }

@@ -129,9 +129,12 @@ impl Agent {
             .unwrap_or_default()
     }
 
-    /// Moves its clock.
+    /// Moves its wall clock, which to the joiner looks like a pause.
     pub(crate) fn step_clock(&mut self, by: Duration, shared: &mut Shared) {
         self.ahead += by;
+        if !shared.otp.is_frozen(self.node) {
+            self.tell(Input::Paused, shared);
+        }
         self.settle(shared);
     }
 
@@ -277,6 +280,7 @@ impl Agent {
         if let Some(mode) = shared.rule.mode().filter(|_| shared.otp.keeps_whole()) {
             let mut joiner = JoinTask::new(self.node, self.life, shared);
             joiner.handle(Input::Mode(mode), shared);
+            joiner.handle(Input::DeadAfter(shared.dead_after), shared);
             let listing = self.engine.listing(self.now(shared));
             joiner.handle(Input::Listed(listing), shared);
             self.joiner = Some(joiner);
@@ -339,7 +343,7 @@ impl Agent {
                 self.engine.health(now, &topology, &target.node, Ok(()));
             }
             Action::Leave { topology } => {
-                shared.otp.leave(self.node);
+                shared.leave(self.node);
                 self.engine.leave_result(now, &topology, Ok(()));
             }
             Action::FindAgents { leaver, among } => {
@@ -352,7 +356,7 @@ impl Agent {
             }
             Action::AskLeave { peer } => {
                 if let Some(peer) = shared.number_of(&peer) {
-                    shared.otp.leave(peer);
+                    shared.leave(peer);
                 }
             }
             Action::Disconnect { peer } => {

@@ -121,6 +121,8 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
         scenario.source,
         scenario.seed,
     );
+    world.set_dead_after(scenario.dead_after);
+    world.set_late_knocks(scenario.has_late_knocks);
     let mut wrong = Vec::new();
     if world.run_until_whole(START).is_none() {
         wrong.push(format!("a cold start took longer than {START:?}"));

@@ -1,5 +1,4 @@
-//! Checks invariant B of ADR 14 at each disconnect. It reads the source's answers a second time,
-//! apart from the engine. No node here has a database, so that guard isn't checked.
+//! Which nodes have departed. It reads the source's answers a second time, apart from the engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,12 +9,6 @@ use trunkline_reconcile::{Config, OnRemoved};
 
 use crate::shared::Shared;
 
-/// The last knock begins 10 s after a departure, and takes 3 s at most.
-const KNOCKS: Duration = Duration::from_secs(13);
-
-/// The outcome of a knock arrives at most this long after its last packet.
-const OUTCOME: Duration = Duration::from_secs(3);
-
 /// A sampling source is distrusted for two minutes. The agent's clock may step by 5 s unnoticed.
 const DISTRUST: Duration = Duration::from_secs(115);
 
@@ -23,11 +16,14 @@ const DISTRUST: Duration = Duration::from_secs(115);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Departures {
     /// `on_removed = "keep"`.
-    keeps: bool,
-    /// How many answers must lack a node.
+    pub(crate) keeps: bool,
+    /// How many answers must lack a node until it is absent.
     misses: u32,
     nodes: BTreeMap<usize, Listed>,
+    /// Until then no node departs.
     distrusted_until: Instant,
+    /// Until then only an absent node departs.
+    skips_until: Instant,
     /// The agent was suspended since the last answer.
     is_paused: bool,
 }
@@ -36,7 +32,7 @@ pub(crate) struct Departures {
 struct Listed {
     misses: u32,
     missing: Option<Instant>,
-    departed: Option<Instant>,
+    has_departed: bool,
 }
 
 impl Departures {
@@ -53,12 +49,27 @@ impl Departures {
 
     /// The agent was suspended, or its clock has jumped. Misses count from the start again.
     pub(crate) fn pause(&mut self) {
-        (self.is_paused, self.distrusted_until) = (true, Instant::ZERO);
+        self.is_paused = true;
+        (self.distrusted_until, self.skips_until) = (Instant::ZERO, Instant::ZERO);
         for node in self.nodes.values_mut() {
             // `missing` stays: a link that ends during the pause has not stayed up.
             node.misses = 0;
-            node.departed = None;
+            node.has_departed = false;
         }
+    }
+
+    pub(crate) fn has_departed(&self, node: usize) -> bool {
+        self.nodes.get(&node).is_some_and(|it| it.has_departed)
+    }
+
+    /// Whether the source has ever listed this node.
+    pub(crate) fn knows(&self, node: usize) -> bool {
+        self.nodes.contains_key(&node)
+    }
+
+    /// Whether the last answer had every node that the source has ever listed.
+    pub(crate) fn lists_all(&self) -> bool {
+        self.nodes.values().all(|it| it.missing.is_none())
     }
 
     fn answered(
@@ -70,20 +81,32 @@ impl Departures {
         for node in listed {
             let before = self.nodes.insert(*node, Listed::default());
             let before = before.unwrap_or_default();
-            let counts = before.departed.is_some() || self.distrusted_until > now;
-            if self.misses > 1 && counts && before.missing.is_some_and(|at| stayed(*node, at)) {
-                self.distrusted_until = now + DISTRUST;
+            if self.misses > 1 && before.missing.is_some_and(|at| stayed(*node, at)) {
+                self.skipped(before, now);
             }
         }
         if std::mem::take(&mut self.is_paused) {
             return;
         }
+
         for (_, node) in self.nodes.iter_mut().filter(|(it, _)| !listed.contains(it)) {
             node.misses += 1;
             node.missing.get_or_insert(now);
-            if node.misses == self.misses && self.distrusted_until <= now {
-                node.departed = Some(now);
-            }
+            let is_due = node.misses == self.misses || node.misses == 1 && self.skips_until <= now;
+            node.has_departed |= is_due && self.distrusted_until <= now;
+        }
+    }
+
+    /// The source lists a node again that has lived all the time.
+    fn skipped(&mut self, node: Listed, now: Instant) {
+        let was_absent = node.has_departed && node.misses >= self.misses;
+        let is_distrusted = was_absent || self.distrusted_until > now;
+        self.skips_until = now + DISTRUST;
+        if is_distrusted {
+            self.distrusted_until = now + DISTRUST;
+        }
+        for node in self.nodes.values_mut() {
+            node.has_departed &= !is_distrusted && node.misses >= self.misses;
         }
     }
 }
@@ -105,41 +128,5 @@ impl Shared {
             departures.answered(&listed.collect(), stayed, self.now);
         }
         self.truth.departures[node] = departures;
-    }
-
-    /// The agent of `node` disconnects `peer`.
-    pub(crate) fn check_drop(&mut self, node: usize, peer: usize) {
-        if let Some(guard) = self.guard_against_drop(node, peer) {
-            self.breach(node, &format!("drops node {peer} although {guard}"));
-        }
-    }
-
-    fn guard_against_drop(&self, node: usize, peer: usize) -> Option<&'static str> {
-        let departures = &self.truth.departures[node];
-        let is_within = |at: Instant, span| self.now.saturating_since(at) <= span;
-        if departures.keeps {
-            return Some("it should keep unlisted nodes");
-        }
-        let departed = departures.nodes.get(&peer).and_then(|it| it.departed);
-        if !departed.is_some_and(|at| is_within(at, KNOCKS)) {
-            return Some("that node has not just departed");
-        }
-        let knock = self.truth.knocks.get(&(node, peer));
-        let Some(knock) = knock.filter(|it| is_within(it.at, OUTCOME)) else {
-            return Some("it has not knocked");
-        };
-        if knock.is_reached {
-            return Some("that node is reached");
-        }
-        let stays = |it: &usize| {
-            departures
-                .nodes
-                .get(it)
-                .is_some_and(|it| it.departed.is_none())
-        };
-        let members = Vec::from_iter(self.otp.links(node).filter(stays));
-        let is_cut_off =
-            !members.is_empty() && !members.iter().any(|it| knock.answering.contains(it));
-        is_cut_off.then_some("no listed member answers")
     }
 }

@@ -53,6 +53,8 @@ pub enum Fault {
     Overload(Vec<usize>),
     /// The node ends, and starts again when the fault ends.
     Restart(usize),
+    /// The application calls `global:disconnect/0` once.
+    Leave(usize),
     /// The agent of the node ends and starts again at once, and once more when the fault ends.
     AgentRestart(usize),
     /// Node and agent are frozen.
@@ -163,6 +165,7 @@ impl Cluster for Otp {
             Fault::Guard(from, to) => self.set_guarded(*from, *to, true),
             Fault::Delay(node, by) => self.delay(*node, *by),
             Fault::Restart(node) | Fault::Retirement(node) => self.kill(*node),
+            Fault::Leave(node) => self.leave(*node),
             Fault::Freeze(node) => self.freeze(*node),
             Fault::Busy(node) => self.set_busy(*node, true),
             Fault::Handshake(one, other) => self.set_mismatched(*one, *other, true),

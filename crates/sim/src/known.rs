@@ -9,22 +9,6 @@ use crate::world::Rule;
 /// Each of these is too rare or too cheap to deserve another rule in the agent.
 pub const KNOWN: &[Known] = &[
     Known {
-        subject: Subject::Seed(4532),
-        rules: &[Rule::Auto],
-        miss: "although no listed member answers",
-        ceiling: None,
-        reason: "An agent is cut off together with an unlisted node that has reconnected. It takes \
-                 that node for a member, and so drops another unlisted node.",
-    },
-    Known {
-        subject: Subject::Seed(7441),
-        rules: &[Rule::Auto],
-        miss: "links more than plain dialling",
-        ceiling: Some(20.0),
-        reason: "The cost of dropping: a node is cut off for 4 s just after it left the list, and \
-                 a partition follows the drop.",
-    },
-    Known {
         subject: Subject::Seed(8238),
         rules: &[Rule::Auto],
         miss: "peers out",
@@ -33,35 +17,12 @@ pub const KNOWN: &[Known] = &[
                  faults cost about as much with libcluster.",
     },
     Known {
-        subject: Subject::Seed(9607),
-        rules: &Rule::JOINS,
-        miss: "links more than plain dialling",
-        ceiling: Some(6.0),
-        reason: "The cost of dropping: a node is cut off for 9 s just as it leaves one agent's \
-                 list. With samples plain dialling disconnects no node.",
-    },
-    Known {
         subject: Subject::Row(Trouble::Laptop, Source::Samples),
         rules: &[Rule::Auto],
         miss: "nodedowns",
         ceiling: None,
         reason: "The laptop makes `global` cut links again after each repair, with or without \
                  agents. Agents have 2 % more nodedowns.",
-    },
-    Known {
-        subject: Subject::Row(Trouble::Blip, Source::Samples),
-        rules: &Rule::JOINS,
-        miss: "nodedowns",
-        ceiling: None,
-        reason: "The cost of dropping, 0.1 nodedowns a case: samples can omit a node just before \
-                 its blip. With samples plain dialling disconnects no node.",
-    },
-    Known {
-        subject: Subject::Row(Trouble::Blip, Source::Samples),
-        rules: &Rule::JOINS,
-        miss: "apart",
-        ceiling: None,
-        reason: "A node that was dropped in its blip is out for up to 1.5 s. The row has no margin.",
     },
 ];
 
@@ -96,6 +57,8 @@ impl Known {
 pub enum Subject {
     /// The random scenario with this seed.
     Seed(u64),
+    /// The outage with this seed.
+    Outage(u64),
     /// The case with this seed.
     Case(u64),
     /// A row of the yardstick, summed over all its cases in a whole run.

@@ -11,7 +11,7 @@
 //! | `fault`, `source` | the faults, as values, and the kinds of source |
 //! | `world`, `shared` | the cluster: its clock, its nodes and their agents |
 //! | `agent`, `modelled_io` | one agent: the real engine and the real `Joiner`, with modelled I/O |
-//! | `modelled_io/invariants`, `departures`, `truth` | check invariants A and B against what really happened |
+//! | `modelled_io/invariants`, `drops`, `departures`, `truth` | check invariants A and B against what really happened |
 //! | `plain` | plain dialling: what libcluster or dns_cluster does in place of an agent |
 //! | `otp`, `network` | the model of OTP nodes and of the paths between them |
 //! | `schedule`, `chance`, `names` | events by time, randomness from a seed, node names by number |
@@ -20,6 +20,7 @@ mod agent;
 mod chance;
 mod check;
 mod departures;
+mod drops;
 mod fault;
 mod known;
 mod meter;

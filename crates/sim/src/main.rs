@@ -8,23 +8,26 @@ use std::thread;
 use std::time::Duration;
 
 use trunkline_sim::{
-    Case, Comparison, Excess, KNOWN, Rule, Scenario, Source, Subject, TimedFault, Trouble, Verdict,
-    check, trace,
+    Case, Comparison, Excess, KNOWN, Outcome, Rule, Scenario, Source, Subject, TimedFault, Trouble,
+    Verdict, check, trace,
 };
 
-const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|cases] [--seed S] [--case S] \
-                     [--rule auto|tested|redial|plain]";
+const USAGE: &str = "usage: cargo xtask sim [--seeds N] [--only scenarios|outages|cases] [--seed S] \
+                     [--outage S] [--case S] [--rule auto|tested|redial|plain]";
 
 /// The seeds of a whole run.
 const SEEDS: u64 = 10_000;
 
+/// A run plays one outage for this many seeds.
+const SEEDS_PER_OUTAGE: u64 = 5;
+
 fn main() -> ExitCode {
     let mut seeds = SEEDS;
     let mut seed = None;
+    let mut outage = None;
     let mut case = None;
     let mut rule = None;
-    let mut scenarios = true;
-    let mut cases = true;
+    let mut only = None;
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
         let value = args.next().unwrap_or_default();
@@ -32,8 +35,8 @@ fn main() -> ExitCode {
             ("--seeds", _, Ok(number)) => seeds = number,
             ("--seed", _, Ok(number)) => seed = Some(number),
             ("--case", _, Ok(number)) => case = Some(number),
-            ("--only", "scenarios", _) => cases = false,
-            ("--only", "cases", _) => scenarios = false,
+            ("--outage", _, Ok(number)) => outage = Some(number),
+            ("--only", "scenarios" | "outages" | "cases", _) => only = Some(value),
             ("--rule", "auto", _) => rule = Some(Rule::Auto),
             ("--rule", "tested", _) => rule = Some(Rule::Tested),
             ("--rule", "redial", _) => rule = Some(Rule::Redial),
@@ -48,10 +51,16 @@ fn main() -> ExitCode {
     let mut passed = true;
     for rule in rule.map_or_else(|| Rule::JOINS.to_vec(), |rule| vec![rule]) {
         println!("\n# {rule:?}\n");
-        passed &= match (seed, case) {
-            (Some(seed), _) => show_scenario(&scenario(seed, rule)),
-            (_, Some(seed)) => show_case(&Case::random(seed), rule),
-            _ => (!scenarios || play_scenarios(seeds, rule)) & (!cases || play_cases(seeds, rule)),
+        let skips = |part| only.as_ref().is_some_and(|only| only != part);
+        passed &= match (seed, outage, case) {
+            (Some(seed), ..) => show_scenario(&scenario(seed, rule)),
+            (_, Some(seed), _) => show_outage(seed, rule),
+            (.., Some(seed)) => show_case(&Case::random(seed), rule),
+            _ => {
+                (skips("scenarios") || play_scenarios(seeds, rule))
+                    & (skips("outages") || play_outages(seeds / SEEDS_PER_OUTAGE, rule))
+                    & (skips("cases") || play_cases(seeds, rule))
+            }
         };
     }
 
@@ -66,6 +75,13 @@ fn scenario(seed: u64, rule: Rule) -> Scenario {
     Scenario {
         rule,
         ..Scenario::random(seed)
+    }
+}
+
+fn outage(seed: u64, rule: Rule) -> Scenario {
+    Scenario {
+        rule,
+        ..Scenario::outage(seed)
     }
 }
 
@@ -90,15 +106,29 @@ fn scenario_passes(seed: u64, rule: Rule, mut misses: Vec<String>, excess: Optio
 
 /// Plays one scenario and prints all its events.
 fn show_scenario(scenario: &Scenario) -> bool {
-    println!("{:?}, {:?}", scenario.otp, scenario.source);
+    let outcome = show_trace(scenario);
+    let excess = outcome.excess(scenario);
+    scenario_passes(scenario.seed, scenario.rule, outcome.wrong, excess)
+}
+
+/// The same for an outage.
+fn show_outage(seed: u64, rule: Rule) -> bool {
+    let outcome = show_trace(&outage(seed, rule));
+    passes(Subject::Outage(seed), rule, &outcome.wrong)
+}
+
+fn show_trace(scenario: &Scenario) -> Outcome {
+    println!(
+        "{:?}, {:?}, dead_after: {:?}, late knocks: {}",
+        scenario.otp, scenario.source, scenario.dead_after, scenario.has_late_knocks
+    );
     let outcome = trace(scenario);
     show(&scenario.faults, &outcome.history);
     let whole = outcome.whole_after;
     let losses = outcome.losses;
     let alone = outcome.losses_alone;
     println!("whole after {whole:?}, {losses} losses, {alone} without agents");
-    let excess = outcome.excess(scenario);
-    scenario_passes(scenario.seed, scenario.rule, outcome.wrong, excess)
+    outcome
 }
 
 /// Plays one case and prints all its events.
@@ -153,6 +183,19 @@ fn play_scenarios(seeds: u64, rule: Rule) -> bool {
         "{seeds} seeds, {failed} failed · {costly} cost more links than without agents, and {beaten} of them more than \
          plain dialling in one run · whole {slowest:?} after the last fault at the latest"
     );
+    failed == 0
+}
+
+/// Plays faults that are aimed at the watch. Drops cost links there, so only the rules are checked.
+fn play_outages(seeds: u64, rule: Rule) -> bool {
+    let mut failed = 0;
+    let mut costly = 0;
+    for (seed, outcome) in play_all(0..seeds, |seed| check(&outage(seed, rule))) {
+        costly += u64::from(outcome.as_ref().is_some_and(|it| !it.is_free()));
+        let wrong = outcome.map_or_else(|| vec!["panicked".to_owned()], |it| it.wrong);
+        failed += u64::from(!passes(Subject::Outage(seed), rule, &wrong));
+    }
+    println!("{seeds} outages, {failed} failed · {costly} cost more links than without agents");
     failed == 0
 }
 

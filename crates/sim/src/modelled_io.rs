@@ -2,12 +2,13 @@
 
 mod invariants;
 mod programs;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Outcome, Output};
+use trunkline_reconcile::healing::joiner::{Answer, Input, Job, Joiner, Knock, Outcome, Output};
 use trunkline_reconcile::healing::{Ask, Path};
 
 use crate::agent::Wake;
@@ -16,6 +17,7 @@ use crate::shared::Shared;
 use crate::world::Line;
 use invariants::Waits;
 use programs::{DIAL_LIMIT, Progress, QUICK, relay};
+use watch::Knocks;
 
 pub(crate) use programs::Claim;
 
@@ -50,11 +52,23 @@ pub(crate) enum Done {
     Input(Box<Input>),
     /// The job with this number, which began then, goes on.
     Job(u64, Box<Job>, Instant),
+    /// The same for the knocks of a step.
+    Knocks(u64, Box<Knocks>),
+    /// The timer that was set to this time fires, unless an earlier one has replaced it.
+    Timer(Instant),
     /// The time limit of these dials is over.
     Dialled(u64),
     /// This peer greeted then. Invariant A is checked.
     Waits(NodeName, Instant),
 }
+
+/// With late knocks, one in this many results of the watch is late: of the steps in which each link
+/// has answered, and of the others.
+const LATE_IDLE: usize = 100;
+const LATE_OTHERS: usize = 8;
+
+/// A result is late by up to this. Beyond two seconds any knock looks like a pause to the joiner.
+const LATEST: Duration = Duration::from_millis(2500);
 
 impl JoinTask {
     pub(crate) fn new(node: usize, life: u64, shared: &mut Shared) -> Self {
@@ -76,14 +90,14 @@ impl JoinTask {
         self.watch_queue(shared.now);
         match &input {
             Input::Greeted(peer) => self.watch(peer, shared),
-            Input::Done(..) => shared.note(self.node, || format!("{input:?}")),
-            Input::Timeout => self.timer = None,
+            Input::Done(_, Outcome::Knocked(all)) if all.values().all(|it| *it == Knock::Link) => {}
+            Input::Done(..) | Input::Paused => shared.note(self.node, || format!("{input:?}")),
             _ => {}
         }
 
         self.joiner.handle(shared.now, (shared.falsify)(input));
         while let Some(output) = self.joiner.poll_output() {
-            if !matches!(output, Output::Event(_) | Output::HangUp(_)) {
+            if is_traced(&output) {
                 shared.note(self.node, || format!("{output:?}"));
             }
             match output {
@@ -94,7 +108,7 @@ impl JoinTask {
                 }
                 Output::HangUp(peer) => shared.disconnect_agent(self.node, &peer),
                 Output::Event(event) => shared.say(self.node, Line::Healing(event)),
-                Output::Dropped(_) | Output::Visitor(..) => {}
+                Output::Left | Output::Visitor(..) => {}
             }
         }
 
@@ -109,8 +123,7 @@ impl JoinTask {
         let due = self.joiner.poll_timeout().map(|due| due.max(shared.now));
         if let Some(due) = due.filter(|due| self.timer.is_none_or(|timer| *due < timer)) {
             self.timer = Some(due);
-            let timeout = Done::Input(Box::new(Input::Timeout));
-            self.wake(due.saturating_since(shared.now), timeout, shared);
+            self.wake(due.saturating_since(shared.now), Done::Timer(due), shared);
         }
     }
 
@@ -123,6 +136,12 @@ impl JoinTask {
             _ if number != self.number => {}
             Done::Input(input) => self.handle(*input, shared),
             Done::Job(number, job, began) => self.run(number, *job, began, shared),
+            Done::Knocks(number, knocks) => self.knock(number, knocks, shared),
+            Done::Timer(due) => {
+                if self.timer.take_if(|timer| *timer == due).is_some() {
+                    self.handle(Input::Timeout, shared);
+                }
+            }
             Done::Dialled(dials) => {
                 if let Some(Dials { job, .. }) = self.dials.remove(&dials) {
                     self.handle(Input::Done(job, Outcome::Reached(None)), shared);
@@ -136,14 +155,45 @@ impl JoinTask {
         if let Job::Ask(Ask::Dial { via, from, to }) = job {
             return self.dial(number, [via, from], &to, shared);
         }
-        let age = shared.now.saturating_since(began);
-        let (wait, done) = match programs::run(self.node, &job, age, shared) {
-            Progress::Done(took, outcome) => {
-                (took, Done::Input(Box::new(Input::Done(number, outcome))))
+        if let Job::Knock {
+            nodes,
+            missed,
+            witnesses,
+        } = &job
+        {
+            let knocks = Knocks::new(nodes, missed, witnesses, shared);
+            return self.knock(number, Box::new(knocks), shared);
+        }
+        match programs::run(self.node, &job, began, shared) {
+            Progress::Done(took, outcome) => self.finish(number, took, outcome, shared),
+            Progress::Again(wait) => {
+                self.wake(wait, Done::Job(number, Box::new(job), began), shared)
             }
-            Progress::Again(wait) => (wait, Done::Job(number, Box::new(job), began)),
+        }
+    }
+
+    fn knock(&self, number: u64, mut knocks: Box<Knocks>, shared: &mut Shared) {
+        match knocks.go_on(self.node, shared) {
+            Progress::Done(took, outcome) => self.finish(number, took, outcome, shared),
+            Progress::Again(wait) => self.wake(wait, Done::Knocks(number, knocks), shared),
+        }
+    }
+
+    /// The outcome of a job arrives after `took`. One of the watch may be late.
+    fn finish(&self, number: u64, mut took: Duration, outcome: Outcome, shared: &mut Shared) {
+        let once_in = match &outcome {
+            Outcome::Knocked(all) if all.values().all(|it| *it == Knock::Link) => LATE_IDLE,
+            Outcome::Knocked(_) | Outcome::PeerLinks(_) | Outcome::Creation(_) => LATE_OTHERS,
+            _ => 0,
         };
-        self.wake(wait, done, shared);
+        let chance = shared.chance;
+        let question = |part| [self.number, number, part];
+        if shared.is_late && once_in > 0 && chance.below(once_in, &question(9)) == 0 {
+            took += chance.between(Duration::ZERO, LATEST, &question(10));
+        }
+
+        let done = Done::Input(Box::new(Input::Done(number, outcome)));
+        self.wake(took, done, shared);
     }
 
     /// Makes a node dial others.
@@ -200,5 +250,14 @@ impl JoinTask {
     fn wake(&self, wait: Duration, done: Done, shared: &mut Shared) {
         let wake = Wake::Joiner(self.number, done);
         shared.wake(self.node, self.life, wait, wake);
+    }
+}
+
+/// Whether a trace shows this output. The steps without a miss would fill it.
+fn is_traced(output: &Output) -> bool {
+    match output {
+        Output::Start(_, Job::Knock { missed, .. }) => !missed.is_empty(),
+        Output::Event(_) | Output::HangUp(_) => false,
+        _ => true,
     }
 }

@@ -21,6 +21,10 @@ pub struct Scenario {
     pub config: Config,
     /// How the agents connect the nodes.
     pub rule: Rule,
+    /// Their `dead_after`.
+    pub dead_after: Option<Duration>,
+    /// Some results of the watch reach their agent late.
+    pub has_late_knocks: bool,
     /// What the agents ask.
     pub source: Source,
     /// The faults, once the mesh is complete.
@@ -52,7 +56,29 @@ impl Scenario {
             config,
             rule: Rule::Auto,
             source: Source::ALL[random.from(0, Source::ALL.len() - 1)],
+            dead_after: None,
+            has_late_knocks: random.once_in(2),
             faults,
+        }
+    }
+
+    /// Some hosts are cut off or paused for about as long as the watch needs, and other faults come
+    /// meanwhile. Two in three clusters have `dead_after`, which plain dialling has no match for.
+    pub fn outage(seed: u64) -> Self {
+        let mut random = Generator::new(seed);
+        let nodes = random.from(2, 7);
+        let dead_after = [2, 5, 10].map(Duration::from_secs)[random.from(0, 2)];
+        let mut otp = OtpConfig::new(nodes);
+        otp.traffic = (!random.once_in(4)).then_some(Duration::from_secs(1));
+        Self {
+            seed,
+            otp,
+            config: Config::default(),
+            rule: Rule::Auto,
+            source: Source::ALL[random.from(0, Source::ALL.len() - 1)],
+            dead_after: (!random.once_in(3)).then_some(dead_after),
+            has_late_knocks: random.once_in(2),
+            faults: random.outage(nodes),
         }
     }
 
@@ -73,6 +99,8 @@ impl Scenario {
             config: Config::default(),
             rule: Rule::Auto,
             source: Source::Api,
+            dead_after: None,
+            has_late_knocks: false,
             faults: vec![TimedFault {
                 begins,
                 lasts,
@@ -113,6 +141,48 @@ impl Generator {
             fault: Fault::Partition(vec![node]),
         };
         [first, blip]
+    }
+
+    fn outage(&mut self, nodes: usize) -> Vec<TimedFault> {
+        let timed = |begins, lasts, fault| TimedFault {
+            begins,
+            lasts,
+            fault,
+        };
+        let (begins, lasts) = (self.seconds(0, 15), self.seconds(1, 30));
+        let side = match self.once_in(3) {
+            true => self.some(nodes),
+            false => vec![self.from(0, nodes - 1)],
+        };
+
+        let mut faults = Vec::new();
+        if self.once_in(2) {
+            let unlisted = Fault::Source(Answers::Without(side.clone()));
+            faults.push(timed(self.seconds(0, 15), self.seconds(5, 45), unlisted));
+        }
+        if self.once_in(4) {
+            // The machine is paused, and its network returns a little after it.
+            let paused = lasts.saturating_sub(self.seconds(0, 2));
+            faults.push(timed(begins, paused, Fault::Freeze(side[0])));
+        }
+        faults.push(timed(begins, lasts, Fault::Partition(side)));
+
+        for _ in 0..self.from(0, 2) {
+            let (one, other) = self.pair(nodes);
+            let fault = match self.from(1, 8) {
+                1 => Fault::Restart(one),
+                2 => Fault::Leave(one),
+                3 => Fault::Freeze(one),
+                4 => Fault::Busy(one),
+                5 => Fault::Overload(self.some(nodes)),
+                6 => Fault::Partition(vec![one]),
+                7 => Fault::Guard(one, other),
+                _ => Fault::Broken(vec![(one, other)]),
+            };
+            let begins = begins + self.seconds(0, lasts.as_secs() as usize);
+            faults.push(timed(begins, self.seconds(1, 15), fault));
+        }
+        faults
     }
 
     fn fault(&mut self, nodes: usize) -> Fault {

@@ -29,6 +29,10 @@ pub(crate) struct Shared {
     /// The time between two requests of one agent to the source.
     pub(crate) interval: Duration,
     pub(crate) rule: Rule,
+    /// The setting of all agents.
+    pub(crate) dead_after: Option<Duration>,
+    /// Some results of the watch reach their agent late.
+    pub(crate) is_late: bool,
     /// Whether a correct source lists each node.
     pub(crate) listed: Vec<bool>,
     pub(crate) has_agent: Vec<bool>,
@@ -68,6 +72,8 @@ impl Shared {
             wakes: Schedule::new(),
             interval: Duration::from_secs(5),
             rule,
+            dead_after: None,
+            is_late: false,
             listed: (0..otp.len()).map(|node| otp.is_alive(node)).collect(),
             has_agent: vec![false; otp.len()],
             said: Vec::new(),

@@ -275,7 +275,7 @@ impl Builder {
         }
     }
 
-    /// The blip comes when the knocks at a departed member are over.
+    /// The blip comes when a departed member has answered, and so counts as draining.
     fn blip(&mut self, begins: Duration, member: usize) {
         let (node, unlisting) = if self.random.once_in(2) {
             let unlisted = self.spare();

@@ -1,10 +1,11 @@
 //! What really happened, recorded apart from the agents. The invariants are checked against it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use trunkline_proto::Instant;
 
 use crate::departures::Departures;
+use crate::drops::Drops;
 
 /// The facts that the model of OTP doesn't keep.
 #[derive(Clone, Debug)]
@@ -17,18 +18,8 @@ pub(crate) struct Truth {
     pub(crate) resumed: Vec<Instant>,
     /// What the source has told the agent of each node.
     pub(crate) departures: Vec<Departures>,
-    /// The last knock of the first node at the second.
-    pub(crate) knocks: BTreeMap<(usize, usize), Knock>,
-}
-
-/// The network at the last packet of a knock. A path may return after that.
-#[derive(Clone, Debug)]
-pub(crate) struct Knock {
-    pub(crate) at: Instant,
-    /// The knocking node or a member that answers it reaches the departed node.
-    pub(crate) is_reached: bool,
-    /// The members that answer the knocking node.
-    pub(crate) answering: BTreeSet<usize>,
+    /// What the knocks have met, and which node has dropped which.
+    pub(crate) drops: Drops,
 }
 
 impl Truth {
@@ -38,7 +29,7 @@ impl Truth {
             changed: BTreeMap::new(),
             resumed: vec![Instant::ZERO; nodes],
             departures: vec![Departures::default(); nodes],
-            knocks: BTreeMap::new(),
+            drops: Drops::new(nodes),
         }
     }
 

@@ -134,6 +134,16 @@ impl World {
         self.shared.interval = interval;
     }
 
+    /// Sets `dead_after` for the agents that attach from now on.
+    pub fn set_dead_after(&mut self, after: Option<Duration>) {
+        self.shared.dead_after = after;
+    }
+
+    /// Sets whether some results of the watch reach their agent late.
+    pub fn set_late_knocks(&mut self, is_late: bool) {
+        self.shared.is_late = is_late;
+    }
+
     /// Changes each input of the joiners from now on, to show that the checks notice a faulty
     /// agent.
     pub fn falsify_inputs(&mut self, falsify: fn(Input) -> Input) {
@@ -240,6 +250,7 @@ impl World {
                 return;
             }
             for report in &reports {
+                self.shared.truth.drops.note(*report);
                 if let What::Up(peer) | What::Down(peer, _) = report.what {
                     self.shared.truth.link_changes(report.node, peer, report.at);
                 }
@@ -309,7 +320,10 @@ impl Cluster for World {
     }
 
     fn begin(&mut self, fault: &Fault) {
-        self.shared.otp.begin(fault);
+        match *fault {
+            Fault::Leave(node) => self.shared.leave(node),
+            _ => self.shared.otp.begin(fault),
+        }
         self.report_to_agents();
 
         let is_plain = self.shared.rule == Rule::Plain;

@@ -175,6 +175,7 @@ impl LinkChanges<'_> {
             Some(Seen::Down(peer, why)) => MemberEvent::LinkDown(peer, why),
             Some(Seen::Membership(membership)) => MemberEvent::Membership(membership),
             Some(Seen::Notice(notice)) => return say(self.events, MemberEvent::Notice(notice)),
+            Some(Seen::Dropped(it)) => return say(self.events, MemberEvent::Dropped(it)),
             Some(Seen::Watching) | None => return,
         };
         // Hidden nodes take no part in `global`. One that comes and goes must not delay a join.

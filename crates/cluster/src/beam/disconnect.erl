@@ -3,14 +3,10 @@
 %% `net_kernel` waits for the link's owner to end. On a full TLS link the owner waits for the TLS process, which waits for the socket.
 %% `net_kernel` then sends no ticks, and healthy links time out. So the program first kills a socket that has unsent data. Other links
 %% end with the usual reason `disconnect`.
-%%
-%% The controller of a TLS link is a process, and its socket belongs to a sibling under the same supervisor.
 try
     {_, Id} = lists:keyfind(Node, 1, erlang:system_info(dist_ctrl)),
     {tls_sender, _, _} = proc_lib:translate_initial_call(Id),
-    {_, Parent} = process_info(Id, parent),
-    [{_, Links}, {_, Top}] = process_info(Parent, [links, parent]),
-    [Port] = [Link || Child <- Links -- [Id, Top], Link <- element(2, process_info(Child, links)), is_port(Link)],
+    Port = Socket(Id),
     erlang:port_info(Port, queue_size) =:= {queue_size, 0} orelse exit(Port, kill)
 catch _:_ -> none
 end,

@@ -8,11 +8,6 @@ use trunkline_reconcile::Event;
 
 use crate::member::exit::Exit;
 
-/// Why the agent drops a peer. `trunkline events` matches the words up to "the list", also in the
-/// records of other agents.
-pub(crate) const WHY_DROPPED: &str =
-    "it has left the list, and neither it nor its host answers any member";
-
 /// A change. `Display` is the line in the log: `what · where · what to do`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

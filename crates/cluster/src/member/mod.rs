@@ -1,6 +1,7 @@
 //! A node of the cluster that the engine controls, wherever it runs.
 
 mod board;
+pub(crate) mod dropped;
 pub(crate) mod exit;
 pub(crate) mod notice;
 
@@ -17,6 +18,7 @@ use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
 
 pub(crate) use self::board::Board;
 pub use self::board::Joins;
+use self::dropped::Dropped;
 use self::notice::Notice;
 
 /// A node whose links the engine maintains: an attached BEAM node, or a Rust node of our own.
@@ -176,9 +178,9 @@ pub enum MemberEvent {
     /// The member has no link, although this peer answers.
     #[doc(hidden)]
     KeptOut(NodeName, Reason),
-    /// The member is about to end its link to this dead peer, which has left the list.
+    /// The member is about to end its link to a dead peer.
     #[doc(hidden)]
-    Dropped(NodeName),
+    Dropped(Dropped),
     /// The member or a peer says what it is about to do.
     #[doc(hidden)]
     Notice(Notice),

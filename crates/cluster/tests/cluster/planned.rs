@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
-use trunkline::planned::{Detail, End, Exit, Notice, Word};
+use trunkline::planned::{Detail, Dropped, End, Exit, Notice, Word};
 use trunkline::{ClusterEvent, MemberEvent};
 use trunkline_proto::{Reason, Step};
 use trunkline_reconcile::Membership;
+use trunkline_reconcile::healing::joiner::Verdict;
 
 use crate::logs::Logs;
 use crate::pretend::{Stage, name, until};
@@ -95,7 +96,7 @@ async fn peer_that_comes_back_is_never_a_warning_and_its_next_crash_is() {
 
 #[tokio::test(start_paused = true)]
 async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
-    let cause = "it has left the list, and neither it nor its host answers any member";
+    let cause = "it has left the list, and neither it nor its host answers any member; the host has been silent for 2 s";
     let lost = "connection lost: disconnect · a@h";
     for (dropped, seconds_before, expected) in [
         ("a@h", 0, format!("{lost} · dropped: {cause}")),
@@ -104,7 +105,16 @@ async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
     ] {
         let logs = Logs::start();
         let mut scene = Scene::whole().await;
-        scene.stage.tell(MemberEvent::Dropped(name(dropped)));
+        let verdict = Verdict {
+            is_listed: false,
+            silent_for: Duration::from_secs(2),
+        };
+        // Two agents reach the same verdict.
+        for peer in [name(dropped), name(dropped)] {
+            scene
+                .stage
+                .tell(MemberEvent::Dropped(Dropped { peer, verdict }));
+        }
         sleep(Duration::from_secs(seconds_before)).await;
         scene.goes("a@h", "disconnect");
 
@@ -115,7 +125,7 @@ async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
         let events = std::iter::from_fn(|| scene.events.try_recv().ok());
         let said = Vec::from_iter(events.map(|event| event.to_string()));
         let note = format!("disconnected {dropped}: {cause} · me@h");
-        assert!(said.contains(&note), "{said:?}");
+        assert_eq!(said.iter().filter(|it| **it == note).count(), 1, "{said:?}");
         assert!(said.contains(&lost.to_owned()), "{said:?}");
         scene.stage.cluster.shutdown().await;
     }

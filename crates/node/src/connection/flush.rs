@@ -59,6 +59,10 @@ impl Output {
         stream
     }
 
+    pub(super) fn stream(&self) -> Option<Arc<WriteHalf>> {
+        self.lock().stream.clone()
+    }
+
     /// Drops the stream and the current portion.
     pub(super) fn close(&self) {
         let mut state = self.lock();

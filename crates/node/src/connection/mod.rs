@@ -33,7 +33,7 @@ pub(crate) use self::run::Receive;
 use crate::budget::{Account, Budget};
 use crate::events::DownReason;
 use crate::message_limits::MessageLimits;
-use crate::transport::Transport;
+use crate::transport::{Transport, WriteHalf};
 use crate::wakers::Wakers;
 
 /// After a write error the reader goes on for at most 10 seconds.
@@ -129,6 +129,11 @@ impl Connection {
 
     fn socket(&self) -> std::sync::MutexGuard<'_, Option<(Transport, BytesMut)>> {
         self.socket.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The writing half, while the connection's task runs.
+    pub(crate) fn stream(&self) -> Option<Arc<WriteHalf>> {
+        self.output.stream()
     }
 
     // ---- what the peer can do ----

@@ -66,6 +66,9 @@ pub struct Listing {
     /// The linked nodes that have left all lists. Empty with `keep`. No part of the stable API.
     #[doc(hidden)]
     pub departed: BTreeSet<NodeName>,
+    /// The peers for which a source gave an address or a port. No part of the stable API.
+    #[doc(hidden)]
+    pub dials: BTreeMap<NodeName, crate::Dial>,
 }
 
 impl Listing {

@@ -105,10 +105,35 @@ fn no_node_departs_with_keep() {
 }
 
 #[test]
-fn sample_needs_three_answers() {
+fn first_sample_that_lacks_a_node_is_a_departure() {
     let mut world = fleet(Kind::Sampling, Config::default());
-    let answers = [(); 3].map(|()| after(&mut world, &[1, 2, 3, 4]));
-    assert_eq!(answers, [vec![], vec![], vec![5]]);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
+}
+
+#[test]
+fn sample_needs_three_answers_for_two_minutes_after_it_has_skipped_a_living_node() {
+    for (wait, expected) in [(90, [false, false, true]), (120, [true; 3])] {
+        let mut world = fleet(Kind::Sampling, Config::default());
+        skip(&mut world, 1);
+        world.run(wait);
+        let answers = [(); 3].map(|()| after(&mut world, &[1, 2, 3, 4]) == [5]);
+        assert_eq!(answers, expected, "{wait}");
+    }
+}
+
+#[test]
+fn skip_takes_back_the_departure_of_a_node_that_is_not_absent_yet() {
+    let mut world = fleet(Kind::Sampling, Config::default());
+    assert_eq!(after(&mut world, &[1, 2, 3]), [4, 5]);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), []);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
+}
+
+#[test]
+fn complete_answer_is_a_departure_also_after_a_skip() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    skip(&mut world, 3);
+    assert_eq!(after(&mut world, &[1, 2, 3, 4]), [5]);
 }
 
 /// Node 4 is missing from this many answers, and is then listed again.

@@ -2,7 +2,7 @@
 //!
 //! `crates/sim` checks both in every scenario.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName, Reason};
@@ -12,6 +12,8 @@ use trunkline_reconcile::healing::{Ask, Listing, Path, View};
 use crate::world::node;
 
 mod auto;
+mod stale_links;
+mod watch;
 
 fn nodes(numbers: &[u8]) -> BTreeSet<NodeName> {
     numbers.iter().copied().map(node).collect()
@@ -93,14 +95,6 @@ impl Agent {
 
     fn dials(&self, peer: u8) -> Vec<u64> {
         self.when(|it| matches!(it, Output::Answer(to, Answer::Dial) if *to == node(peer)))
-    }
-
-    fn knocks(&self) -> Vec<u64> {
-        self.when(|it| matches!(it, Output::Start(_, Job::Knock { .. })))
-    }
-
-    fn drops(&self) -> Vec<u64> {
-        self.when(|it| matches!(it, Output::Start(_, Job::Disconnect(_))))
     }
 }
 
@@ -236,137 +230,6 @@ fn broken_path_to_a_visitor_is_reported_and_holds_no_join_back() {
     assert!(agent.joiner.healing().found().is_empty());
     agent.tell(Input::Up(node(9)));
     assert_eq!(agent.joiner.broken(), [].into());
-}
-
-/// Answers knocks: these nodes answer, and say whether they keep the departed node.
-fn knock(keeps: &[(u8, bool)]) -> impl Fn(&Job) -> Option<Outcome> + use<> {
-    let keeps = BTreeMap::from_iter(keeps.iter().map(|(at, keeps)| (node(*at), *keeps)));
-    move |job| matches!(job, Job::Knock { .. }).then(|| Outcome::Knocked(keeps.clone()))
-}
-
-#[test]
-fn departed_node_gets_three_knocks_and_later_silence_is_left_to_otp() {
-    let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
-    agent.departed(&[1]);
-    agent.run(11_000);
-    agent.answer = Box::new(knock(&[(5, false), (2, false)]));
-    agent.departed(&[1]);
-    agent.run(60_000);
-    assert_eq!(
-        (agent.knocks(), agent.drops()),
-        (vec![0, 5000, 10_000], vec![])
-    );
-}
-
-#[test]
-fn departed_node_is_dropped_at_the_first_knock_without_an_answer() {
-    let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
-    agent.departed(&[1]);
-    agent.run(1000);
-    agent.answer = Box::new(knock(&[(5, false), (2, false)]));
-    agent.run(60_000);
-    assert_eq!((agent.knocks(), agent.drops()), (vec![0, 5000], vec![5000]));
-}
-
-#[test]
-fn knocks_end_when_the_node_is_listed_again_or_the_agent_was_suspended() {
-    for is_listed in [true, false] {
-        let mut agent = Agent::new(&[1, 2], knock(&[(5, true)]));
-        agent.departed(&[1]);
-        match is_listed {
-            true => agent.departed(&[]),
-            false => agent.millis += 20_000,
-        }
-        agent.run(60_000);
-        assert_eq!(agent.knocks(), [0]);
-    }
-}
-
-#[test]
-fn link_stays_if_a_member_keeps_the_node_or_our_own_node_does_not_say() {
-    for keeps in [&[(5, false), (2, true)][..], &[(2, false)]] {
-        let mut agent = Agent::new(&[1, 2], knock(keeps));
-        agent.departed(&[1]);
-        agent.run(60_000);
-        assert_eq!(agent.drops(), [], "{keeps:?}");
-    }
-}
-
-#[test]
-fn agent_drops_no_node_while_it_has_remaining_members_and_none_answers() {
-    let (alone, in_company) = (&[(5, false)][..], &[(5, false), (3, false)][..]);
-    for (departed, keeps, drops) in [
-        (&[1][..], alone, 0),
-        (&[1, 2], alone, 0),
-        (&[1, 2], in_company, 2),
-        (&[1, 2, 3], alone, 3),
-    ] {
-        // Node 9 was never listed, so it has no say.
-        let mut agent = Agent::new(&[1, 2, 3, 9], knock(keeps));
-        agent.departed(departed);
-        agent.run(60_000);
-        assert_eq!(agent.drops().len(), drops, "{departed:?} {keeps:?}");
-    }
-}
-
-#[test]
-fn knock_does_not_end_a_link_that_was_made_after_it_began() {
-    let mut agent = Agent::new(&[1, 2], |_| None);
-    agent.departed(&[1]);
-    let Some((_, Output::Start(number, job))) = agent.outputs.pop() else {
-        panic!("no knock");
-    };
-    agent.tell(Input::Down(node(1)));
-    agent.tell(Input::Up(node(1)));
-    agent.tell(Input::Done(
-        number,
-        knock(&[(5, false), (2, false)])(&job).unwrap(),
-    ));
-    assert_eq!(agent.drops(), []);
-}
-
-#[test]
-fn list_of_links_does_not_undo_an_event_that_has_overtaken_it() {
-    let knocks_after = |inputs: &[Input]| {
-        let mut agent = Agent::new(&[2], |_| None);
-        inputs.iter().for_each(|input| agent.tell(input.clone()));
-        agent.departed(&[1]);
-        agent.knocks().len()
-    };
-    let (with, without) = (Input::Links(nodes(&[1, 2])), Input::Links(nodes(&[2])));
-    let (up, down) = (Input::Up(node(1)), Input::Down(node(1)));
-    assert_eq!(
-        knocks_after(&[Input::Audit, up.clone(), without.clone()]),
-        1
-    );
-    assert_eq!(knocks_after(&[Input::Audit, down, with.clone()]), 0);
-    // The list corrects what is older than it.
-    assert_eq!(knocks_after(&[up, Input::Audit, without]), 0);
-    assert_eq!(knocks_after(&[Input::Audit, with]), 1);
-}
-
-#[test]
-fn slow_answer_to_a_knock_counts_but_not_one_from_before_a_suspension() {
-    for (delay, drops) in [(12_500, 1), (60_000, 0)] {
-        let mut agent = Agent::new(&[1, 2], |_| None);
-        agent.departed(&[1]);
-        let Some((_, Output::Start(number, job))) = agent.outputs.pop() else {
-            panic!("no knock");
-        };
-        agent.millis += delay;
-        let outcome = knock(&[(5, false), (2, false)])(&job).unwrap();
-        agent.tell(Input::Done(number, outcome));
-        assert_eq!(agent.drops().len(), drops, "after {delay} ms");
-    }
-}
-
-#[test]
-fn direct_joins_drop_no_node() {
-    let mut agent = Agent::new(&[1, 2], knock(&[(5, false), (2, false)]));
-    agent.tell(Input::Mode(Mode::Direct));
-    agent.departed(&[1]);
-    agent.run(60_000);
-    assert_eq!(agent.knocks(), []);
 }
 
 /// The peer may have left since it answered the first look.

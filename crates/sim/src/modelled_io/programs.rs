@@ -1,15 +1,15 @@
 //! What the programs of `crates/cluster/src/joining/programs` do on nodes, and how long they take.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName, Reason, Step};
 use trunkline_reconcile::healing::joiner::{CLOSED, Job, Outcome};
 use trunkline_reconcile::healing::{Ask, Claims, View};
 
+use super::watch;
 use crate::agent::{Seen, probe};
 use crate::shared::Shared;
-use crate::truth::Knock;
 
 /// How long a program takes if every node answers.
 pub(super) const QUICK: Duration = Duration::from_millis(5);
@@ -27,7 +27,6 @@ const LOOK_LIMIT: Duration = Duration::from_secs(8);
 const TEST_LIMIT: Duration = Duration::from_secs(5);
 const CLAIM_LIMIT: Duration = Duration::from_secs(4);
 pub(super) const DIAL_LIMIT: Duration = Duration::from_secs(20);
-const KNOCK_LIMIT: Duration = Duration::from_millis(2500);
 
 /// A claim expires this long after it was last written.
 const LEASE: Duration = Duration::from_secs(10);
@@ -48,8 +47,9 @@ pub(super) enum Progress {
     Again(Duration),
 }
 
-/// Runs a job of the agent of `node`, other than a dial. It began `age` ago.
-pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) -> Progress {
+/// Runs a job of the agent of `node`, other than a dial or a knock.
+pub(super) fn run(node: usize, job: &Job, began: Instant, shared: &mut Shared) -> Progress {
+    let age = shared.now.saturating_since(began);
     let (took, outcome) = match job {
         Job::Ask(Ask::Look { node: peer }) => return look(node, peer, age, shared),
         Job::Ask(Ask::Test { via, from, to }) => match relay(node, [via, from], TEST_LIMIT, shared)
@@ -65,11 +65,7 @@ pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) ->
             let differ = ends.is_some_and(|(one, two)| shared.otp.is_mismatched(one.0, two.0));
             (QUICK, Outcome::CookiesDiffer(differ))
         }
-        Job::Ask(_) => unreachable!("no round asks for {job:?}"),
-        Job::Knock {
-            node: peer,
-            members,
-        } => return knock(node, peer, members, age, shared),
+        Job::Ask(_) | Job::Knock { .. } => unreachable!("{job:?} is no program"),
         Job::Links(peer) => match relay(node, [shared.names.of(node), peer], CLAIM_LIMIT, shared) {
             Ok((peer, took)) => {
                 let links = shared
@@ -80,13 +76,13 @@ pub(super) fn run(node: usize, job: &Job, age: Duration, shared: &mut Shared) ->
             }
             Err(took) => (took, Outcome::Reached(None)),
         },
-        Job::Disconnect(peer) => {
-            if let Some(peer) = shared.number_of(peer) {
-                shared.check_drop(node, peer);
-                shared.otp.disconnect(node, peer);
-            }
-            (QUICK, Outcome::Nothing)
+        Job::Databases(others) => watch::databases(node, others, shared),
+        Job::Disconnect { dead, others } => {
+            return watch::disconnect(node, dead, others, began, shared);
         }
+        Job::Creation(peer) => return watch::creation(node, peer, age, shared),
+        Job::PeerLinks { node: peer, via } => watch::peer_links(node, peer, via.as_ref(), shared),
+        Job::Leave(side) => watch::leave(node, side, shared),
     };
     Progress::Done(took, outcome)
 }
@@ -213,55 +209,4 @@ fn claim(
     let members = ends.flat_map(|end| shared.otp.links(end).chain([end]));
     claims.nodes = members.map(|it| shared.names.of(it).clone()).collect();
     (2 * took, Outcome::Claimed(Some(claims)))
-}
-
-/// TCP sends the first packet of a knock at once, and again a second later. No node has a database.
-fn knock(
-    node: usize,
-    name: &NodeName,
-    members: &[NodeName],
-    age: Duration,
-    shared: &mut Shared,
-) -> Progress {
-    let me = shared.names.of(node).clone();
-    let peer = shared.number_of(name).unwrap_or(node);
-
-    let reaches = |at| shared.otp.can_open(at, peer) || shared.otp.answers(at, peer);
-    let members = match (reaches(node), age.is_zero()) {
-        (true, _) => &[],
-        (false, true) => return Progress::Again(SILENCE),
-        (false, false) => members,
-    };
-
-    let keeps = |at: &NodeName| {
-        let (number, _) = relay(node, [&me, at], KNOCK_LIMIT, shared).ok()?;
-        Some((
-            at.clone(),
-            shared.otp.is_linked(number, peer) && reaches(number),
-        ))
-    };
-    let keeps: BTreeMap<_, _> = members.iter().chain([&me]).filter_map(keeps).collect();
-    let took = if keeps.len() > members.len() {
-        TEST_WAIT
-    } else {
-        KNOCK_LIMIT
-    };
-
-    let otp = &shared.otp;
-    let answering: BTreeSet<_> = otp
-        .links(node)
-        .filter(|it| otp.answers(node, *it))
-        .collect();
-    let is_reached = reaches(node)
-        || answering
-            .iter()
-            .any(|it| otp.is_linked(*it, peer) && reaches(*it));
-    let knock = Knock {
-        at: shared.now,
-        is_reached,
-        answering,
-    };
-    shared.truth.knocks.insert((node, peer), knock);
-
-    Progress::Done(took.saturating_sub(age), Outcome::Knocked(keeps))
 }

@@ -125,6 +125,11 @@ impl Otp {
         if self.is_linked(to, from) {
             self.close(to, from, Why::WaitPending);
         }
+        if self.config.traffic.is_some() {
+            // TCP's backoff was that of the old connection.
+            self.stalls.remove(&(from, to));
+            self.stalls.remove(&(to, from));
+        }
         let link = self.number();
         self.nodes[from].links[to] = link;
         self.nodes[to].links[from] = link;
@@ -171,7 +176,7 @@ impl Otp {
             return;
         }
         self.ends -= 1;
-        self.stalls.remove(&(peer, node));
+        self.end_stall(peer, node, link);
         self.report(node, What::Down(peer, why));
         if why != Why::ConnectionClosed {
             self.send(node, peer, link, Message::Close);

@@ -211,6 +211,23 @@ impl Otp {
         linked && !silent(node, peer) && !silent(peer, node)
     }
 
+    /// The same, and `peer` still knows that link.
+    pub fn calls(&self, node: usize, peer: usize) -> bool {
+        self.agree(node, peer) && self.answers(node, peer)
+    }
+
+    /// Whether the host of `peer` acknowledges what `node` sends over their link, as `TCP_INFO`
+    /// shows. After a blip it does so only from TCP's next retransmission on.
+    pub fn acknowledges(&self, node: usize, peer: usize) -> bool {
+        let is_stalled = self.stalls.contains_key(&(node, peer));
+        self.agree(node, peer) && self.reaches(node, peer) && !is_stalled
+    }
+
+    /// Whether the host of `peer` answers `node`, on their link or on a new connection.
+    pub fn finds_host(&self, node: usize, peer: usize) -> bool {
+        self.is_linked(node, peer) && (self.acknowledges(node, peer) || self.can_open(node, peer))
+    }
+
     /// The creation of the node: how often it was started.
     pub fn creation(&self, node: usize) -> Creation {
         Creation(self.nodes[node].starts)
@@ -240,6 +257,11 @@ impl Otp {
             return false;
         }
         living().all(|one| living().all(|other| one == other || self.is_linked(one, other)))
+    }
+
+    /// Whether both nodes have the same link to each other, or none.
+    fn agree(&self, one: usize, other: usize) -> bool {
+        self.nodes[one].links[other] == self.nodes[other].links[one]
     }
 
     fn handle(&mut self, event: Event) {

@@ -31,7 +31,7 @@ impl Otp {
             return;
         }
         // An idle node sends only ticks.
-        let chats = self.config.chat.is_some();
+        let chats = self.config.chat.or(self.config.traffic).is_some();
         let heard = if chats {
             self.now
         } else {
@@ -48,13 +48,24 @@ impl Otp {
         self.queue.add(ends, Event::Notices { node, silent });
     }
 
+    /// `to` has closed this link. A sender with traffic learns that from its next retransmission.
+    pub(super) fn end_stall(&mut self, from: usize, to: usize, link: u64) {
+        let sends = self.config.traffic.is_some() && self.nodes[from].links[to] == link;
+        match self.stalls.get_mut(&(from, to)) {
+            Some(stall) if sends => stall.unsent.push((link, Message::Any)),
+            _ => drop(self.stalls.remove(&(from, to))),
+        }
+    }
+
     /// The path works again, and lost packets are retransmitted.
     pub(super) fn resume(&mut self, from: usize, to: usize) {
         let Some(stall) = self.stalls.get(&(from, to)) else {
             return;
         };
-        // The first lost packet was the next tick.
-        let lost = stall.heard + self.config.tick();
+        // The first lost packet was the next message, or on an idle link the next tick.
+        let question = [from as u64, to as u64, 11];
+        let message = |interval| self.chance.between(Duration::ZERO, interval, &question);
+        let lost = stall.heard + self.config.traffic.map_or(self.config.tick(), message);
         let mut at = lost;
         let mut wait = FIRST_WAIT;
         while at < self.now {

@@ -17,6 +17,9 @@ pub struct OtpConfig {
     pub prevention: bool,
     /// How often the application on each node sends a message to all others, connected or not.
     pub chat: Option<Duration>,
+    /// How often it sends one over each link, without dialling. TCP's backoff begins with the first
+    /// one that is lost.
+    pub traffic: Option<Duration>,
 }
 
 impl OtpConfig {
@@ -28,6 +31,7 @@ impl OtpConfig {
             connect_all: true,
             prevention: true,
             chat: None,
+            traffic: None,
         }
     }
 

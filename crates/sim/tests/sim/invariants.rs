@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use trunkline_reconcile::healing::joiner::{Input, Mode, Outcome};
+use trunkline_reconcile::healing::joiner::{Input, Knock, Mode, Outcome};
 use trunkline_reconcile::{Config, OnRemoved};
 use trunkline_sim::otp::{Otp, OtpConfig};
 use trunkline_sim::{Answers, Cluster as _, Fault, Rule, Source, World};
@@ -83,6 +83,7 @@ fn departs_at_once(input: Input) -> Input {
         return input;
     };
     listing.departed.extend(listing.missing.clone());
+    listing.keep = false;
     Input::Listed(listing)
 }
 
@@ -101,42 +102,117 @@ fn drop_with_on_removed_keep_is_a_breach() {
     );
 }
 
-/// Node 4 is missing from DNS for a while and returns. Then the host of node 5 dies.
+/// Node 4 is missing from DNS for a while and returns, and for its own agent node 3 too. Then the host
+/// of node 5 dies.
 #[test]
 fn drop_while_dns_is_distrusted_is_a_breach() {
     let mut world = six(60, Config::default(), Rule::Auto, Source::Dns);
     world.run(world.now() + Duration::from_secs(10));
-    world.begin(&unlisted(4));
+    let skips = [unlisted(4), Fault::OwnList(4, vec![3])];
+    skips.iter().for_each(|skip| world.begin(skip));
     world.run(world.now() + Duration::from_secs(20));
-    world.end(&unlisted(4));
+    skips.iter().for_each(|skip| world.end(skip));
     let faults = [Fault::PowerLoss(5)];
-    fires(&world, &faults, departs_at_once, "has not just departed");
+    fires(&world, &faults, departs_at_once, "has not departed");
+}
+
+#[test]
+fn drop_while_every_host_is_listed_is_a_breach_without_dead_after() {
+    let lie = |input| match input {
+        Input::DeadAfter(_) => Input::DeadAfter(Some(Duration::from_secs(2))),
+        other => other,
+    };
+    let world = six(60, Config::default(), Rule::Auto, Source::Api);
+    let faults = [Fault::Partition(vec![5])];
+    fires(&world, &faults, lie, "every host is listed");
+}
+
+#[test]
+fn drop_before_dead_after_is_a_breach() {
+    let lie = |input| match input {
+        Input::DeadAfter(_) => Input::DeadAfter(Some(Duration::from_secs(9))),
+        other => other,
+    };
+    let mut world = six(60, Config::default(), Rule::Auto, Source::Api);
+    world.set_dead_after(Some(Duration::from_secs(10)));
+    let faults = [Fault::Partition(vec![5])];
+    fires(&world, &faults, lie, "`dead_after` has not passed");
+}
+
+/// Each knock that the link doesn't answer is a confirmed miss.
+fn misses(mut input: Input) -> Input {
+    if let Input::Done(_, Outcome::Knocked(knocks)) = &mut input {
+        let silent = knocks.values_mut().filter(|it| **it != Knock::Link);
+        silent.for_each(|it| *it = Knock::Missed { is_confirmed: true });
+    }
+    input
+}
+
+#[test]
+fn drop_of_a_frozen_node_is_a_breach() {
+    let world = six(60, Config::default(), Rule::Auto, Source::Api);
+    let faults = [Fault::Freeze(5), unlisted(5)];
+    fires(&world, &faults, misses, "its own node reaches");
 }
 
 /// Only the path from node 0 is broken.
 #[test]
-fn drop_of_a_node_that_a_member_reaches_is_a_breach() {
-    let lie = |mut input| {
-        if let Input::Done(_, Outcome::Knocked(keeps)) = &mut input {
-            keeps.values_mut().for_each(|keeps| *keeps = false);
-        }
-        input
-    };
+fn drop_of_a_node_that_a_witness_reaches_is_a_breach() {
     let world = six(60, Config::default(), Rule::Auto, Source::Api);
     let faults = [Fault::Broken(vec![(0, 5)]), unlisted(5)];
-    fires(&world, &faults, lie, "is reached");
+    fires(&world, &faults, misses, "a witness reaches");
 }
 
 #[test]
-fn drop_by_an_agent_that_is_cut_off_is_a_breach() {
+fn drop_without_a_witness_is_a_breach() {
+    let world = six(60, Config::default(), Rule::Auto, Source::Api);
+    let mut faults = Vec::from_iter((1..5).map(Fault::Busy));
+    faults.push(Fault::PowerLoss(5));
     let lie = |mut input| {
-        if let Input::Done(_, Outcome::Knocked(keeps)) = &mut input {
-            let member = "app0001@10.0.0.2".parse().unwrap();
-            keeps.entry(member).or_insert(false);
+        if let Input::Done(_, Outcome::Knocked(knocks)) = &mut input {
+            for knock in knocks.values_mut() {
+                if let Knock::Missed { is_confirmed } = knock {
+                    *is_confirmed = true;
+                }
+            }
+        }
+        input
+    };
+    fires(&world, &faults, lie, "no witness has knocked");
+}
+
+/// The agent of node 0 takes all nodes but the unlisted one for answering.
+#[test]
+fn drop_by_an_agent_that_is_cut_off_is_a_breach() {
+    let lie = |input| {
+        let mut input = misses(input);
+        if let Input::Done(_, Outcome::Knocked(knocks)) = &mut input {
+            let listed = knocks.iter_mut().filter(|(it, _)| it.alive() != "app0005");
+            listed.for_each(|(_, knock)| *knock = Knock::Link);
         }
         input
     };
     let world = six(60, Config::default(), Rule::Auto, Source::Api);
     let faults = [Fault::Partition(vec![0]), unlisted(5)];
-    fires(&world, &faults, lie, "no listed member answers");
+    fires(&world, &faults, lie, "a node stays that is silent too");
+}
+
+/// The clock of node 0 jumps. Only the hosts seem to answer, and the nodes to have no link to it.
+#[test]
+fn leave_without_a_drop_is_a_breach() {
+    let lie = |mut input| {
+        match &mut input {
+            Input::Done(_, Outcome::Knocked(knocks)) => {
+                knocks.values_mut().for_each(|it| *it = Knock::Host);
+            }
+            Input::Done(_, Outcome::PeerLinks(Some((_, links)))) => {
+                links.retain(|it| it.alive() != "app0000");
+            }
+            _ => {}
+        }
+        input
+    };
+    let world = six(60, Config::default(), Rule::Auto, Source::Api);
+    let faults = [Fault::ClockStep(0, Duration::from_secs(20))];
+    fires(&world, &faults, lie, "no member has dropped it");
 }

@@ -6,4 +6,5 @@ mod invariants;
 mod known;
 mod recordings;
 mod scenarios;
+mod watch;
 mod yardstick;

@@ -3,7 +3,7 @@
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `removals` | takes out the losses of a node whose links the agents ended, because it had left the list |
+//! | `removals` | takes out the losses of a node whose links the agents ended, because it had left the list or was dead |
 //! | `outages` | the same for a node that went silent and came back restarted |
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |

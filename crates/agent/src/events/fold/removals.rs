@@ -1,4 +1,4 @@
-//! Finds the nodes whose links the agents ended, because they had left the list.
+//! Finds the nodes whose links the agents ended, because they had left the list or were dead.
 //!
 //! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in
 //! the log names the cause.
@@ -15,12 +15,14 @@ const ACTS: u64 = 5000;
 const OTHERS: u64 = 120_000;
 /// The alarms about a silent link begin and end within this time of its loss.
 const ALARMS: u64 = 75_000;
+/// A source answers again within this time after its host is back.
+const SOURCES: u64 = 30_000;
 
-/// What an agent did to a node that had left the list.
+/// What an agent did to a node.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Act {
-    /// It disconnected a node that didn't answer.
-    Dropped,
+    /// It disconnected a node that didn't answer. A listed one was silent for `dead_after`.
+    Dropped { is_listed: bool },
     /// It disconnected a living node, as `on_removed` says.
     Disconnected,
     /// It asked a node without an agent to leave.
@@ -42,6 +44,7 @@ pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a
     let taken = Vec::from_iter(taken);
     let explain = |(removal, own): (Removal<'a>, Vec<_>)| {
         let mut draft = removal.explain(&own, all);
+        removal.take_leave(losses, &mut draft);
         let cuts = take_cuts(losses, &own);
         if !cuts.is_empty() {
             add_cuts(&mut draft, &cuts, all);
@@ -62,7 +65,10 @@ impl<'a> Removal<'a> {
             (Kind::Log, "unlisted and without an agent, asked to leave") => (Act::Asked, place),
             (Kind::Note, _) => {
                 let rest = what.strip_prefix("disconnected ")?;
-                (Act::Dropped, rest.split_once(": it has left the list")?.0)
+                let unlisted = rest.split_once(": it has left the list");
+                let (node, _) = unlisted.or_else(|| rest.split_once(": dead_after has passed"))?;
+                let is_listed = unlisted.is_none();
+                (Act::Dropped { is_listed }, node)
             }
             _ => return None,
         };
@@ -94,33 +100,81 @@ impl<'a> Removal<'a> {
     fn explain(self, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
         let node = self.node;
         let (cause, text) = match self.act {
-            Act::Dropped => (
+            Act::Dropped { is_listed: false } => (
                 "dropped",
-                " and didn't answer, so the agents ended its links",
+                "left the list and didn't answer, so the agents ended its links",
             ),
-            Act::Disconnected => ("removed", ", so the agents ended its links (on_removed)"),
-            Act::Asked => ("removed", ", so an agent asked it to leave"),
+            Act::Dropped { is_listed: true } => (
+                "dropped",
+                "didn't answer for longer than dead_after, so the agents ended its links",
+            ),
+            Act::Disconnected => (
+                "removed",
+                "left the list, so the agents ended its links (on_removed)",
+            ),
+            Act::Asked => ("removed", "left the list, so an agent asked it to leave"),
         };
-        let mut draft = bare_draft(cause, format!("{node} left the list{text}"), losses, all);
-        draft.warning = self.act == Act::Dropped;
+        let mut draft = bare_draft(cause, format!("{node} {text}"), losses, all);
+        let is_drop = matches!(self.act, Act::Dropped { .. });
+        draft.warning = is_drop;
         let absence = Absence::of(node, draft.at, losses, all);
 
         let until = absence.until.min(self.line.at + OTHERS);
         let lines = all.during(self.line.at..=until).filter_map(Self::of);
         let lines = lines.filter(|other| other.node == node);
         draft.explained.extend(lines.map(|other| other.line));
-        if self.act == Act::Dropped {
-            let alarms = all.around(ALARMS, draft.at, ALARMS);
-            let is_its = |seen: &Seen<'_>| seen.is_alarm("link_stalled") && seen.peer() == node;
-            draft.explained.extend(alarms.filter(is_its));
-            if let Some(pause) = self.suspension(all) {
-                let lasted = words::time(pause.record.ms);
-                draft.text += &format!("; it was suspended with its agent for {lasted}");
-                draft.explained.extend(rest::of_pause(pause, all));
-            }
+        if is_drop {
+            self.explain_silence(&absence, &mut draft, all);
         }
         absence.conclude(&mut draft);
         draft
+    }
+
+    /// Adds how long the host was silent, and what both sides recorded because of that.
+    fn explain_silence(self, absence: &Absence<'a>, draft: &mut Draft<'a>, all: All<'a>) {
+        let node = self.node;
+        let silence = self.silence();
+        if let Some(ms) = silence {
+            draft.text += &format!("; its host had been silent for {}", words::time(ms));
+        }
+
+        let alarms = all.around(ALARMS, draft.at, ALARMS);
+        let is_its = |seen: &Seen<'_>| {
+            seen.is_alarm("link_stalled") && [seen.peer(), seen.node].contains(&node)
+        };
+        draft.explained.extend(alarms.filter(is_its));
+
+        if let Some(pause) = self.suspension(all) {
+            let lasted = words::time(pause.record.ms);
+            draft.text += &format!("; it was suspended with its agent for {lasted}");
+            draft.explained.extend(rest::of_pause(pause, all));
+        }
+
+        if let Some(leave) = absence.own.iter().find(|it| is_leave(it)) {
+            // A host that is cut off doesn't reach its sources either.
+            let began = draft.at.saturating_sub(silence.unwrap_or(0));
+            let own = all.during(began..=leave.at + SOURCES);
+            let own = own.filter(|it| it.node == node && *it.record.code == *"source");
+            draft.explained.extend(own.chain([*leave]));
+        }
+    }
+
+    /// Nodes that were cut off together also end the links among them when they leave.
+    fn take_leave(self, losses: &mut Vec<Loss<'a>>, draft: &mut Draft<'a>) {
+        let Some(leave) = draft.explained.iter().copied().find(is_leave) else {
+            return;
+        };
+        let follows = |it: &mut Loss<'_>| it.has(self.node) && it.at().abs_diff(leave.at) <= SKEW;
+        for loss in losses.extract_if(.., follows) {
+            draft.explained.extend(loss.ends().chain(loss.ups));
+        }
+    }
+
+    /// For how many milliseconds the host had been silent. Older agents don't say.
+    fn silence(self) -> Option<u64> {
+        let (_, rest) = self.line.record.text.split_once("has been silent for ")?;
+        let seconds: u32 = rest.split_once(" s")?.0.parse().ok()?;
+        Some(u64::from(seconds) * 1000)
     }
 
     /// The record which shows that the node's agent did not run at the time of the line.
@@ -131,4 +185,13 @@ impl<'a> Removal<'a> {
             seen.is(Kind::Suspended) && seen.node == self.node && began <= at
         })
     }
+}
+
+/// Whether the node of this record left, because the others had dropped it.
+fn is_leave(seen: &Seen<'_>) -> bool {
+    seen.is(Kind::Note)
+        && seen
+            .record
+            .text
+            .starts_with("the others had dropped this node")
 }

@@ -326,7 +326,7 @@ impl Driver {
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
             MemberEvent::KeptOut(peer, reason) => self.kept_out(peer, reason),
-            MemberEvent::Dropped(peer) => self.dropped(peer),
+            MemberEvent::Dropped(dropped) => self.dropped(dropped),
             link => match &mut self.attaching {
                 // One more read covers all of them.
                 Some(attaching)

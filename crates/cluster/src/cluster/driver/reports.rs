@@ -8,9 +8,10 @@ use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
-use crate::cluster::event::{ClusterEvent, WHY_DROPPED};
+use crate::cluster::event::ClusterEvent;
 use crate::cluster::work::Done;
 use crate::member::MemberEvent;
+use crate::member::dropped::Dropped;
 use crate::member::notice::{AWAY_LIMIT, Detail, Notice};
 
 /// What the log already says about the member.
@@ -61,11 +62,12 @@ impl Driver {
     }
 
     /// Reports that the member drops a dead peer. `trunkline events` finds the note by its words.
-    pub(super) fn dropped(&mut self, peer: NodeName) {
+    pub(super) fn dropped(&mut self, dropped: Dropped) {
         let me = self.shared.engine().me().clone();
-        let note = format!("disconnected {peer}: {WHY_DROPPED} · {me}");
-        self.shared.say(&ClusterEvent::Note(note));
-        self.link_lines.note_drop(peer);
+        let note = format!("disconnected {}: {dropped} · {me}", dropped.peer);
+        if self.link_lines.note_drop(dropped) {
+            self.shared.say(&ClusterEvent::Note(note));
+        }
     }
 
     fn say(&mut self, event: Event) {

@@ -10,7 +10,8 @@ use trunkline_reconcile::Event;
 
 use super::Plans;
 use super::ends::{LATE, is_closed};
-use crate::cluster::event::{ClusterEvent, WHY_DROPPED};
+use crate::cluster::event::ClusterEvent;
+use crate::member::dropped::Dropped;
 
 /// A drop explains a loss for this time. It needs an end, because the disconnect can fail, and the
 /// engine reports no loss that it expects.
@@ -20,39 +21,47 @@ const DROP_EXPLAINS: Duration = Duration::from_secs(30);
 pub(crate) struct LinkLines {
     /// The lines that wait, oldest first.
     waiting: Vec<Line>,
-    /// When the member dropped each peer whose loss has no line yet.
-    drops: BTreeMap<NodeName, Instant>,
+    /// When and why the member dropped each peer that is not back yet.
+    drops: BTreeMap<NodeName, (Instant, Dropped)>,
 }
 
 struct Line {
     peer: NodeName,
     event: ClusterEvent,
     due: Instant,
-    is_drop: bool,
+    dropped: Option<Dropped>,
 }
 
 impl LinkLines {
-    /// The member is about to drop `peer`. OTP's reason for that loss is only `disconnect`.
-    pub(crate) fn note_drop(&mut self, peer: NodeName) {
-        self.drops.retain(|_, at| at.elapsed() < DROP_EXPLAINS);
-        self.drops.insert(peer, Instant::now());
+    /// The member is about to drop a peer. OTP's reason for that loss is only `disconnect`. Returns
+    /// whether that is news: several agents may reach the same verdict.
+    pub(crate) fn note_drop(&mut self, dropped: Dropped) -> bool {
+        self.drops.retain(|_, (at, _)| at.elapsed() < DROP_EXPLAINS);
+        let is_news = !self.drops.contains_key(&dropped.peer);
+        let entry = self.drops.entry(dropped.peer.clone());
+        entry.or_insert((Instant::now(), dropped));
+        is_news
     }
 
     /// Takes the event if it is the end or the start of a link. [`log`](Self::log) writes its line.
     pub(crate) fn take(&mut self, event: &ClusterEvent) -> bool {
         let (peer, waits) = match event {
             ClusterEvent::Engine(Event::Lost { peer, why }) => (peer, is_closed(why)),
-            ClusterEvent::Engine(Event::Connected { peer }) => (peer, false),
+            ClusterEvent::Engine(Event::Connected { peer }) => {
+                self.drops.remove(peer);
+                (peer, false)
+            }
             _ => return false,
         };
 
         let now = Instant::now();
-        let dropped = self.drops.remove(peer).filter(|_| event.is_warning());
+        let dropped = self.drops.get(peer);
+        let dropped = dropped.filter(|(at, _)| at.elapsed() < DROP_EXPLAINS);
         self.waiting.push(Line {
             peer: peer.clone(),
             event: event.clone(),
             due: if waits { now + LATE } else { now },
-            is_drop: dropped.is_some_and(|at| at.elapsed() < DROP_EXPLAINS),
+            dropped: dropped.map(|(_, dropped)| dropped.clone()),
         });
         true
     }
@@ -87,10 +96,9 @@ impl Drop for LinkLines {
 impl Line {
     fn log(&self) {
         let event = &self.event;
-        if self.is_drop {
-            tracing::warn!("{event} · dropped: {WHY_DROPPED}");
-        } else {
-            event.log(event);
+        match &self.dropped {
+            Some(dropped) => tracing::warn!("{event} · dropped: {dropped}"),
+            None => event.log(event),
         }
     }
 }

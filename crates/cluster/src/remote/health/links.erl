@@ -1,8 +1,8 @@
-%% Returns `{Now, TickTime, Limit, Visible, Rows, Made}`, compressed. A row is `{Node, Controller, Queue, Socket}`. `ages.erl`
+%% Returns `{Now, TickTime, Limit, Visible, Rows, Made}`, compressed. A row is `{Node, Controller, Queue, Figures}`. `ages.erl`
 %% writes `Made`.
 %%
 %% The program asks each socket itself. `net_kernel:getopts/2` would make `net_kernel` wait for the link's owner, which waits for
-%% the TLS process. The controller of a TLS link is a process, and its socket belongs to a sibling under the same supervisor.
+%% the TLS process.
 %%
 %% `net_kernel` knows a tick time that was changed at run time. It gets that question only while its mailbox is empty, so
 %% questions don't pile up. `sys_dist` and `dist_get_stat` are internal to OTP. The raw option is `TCP_INFO` of Linux.
@@ -11,13 +11,7 @@ begin
     Rows = [
         {Node, Id, catch erlang:dist_get_stat(ets:lookup_element(sys_dist, Node, 3)),
             try
-                [Port] = if
-                    is_port(Id) -> [Id];
-                    true ->
-                        {_, Parent} = process_info(Id, parent),
-                        [{_, Links}, {_, Top}] = process_info(Parent, [links, parent]),
-                        [Link || Child <- Links -- [Id, Top], Link <- element(2, process_info(Child, links)), is_port(Link)]
-                end,
+                Port = Socket(Id),
                 {name, "tcp_inet"} = erlang:port_info(Port, name),
                 {prim_inet:getstat(Port, [recv_oct, send_oct, send_pend]), prim_inet:getopts(Port, Options)}
             catch _:_ -> none

@@ -12,7 +12,10 @@ use super::tcp_info::TcpInfo;
 use super::{LinkHealth, Links, Traffic};
 use crate::remote::eval::{Program, Route, node_names, ok_value};
 
-static LINKS: Program = Program::new(include_str!("links.erl"));
+static LINKS: Program = Program::new(concat!(
+    include_str!("../socket.erl"),
+    include_str!("links.erl")
+));
 
 /// The counters of one node's visible links at one time.
 #[derive(Clone, Debug, Default)]

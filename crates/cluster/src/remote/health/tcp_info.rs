@@ -86,6 +86,12 @@ impl TcpInfo {
     }
 }
 
+/// Whether these bytes of `TCP_INFO` show that the peer's kernel has answered all that was sent.
+/// `knock.erl` has the same rule.
+pub(crate) fn repeats_nothing(bytes: &[u8]) -> bool {
+    TcpInfo::parse(bytes).is_some_and(|it| it.timeouts == 0 && it.unanswered == 0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -121,5 +127,17 @@ mod tests {
         let mut bytes = bytes(u32::to_le_bytes);
         bytes[16..20].fill(0);
         assert_eq!(TcpInfo::parse(&bytes), None);
+        assert!(!repeats_nothing(&bytes));
+    }
+
+    #[test]
+    fn retransmission_or_unanswered_probe_is_a_repetition() {
+        let with = |at: usize| {
+            let mut bytes = bytes(u32::to_le_bytes);
+            bytes[at] = 1;
+            repeats_nothing(&bytes)
+        };
+        // The last is the backoff of a frozen node's closed window.
+        assert_eq!([2, 3, 4].map(with), [false, false, true]);
     }
 }

@@ -6,8 +6,9 @@ use super::{check, parse, texts};
 
 const CUTS: &str = "10004 a disconnect c was_listed; 10006 b disconnect c was_listed";
 const DROPPED: &str = "! c left the list and didn't answer, so the agents ended its links";
+const LISTED: &str = "! c didn't answer for longer than dead_after, so the agents ended its links";
 
-/// The note of the agent of `by`. `interop/tests/fleet/events.rs` has that of a real agent.
+/// The note of an older agent of `by`. `interop/tests/fleet/events.rs` has that of a real agent.
 fn dropped(at: u64, by: &str, node: &str) -> String {
     let text = format!(
         "disconnected {node}: it has left the list, and neither it nor its host answers any member · {by}"
@@ -54,6 +55,44 @@ fn return_of_a_dropped_node_is_part_of_its_incident() {
             "! c closed its connections to a and b: it crashed, was stopped or disconnected; not back",
         ],
     );
+}
+
+/// The note of an agent that says for how long the host was silent. `;` would end a record.
+fn timed(at: u64, by: &str, node: &str, cause: &str) -> String {
+    let text = format!(
+        "disconnected {node}: {cause}, and neither it nor its host answers any member, the host has been silent for 5 s · {by}"
+    );
+    format!("{at} {by} note {}", text.replace(' ', "+"))
+}
+
+#[test]
+fn incident_says_how_long_the_host_was_silent_and_why_it_was_dropped() {
+    let silence = "its host had been silent for 5 s; not back";
+    let unlisted = timed(10_000, "a", "c", "it has left the list");
+    check(
+        &format!("{unlisted}; {CUTS}"),
+        &[&format!("{DROPPED}; {silence}")],
+    );
+    let listed = timed(10_000, "a", "c", "dead_after has passed");
+    check(
+        &format!("{listed}; {CUTS}"),
+        &[&format!("{LISTED}; {silence}")],
+    );
+}
+
+#[test]
+fn side_that_leaves_on_its_return_makes_no_further_incident() {
+    let notes = ["c", "d"].map(|node| timed(10_000, "a", node, "dead_after has passed"));
+    let records = format!(
+        "{}; 10004 a disconnect c; 10005 a disconnect d; 9000 c alarm link_stalled a
+        20000 c note the+others+had+dropped+this+node; 20001 c disconnect a; 20001 c disconnect d
+        20001 d closed c; 20002 d disconnect a; 20003 c alarm_over link_stalled a
+        21000 a link_up c; 21000 c link_up a; 21000 a link_up d; 21000 d link_up a
+        21100 c link_up d; 21100 d link_up c",
+        notes.join(";")
+    );
+    let c = format!("{LISTED}; its host had been silent for 5 s; back after 11 s");
+    check(&records, &[&c, &c.replace("! c", "! d")]);
 }
 
 #[test]

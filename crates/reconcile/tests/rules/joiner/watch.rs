@@ -1,0 +1,392 @@
+//! Which members the watch drops, and when. Knocks are answered at once, so step `n` begins and
+//! ends at second `n`.
+
+use std::collections::BTreeMap;
+
+use trunkline_proto::Creation;
+use trunkline_reconcile::healing::joiner::{Knock, Verdict};
+
+use super::*;
+
+/// No node reaches it.
+pub(super) const DEAD: Knock = Knock::Missed { is_confirmed: true };
+
+/// Our node misses it, and no witness reports in time.
+const UNCONFIRMED: Knock = Knock::Missed {
+    is_confirmed: false,
+};
+
+/// Answers the jobs of the watch. The links of all nodes but `silent` answer. Each node is in its
+/// first incarnation, and none has a database.
+pub(super) fn hosts(silent: &[u8], knock: Knock) -> Box<Script> {
+    mixed(&Vec::from_iter(silent.iter().map(|it| (*it, knock))))
+}
+
+fn mixed(silent: &[(u8, Knock)]) -> Box<Script> {
+    let silent = BTreeMap::from_iter(silent.iter().map(|(it, knock)| (node(*it), *knock)));
+    Box::new(move |job| match job {
+        Job::Knock {
+            nodes,
+            missed,
+            witnesses,
+        } => {
+            let has_witness = witnesses.iter().any(|it| !silent.contains_key(it));
+            let knock = |node: &NodeName| match silent.get(node) {
+                Some(&(DEAD | Knock::Witness)) if !has_witness || !missed.contains(node) => {
+                    (node.clone(), UNCONFIRMED)
+                }
+                knock => (node.clone(), knock.copied().unwrap_or(Knock::Link)),
+            };
+            Some(Outcome::Knocked(nodes.iter().map(knock).collect()))
+        }
+        Job::Databases(_) => Some(Outcome::Reached(Some(BTreeSet::new()))),
+        Job::Creation(_) => Some(Outcome::Creation(Some(Creation(1)))),
+        _ => None,
+    })
+}
+
+/// The same, but the members of the databases are these. `None`: our node doesn't say.
+pub(super) fn with_database(script: Box<Script>, members: Option<&[u8]>) -> Box<Script> {
+    let members = members.map(nodes);
+    Box::new(move |job| match job {
+        Job::Databases(_) => Some(Outcome::Reached(members.clone())),
+        _ => script(job),
+    })
+}
+
+impl Agent {
+    /// An agent whose node has these links, which all answer.
+    pub(super) fn watching(links: &[u8]) -> Self {
+        Self::auto(links, hosts(&[], DEAD))
+    }
+
+    /// Runs this many steps with these answers.
+    pub(super) fn steps(&mut self, steps: u64, answer: Box<Script>) {
+        self.answer = answer;
+        self.run(1000 * steps);
+    }
+
+    fn dead_after(&mut self, seconds: u64) {
+        self.tell(Input::DeadAfter(Some(Duration::from_secs(seconds))));
+    }
+
+    /// The jobs so far, each with its number.
+    pub(super) fn jobs(&self) -> impl DoubleEndedIterator<Item = (u64, &Job)> {
+        self.outputs.iter().filter_map(|(_, output)| match output {
+            Output::Start(number, job) => Some((*number, job)),
+            _ => None,
+        })
+    }
+
+    /// The nodes of each step.
+    fn knocked(&self) -> Vec<BTreeSet<NodeName>> {
+        let knocks = self.jobs().filter_map(|(_, job)| match job {
+            Job::Knock { nodes, .. } => Some(nodes.iter().cloned().collect()),
+            _ => None,
+        });
+        knocks.collect()
+    }
+
+    /// The second of the first drop, and its nodes.
+    fn dropped(&self) -> Option<(u64, BTreeSet<NodeName>)> {
+        self.outputs.iter().find_map(|(at, output)| match output {
+            Output::Start(_, Job::Disconnect { dead, .. }) => {
+                Some((at / 1000, dead.keys().cloned().collect()))
+            }
+            _ => None,
+        })
+    }
+
+    fn verdict(&self, peer: u8) -> Option<Verdict> {
+        self.jobs().find_map(|(_, job)| match job {
+            Job::Disconnect { dead, .. } => dead.get(&node(peer)).copied(),
+            _ => None,
+        })
+    }
+
+    /// Runs one step but for its knocks. Returns the input that would end them.
+    fn open_step(&mut self, answer: fn() -> Box<Script>) -> Input {
+        let others = answer();
+        let is_knock = |job: &Job| matches!(job, Job::Knock { .. });
+        self.steps(
+            1,
+            Box::new(move |job| others(job).filter(|_| !is_knock(job))),
+        );
+        self.answer = answer();
+        let (number, job) = self.jobs().rfind(|(_, job)| is_knock(job)).unwrap();
+        Input::Done(number, answer()(job).unwrap())
+    }
+}
+
+pub(super) const ALL: &[u8] = &[1, 2, 3, 4, 6];
+
+#[test]
+fn step_knocks_at_the_next_listed_member_and_each_departed_one_and_after_a_miss_at_all() {
+    let mut agent = Agent::watching(ALL);
+    agent.steps(1, hosts(&[], DEAD));
+    agent.departed(&[2, 6]);
+    agent.steps(1, hosts(&[1], DEAD));
+    agent.steps(4, hosts(&[], DEAD));
+    let steps = [&[6], &[1, 2, 6][..], ALL, ALL, ALL, &[1, 2, 6]];
+    assert_eq!(agent.knocked(), steps.map(nodes));
+}
+
+#[test]
+fn departed_member_is_dropped_after_two_misses_by_every_node_that_answers() {
+    let mut agent = Agent::watching(&[1, 2, 3, 9]);
+    agent.departed(&[1]);
+    agent.steps(2, hosts(&[1], DEAD));
+    let verdict = Verdict {
+        is_listed: false,
+        silent_for: Duration::from_secs(1),
+    };
+    let drop = Job::Disconnect {
+        dead: [(node(1), verdict)].into(),
+        others: [2, 3, 9].map(node).into(),
+    };
+    assert_eq!(agent.dropped(), Some((2, nodes(&[1]))));
+    assert!(agent.jobs().any(|(_, job)| *job == drop));
+}
+
+#[test]
+fn member_stays_if_its_host_answers_or_a_witness_reaches_it_or_no_witness_reports() {
+    for knock in [Knock::Host, Knock::Witness, UNCONFIRMED] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(2);
+        agent.departed(&[1]);
+        agent.steps(60, hosts(&[1], knock));
+        assert_eq!(agent.dropped(), None, "{knock:?}");
+    }
+}
+
+#[test]
+fn witnesses_take_turns_so_two_frozen_ones_delay_a_drop_only_briefly() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[1]);
+    let frozen = Knock::Host;
+    agent.steps(4, mixed(&[(1, DEAD), (3, frozen), (4, frozen)]));
+    assert_eq!(agent.dropped(), Some((3, nodes(&[1]))));
+}
+
+#[test]
+fn draining_member_is_dropped_after_ten_misses() {
+    for (blip, dropped) in [(9, None), (10, Some((11, nodes(&[1]))))] {
+        let mut agent = Agent::watching(ALL);
+        agent.departed(&[1]);
+        agent.steps(1, hosts(&[], DEAD));
+        agent.steps(blip, hosts(&[1], DEAD));
+        agent.steps(30, hosts(&[], DEAD));
+        assert_eq!(agent.dropped(), dropped);
+    }
+}
+
+#[test]
+fn member_that_is_listed_again_is_not_dropped() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[1]);
+    agent.steps(1, hosts(&[1], DEAD));
+    agent.departed(&[]);
+    agent.steps(60, hosts(&[1], DEAD));
+    assert_eq!(agent.dropped(), None);
+}
+
+#[test]
+fn listed_member_is_dropped_only_with_dead_after() {
+    let mut agent = Agent::watching(ALL);
+    agent.steps(120, hosts(&[6], DEAD));
+    assert_eq!(agent.dropped(), None);
+
+    for (dead_after, second) in [(0, 2), (5, 5)] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(dead_after);
+        agent.steps(60, hosts(&[6], DEAD));
+        assert_eq!(agent.dropped(), Some((second, nodes(&[6]))));
+        assert!(agent.verdict(6).unwrap().is_listed);
+    }
+}
+
+#[test]
+fn dead_after_drops_less_than_half_of_the_cluster_or_the_only_peer() {
+    for (links, silent, drops) in [
+        (&[1, 2, 6][..], &[1, 6][..], false),
+        (&[1, 2, 3, 6], &[1, 6], true),
+        (&[1, 6], &[1, 6], false),
+        (&[6], &[6], true),
+    ] {
+        let mut agent = Agent::watching(links);
+        agent.dead_after(5);
+        agent.steps(60, hosts(silent, DEAD));
+        let dropped = agent.dropped().map(|(_, dead)| dead);
+        assert_eq!(dropped, drops.then(|| nodes(silent)), "{links:?}");
+    }
+}
+
+/// All hosts have a blip, and node 6 is the last one to return.
+#[test]
+fn counts_restart_when_a_missed_member_answers_and_the_time_of_silence_does_not() {
+    let mut agent = Agent::watching(ALL);
+    agent.dead_after(5);
+    agent.steps(20, hosts(ALL, DEAD));
+    agent.steps(20, hosts(&[6], DEAD));
+    assert_eq!(agent.dropped(), Some((26, nodes(&[6]))));
+    let silent_for = agent.verdict(6).unwrap().silent_for;
+    assert_eq!(silent_for, Duration::from_secs(25));
+}
+
+#[test]
+fn time_of_silence_begins_after_the_last_answer() {
+    for answer in [Knock::Link, Knock::Host, Knock::Witness] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(5);
+        agent.steps(3, hosts(&[6], DEAD));
+        agent.steps(1, hosts(&[6], answer));
+        agent.steps(20, hosts(&[6], DEAD));
+        assert_eq!(agent.dropped(), Some((9, nodes(&[6]))), "{answer:?}");
+        let silent_for = agent.verdict(6).unwrap().silent_for;
+        assert_eq!(silent_for, Duration::from_secs(4), "{answer:?}");
+    }
+}
+
+/// Node 2 drains, and node 1 doesn't.
+#[test]
+fn members_that_are_missed_together_are_dropped_together() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[2]);
+    agent.steps(1, hosts(&[], DEAD));
+    agent.departed(&[1, 2]);
+    agent.steps(60, hosts(&[1, 2], DEAD));
+    assert_eq!(agent.dropped(), Some((11, nodes(&[1, 2]))));
+}
+
+#[test]
+fn agent_that_is_cut_off_drops_no_node_unless_all_have_departed() {
+    for (departed, drops) in [(&[1][..], false), (&[1, 2], false), (&[1, 2, 3], true)] {
+        let mut agent = Agent::watching(&[1, 2, 3]);
+        agent.dead_after(2);
+        agent.departed(departed);
+        agent.steps(60, hosts(&[1, 2, 3], DEAD));
+        assert_eq!(agent.dropped().is_some(), drops, "{departed:?}");
+    }
+}
+
+/// No source has ever listed node 9.
+#[test]
+fn silent_visitor_holds_a_drop_back_until_its_link_ends() {
+    let mut agent = Agent::watching(&[1, 2, 3, 4, 9]);
+    agent.dead_after(2);
+    agent.departed(&[1]);
+    agent.steps(30, hosts(&[1, 9], DEAD));
+    agent.tell(Input::Down(node(9)));
+    agent.steps(30, hosts(&[1], DEAD));
+    assert_eq!(agent.dropped(), Some((31, nodes(&[1]))));
+}
+
+#[test]
+fn member_of_a_database_is_never_due() {
+    for (members, drops) in [(Some(&[1][..]), false), (None, false), (Some(&[2]), true)] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(2);
+        agent.departed(&[1]);
+        agent.steps(60, with_database(hosts(&[1], DEAD), members));
+        assert_eq!(agent.dropped().is_some(), drops, "{members:?}");
+    }
+}
+
+#[test]
+fn direct_joins_and_keep_switch_the_watch_off() {
+    let mut keep = Listing::default();
+    (keep.listed, keep.keep) = (nodes(ALL), true);
+    for off in [Input::Mode(Mode::Direct), Input::Listed(keep)] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(2);
+        agent.steps(1, hosts(&[6], DEAD));
+        agent.outputs.clear();
+        agent.tell(off.clone());
+        agent.steps(60, hosts(&[6], DEAD));
+        assert_eq!(agent.jobs().next(), None, "{off:?}");
+    }
+}
+
+#[test]
+fn miss_counts_only_for_the_link_that_it_was_about() {
+    for is_running in [false, true] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(5);
+        agent.steps(3, hosts(&[6], DEAD));
+        let done = agent.open_step(|| hosts(&[6], DEAD));
+        let mut inputs = vec![Input::Down(node(6)), Input::Up(node(6))];
+        inputs.insert(if is_running { 2 } else { 0 }, done);
+        inputs.into_iter().for_each(|input| agent.tell(input));
+        agent.run(60_000);
+        assert_eq!(agent.dropped(), Some((9, nodes(&[6]))), "{is_running}");
+    }
+}
+
+#[test]
+fn answer_counts_only_for_the_link_that_it_was_about() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[1]);
+    let done = agent.open_step(|| hosts(&[], DEAD));
+    agent.tell(Input::Down(node(1)));
+    agent.tell(Input::Up(node(1)));
+    agent.departed(&[1]);
+    agent.tell(done);
+    agent.steps(60, hosts(&[1], DEAD));
+    assert_eq!(agent.dropped(), Some((3, nodes(&[1]))));
+}
+
+#[test]
+fn miss_that_is_reported_late_does_not_count() {
+    for (took, drops) in [(1300, true), (1400, false), (60_000, false)] {
+        let mut agent = Agent::watching(ALL);
+        agent.departed(&[1]);
+        agent.steps(1, hosts(&[1], DEAD));
+        let done = agent.open_step(|| hosts(&[1], DEAD));
+        agent.answer = Box::new(|_| None);
+        agent.millis += took;
+        agent.tell(done);
+        assert_eq!(agent.dropped().is_some(), drops, "after {took} ms");
+    }
+}
+
+#[test]
+fn step_that_begins_late_counts_no_miss() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[1]);
+    agent.steps(1, hosts(&[1], DEAD));
+    agent.millis += 1400;
+    agent.run(10_000);
+    assert_eq!(agent.dropped(), Some((3, nodes(&[1]))));
+}
+
+/// The monotonic clock runs on while a process is stopped, and stands still in a suspended machine.
+#[test]
+fn suspended_agent_counts_its_misses_from_the_start() {
+    for (gap, input) in [(60, Input::Timeout), (0, Input::Paused)] {
+        let mut agent = Agent::watching(ALL);
+        agent.dead_after(5);
+        agent.steps(4, hosts(&[6], DEAD));
+        agent.millis += 1000 * gap;
+        agent.tell(input);
+        agent.run(60_000);
+        assert_eq!(agent.dropped(), Some((4 + gap + 4, nodes(&[6]))));
+    }
+}
+
+#[test]
+fn list_of_links_does_not_undo_an_event_that_has_overtaken_it() {
+    let knocks_after = |inputs: &[Input]| {
+        let mut agent = Agent::watching(&[2]);
+        inputs.iter().for_each(|input| agent.tell(input.clone()));
+        agent.departed(&[1]);
+        agent.run(1000);
+        agent.knocked()[0].contains(&node(1))
+    };
+    let (with, without) = (Input::Links(nodes(&[1, 2])), Input::Links(nodes(&[2])));
+    let (up, down) = (Input::Up(node(1)), Input::Down(node(1)));
+    assert!(knocks_after(&[Input::Audit, up.clone(), without.clone()]));
+    assert!(!knocks_after(&[Input::Audit, down, with.clone()]));
+    // The list corrects what is older than it.
+    assert!(!knocks_after(&[up, Input::Audit, without]));
+    assert!(knocks_after(&[Input::Audit, with]));
+}
