@@ -17,7 +17,7 @@ use trunkline_reconcile::{Attempt, Dial, Proof};
 use crate::beam::membership;
 use crate::beam::membership::is_stopping;
 use crate::joining::{Greeter, JoinTask, Joining, Local, Native, Programs, Seen, Steps, Turn};
-use crate::member::dropped::Dropped;
+use crate::member::dropped;
 use crate::member::notice::{Detail, Notice, send_from};
 use crate::member::{Board, Joins, Member, MemberError, MemberEvent, MemberEvents};
 use crate::remote::hidden_nodes::HiddenNodes;
@@ -65,6 +65,7 @@ impl RustNode {
         }
 
         let forward = forward(
+            member.node.name().clone(),
             agent,
             links,
             member.joining.clone(),
@@ -185,6 +186,7 @@ impl RustNode {
 }
 
 async fn forward(
+    me: NodeName,
     mut agent: Process,
     mut links: NodeEvents,
     joining: Option<Joining>,
@@ -194,7 +196,7 @@ async fn forward(
     let pass_on = |message| {
         let Message::Term(term) = message else { return };
         let notice = Notice::parse(&term).map(MemberEvent::Notice);
-        let event = notice.or_else(|| Dropped::parse(&term).map(MemberEvent::Dropped));
+        let event = notice.or_else(|| dropped::event(&term, &me));
         event.map(|event| events.send(event));
     };
 

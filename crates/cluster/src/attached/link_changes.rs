@@ -18,7 +18,7 @@ use super::say;
 use super::watcher::{self, Seen};
 use crate::beam::membership;
 use crate::joining::Joining;
-use crate::member::{Board, MemberEvent};
+use crate::member::{Board, MemberEvent, dropped};
 
 /// Watches the links of the attached node.
 pub(super) struct LinkChanges<'a> {
@@ -170,12 +170,15 @@ impl LinkChanges<'_> {
     }
 
     fn forward(&self, term: &Term) {
+        if let Some(event) = dropped::event(term, self.target) {
+            return say(self.events, event);
+        }
+
         let event = match watcher::parse(term) {
             Some(Seen::Up(peer)) => MemberEvent::LinkUp(peer),
             Some(Seen::Down(peer, why)) => MemberEvent::LinkDown(peer, why),
             Some(Seen::Membership(membership)) => MemberEvent::Membership(membership),
             Some(Seen::Notice(notice)) => return say(self.events, MemberEvent::Notice(notice)),
-            Some(Seen::Dropped(it)) => return say(self.events, MemberEvent::Dropped(it)),
             Some(Seen::Watching) | None => return,
         };
         // Hidden nodes take no part in `global`. One that comes and goes must not delay a join.

@@ -9,7 +9,6 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;
 
 use crate::beam::membership;
-use crate::member::dropped::Dropped;
 use crate::member::notice::{AWAY_LIMIT, Notice, RECEIVER, TAG, Word};
 use crate::remote::eval::millis;
 use crate::remote::eval::tree::{atom, call, form, list, operator, tuple, variable};
@@ -27,8 +26,6 @@ pub(super) enum Seen {
     Membership(Membership),
     /// The node or a peer says what it is about to do.
     Notice(Notice),
-    /// The node is about to end its link to a dead host.
-    Dropped(Dropped),
 }
 
 /// The module, function and arguments of the watcher.
@@ -218,9 +215,6 @@ pub(super) fn parse(message: &Term) -> Option<Seen> {
     }
     if let Some(notice) = Notice::parse(message) {
         return Some(Seen::Notice(notice));
-    }
-    if let Some(dropped) = Dropped::parse(message) {
-        return Some(Seen::Dropped(dropped));
     }
     if let [tag, order] = message.as_tuple()?
         && tag.is_atom(membership::ORDER_TAG)

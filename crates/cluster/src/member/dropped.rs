@@ -1,11 +1,13 @@
-//! The message that tells an agent why its node is about to end the link to a dead host.
+//! The messages that tell an agent why its node is about to end links: to a dead host, or to all
+//! nodes because the others have dropped it.
 //!
 //! ```erlang
 //! {trunkline_dropped, Node, IsListed, MillisecondsOfSilence}
+//! trunkline_dropped
 //! ```
 //!
-//! The node sends it to its own `trunkline_agent`, on behalf of the agent that reached the verdict.
-//! Older agents ignore it.
+//! The node sends them to its own `trunkline_agent`, on behalf of the agent that has decided it.
+//! Older agents ignore them.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,6 +16,7 @@ use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::joiner::Verdict;
 
+use super::MemberEvent;
 use crate::remote::eval::{millis, node_atom};
 
 const TAG: &str = "trunkline_dropped";
@@ -38,8 +41,7 @@ impl Dropped {
         ])
     }
 
-    /// `None` for any other message.
-    pub(crate) fn parse(message: &Term) -> Option<Self> {
+    fn parse(message: &Term) -> Option<Self> {
         let [tag, peer, is_listed, silent_for, ..] = message.as_tuple()? else {
             return None;
         };
@@ -63,6 +65,26 @@ impl fmt::Display for Dropped {
             f,
             "{cause}, and neither it nor its host answers any member; the host has been silent for {seconds} s"
         )
+    }
+}
+
+/// The message for a node that the others have dropped.
+pub(crate) fn left() -> Term {
+    Term::atom(TAG)
+}
+
+/// The line of such a node. `trunkline events` finds it by its words.
+pub(crate) fn note_of_leave(me: &NodeName) -> MemberEvent {
+    MemberEvent::Note(format!(
+        "the others had dropped this node while it was cut off or paused, so it ends its old links and joins again · {me}"
+    ))
+}
+
+/// What either message means to the agent of `me`. `None` for any other message.
+pub(crate) fn event(message: &Term, me: &NodeName) -> Option<MemberEvent> {
+    match message.is_atom(TAG) {
+        true => Some(note_of_leave(me)),
+        false => Dropped::parse(message).map(MemberEvent::Dropped),
     }
 }
 

@@ -166,3 +166,22 @@ fn late_answer_counts_only_while_its_link_is_missed() {
         assert_eq!(agent.leaves().len(), usize::from(!is_relinked));
     }
 }
+
+/// It knows the incarnations of only some members, and lacks enough links to seem to be forming.
+#[test]
+fn node_that_returns_to_a_large_mesh_leaves() {
+    let (linked, all) = (Vec::from_iter(10..21), Vec::from_iter(10..30));
+    let mut agent = Agent::watching(&linked);
+    agent.list_many(&[]);
+    agent.run(1000);
+    let dead = hosts(&linked, DEAD);
+    let is_answered = |job: &Job| !matches!(job, Job::Creation(_));
+    agent.steps(
+        4,
+        Box::new(move |job| dead(job).filter(|_| is_answered(job))),
+    );
+
+    agent.answer = returned(&linked, 1, &all);
+    agent.tell(Input::Up(node(29)));
+    assert_eq!(agent.leaves(), [[]]);
+}

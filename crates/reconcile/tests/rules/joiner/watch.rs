@@ -390,3 +390,55 @@ fn list_of_links_does_not_undo_an_event_that_has_overtaken_it() {
     assert!(!knocks_after(&[up, Input::Audit, without]));
     assert!(knocks_after(&[Input::Audit, with]));
 }
+
+#[test]
+fn dead_member_is_dropped_although_a_newcomer_has_taken_its_place_in_the_ring() {
+    let mut agent = Agent::watching(&[1, 2, 3]);
+    agent.dead_after(5);
+    agent.steps(2, hosts(&[], DEAD));
+    agent.tell(Input::Up(node(6)));
+    agent.steps(8, hosts(&[1], DEAD));
+    assert_eq!(agent.dropped(), Some((7, nodes(&[1]))));
+}
+
+impl Agent {
+    /// Lists the nodes 10 to 29, but for `departed`.
+    pub(super) fn list_many(&mut self, departed: &[u8]) {
+        let mut listing = Listing::default();
+        listing.listed = &(10..30).map(node).collect() - &nodes(departed);
+        (listing.age, listing.departed) = (Some(Duration::ZERO), nodes(departed));
+        self.tell(Input::Listed(listing));
+    }
+
+    fn first_step(&self) -> Option<u64> {
+        let steps = self.when(|it| matches!(it, Output::Start(_, Job::Knock { .. })));
+        steps.first().map(|at| at / 1000)
+    }
+}
+
+#[test]
+fn late_agent_asks_nothing_while_a_large_mesh_forms() {
+    let mut agent = Agent::watching(&[]);
+    agent.list_many(&[]);
+    for peer in 10..30 {
+        // The agent gets no processor time between two links.
+        agent.millis += 3000;
+        agent.tell(Input::Up(node(peer)));
+    }
+    assert_eq!(agent.jobs().count(), 0);
+
+    agent.run(5000);
+    assert_eq!(agent.first_step(), Some(65));
+    assert_eq!(agent.knocked(), [nodes(&[10])]);
+}
+
+#[test]
+fn departure_ends_the_rest_of_the_watch() {
+    let mut agent = Agent::watching(&[]);
+    agent.list_many(&[]);
+    agent.tell(Input::Up(node(10)));
+    agent.tell(Input::Up(node(11)));
+    agent.list_many(&[11]);
+    agent.run(1000);
+    assert_eq!(agent.first_step(), Some(1));
+}
