@@ -73,6 +73,19 @@ defmodule Trunkline.AgentTest do
     assert log =~ "text elixir-port --topologies -- #{node()} then #{Trunkline.Topologies.line()}"
   end
 
+  test "dead_after goes into a variable, whatever its type" do
+    on_exit(fn -> Application.delete_env(:trunkline, :dead_after) end)
+
+    for {value, text} <- [{10_000, "10000"}, {"10s", "10s"}, {nil, "unset"}, {{10, :s}, "{10, :s}"}, {<<0>>, "<<0>>"}] do
+      Application.put_env(:trunkline, :dead_after, value)
+      start_agent(~S'echo "trunkline: ${TRUNKLINE_DEAD_AFTER-unset}"; exit 2')
+      assert Trunkline.Agent.call(:start, :infinity) == {:error, {:refused, text}}
+      stop_supervised!(Trunkline.Agent)
+    end
+
+    assert capture_log(fn -> Trunkline.Launch.leave_to("trunkline exec") end) =~ "ignoring this dead_after"
+  end
+
   test "a binary that can't be executed ends the wait" do
     log =
       capture_log(fn ->

@@ -55,6 +55,8 @@ pub(crate) struct Context {
     warned: RefCell<Option<Failure>>,
     /// The topologies for a configuration that has none.
     fallback: OnceCell<Fallback>,
+    /// `config :trunkline, dead_after:` of an application that was asked. Empty if it has none.
+    pub(crate) dead_after: OnceCell<String>,
 }
 
 /// How the configuration file was found.
@@ -80,6 +82,7 @@ impl Context {
             file,
             warned: RefCell::default(),
             fallback: OnceCell::new(),
+            dead_after: OnceCell::new(),
         }
     }
 

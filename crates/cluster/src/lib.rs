@@ -92,6 +92,8 @@ pub mod guide;
 
 pub use library::elixir;
 pub use library::error::{BoxError, Error};
+#[doc(hidden)]
+pub use library::node::MIN_DEAD_AFTER;
 pub use library::node::{HasCookie, NoCookie, Node, NodeBuilder, To};
 pub use library::pubsub::Subscription;
 pub use library::server::{Caller, Context, GenServer, Reply, Restart, Timer};

@@ -6,7 +6,7 @@ defmodule Trunkline.Agent do
 
   require Logger
 
-  alias Trunkline.{Events, Global, Launch, Output, Topologies}
+  alias Trunkline.{DeadAfter, Events, Global, Launch, Output, Topologies}
 
   @verb "elixir-port"
 
@@ -116,6 +116,7 @@ defmodule Trunkline.Agent do
       RELEASE_COOKIE: Node.get_cookie(),
       TRUNKLINE_CHILD: Launch.by_child?(),
       TRUNKLINE_CONFIG: options[:config],
+      TRUNKLINE_DEAD_AFTER: DeadAfter.text(),
       TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?()
     ]
 

@@ -79,8 +79,8 @@ defmodule Trunkline.Application do
 
   defp delay({:ok, :syncing}, binary) do
     {"global has not exchanged names with the peers",
-     "if a member has just died, calls to :global may block for about a minute, until OTP drops it; " <>
-       "otherwise run #{binary} doctor"}
+     "if a member's host has just died, calls to :global may block for about a minute, or until dead_after has " <>
+       "passed if the nodes have it (config :trunkline, dead_after: 10_000); otherwise run #{binary} doctor"}
   end
 
   defp delay(_round, binary), do: {"the first round of connects has not ended", "run #{binary} status for the cause"}

@@ -6,7 +6,7 @@ defmodule Trunkline.Global do
   # In milliseconds: the time for the other peers' names, beside a peer that exchanges none.
   @limit 3_000
 
-  @doc "Returns when `:global` has the peers' names. A dead member delays that until OTP drops it."
+  @doc "Returns when `:global` has the peers' names. A dead member delays that until it is dropped."
   @spec sync() :: :ok
   def sync do
     if exchanges_no_names?(node()), do: :ok, else: wait()

@@ -4,7 +4,7 @@ defmodule Trunkline.Launch do
 
   require Logger
 
-  alias Trunkline.{Binary, Topologies}
+  alias Trunkline.{Binary, DeadAfter, Topologies}
 
   @typedoc "The binary, and its options for `Trunkline.Agent`."
   @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}
@@ -43,6 +43,13 @@ defmodule Trunkline.Launch do
       )
     else
       Logger.info("trunkline: #{other} serves this node, so the application starts no agent")
+    end
+
+    if DeadAfter.text() do
+      Logger.warning(
+        "trunkline: ignoring this dead_after: #{other} serves this node · config :trunkline, dead_after: · " <>
+          "move it to [engine] in its trunkline.toml"
+      )
     end
 
     nil

@@ -22,13 +22,13 @@ defmodule Trunkline.Topologies do
   @spec line() :: String.t()
   def line, do: "term:" <> Base.encode64(:erlang.term_to_binary(get()))
 
-  @doc "The command calls this through `bin/my_app eval` or `mix run`, to learn the topologies outside of the node."
+  @doc "The command calls this through `bin/my_app eval` or `mix run`, to learn the settings outside of the node."
   @spec print() :: :ok
   def print do
     Application.load(:trunkline)
     child = if Trunkline.Launch.by_child?(), do: "config :trunkline, start: :child\n", else: ""
     # runtime.exs may have printed a part of a line.
-    IO.puts(["\n", child, line()])
+    IO.puts(["\nconfig :trunkline, dead_after: #{Trunkline.DeadAfter.text()}\n", child, line()])
   end
 
   @doc "The topologies of each `Trunkline.Child` so far. They replace those of the configuration."

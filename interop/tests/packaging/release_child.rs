@@ -94,6 +94,7 @@ fn joins_and_waits_for_global(release: &Release<'_>) -> Result<()> {
     let third = release.start(&c, &vars)?;
     let warning = line(&third, "after 15000 ms, the application starts anyway");
     assert!(warning.contains("global has not exchanged"), "{warning}");
+    assert!(warning.contains("dead_after"), "{warning}");
     second.signal(Signal::CONT);
     line(&third, "init: peers");
     Ok(())

@@ -17,7 +17,8 @@ use self::suspicious::suspicious;
 use crate::configuration::document::Document;
 use crate::configuration::references::{self, option_of};
 use crate::configuration::{
-    AgentConfig, ConfigError, Fallback, FileConfig, NodeOptions, SECTIONS, nearest_strategy, node,
+    AgentConfig, ConfigError, Fallback, FileConfig, NodeOptions, SECTIONS, dead_after,
+    nearest_strategy, node,
 };
 use crate::identity;
 
@@ -95,7 +96,7 @@ pub fn check_with_fallback(
 
     let path = file.map(|(path, _)| path);
     let resolved = references::resolved(&root, env);
-    let mut suspicions = suspicious(&resolved, document.as_ref(), path);
+    let mut suspicions = suspicious(&resolved, document.as_ref(), path, env);
     suspicions.retain(|suspicion| {
         let at = suspicion.section.clone().zip(suspicion.key.clone());
         at.is_none_or(|at| !unknown.contains(&at))
@@ -107,6 +108,10 @@ pub fn check_with_fallback(
             .all(|mistake| mistake.section != suspicion.section)
     });
     warnings.extend(suspicions);
+
+    let in_file = written.as_ref().and_then(|written| written.dead_after);
+    let in_variable = dead_after::choose(in_file, env).err();
+    mistakes.extend(in_variable.as_ref().map(Finding::whole));
 
     let understood = match written {
         Some(written) if mistakes.is_empty() && !guessed => {
@@ -132,6 +137,10 @@ pub fn check_with_fallback(
         }
         _ => None,
     };
+
+    let config = understood.as_ref().map(|(config, _)| config);
+    let ignored = config.and_then(|config| dead_after::ignored(config, env));
+    warnings.extend(ignored.as_ref().map(Finding::whole));
 
     mistakes.sort_by_key(|mistake| mistake.line);
     warnings.sort_by_key(|warning| warning.line);

@@ -7,10 +7,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use toml::{Table, Value};
+use trunkline_discovery::Env;
 use trunkline_discovery::config::ConfigError as OptionError;
 use trunkline_discovery::strategies;
 
 use super::Finding;
+use crate::configuration::dead_after;
 use crate::configuration::document::Document;
 use crate::configuration::references::unexpanded;
 
@@ -20,6 +22,7 @@ pub(super) fn suspicious(
     root: &Table,
     document: Option<&Document>,
     path: Option<&Path>,
+    env: &Env,
 ) -> Vec<Finding> {
     let mut found = Vec::new();
     let mode = path.and_then(|path| path.metadata().ok());
@@ -30,6 +33,7 @@ pub(super) fn suspicious(
         permissions(mode, root, &mut found);
     }
     engine(table(root, "engine"), &mut found);
+    unused_dead_after(table(root, "engine"), env, &mut found);
     for (name, options) in table(root, "topologies") {
         if let Value::Table(options) = options {
             topology(&format!("topologies.{name}"), options, root, &mut found);
@@ -99,6 +103,26 @@ fn engine(engine: &Table, found: &mut Vec<OptionError>) {
             "removal_guard = 1.0 lets a topology forget all its nodes in one step",
             "use 0.5, the default",
         );
+    }
+}
+
+/// With either of two settings the agent drops no dead host.
+fn unused_dead_after(engine: &Table, env: &Env, found: &mut Vec<OptionError>) {
+    if !engine.contains_key("dead_after") && env.get(dead_after::VARIABLE).is_none() {
+        return;
+    }
+    for (key, value) in [("on_removed", "keep"), ("joins", "direct")] {
+        if engine.get(key).and_then(Value::as_str) == Some(value) {
+            let what = format!(
+                "dead_after has no effect: with {key} = \"{value}\" the agent drops no dead host"
+            );
+            found.push(OptionError::new(
+                "engine",
+                Some(key),
+                what,
+                "remove one of them",
+            ));
+        }
     }
 }
 

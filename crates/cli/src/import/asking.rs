@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use trunkline_discovery::Env;
 
-use super::{application, child, printed};
+use super::{application, child, dead_after, printed};
 use crate::console::failure::Failure;
 use crate::console::stderr;
 use crate::context::{Context, own_release};
@@ -54,7 +54,10 @@ pub(crate) fn ask(cx: &Context) -> Answer {
     }
 
     let answer = match Application::of_command(&cx.env) {
-        Some(application) => match application.run(&cx.env) {
+        Some(application) => match application
+            .run(&cx.env)
+            .inspect(|it| dead_after::take(it, cx))
+        {
             // `runtime.exs` has the setting.
             Ok(printed) if printed.lines().any(|line| line == child::SETTING) => {
                 Answer::Unread(Unread::Child)

@@ -12,11 +12,12 @@ use super::asking::{MIX_ENV, version_folder};
 pub(super) fn is_configured(env: &Env) -> bool {
     match env.get(MIX_ENV) {
         Some(_) => env.get(IN_MIX).is_some(),
-        None => start_of_release(env).is_some_and(|start| start.is_atom("child")),
+        None => key_of_release("start", env).is_some_and(|start| start.is_atom("child")),
     }
 }
 
-fn start_of_release(env: &Env) -> Option<Term> {
+/// A key of `config :trunkline` as the release that has this program was built.
+pub(super) fn key_of_release(key: &str, env: &Env) -> Option<Term> {
     // The program is in `bin/`, or without the package's step in `lib/APPLICATION/priv/`.
     let program = current_exe().ok()?.canonicalize().ok()?;
     let mut roots = program.ancestors().take(5);
@@ -24,7 +25,7 @@ fn start_of_release(env: &Env) -> Option<Term> {
 
     let text = fs::read(folder.join("sys.config")).ok()?;
     let config: Term = String::from_utf8_lossy(&text).parse().ok()?;
-    value(value(&config, "trunkline")?, "start").cloned()
+    value(value(&config, "trunkline")?, key).cloned()
 }
 
 fn value<'a>(list: &'a Term, key: &str) -> Option<&'a Term> {

@@ -6,6 +6,7 @@ pub(crate) mod asking;
 mod cacerts;
 mod child;
 mod data;
+pub(crate) mod dead_after;
 mod ecto;
 mod elixir;
 mod environment;

@@ -412,3 +412,57 @@ fn joins_is_auto_tested_or_direct() {
     let said = check("[engine]\njoins = 'plain'");
     assert!(said.contains(r#""auto", "tested" or "direct""#), "{said}");
 }
+
+/// `config check` with these keys in `[engine]`, and this value from the package.
+fn check_dead_after(engine: &str, variable: &str) -> String {
+    let (_dir, mut command) = with_config(&format!("[engine]\n{engine}"), "config check");
+    seen(command.env("TRUNKLINE_DEAD_AFTER", variable))
+}
+
+#[test]
+fn dead_after_is_off_by_default_and_the_file_takes_precedence() {
+    let shown = |engine: &str, variable| {
+        let (_dir, mut command) =
+            with_config(&format!("[engine]\n{engine}"), "config check --json");
+        let json = stdout(command.env("TRUNKLINE_DEAD_AFTER", variable));
+        serde_json::from_str::<Value>(&json).unwrap()["understood"]["engine"]["dead_after"].clone()
+    };
+    assert_eq!(shown("", ""), Value::Null);
+    assert_eq!(shown("dead_after = '2s'", ""), 2_000);
+    assert_eq!(shown("", "10000"), 10_000);
+    assert!(!check_dead_after("", "").contains("dead_after"));
+
+    let warning = "warning: ignoring this dead_after: trunkline.toml has its own";
+    for (variable, warns) in [("10000", true), ("wrong", true), ("5000", false)] {
+        let said = check_dead_after("dead_after = '5s'", variable);
+        assert!(said.contains("  dead_after: 5 s\n"), "{said}");
+        assert_eq!(said.contains(warning), warns, "{said}");
+    }
+}
+
+#[test]
+fn dead_after_below_two_seconds_is_a_mistake() {
+    assert_snapshot!(check_dead_after("dead_after = '1999ms'", "") + &check_dead_after("", "10"), @r#"
+    exit 2
+    stderr: trunkline: dead_after = "1999ms" is not allowed · trunkline.toml:2 [engine] · expected a duration of at least 2 s such as "10s", or a number of milliseconds such as 10_000
+    exit 2
+    stderr: trunkline: dead_after = 10 is not allowed · config :trunkline, or TRUNKLINE_DEAD_AFTER · expected a duration of at least 2 s such as "10s", or a number of milliseconds such as 10_000
+    "#);
+}
+
+#[test]
+fn dead_after_is_warned_of_where_no_host_is_dropped() {
+    for off in ["on_removed = \"keep\"", "joins = \"direct\""] {
+        let warning = format!("warning: dead_after has no effect: with {off} the agent drops no");
+        let in_file = check_dead_after(&format!("{off}\ndead_after = '10s'"), "");
+        for said in [in_file, check_dead_after(off, "10000")] {
+            assert!(
+                said.starts_with("exit 0") && said.contains(&warning),
+                "{said}"
+            );
+        }
+        assert!(!check_dead_after(off, "").contains("dead_after"));
+    }
+    let said = check_dead_after("joins = 'tested'\non_removed = 'leave'", "10s");
+    assert!(!said.contains("no effect"), "{said}");
+}

@@ -459,6 +459,24 @@ fn check_and_discover_read_the_topologies_of_their_release() {
 }
 
 #[test]
+fn check_reads_dead_after_of_its_release() {
+    let release = Release::new(DNS);
+    let built = |value: &str| {
+        let text = format!("[{{trunkline, [{{dead_after, {value}}}]}}].");
+        fs::write(release.path("releases/0.1.0/sys.config"), text).unwrap();
+        seen(&mut release.own("config check"))
+    };
+    assert!(!built("nil").contains("dead_after"));
+    assert!(built("<<\"5s\">>").contains("dead_after: 5 s"));
+    assert!(built("10").contains("dead_after = 10 is not allowed"));
+
+    // `runtime.exs` replaces the value of the build.
+    let eval = "echo 'config :trunkline, dead_after: 7000'; echo term:g2o=";
+    let said = release.own_with_eval("config check", eval);
+    assert!(said.contains("dead_after: 7 s"), "{said}");
+}
+
+#[test]
 fn commands_say_that_they_did_not_read_the_topologies_of_their_release() {
     let release = Release::new("");
     let seen = release.own_with_eval("config check --strict", "exit 3");

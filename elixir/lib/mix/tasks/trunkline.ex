@@ -15,14 +15,14 @@ defmodule Mix.Tasks.Trunkline do
 
   use Mix.Task
 
-  alias Trunkline.{Binary, Launch, Topologies}
+  alias Trunkline.{Binary, DeadAfter, Launch, Topologies}
 
   @impl true
   def run(args) do
     Mix.Task.run("loadpaths")
     target = Binary.here() || Mix.raise("mix trunkline needs Linux or macOS, on x86-64 or ARM64")
 
-    case System.cmd(Binary.install(target), args, into: IO.stream(), env: config() ++ project()) do
+    case System.cmd(Binary.install(target), args, into: IO.stream(), env: config() ++ dead_after() ++ project()) do
       {_, 0} -> :ok
       # The command has said why.
       {_, status} -> exit({:shutdown, status})
@@ -36,6 +36,9 @@ defmodule Mix.Tasks.Trunkline do
     child = if Launch.by_child?(), do: "true"
     [{"TRUNKLINE_MIX_ENV", to_string(Mix.env())}, {"TRUNKLINE_ASK_MIX", mix}, {"TRUNKLINE_MIX_CHILD", child}]
   end
+
+  # A variable that is `nil` would be removed.
+  defp dead_after, do: if(text = DeadAfter.text(), do: [{"TRUNKLINE_DEAD_AFTER", text}], else: [])
 
   defp config do
     file = "rel/overlays/trunkline.toml"

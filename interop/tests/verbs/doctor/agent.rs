@@ -172,6 +172,44 @@ fn direct_joins_dial_a_peer_that_a_broken_path_holds_back() -> Result<()> {
 }
 
 #[test]
+fn global_that_waits_for_a_silent_host_leads_to_dead_after_and_a_reload() -> Result<()> {
+    let mut site = Site::new()?;
+    let ([host, _, third], nodes) = two_and_one(&mut site)?;
+    connect(&nodes[0], &nodes[2]);
+    connect(&nodes[1], &nodes[2]);
+    for node in &nodes {
+        // The tick must not end the links, however long `doctor` takes.
+        node.eval("global:sync(), net_kernel:set_net_ticktime(600, 0)")?;
+    }
+    let agent = agent(&host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n")?;
+    until_status(&host, &agent, "2 of 2 peers connected");
+
+    third.cable(false)?;
+    nodes[0]
+        .eval("spawn(fun() -> global:register_name(one, self()), timer:sleep(infinity) end)")?;
+    let advice = "global waits for app@10.20.0.3, whose host has stopped answering";
+    let doctor = wait::until("doctor names the host", PATIENCE, || {
+        let said = site.doctor(&["app@10.20.0.1", "--timeout", "2s"]).ok()?;
+        said.out.contains(advice).then_some(said)
+    });
+    assert!(doctor.out.contains("dead_after"), "{doctor:?}");
+
+    let file = host.dir().join("trunkline.toml");
+    fs::write(
+        &file,
+        fs::read_to_string(&file)? + "[engine]\ndead_after = '2s'\n",
+    )?;
+    assert_eq!(say(&host, "reload")?.code, 0);
+    until_logged(&agent, "other settings");
+    wait::until("the name is registered", PATIENCE, || {
+        nodes[1]
+            .eval("true = is_pid(global:whereis_name(one))")
+            .ok()
+    });
+    Ok(())
+}
+
+#[test]
 #[ignore = "on a busy machine the deadline may come before the test of the path: cargo xtask test --all repeats"]
 fn broken_path_to_a_visitor_is_reported_and_holds_no_join_back() -> Result<()> {
     let mut site = Site::new()?;

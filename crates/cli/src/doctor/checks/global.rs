@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::silent_host;
 use crate::console::output::list;
 use crate::doctor::cluster::SECOND_LOOK;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
+use crate::doctor::links::Survey;
 
 const GLOBAL: Check = Check("global");
 
@@ -47,7 +49,8 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
 
     if !syncs.is_empty() {
         let text = format!("syncs still pending after {SECOND_LOOK:?}: {}", list(syncs));
-        let cure = "restart the node that the others wait for: global:sync/0 hangs until then";
+        let restart = "restart the node that the others wait for: global:sync/0 hangs until then";
+        let cure = cure_of_wait(&exam.survey, restart);
         findings.push(GLOBAL.fail("sync_pending", text, cure));
     }
 
@@ -56,11 +59,8 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             "global's own lock is still held after {SECOND_LOOK:?}, by {}",
             list(own_lock)
         );
-        findings.push(GLOBAL.fail(
-            "lock_held",
-            text,
-            "restart that node, or end the process if it is the application's: no name can be registered until then",
-        ));
+        let restart = "restart that node, or end the process if it is the application's: no name can be registered until then";
+        findings.push(GLOBAL.fail("lock_held", text, cure_of_wait(&exam.survey, restart)));
     }
 
     if !locks.is_empty() {
@@ -78,4 +78,48 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     }
 
     GLOBAL.or_ok(findings, "no sync is pending, no lock stays held")
+}
+
+/// Each lock and each exchange of names waits for all members. So beside a silent host the nodes
+/// that wait are not at fault. `dead_after` drops no frozen node, because its host answers.
+fn cure_of_wait(survey: &Survey, otherwise: &str) -> String {
+    let silent = silent_host::members(survey);
+    if silent.is_empty() {
+        return otherwise.to_owned();
+    }
+    format!(
+        "global waits for {}, whose host has stopped answering: OTP drops it after net_ticktime, \
+         and agents with [engine] dead_after = \"10s\" can do so sooner",
+        list(silent)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use trunkline_proto::NodeName;
+
+    use super::*;
+    use crate::doctor::links::verdict::{Fault, Kind, Silence};
+
+    #[test]
+    fn dead_after_is_advised_only_for_a_host_that_is_silent() {
+        let is_advised = |silence, kind: Option<Kind>| {
+            let [from, to] = ["a@h", "b@h"].map(|name| name.parse::<NodeName>().unwrap());
+            let mut survey = Survey::default();
+            survey.silences.insert(to.clone(), silence);
+            survey
+                .faults
+                .extend(kind.map(|kind| Fault { from, to, kind }));
+            let cure = cure_of_wait(&survey, "restart");
+            cure.contains("waits for b@h") && cure.contains("dead_after")
+        };
+        assert!(is_advised(Silence::Gone, None));
+        // The only peer.
+        assert!(is_advised(Silence::BadLinks, Some(Kind::Stalled)));
+
+        assert!(!is_advised(Silence::BadLinks, Some(Kind::BlackHole)));
+        for silence in [Silence::Frozen, Silence::Busy, Silence::Unknown] {
+            assert!(!is_advised(silence, None), "{silence:?}");
+        }
+    }
 }

@@ -41,6 +41,14 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
     }
 }
 
+/// The members that are still connected, and whose host answers on none of their links.
+pub(super) fn members(survey: &Survey) -> Vec<&NodeName> {
+    let silent = survey.silences.keys();
+    silent
+        .filter(|it| of_survey(it, survey).is_some())
+        .collect()
+}
+
 #[derive(Debug, PartialEq)]
 enum Symptom {
     /// It is still connected, and nothing passes.

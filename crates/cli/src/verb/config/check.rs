@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use trunkline_agent::config::{Checked, Finding, check_with_fallback, text_from, text_of};
 use trunkline_discovery::Env;
+use trunkline_discovery::config::Millis;
 
 use super::report::{Report, sources};
 use crate::app_config;
@@ -13,6 +14,7 @@ use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::import::asking::{self, Answer, Unread};
+use crate::import::dead_after;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -47,7 +49,11 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         cx.fall_back_on_nothing()?;
     }
 
-    let mut checked = check_with_fallback(named.zip(text.as_deref()), cx.fallback(), &cx.env);
+    let env = match answer {
+        Some(_) => dead_after::agent_env(cx),
+        None => cx.env.clone(),
+    };
+    let mut checked = check_with_fallback(named.zip(text.as_deref()), cx.fallback(), &env);
     checked.understood.take_if(|_| is_childs);
     let unread = answer.and_then(|answer| add(answer, &mut checked));
     let unread = unread.filter(|_| cx.file_with_topologies().is_none());
@@ -187,6 +193,9 @@ fn text_for_people(
         line(format_args!("  joins: direct, paths are not tested"));
     } else if config.joins == trunkline::Joins::Tested {
         line(format_args!("  joins: tested, also before the first dial"));
+    }
+    if let Some(after) = config.dead_after {
+        line(format_args!("  dead_after: {}", Millis(after)));
     }
     line(format_args!("  admin: {listen}{token}, ready with {nodes}"));
 

@@ -9,7 +9,7 @@ use trunkline_agent::admin::DEFAULT_LISTEN;
 use trunkline_agent::config::{Checked, Finding};
 use trunkline_agent::status::millis;
 use trunkline_discovery::strategies::Topology;
-use trunkline_reconcile::{Config, OnRemoved};
+use trunkline_reconcile::OnRemoved;
 
 /// The whole output.
 #[derive(Serialize)]
@@ -67,6 +67,8 @@ struct EngineOut {
     lasting_backoff_min: u64,
     lasting_backoff_max: u64,
     joins: &'static str,
+    /// Null when it is off.
+    dead_after: Option<u64>,
     removal_misses: u32,
     removal_grace: u64,
     removal_guard: f64,
@@ -135,7 +137,7 @@ impl<'a> Understood<'a> {
                 old_cookie: config.old_cookie().map(|cookie| cookie.source()),
                 tls: config.node.tls.is_some(),
             },
-            engine: EngineOut::new(&config.engine, config.joins),
+            engine: EngineOut::new(config),
             topologies: topologies.iter().map(topology).collect(),
             admin: AdminOut {
                 listen: listen.unwrap_or(DEFAULT_LISTEN).to_string(),
@@ -148,7 +150,8 @@ impl<'a> Understood<'a> {
 }
 
 impl EngineOut {
-    fn new(config: &Config, joins: Joins) -> Self {
+    fn new(all: &AgentConfig) -> Self {
+        let config = &all.engine;
         Self {
             connect_timeout: millis(config.connect_timeout),
             max_connects: config.max_connects,
@@ -156,11 +159,12 @@ impl EngineOut {
             backoff_max: millis(config.backoff_max),
             lasting_backoff_min: millis(config.lasting_backoff_min),
             lasting_backoff_max: millis(config.lasting_backoff_max),
-            joins: match joins {
+            joins: match all.joins {
                 Joins::Direct => "direct",
                 Joins::Tested => "tested",
                 _ => "auto",
             },
+            dead_after: all.dead_after.map(millis),
             removal_misses: config.removal_misses,
             removal_grace: millis(config.removal_grace),
             removal_guard: config.removal_guard.get(),

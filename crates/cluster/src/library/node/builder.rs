@@ -63,6 +63,7 @@ struct Settings {
     tls: Option<Tls>,
     resolver: Arc<dyn Resolve>,
     tick_time: Option<Duration>,
+    dead_after: Option<Duration>,
     connect_timeout: Option<Duration>,
     max_message_size: Option<usize>,
     max_mailboxes: Option<usize>,
@@ -87,6 +88,7 @@ impl NodeBuilder {
             tls: None,
             resolver: Arc::new(SystemResolver),
             tick_time: None,
+            dead_after: None,
             connect_timeout: None,
             max_message_size: None,
             max_mailboxes: None,
@@ -207,6 +209,17 @@ impl<C> NodeBuilder<C> {
         self
     }
 
+    /// Drops a listed peer when neither it nor its host has answered any member for this time. It
+    /// must be at least 2 s. Default: off, so that such a peer stays for the tick time.
+    ///
+    /// Choose twice the network's longest outage, 10 s for most: a host that was only cut off is
+    /// dropped too, and a `global` singleton then runs twice until it returns. This applies to a
+    /// visible node after [`Node::join`]. See [dead hosts](crate::guide::operating#dead-hosts).
+    pub const fn dead_after(mut self, after: Duration) -> Self {
+        self.settings.dead_after = Some(after);
+        self
+    }
+
     /// The time limit of an attempt to connect. Default: 5 s.
     pub const fn connect_timeout(mut self, limit: Duration) -> Self {
         self.settings.connect_timeout = Some(limit);
@@ -247,7 +260,8 @@ impl<C> NodeBuilder<C> {
     /// Starts the node.
     ///
     /// # Errors
-    /// If the name or the cookie is not valid, or the name or the port is taken.
+    /// If the name, the cookie or [`dead_after`](Self::dead_after) is not valid, or the name or the
+    /// port is taken.
     // The box keeps the bound out of the future's type, so a missing cookie is reported once.
     pub fn start(self) -> Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
     where
@@ -266,6 +280,11 @@ impl Settings {
         let cookie = self
             .cookie
             .map_err(|why| Error::Invalid(format!("the cookie is not valid: {why}")))?;
+        if let Some(after) = self.dead_after.filter(|after| *after < MIN_DEAD_AFTER) {
+            return Err(Error::Invalid(format!(
+                "dead_after of {after:?} is too short · give at least {MIN_DEAD_AFTER:?}, such as Duration::from_secs(10)"
+            )));
+        }
 
         let mut probing = ProbeConfig {
             cookie: Some(cookie.clone()),
@@ -323,6 +342,7 @@ impl Settings {
             strict: self.strict,
             drops_abandoned: self.drops_abandoned,
             shutdown_limit: self.shutdown_limit,
+            dead_after: self.dead_after,
         };
         Ok(Node::new(core, probing, options, port_mapper))
     }
@@ -335,6 +355,9 @@ fn default_addresses(name: &NodeName) -> Vec<IpAddr> {
         _ => port_mapper::all_addresses(),
     }
 }
+
+/// The shortest `dead_after`. A drop takes two missed knocks, a second apart.
+pub const MIN_DEAD_AFTER: Duration = Duration::from_secs(2);
 
 /// Docker's default time between SIGTERM and SIGKILL.
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);

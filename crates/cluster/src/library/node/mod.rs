@@ -25,7 +25,7 @@ use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{ExitReason, Process};
 use trunkline_proto::NodeName;
 
-pub use builder::{HasCookie, NoCookie, NodeBuilder};
+pub use builder::{HasCookie, MIN_DEAD_AFTER, NoCookie, NodeBuilder};
 pub use to::To;
 
 use crate::cluster::Cluster;
@@ -63,6 +63,7 @@ pub(crate) struct Options {
     strict: bool,
     drops_abandoned: bool,
     pub(crate) shutdown_limit: Duration,
+    dead_after: Option<Duration>,
 }
 
 impl Node {

@@ -10,7 +10,7 @@ use crate::cluster::change::Change;
 use crate::cluster::epmd::build_cx;
 use crate::cluster::{Cluster, ClusterConfig};
 use crate::lock::lock;
-use crate::member::MemberEvents;
+use crate::member::{Member as _, MemberEvents};
 use crate::rust_node::RustNode;
 use crate::{Error, Node, Topology};
 
@@ -40,7 +40,11 @@ impl Node {
     // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
     #[doc(hidden)]
     pub fn member(&self) -> (RustNode, MemberEvents) {
-        RustNode::new(self.core().clone(), self.shared.probing.clone())
+        let (member, events) = RustNode::new(self.core().clone(), self.shared.probing.clone());
+        if let Some(board) = member.board() {
+            board.set_dead_after(self.shared.options.dead_after);
+        }
+        (member, events)
     }
 
     fn start_cluster(&self) -> Cluster {
@@ -118,4 +122,27 @@ fn failures(cluster: &Cluster) -> Vec<String> {
     let peers = peers.filter(|peer| peer.connected_for.is_none());
     let peers = peers.filter_map(|peer| Some(Error::connect(peer.node, peer.reason?).to_string()));
     sources.chain(peers).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn dead_after_is_off_by_default_and_reaches_the_member() {
+        let builder = || Node::builder("a@127.0.0.1").cookie("c").hidden().listen([]);
+        let of_member = |node: Node| *node.member().0.board().unwrap().watch_dead_after().borrow();
+        assert_eq!(of_member(builder().start().await.unwrap()), None);
+
+        let after = Duration::from_secs(2);
+        let node = builder().dead_after(after).start().await.unwrap();
+        assert_eq!(of_member(node), Some(after));
+
+        let too_short = builder().dead_after(Duration::from_millis(1999));
+        let error = too_short.start().await.unwrap_err().to_string();
+        assert!(
+            error.contains("1.999s is too short · give at least 2s"),
+            "{error}"
+        );
+    }
 }

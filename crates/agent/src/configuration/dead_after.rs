@@ -1,0 +1,73 @@
+//! `dead_after`, from `[engine]` or else from a variable. The Elixir package sets that variable to
+//! `config :trunkline, dead_after:`.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Deserializer, de};
+use toml::{Table, Value};
+use trunkline::MIN_DEAD_AFTER;
+use trunkline_discovery::Env;
+use trunkline_discovery::config::{Field, Millis, read};
+
+use super::{AgentConfig, ConfigError};
+
+/// The name of the variable. Unlike a flag, it doesn't stop an older binary.
+pub const VARIABLE: &str = "TRUNKLINE_DEAD_AFTER";
+
+const PLACE: &str = "config :trunkline, or TRUNKLINE_DEAD_AFTER";
+
+pub(super) const FIELD: Field = Field::new(
+    "dead_after",
+    "a duration of at least 2 s such as \"10s\", or a number of milliseconds such as 10_000",
+    "how long a listed host may answer no member before it is dropped; unset, it stays until OTP's tick",
+)
+.example("\"10s\"");
+
+/// A duration of at least [`MIN_DEAD_AFTER`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DeadAfter(pub(super) Duration);
+
+impl<'de> Deserialize<'de> for DeadAfter {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        let after = Millis::deserialize(input)?.get();
+        if after < MIN_DEAD_AFTER {
+            return Err(de::Error::custom("too short"));
+        }
+        Ok(Self(after))
+    }
+}
+
+/// The value in force. `written` is the file's, which takes precedence as its topologies do.
+///
+/// # Errors
+/// A wrong value in the variable, unless the file has one.
+pub(crate) fn choose(
+    written: Option<Duration>,
+    env: &Env,
+) -> Result<Option<Duration>, ConfigError> {
+    #[derive(Deserialize)]
+    struct Only {
+        dead_after: DeadAfter,
+    }
+
+    let Some(text) = env.get(VARIABLE).filter(|_| written.is_none()) else {
+        return Ok(written);
+    };
+    let text = text.to_string_lossy();
+    let value = text.parse().map_or(Value::from(&*text), Value::Integer);
+    let table = Table::from_iter([(FIELD.name.to_owned(), value)]);
+    match read::<Only>("engine", &table, &[FIELD]) {
+        Ok(only) => Ok(Some(only.dead_after.0)),
+        Err(error) => Err(ConfigError::new(error.what(), PLACE, error.cure())),
+    }
+}
+
+/// The warning that the file's value hides another one in the variable.
+pub(crate) fn ignored(config: &AgentConfig, env: &Env) -> Option<ConfigError> {
+    let file = config.file.as_ref()?.display();
+    let is_hidden = env.get(VARIABLE).is_some() && choose(None, env) != Ok(config.dead_after);
+    is_hidden.then(|| {
+        let what = format!("ignoring this dead_after: {file} has its own");
+        ConfigError::new(what, PLACE, "keep it in one place")
+    })
+}
