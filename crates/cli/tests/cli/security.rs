@@ -83,8 +83,13 @@ fn has_erlang(path: &str) -> bool {
         || sources.any(|source| !is_erl_file(source, &code))
 }
 
-/// Whether the argument at the start of `source` is an included file, or a constant that holds one.
+/// Whether the argument at the start of `source` is an included file, a constant that holds one, or
+/// only included files in a row.
 fn is_erl_file(source: &str, code: &str) -> bool {
+    if let Some(parts) = source.strip_prefix("concat!(") {
+        let mut parts = parts.split("))").next().unwrap().split(',');
+        return parts.all(|part| part.trim_start().starts_with("include_str!("));
+    }
     let argument = source.split(')').next().unwrap();
     argument.starts_with("include_str!(")
         || code.contains(&format!("const {argument}: &str = include_str!("))

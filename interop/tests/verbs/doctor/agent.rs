@@ -174,7 +174,7 @@ fn direct_joins_dial_a_peer_that_a_broken_path_holds_back() -> Result<()> {
 #[test]
 fn global_that_waits_for_a_silent_host_leads_to_dead_after_and_a_reload() -> Result<()> {
     let mut site = Site::new()?;
-    let ([host, _, third], nodes) = two_and_one(&mut site)?;
+    let ([host, second, _], nodes) = two_and_one(&mut site)?;
     connect(&nodes[0], &nodes[2]);
     connect(&nodes[1], &nodes[2]);
     for node in &nodes {
@@ -184,15 +184,17 @@ fn global_that_waits_for_a_silent_host_leads_to_dead_after_and_a_reload() -> Res
     let agent = agent(&host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n")?;
     until_status(&host, &agent, "2 of 2 peers connected");
 
-    third.cable(false)?;
+    // `global` locks the last node by name first, so a lock stays held there.
+    second.cable(false)?;
     nodes[0]
         .eval("spawn(fun() -> global:register_name(one, self()), timer:sleep(infinity) end)")?;
-    let advice = "global waits for app@10.20.0.3, whose host has stopped answering";
-    let doctor = wait::until("doctor names the host", PATIENCE, || {
-        let said = site.doctor(&["app@10.20.0.1", "--timeout", "2s"]).ok()?;
-        said.out.contains(advice).then_some(said)
+    let advice = "global waits for app@10.20.0.2, whose host has stopped answering";
+    let mut out = String::new();
+    let found = wait::within(PATIENCE, || {
+        out = site.doctor(&["app@10.20.0.1", "--timeout", "2s"]).ok()?.out;
+        (out.contains(advice) && out.contains("dead_after")).then_some(())
     });
-    assert!(doctor.out.contains("dead_after"), "{doctor:?}");
+    assert!(found.is_some(), "{out}");
 
     let file = host.dir().join("trunkline.toml");
     fs::write(
@@ -202,7 +204,7 @@ fn global_that_waits_for_a_silent_host_leads_to_dead_after_and_a_reload() -> Res
     assert_eq!(say(&host, "reload")?.code, 0);
     until_logged(&agent, "other settings");
     wait::until("the name is registered", PATIENCE, || {
-        nodes[1]
+        nodes[2]
             .eval("true = is_pid(global:whereis_name(one))")
             .ok()
     });

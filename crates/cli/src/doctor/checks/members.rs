@@ -80,7 +80,9 @@ fn of_silence(silence: Silence, nodes: &str) -> Finding {
         ),
         Silence::Gone => (
             ": no packet from its host reaches any member",
-            "check whether that host is down or cut off",
+            // The check `global` sees no lock when this node is the first that a caller asks.
+            "check whether that host is down or cut off: global waits for it until net_ticktime, \
+             and agents with [engine] dead_after = \"10s\" can drop it sooner",
         ),
         Silence::Unknown => (
             "",
@@ -155,5 +157,12 @@ mod tests {
         assert_eq!(code(Silence::OwnPath), Some("not_checked"));
         assert_eq!(code(Silence::BehindRust), Some("not_checked"));
         assert_eq!(code(Silence::Frozen), Some("no_answer"));
+    }
+
+    #[test]
+    fn dead_after_is_advised_for_a_silent_host_and_not_for_a_frozen_node() {
+        let cure = |silence| of_silence(silence, "b@h").cure.unwrap();
+        assert!(cure(Silence::Gone).contains("dead_after"));
+        assert!(!cure(Silence::Frozen).contains("dead_after"));
     }
 }
