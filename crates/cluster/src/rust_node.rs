@@ -65,7 +65,6 @@ impl RustNode {
         }
 
         let forward = forward(
-            member.node.name().clone(),
             agent,
             links,
             member.joining.clone(),
@@ -186,7 +185,6 @@ impl RustNode {
 }
 
 async fn forward(
-    me: NodeName,
     mut agent: Process,
     mut links: NodeEvents,
     joining: Option<Joining>,
@@ -196,7 +194,7 @@ async fn forward(
     let pass_on = |message| {
         let Message::Term(term) = message else { return };
         let notice = Notice::parse(&term).map(MemberEvent::Notice);
-        let event = notice.or_else(|| dropped::event(&term, &me));
+        let event = notice.or_else(|| dropped::event(&term));
         event.map(|event| events.send(event));
     };
 

@@ -170,7 +170,7 @@ impl LinkChanges<'_> {
     }
 
     fn forward(&self, term: &Term) {
-        if let Some(event) = dropped::event(term, self.target) {
+        if let Some(event) = dropped::event(term) {
             return say(self.events, event);
         }
 

@@ -73,17 +73,13 @@ pub(crate) fn left() -> Term {
     Term::atom(TAG)
 }
 
-/// The line of such a node. `trunkline events` finds it by its words.
-pub(crate) fn note_of_leave(me: &NodeName) -> MemberEvent {
-    MemberEvent::Note(format!(
-        "the others had dropped this node while it was cut off or paused, so it ends its old links and joins again · {me}"
-    ))
-}
+/// Why such a node ends its links. `trunkline events` finds its line by these words.
+pub(crate) const WHY_LEFT: &str = "the others had dropped this node while it was cut off or paused";
 
-/// What either message means to the agent of `me`. `None` for any other message.
-pub(crate) fn event(message: &Term, me: &NodeName) -> Option<MemberEvent> {
+/// What either message means to the agent. `None` for any other message.
+pub(crate) fn event(message: &Term) -> Option<MemberEvent> {
     match message.is_atom(TAG) {
-        true => Some(note_of_leave(me)),
+        true => Some(MemberEvent::WasDropped),
         false => Dropped::parse(message).map(MemberEvent::Dropped),
     }
 }

@@ -181,6 +181,9 @@ pub enum MemberEvent {
     /// The member is about to end its link to a dead peer.
     #[doc(hidden)]
     Dropped(Dropped),
+    /// The member is about to end all its links, because the others have dropped it.
+    #[doc(hidden)]
+    WasDropped,
     /// The member or a peer says what it is about to do.
     #[doc(hidden)]
     Notice(Notice),

@@ -132,6 +132,22 @@ async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn node_that_was_dropped_gives_that_cause_for_each_old_link() {
+    let logs = Logs::start();
+    let mut scene = Scene::whole().await;
+    scene.goes("a@h", "connection_closed");
+    scene.stage.tell(MemberEvent::WasDropped);
+    scene.goes("b@h", "disconnect");
+
+    let cause = "dropped: the others had dropped this node while it was cut off or paused";
+    for lost in ["connection_closed · a@h", "disconnect · b@h"] {
+        let line = logs.wait_for(lost).await;
+        assert!(line.ends_with(cause), "{line}");
+    }
+    scene.stage.cluster.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn crash_while_draining_and_silence_while_stopping_are_warnings() {
     for (word, why) in [
         (Word::Draining, "connection_closed"),

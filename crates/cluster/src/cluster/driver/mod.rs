@@ -327,6 +327,7 @@ impl Driver {
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
             MemberEvent::KeptOut(peer, reason) => self.kept_out(peer, reason),
             MemberEvent::Dropped(dropped) => self.dropped(dropped),
+            MemberEvent::WasDropped => self.was_dropped(),
             link => match &mut self.attaching {
                 // One more read covers all of them.
                 Some(attaching)
@@ -359,6 +360,7 @@ impl Driver {
             | MemberEvent::ListingWanted
             | MemberEvent::KeptOut(..)
             | MemberEvent::Dropped(_)
+            | MemberEvent::WasDropped
             | MemberEvent::Alert(_)
             | MemberEvent::AlertOver(_) => {}
         }

@@ -11,7 +11,7 @@ use super::Driver;
 use crate::cluster::event::ClusterEvent;
 use crate::cluster::work::Done;
 use crate::member::MemberEvent;
-use crate::member::dropped::Dropped;
+use crate::member::dropped::{Dropped, WHY_LEFT};
 use crate::member::notice::{AWAY_LIMIT, Detail, Notice};
 
 /// What the log already says about the member.
@@ -66,6 +66,15 @@ impl Driver {
         let me = self.shared.engine().me().clone();
         let note = format!("disconnected {}: {dropped} · {me}", dropped.peer);
         if self.link_lines.note_drop(dropped) {
+            self.shared.say(&ClusterEvent::Note(note));
+        }
+    }
+
+    /// Reports that the member leaves, because the others have dropped it.
+    pub(super) fn was_dropped(&mut self) {
+        let me = self.shared.engine().me().clone();
+        let note = format!("{WHY_LEFT}, so it ends its old links and joins again · {me}");
+        if self.link_lines.note_leave() {
             self.shared.say(&ClusterEvent::Note(note));
         }
     }

@@ -11,7 +11,7 @@ use trunkline_reconcile::Event;
 use super::Plans;
 use super::ends::{LATE, is_closed};
 use crate::cluster::event::ClusterEvent;
-use crate::member::dropped::Dropped;
+use crate::member::dropped::{Dropped, WHY_LEFT};
 
 /// A drop explains a loss for this time. It needs an end, because the disconnect can fail, and the
 /// engine reports no loss that it expects.
@@ -23,13 +23,16 @@ pub(crate) struct LinkLines {
     waiting: Vec<Line>,
     /// When and why the member dropped each peer that is not back yet.
     drops: BTreeMap<NodeName, (Instant, Dropped)>,
+    /// When the member last left, because the others had dropped it.
+    left: Option<Instant>,
 }
 
 struct Line {
     peer: NodeName,
     event: ClusterEvent,
     due: Instant,
-    dropped: Option<Dropped>,
+    /// Why the link was dropped.
+    cause: Option<String>,
 }
 
 impl LinkLines {
@@ -41,6 +44,21 @@ impl LinkLines {
         let entry = self.drops.entry(dropped.peer.clone());
         entry.or_insert((Instant::now(), dropped));
         is_news
+    }
+
+    /// The member is about to end all its links, because the others have dropped it. That also
+    /// explains the resets that have just shown it. Returns whether it is news.
+    pub(crate) fn note_leave(&mut self) -> bool {
+        for line in self.waiting.iter_mut().filter(|it| it.event.is_warning()) {
+            line.cause.get_or_insert_with(|| WHY_LEFT.to_owned());
+        }
+        let is_news = !self.has_just_left();
+        self.left = Some(Instant::now());
+        is_news
+    }
+
+    fn has_just_left(&self) -> bool {
+        self.left.is_some_and(|at| at.elapsed() < LATE)
     }
 
     /// Takes the event if it is the end or the start of a link. [`log`](Self::log) writes its line.
@@ -57,11 +75,12 @@ impl LinkLines {
         let now = Instant::now();
         let dropped = self.drops.get(peer);
         let dropped = dropped.filter(|(at, _)| at.elapsed() < DROP_EXPLAINS);
+        let left = (event.is_warning() && self.has_just_left()).then(|| WHY_LEFT.to_owned());
         self.waiting.push(Line {
             peer: peer.clone(),
             event: event.clone(),
             due: if waits { now + LATE } else { now },
-            dropped: dropped.map(|(_, dropped)| dropped.clone()),
+            cause: dropped.map(|(_, dropped)| dropped.to_string()).or(left),
         });
         true
     }
@@ -96,8 +115,8 @@ impl Drop for LinkLines {
 impl Line {
     fn log(&self) {
         let event = &self.event;
-        match &self.dropped {
-            Some(dropped) => tracing::warn!("{event} · dropped: {dropped}"),
+        match &self.cause {
+            Some(cause) => tracing::warn!("{event} · dropped: {cause}"),
             None => event.log(event),
         }
     }
