@@ -65,7 +65,11 @@ impl Otp {
         // The first lost packet was the next message, or on an idle link the next tick.
         let question = [from as u64, to as u64, 11];
         let message = |interval| self.chance.between(Duration::ZERO, interval, &question);
-        let lost = stall.heard + self.config.traffic.map_or(self.config.tick(), message);
+        let lost = stall.heard
+            + self
+                .config
+                .traffic
+                .map_or_else(|| self.config.tick(), message);
         let mut at = lost;
         let mut wait = FIRST_WAIT;
         while at < self.now {

@@ -42,7 +42,7 @@ impl LinkLines {
         self.drops.retain(|_, (at, _)| at.elapsed() < DROP_EXPLAINS);
         let is_news = !self.drops.contains_key(&dropped.peer);
         let entry = self.drops.entry(dropped.peer.clone());
-        entry.or_insert((Instant::now(), dropped));
+        entry.or_insert_with(|| (Instant::now(), dropped));
         is_news
     }
 
