@@ -22,6 +22,9 @@ jobs:
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v6
+        with:
+          # A test builds the agent of the first release.
+          fetch-depth: 0
       - uses: ./.github/actions/prepare
         with:
           cache: ${{ matrix.part }}

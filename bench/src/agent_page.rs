@@ -43,10 +43,18 @@ struct Cost {
     hosts: u8,
     own_kib: Vec<f64>,
     resident_kib: Vec<f64>,
-    cpu_ms: u64,
+    idle: [Idle; 2],
     version_ms: Vec<f64>,
     erl_version_ms: Vec<f64>,
     binary_bytes: f64,
+}
+
+/// The processor time of an idle minute on one host.
+#[derive(Debug, Deserialize)]
+struct Idle {
+    hosts: u8,
+    agent_ms: u64,
+    node_ms: u64,
 }
 
 /// Seconds of each run, with a polling interval of 500 ms and with the default.
@@ -88,6 +96,8 @@ fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String 
     let own: Vec<_> = cost.own_kib.iter().map(|kib| kib / 1024.0).collect();
     let resident: Vec<_> = cost.resident_kib.iter().map(|kib| kib / 1024.0).collect();
     let (hosts, nodes) = (cost.hosts, formation.hosts);
+    let [few, many] = &cost.idle;
+    let sizes = format!("with {} / {} hosts", few.hosts, many.hosts);
     let rows = [
         vec![
             format!("own memory on {hosts} hosts, MiB"),
@@ -98,8 +108,12 @@ fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String 
             median_and_spread(&resident),
         ],
         vec![
-            format!("processor time in an idle minute, mean of {hosts} hosts, ms"),
-            cost.cpu_ms.to_string(),
+            format!("processor time in an idle minute {sizes}, ms"),
+            format!("{} / {}", few.agent_ms, many.agent_ms),
+        ],
+        vec![
+            "that of its node, ms".to_owned(),
+            format!("{} / {}", few.node_ms, many.node_ms),
         ],
         vec![
             "size of the stripped binary, MiB".to_owned(),
@@ -168,7 +182,8 @@ mod tests {
 
     #[test]
     fn figures_have_their_median_spread_and_ratio() {
-        let report = r#"{"cost": {"hosts": 3, "own_kib": [1024, 3072, 2048], "resident_kib": [8192], "cpu_ms": 3,
+        let report = r#"{"cost": {"hosts": 3, "own_kib": [1024, 3072, 2048], "resident_kib": [8192],
+            "idle": [{"hosts": 3, "agent_ms": 4, "node_ms": 5}, {"hosts": 12, "agent_ms": 6, "node_ms": 7}],
             "version_ms": [1.1], "erl_version_ms": [11.0], "binary_bytes": 1048576},
             "rpc": {"call": [[1.0, 0.9, 4.0], [2.0]], "expression": [[2.2], [2.0]], "with_agent": [[3.0], [2.0]], "elixir": [[2.5], [300.0]]},
             "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": [900.0], "resident_kib": 5120},
@@ -180,6 +195,8 @@ mod tests {
         for line in [
             "| own memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
             "| resident memory, with the pages of its file, MiB | 8.00 |",
+            "| processor time in an idle minute with 3 / 12 hosts, ms | 4 / 6 |",
+            "| that of its node, ms | 5 / 7 |",
             "| one reading of 100 links, the node's processor time, ms | 2.50 |",
             "| size of the stripped binary, MiB | 1.0 |",
             "| 5 nodes form a cluster, polling every 5 s (default), s | 0.30 (0.20–0.40) |",

@@ -194,7 +194,8 @@ impl Otp {
     }
 
     /// Starts `erl -name NAME ARGS…` on a host of a lab, where an `epmd` on the usual port is
-    /// started with the first node. The cookie is in the file of its home, where OTP looks for it.
+    /// started with the first node, unless `args` has `-start_epmd false`. The cookie is in the
+    /// file of its home, where OTP looks for it.
     ///
     /// # Errors
     /// As [`Otp::start`].
@@ -247,7 +248,9 @@ impl Otp {
             .args(["-eval", CONTROL])
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("HOME", dir.path());
-        epmd_on(host)?;
+        if !args.windows(2).any(|it| it == ["-start_epmd", "false"]) {
+            epmd_on(host)?;
+        }
         let _turn = in_turn.then(Turn::of_erl).transpose()?;
         let mut process = start(command, "erl", &dir.path().join("erl.log"))?;
         Ok(Self {

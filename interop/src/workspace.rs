@@ -38,6 +38,36 @@ pub fn trunkline() -> &'static Path {
     })
 }
 
+/// The `trunkline` binary of the first release: the one that `TRUNKLINE_OLD_BINARY` names, else a
+/// debug build from git's history. The build takes minutes, so only the long tier asks for it.
+///
+/// # Errors
+/// When the clone lacks that commit, or it does not build.
+pub fn old_trunkline() -> Result<PathBuf> {
+    const COMMIT: &str = "64b974ff244af600002767162397ee39a3b1770c";
+    if let Some(ready) = std::env::var_os("TRUNKLINE_OLD_BINARY") {
+        return Ok(std::path::absolute(ready)?);
+    }
+
+    let folder = target().join("interop/old-trunkline");
+    once(&folder.join("commit"), COMMIT, || {
+        let mut archive = Command::new("git");
+        archive.args(["archive", "--prefix=source/", "--output"]);
+        archive.arg(folder.join("source.tar")).arg(COMMIT);
+        run(archive.current_dir(root()))
+            .context("run `git fetch --unshallow`, or set TRUNKLINE_OLD_BINARY")?;
+        run(Command::new("tar")
+            .args(["-xf", "source.tar"])
+            .current_dir(&folder))?;
+
+        let mut build = cargo();
+        build.args(["build", "--quiet", "--locked", "--bin", "trunkline"]);
+        build.env("CARGO_TARGET_DIR", folder.join("target"));
+        run(build.current_dir(folder.join("source"))).map(drop)
+    })?;
+    Ok(folder.join("target/debug/trunkline"))
+}
+
 /// The program that measures the wire.
 ///
 /// # Panics

@@ -9,11 +9,13 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{
-    Fault, Outcome, Player, Table, Trial, all_faults, cells, fault, refresh, row, write_row,
+    Fault, Outcome, Player, Table, Transport, Trial, all_faults, cells, fault, refresh, row,
+    write_row,
 };
 use trunkline_interop::workspace;
 
@@ -25,7 +27,8 @@ usage: cargo xtask reliability [jobs=N] [table=NAME] [libraries=FOLDER] [--try [
   libraries=…  a folder with the checkouts libcluster (3.5.0) and dns_cluster (0.2.0). The table application runs
             these in place of the models; without them it runs only the package, and keeps the other columns
   --try     prints the figures and writes nothing. It allows these settings:
-  player=…  only agents, tested or direct (agents with that value of joins), libcluster or dns_cluster
+  player=…  only agents, dead_after, tested or direct (agents with that setting), libcluster or dns_cluster
+  dead_after=…  the seconds of that player; 10 without it
   runs=…    how many runs give the medians; without it 3 for application, days and joins, and 1 for the others
   otp=…     25, 27 or 29; 25 without it
   nodes=…   how many hosts, for the faults of fleet, partial-mesh and cold-starts
@@ -68,6 +71,7 @@ struct Wanted {
 #[derive(Default, PartialEq)]
 struct Settings {
     player: Option<Player>,
+    dead_after: Option<Duration>,
     runs: Option<NonZeroUsize>,
     release: Option<Release>,
     nodes: Option<u8>,
@@ -101,6 +105,9 @@ impl Wanted {
                 }
                 Some(("player", name)) => {
                     settings.player = Some(Player::ALL.into_iter().find(|it| it.name() == name)?);
+                }
+                Some(("dead_after", value)) => {
+                    settings.dead_after = Some(Duration::from_secs(value.parse().ok()?))
                 }
                 Some(("runs", value)) => settings.runs = Some(value.parse().ok()?),
                 Some(("otp", "25")) => settings.release = Some(Release::Otp25),
@@ -170,7 +177,9 @@ impl Wanted {
         let runs = self.settings.runs.map_or(fault.runs, usize::from);
         let players = match &self.settings.player {
             Some(only) => std::slice::from_ref(only),
-            None if fault.application && self.libraries.is_none() => &[Player::Agents],
+            None if fault.application && self.libraries.is_none() => {
+                &[Player::Agents, Player::DeadAfter]
+            }
             None => table.players(),
         };
         let trials = players.iter().map(|player| {
@@ -189,11 +198,14 @@ impl Wanted {
         trial.run = run;
         let setup = &mut trial.setup;
         setup.player = player;
+        setup.dead_after = self.settings.dead_after.unwrap_or(setup.dead_after);
         setup.libraries.clone_from(&self.libraries);
         setup.connect_all = table != Table::PartialMesh;
         setup.release = self.settings.release.unwrap_or(setup.release);
         setup.tick = self.settings.tick.unwrap_or(setup.tick);
-        setup.tls = self.settings.tls;
+        if self.settings.tls {
+            setup.transport = Transport::Tls;
+        }
         setup.other_agent.clone_from(&self.settings.other_agent);
         if matches!(table, Table::Fleet | Table::PartialMesh | Table::ColdStarts) {
             setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);

@@ -1,10 +1,14 @@
 //! The table of what an application feels. Three nodes under DNS run `small_app.erl`, with the real
 //! package or a real library.
 
+use std::thread;
 use std::time::Duration;
+
+use anyhow::Result;
 
 use super::days::{DAY, rolling_deploy};
 use super::faults::{Awaited, Fault};
+use super::lists::POLLING_INTERVAL;
 use super::mesh::Mesh;
 
 /// The host that runs the singleton when a fault begins.
@@ -21,6 +25,14 @@ const PATH: Fault = Fault {
     end: Mesh::repair,
     ..APP
 };
+
+const BLIP: Fault = Fault {
+    lasts: Duration::from_secs(15),
+    ..APP
+};
+
+/// TCP doubles its pauses, so it repeats what a blip of 15 s has lost 11 s after the end.
+const RETRANSMITTED: Duration = Duration::from_secs(12);
 
 /// Faults under an application with a singleton and broadcasts.
 pub const APPLICATION: &[Fault] = &[
@@ -71,8 +83,8 @@ pub const APPLICATION: &[Fault] = &[
     },
     Fault {
         name: "app-drained-pod-vanishes",
-        what: "The singleton's pod is unlisted for 30 s, and then vanishes without closing a connection. A new pod boots at once.",
-        lasts: Duration::from_secs(30),
+        what: "The singleton's pod is unlisted for 25 s, and then vanishes without closing a connection. A new pod boots at once.",
+        lasts: Duration::from_secs(25),
         begin: |mesh| mesh.set_listed(SINGLETON, false),
         end: |mesh| {
             mesh.crash_host(SINGLETON)?;
@@ -80,4 +92,32 @@ pub const APPLICATION: &[Fault] = &[
         },
         ..APP
     },
+    Fault {
+        name: "app-blip",
+        what: "The singleton's host loses its network for 15 s, and stays listed. It reaches no name server either.",
+        begin: |mesh| mesh.blip(SINGLETON),
+        end: end_blip,
+        ..BLIP
+    },
+    Fault {
+        name: "app-blip-of-draining-pod",
+        what: "The singleton's pod is unlisted. After 5 s it has the same blip, and 12 s after that it is killed.",
+        begin: |mesh| {
+            mesh.set_listed(SINGLETON, false)?;
+            thread::sleep(POLLING_INTERVAL);
+            mesh.blip(SINGLETON)
+        },
+        end: |mesh| {
+            end_blip(mesh)?;
+            mesh.shut_down(SINGLETON)
+        },
+        ..BLIP
+    },
 ];
+
+/// A broadcast that TCP still has to repeat would count as lost.
+fn end_blip(mesh: &mut Mesh) -> Result<()> {
+    mesh.repair()?;
+    thread::sleep(RETRANSMITTED);
+    Ok(())
+}

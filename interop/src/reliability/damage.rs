@@ -1,10 +1,11 @@
 //! What a fault can do to the paths, hosts and nodes of a [`Mesh`].
 
+use std::net::IpAddr;
 use std::thread;
 
 use anyhow::Result;
 
-use super::machine::{COOKIE, name};
+use super::machine::COOKIE;
 use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
 
@@ -27,8 +28,8 @@ impl Mesh {
         self.breaks(one, Some(other));
         for (from, to) in [(one, other), (other, one)] {
             // The other firewall's resets must pass, or the path would only drop packets.
-            let source = self.machine(from).host.private();
-            let rule = format!("ip saddr {source} tcp flags & rst == 0 reject with tcp reset");
+            let source = self.source(from);
+            let rule = format!("{source} tcp flags & rst == 0 reject with tcp reset");
             self.machine(to).host.firewall(&[&rule])?;
         }
         Ok(())
@@ -71,8 +72,8 @@ impl Mesh {
     /// # Errors
     /// When `nft` refuses.
     pub fn refuse_dials(&self, from: u8, to: u8) -> Result<()> {
-        let source = self.machine(from).host.private();
-        let rule = format!("ip saddr {source} tcp flags & (syn|ack) == syn drop");
+        let source = self.source(from);
+        let rule = format!("{source} tcp flags & (syn|ack) == syn drop");
         self.machine(to).host.firewall(&[&rule])
     }
 
@@ -96,7 +97,7 @@ impl Mesh {
             let notices: Vec<_> = links
                 .iter()
                 .map(|(on, other)| {
-                    let call = format!("erlang:disconnect_node('{}')", name(*other));
+                    let call = format!("erlang:disconnect_node('{}')", self.name(*other));
                     scope.spawn(move || self.machine(*on).eval(&call))
                 })
                 .collect();
@@ -115,7 +116,7 @@ impl Mesh {
     /// When the node does not answer.
     pub fn set_other_cookie(&mut self, on: u8, other: u8) -> Result<()> {
         self.breaks(on, Some(other));
-        let call = format!("erlang:set_cookie('{}', 'not-{COOKIE}')", name(other));
+        let call = format!("erlang:set_cookie('{}', 'not-{COOKIE}')", self.name(other));
         self.machine(on).eval(&call).map(drop)
     }
 
@@ -185,6 +186,15 @@ impl Mesh {
         self.machine_mut(n).cut_power()
     }
 
+    /// Boots a host that has lost its power.
+    ///
+    /// # Errors
+    /// When its node or its agent does not start.
+    pub fn reboot(&mut self, n: u8) -> Result<()> {
+        self.machine(n).host.cable(true)?;
+        self.start_hosts(&[n])
+    }
+
     /// As [`Mesh::crash_host`], and the host leaves the list.
     ///
     /// # Errors
@@ -215,9 +225,17 @@ impl Mesh {
     }
 
     fn drop_packets(&self, from: u8, to: u8) -> Result<()> {
-        let source = self.machine(from).host.private();
-        let rule = format!("ip saddr {source} drop");
+        let source = self.source(from);
+        let rule = format!("{source} drop");
         self.machine(to).host.firewall(&[&rule])
+    }
+
+    /// The match of `nft` for the packets of this host's node.
+    fn source(&self, n: u8) -> String {
+        match self.machine(n).address {
+            IpAddr::V4(address) => format!("ip saddr {address}"),
+            IpAddr::V6(address) => format!("ip6 saddr {address}"),
+        }
     }
 
     fn breaks(&mut self, one: u8, other: Option<u8>) {

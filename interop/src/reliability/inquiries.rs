@@ -1,5 +1,7 @@
 //! What an operator or a load balancer learns from a host of a [`Mesh`].
 
+use std::time::Duration;
+
 use anyhow::Result;
 
 use super::mesh::{FIRST_ADMIN_PORT, Mesh};
@@ -14,6 +16,16 @@ impl Mesh {
             .machine(n)
             .place()
             .say(&["doctor", "--all", "--timeout=2s"])?;
+        Ok(said.out + &said.err)
+    }
+
+    /// What `trunkline events` prints on this host about this much of the past.
+    ///
+    /// # Errors
+    /// When the command can't be started.
+    pub fn incidents(&self, n: u8, since: Duration) -> Result<String> {
+        let since = format!("--since={}s", since.as_secs() + 1);
+        let said = self.machine(n).place().say(&["events", &since])?;
         Ok(said.out + &said.err)
     }
 

@@ -35,10 +35,10 @@ pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
     let build = workspace::target().join("interop/reliability-libraries");
     let build = build.join(name(setup.player));
     match setup.player {
-        Player::Agents => compile_package(&build)?,
+        Player::Agents | Player::DeadAfter => compile_package(&build)?,
         Player::Libcluster => compile_checkout(&build, setup, "3.5.0", LIBCLUSTER)?,
         Player::DnsCluster => compile_checkout(&build, setup, "0.2.0", &["dns_cluster.ex"])?,
-        Player::Tested | Player::Direct => bail!("the package runs only with its defaults"),
+        Player::Tested | Player::Direct => bail!("the package runs only with the default joins"),
     }
     Ok(build.join("lib"))
 }

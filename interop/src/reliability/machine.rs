@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,7 +13,7 @@ use super::libraries;
 use super::lists::{Source, query};
 use super::record::{self, Broadcast, Event};
 use super::rust_member::RustMember;
-use super::setup::{Player, Setup};
+use super::setup::{Player, Setup, Transport};
 use crate::agent::{Agent, Place};
 use crate::netns::Host;
 use crate::otp::Otp;
@@ -59,13 +60,15 @@ pub(super) struct Machine {
     /// The name of its node.
     pub(super) name: String,
     pub(super) host: Host,
+    /// The address in its node's name.
+    pub(super) address: IpAddr,
     dir: PathBuf,
     pub(super) role: Role,
     pub(super) listed: bool,
     /// Further flags of its BEAM.
     pub(super) flags: &'static [&'static str],
-    /// The flags for TLS, which its agent reads too.
-    pub(super) tls: Vec<String>,
+    /// The flags of its [`Transport`], which its agent reads too.
+    pub(super) transport: Vec<String>,
     pub(super) rust_member: Option<RustMember>,
     node: Option<Otp>,
     agent: Option<Agent>,
@@ -90,10 +93,14 @@ impl Role {
     }
 }
 
-/// The name of the node on a host: `app@10.20.0.N`. The visitor's name sorts before all others.
+/// The name of the node on a host, unless it uses IPv6: `app@10.20.0.N`.
 pub fn name(host: u8) -> String {
-    let basename = if host == VISITOR { "admin" } else { "app" };
-    format!("{basename}@10.20.0.{host}")
+    format!("{}@10.20.0.{host}", basename(host))
+}
+
+/// The visitor's name sorts before all others.
+const fn basename(host: u8) -> &'static str {
+    if host == VISITOR { "admin" } else { "app" }
 }
 
 /// The folder with the Erlang modules of the laboratory, compiled when their sources have changed.
@@ -114,20 +121,25 @@ impl Machine {
     pub(super) fn new(n: u8, host: Host, role: Role, setup: &Setup) -> Result<Self> {
         let dir = host.dir().join(format!("node-{n}"));
         fs::create_dir(&dir)?;
+        let address: IpAddr = match setup.transport {
+            Transport::Ipv6 => host.fly6().into(),
+            _ => host.private().into(),
+        };
         let name = if setup.one_host {
-            format!("app{n}@{}", host.private())
+            format!("app{n}@{address}")
         } else {
-            name(n)
+            format!("{}@{address}", basename(n))
         };
         Ok(Self {
             n,
             name,
             host,
+            address,
             dir,
             role,
             listed: false,
             flags: &[],
-            tls: Vec::new(),
+            transport: Vec::new(),
             rust_member: None,
             node: None,
             agent: None,
@@ -144,7 +156,8 @@ impl Machine {
     ) -> Result<()> {
         let events = self.dir.join(EVENTS);
         if setup.rust_member == Some(self.n) {
-            self.rust_member = Some(RustMember::start(&self.host, setup.tick, &events)?);
+            let log = self.dir.join(LOG);
+            self.rust_member = Some(RustMember::start(&self.host, setup, &events, &log)?);
             return Ok(());
         }
         let (modules, events) = (modules.to_string_lossy(), events.to_string_lossy());
@@ -153,7 +166,7 @@ impl Machine {
         args.extend(["-kernel", "net_ticktime", &tick]);
         args.extend(["-kernel", "connect_all", &connect_all]);
         args.extend(self.flags);
-        args.extend(self.tls.iter().map(String::as_str));
+        args.extend(self.transport.iter().map(String::as_str));
         args.extend(["-pa", &modules, "-run", "recorder", "start", &events]);
 
         let library = setup.application.then(|| libraries::compiled(setup));
@@ -180,6 +193,11 @@ impl Machine {
             return Ok(());
         }
         if setup.application {
+            if let Some(millis) = setup.player_dead_after().map(|it| it.as_millis()) {
+                self.eval(&format!(
+                    "application:set_env(trunkline, dead_after, {millis})"
+                ))?;
+            }
             let library = libraries::name(setup.player);
             let file = self.dir.join(BROADCASTS);
             let call = format!("small_app:start({library}, {:?}, {file:?})", query(self.n));
@@ -220,7 +238,7 @@ impl Machine {
             .current_dir(&self.dir)
             .env("RELEASE_NODE", &self.name)
             .env("RELEASE_COOKIE", COOKIE)
-            .env("ERL_FLAGS", self.tls.join(" "))
+            .env("ERL_FLAGS", self.transport.join(" "))
             .env("DIGITALOCEAN_TOKEN", token);
         self.agent = Some(Agent::of(Process::start(run, self.dir.join(LOG))?));
         Ok(())

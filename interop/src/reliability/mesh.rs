@@ -13,7 +13,7 @@ use super::figures::apart_at;
 use super::lists::{DNS_HOST, Source};
 use super::machine::{Machine, Role, compiled_modules};
 use super::record::{Break, Event, Kind, whole_since};
-use super::setup::{Player, Setup};
+use super::setup::{Player, Setup, Transport};
 use crate::certificates::{self, Certificates};
 use crate::digitalocean::{Api, Trouble};
 use crate::dns::NameServer;
@@ -43,7 +43,8 @@ pub struct Mesh {
     pub(super) dns_fails: bool,
     /// The hosts whose nodes run Mnesia.
     pub(super) mnesia: Vec<u8>,
-    certificates: Option<Certificates>,
+    /// The authority of [`Transport::Tls`].
+    certificates: Certificates,
     // Declared last, so that the network is dropped after everything on it.
     pub(super) lab: Lab,
 }
@@ -68,8 +69,8 @@ impl Mesh {
     /// Makes the hosts, and starts no node.
     pub(super) fn new(setup: Setup) -> Result<Self> {
         ensure!(
-            !setup.tls || setup.rust_member.is_none(),
-            "the laboratory's Rust member has no TLS"
+            setup.transport == Transport::Tcp || setup.rust_member.is_none(),
+            "the laboratory's Rust member has only TCP over IPv4, with EPMD"
         );
         let lab = Lab::new()?;
         let authority = Certificates::new("api")?;
@@ -89,7 +90,7 @@ impl Mesh {
             name_server,
             dns_fails: false,
             mnesia: Vec::new(),
-            certificates: setup.tls.then(|| Certificates::new("fleet")).transpose()?,
+            certificates: Certificates::new("fleet")?,
             machines: BTreeMap::new(),
             breaks: Vec::new(),
             notes: Vec::new(),
@@ -105,6 +106,11 @@ impl Mesh {
     /// How many hosts there are before the fault.
     pub const fn size(&self) -> u8 {
         self.setup.nodes
+    }
+
+    /// The name of the node on this host.
+    pub fn name(&self, n: u8) -> &str {
+        &self.machine(n).name
     }
 
     /// The node on this host registers a `global` name, which arriving nodes wait for.
@@ -161,6 +167,11 @@ impl Mesh {
     /// What all agents have logged so far.
     pub fn log(&self) -> String {
         self.machines.values().map(Machine::log).collect()
+    }
+
+    /// What the agent or the Rust member on this host has logged so far.
+    pub fn log_of(&self, n: u8) -> String {
+        self.machine(n).log()
     }
 
     /// Copies the logs of the agents, and what the recorders wrote, to a folder.
@@ -220,13 +231,25 @@ impl Mesh {
             host.resolve_with(&[server.host().private().into()], &[])?;
         }
         let mut machine = Machine::new(n, host, role, &self.setup)?;
-        if let Some(certificates) = &self.certificates {
-            let name = n.to_string();
-            certificates.issue(&name, &machine.host.private().to_string())?;
-            machine.tls = certificates::arguments("inet_tls", &certificates.mutual(&name, "")?);
-        }
+        machine.transport = self.transport_flags(&machine)?;
         self.machines.insert(n, machine);
         Ok(())
+    }
+
+    fn transport_flags(&self, machine: &Machine) -> Result<Vec<String>> {
+        let flags = match self.setup.transport {
+            Transport::Tcp => "",
+            Transport::Ipv6 => "-proto_dist inet6_tcp",
+            Transport::NoEpmd => "-start_epmd false -erl_epmd_port 9100",
+            Transport::Tls => {
+                let name = machine.n.to_string();
+                self.certificates
+                    .issue(&name, &machine.address.to_string())?;
+                let options = self.certificates.mutual(&name, "")?;
+                return Ok(certificates::arguments("inet_tls", &options));
+            }
+        };
+        Ok(flags.split_whitespace().map(str::to_owned).collect())
     }
 
     /// Starts the nodes, lists them, and starts their players. A node is measured from the start of
@@ -293,14 +316,14 @@ impl Mesh {
 
     fn config(&self, n: u8) -> String {
         let (engine, more) = (&self.setup.engine, &self.setup.topology);
-        let joins = match self.setup.player {
-            Player::Tested => "joins = \"tested\"",
-            Player::Direct => "joins = \"direct\"",
-            _ => "",
+        let player = match self.setup.player {
+            Player::DeadAfter => format!("dead_after = {}", self.setup.dead_after.as_millis()),
+            Player::Tested | Player::Direct => format!("joins = {:?}", self.setup.player.name()),
+            _ => String::new(),
         };
         let port = FIRST_ADMIN_PORT + u16::from(n);
         format!(
-            "[admin]\nlisten = \"127.0.0.1:{port}\"\n[engine]\n{engine}\n{joins}\n[topologies.fleet]\n{}\n{more}\n",
+            "[admin]\nlisten = \"127.0.0.1:{port}\"\n[engine]\n{engine}\n{player}\n[topologies.fleet]\n{}\n{more}\n",
             self.topology(n)
         )
     }

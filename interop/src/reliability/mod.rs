@@ -53,6 +53,6 @@ pub use mesh::Mesh;
 pub use outages::OUTAGES;
 pub use page::{refresh, row, write_row};
 pub use record::{Break, Event, Kind, whole_since, wrongful};
-pub use setup::{Player, Setup};
+pub use setup::{Player, Setup, Transport};
 pub use table::Table;
 pub use trial::{Outcome, Trial};

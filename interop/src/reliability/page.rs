@@ -59,7 +59,7 @@ pub fn row(table: Table, fault: &Fault, cells: &[String]) -> String {
 
 fn short_table(page: &str) -> Result<String> {
     let (_, full, _) = parts(page, Table::Application.name())?;
-    let mut text = head(summary::HEAD);
+    let mut text = head(&summary::titles());
     for line in summary::LINES {
         let fault = fault(line.fault).with_context(|| format!("no fault {}", line.fault))?;
         let cells = line.cells(&stored(full, Table::Application, fault));
@@ -107,7 +107,7 @@ mod tests {
         std::fs::read_to_string(crate::workspace::root().join("docs/reliability.md")).unwrap()
     }
 
-    fn write(page: &str, table: Table, name: &str, cells: [&str; 3]) -> String {
+    fn write<const N: usize>(page: &str, table: Table, name: &str, cells: [&str; N]) -> String {
         write_row(page, table, fault(name).unwrap(), &cells.map(str::to_owned)).unwrap()
     }
 
@@ -138,13 +138,17 @@ mod tests {
     #[test]
     fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
         let name = "app-host-deleted";
-        let cells = ["none 1.0 s", "none 2.0 s", "none 30.0 s"];
+        let cells = ["none 1.0 s", "none 1.0 s", "none 2.0 s", "none 30.0 s"];
         let page = write(&page(), Table::Application, name, cells);
 
-        let package = ["none 9.0 s".to_owned()];
-        let page = write_row(&page, Table::Application, fault(name).unwrap(), &package).unwrap();
-        assert!(page.contains("| none 9.0 s | none 2.0 s | none 30.0 s |"));
-        assert!(page.contains("| 9.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
+        let page = write(
+            &page,
+            Table::Application,
+            name,
+            ["none 9.0 s", "none 8.0 s"],
+        );
+        assert!(page.contains("| none 9.0 s | none 8.0 s | none 2.0 s | none 30.0 s |"));
+        assert!(page.contains("| 9.0 s | 8.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
     }
 
     #[test]

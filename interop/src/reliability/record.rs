@@ -1,6 +1,7 @@
 //! What the recorders and the laboratory wrote down, and which lost links were wrongful.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// One line of a recorder, or one act of the laboratory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,11 +98,15 @@ fn event(on: u8, line: &str) -> Option<Event> {
     Some(Event { at, on, kind })
 }
 
-/// `app@10.20.0.7` is on host 7. Where nodes share a host, `app7@10.20.0.1` has that number.
+/// `app@10.20.0.7` and `app@fdaa::7` are on host 7. Where nodes share a host, `app7@10.20.0.1` has
+/// that number.
 fn host(node: &str) -> Option<u8> {
-    let basename = node.split_once('@')?.0;
+    let (basename, address) = node.split_once('@')?;
     let own = basename.trim_start_matches(char::is_alphabetic).parse();
-    own.ok().or_else(|| node.rsplit_once('.')?.1.parse().ok())
+    own.ok().or_else(|| match address.parse().ok()? {
+        IpAddr::V4(address) => address.octets().last().copied(),
+        IpAddr::V6(address) => address.octets().last().copied(),
+    })
 }
 
 /// The `nodedown`s of links that no fault broke: both nodes lived and reached each other for as

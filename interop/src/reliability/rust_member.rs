@@ -1,18 +1,22 @@
 //! A Rust member on a host of the laboratory: a [`trunkline::Node`] in this process, on threads
 //! that are in the host's network.
 
+use std::cell::OnceCell;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
 use tokio::runtime::{Builder, Runtime};
+use tracing::dispatcher::{self, DefaultGuard, Dispatch};
 use trunkline::{Node, NodeEvent, NodeEvents, NodeName, Topology};
 
 use super::lists::POLLING_INTERVAL;
 use super::machine::{COOKIE, name};
 use super::mesh::now;
+use super::setup::Setup;
 use crate::netns::Host;
 use crate::otp::epmd_on;
 use crate::process::read_lossy;
@@ -25,22 +29,32 @@ pub(super) struct RustMember {
 }
 
 impl RustMember {
-    /// Starts the node. It writes to `events` what `recorder.erl` writes.
-    pub(super) fn start(host: &Host, tick: u32, events: &Path) -> Result<Self> {
+    /// Starts the node. It writes to `events` what `recorder.erl` writes, and its own lines to `log`.
+    pub(super) fn start(host: &Host, setup: &Setup, events: &Path, log: &Path) -> Result<Self> {
         epmd_on(host)?;
+        let append = |path| File::options().create(true).append(true).open(path);
+        let logger = tracing_subscriber::fmt()
+            .with_ansi(false)
+            .with_target(false);
+        let logger = Dispatch::from(logger.with_writer(Arc::new(append(log)?)));
+
         // The threads of a runtime inherit the network of the thread that builds it.
         let build = || {
             Builder::new_multi_thread()
                 .worker_threads(1)
                 .enable_all()
+                .on_thread_start(move || log_this_thread(&logger))
                 .build()
         };
         let runtime = host.inside(build)??;
+
         let builder = Node::builder(name(host.n())).cookie(COOKIE);
-        let builder = builder.tick_time(Duration::from_secs(tick.into()));
+        let mut builder = builder.tick_time(Duration::from_secs(setup.tick.into()));
+        if let Some(dead_after) = setup.player_dead_after() {
+            builder = builder.dead_after(dead_after);
+        }
         let node = runtime.block_on(runtime.spawn(builder.start()))??;
-        let file = File::options().create(true).append(true).open(events)?;
-        runtime.spawn(record(node.monitor_nodes(), file));
+        runtime.spawn(record(node.monitor_nodes(), append(events)?));
         Ok(Self { node, runtime })
     }
 
@@ -58,6 +72,16 @@ impl RustMember {
     pub(super) fn dial_plainly(&self, list: &Path) {
         self.runtime.spawn(dial(self.node.clone(), list.to_owned()));
     }
+}
+
+/// Several members may run in this process, so none can have the global logger.
+fn log_this_thread(logger: &Dispatch) {
+    thread_local! {
+        static GUARD: OnceCell<DefaultGuard> = const { OnceCell::new() };
+    }
+    GUARD.with(|guard| {
+        guard.get_or_init(|| dispatcher::set_default(logger));
+    });
 }
 
 async fn dial(node: Node, list: PathBuf) {

@@ -1,6 +1,7 @@
 //! What the hosts of one trial run.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::lists::Source;
 use crate::otp::Release;
@@ -10,6 +11,8 @@ use crate::otp::Release;
 pub enum Player {
     /// An agent beside each node, with the default `joins = "auto"`. A Rust member has a topology.
     Agents,
+    /// Agents, and a Rust member, with [`Setup::dead_after`].
+    DeadAfter,
     /// Agents with `joins = "tested"`. A Rust member keeps the default, as it does under
     /// [`Player::Direct`].
     Tested,
@@ -25,8 +28,9 @@ pub enum Player {
 
 impl Player {
     /// Every player.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Agents,
+        Self::DeadAfter,
         Self::Tested,
         Self::Direct,
         Self::Libcluster,
@@ -37,6 +41,7 @@ impl Player {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Agents => "agents",
+            Self::DeadAfter => "dead_after",
             Self::Tested => "tested",
             Self::Direct => "direct",
             Self::Libcluster => "libcluster",
@@ -48,6 +53,19 @@ impl Player {
     pub const fn is_library(self) -> bool {
         matches!(self, Self::Libcluster | Self::DnsCluster)
     }
+}
+
+/// How the nodes reach each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transport {
+    /// TCP over IPv4, with an EPMD on each host.
+    Tcp,
+    /// The same with TLS.
+    Tls,
+    /// TCP over IPv6. The API and the name server list only IPv4 addresses.
+    Ipv6,
+    /// TCP over IPv4 to a fixed port. No host has an EPMD.
+    NoEpmd,
 }
 
 /// What the hosts run.
@@ -65,6 +83,8 @@ pub struct Setup {
     pub connect_all: bool,
     /// What connects the nodes.
     pub player: Player,
+    /// The setting of [`Player::DeadAfter`].
+    pub dead_after: Duration,
     /// The nodes run `small_app.erl`, with the real package or library.
     pub application: bool,
     /// The folder with the checkouts `libcluster` and `dns_cluster`.
@@ -79,8 +99,15 @@ pub struct Setup {
     pub engine: String,
     /// Further lines of the topology.
     pub topology: String,
-    /// The nodes use distribution over TLS.
-    pub tls: bool,
+    /// How the nodes reach each other.
+    pub transport: Transport,
     /// Another build of the agent, for the hosts with even numbers.
     pub other_agent: Option<PathBuf>,
+}
+
+impl Setup {
+    /// The `dead_after` of its player.
+    pub(super) fn player_dead_after(&self) -> Option<Duration> {
+        (self.player == Player::DeadAfter).then_some(self.dead_after)
+    }
 }

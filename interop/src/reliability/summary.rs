@@ -2,15 +2,7 @@
 //! table.
 
 use super::cell::{Figure, UNMEASURED};
-
-pub(super) const HEAD: &[&str] = &[
-    "when",
-    "figure",
-    "package",
-    "libcluster",
-    "dns_cluster",
-    "fault",
-];
+use super::table::Table;
 
 /// One row of the short table.
 pub(super) struct Line {
@@ -60,15 +52,38 @@ pub(super) const LINES: &[Line] = &[
         when: "The singleton's pod drains and vanishes, and a new one boots",
         figures: &[Figure::WithNone, Figure::WithTwo],
     },
+    Line {
+        fault: "app-blip",
+        when: "The singleton's host loses its network for 15 s and stays listed",
+        figures: &[Figure::SecondStarts, Figure::Lost],
+    },
+    Line {
+        fault: "app-blip-of-draining-pod",
+        when: "The singleton's pod loses its network for 15 s while it drains",
+        figures: &[Figure::SecondStarts, Figure::Lost],
+    },
 ];
+
+/// The titles of its columns.
+pub(super) fn titles() -> Vec<&'static str> {
+    let table = Table::Application;
+    let players = table.players().iter().map(|player| table.title(*player));
+    Vec::from_iter(
+        ["when", "figure"]
+            .into_iter()
+            .chain(players)
+            .chain(["fault"]),
+    )
+}
 
 impl Line {
     /// Its cells, from the players' cells in the full table. The package's cell is the first.
     pub(super) fn cells(&self, full: &[String]) -> Vec<String> {
         let titles = Vec::from_iter(self.figures.iter().copied().map(title));
         let mut cells = vec![self.when.to_owned(), titles.join(" / ")];
-        for cell in full {
-            let figures = self.figures.iter().map(|it| shown(*it, cell, &full[0]));
+        for (player, cell) in Table::Application.players().iter().zip(full) {
+            let rival = player.is_library().then(|| full[0].as_str());
+            let figures = self.figures.iter().map(|it| shown(*it, cell, rival));
             cells.push(Vec::from_iter(figures).join(" / "));
         }
         cells.push(format!("`{}`", self.fault));
@@ -86,10 +101,10 @@ const fn title(figure: Figure) -> &'static str {
     }
 }
 
-/// A library's figure is bold when it is better than that of the package.
-fn shown(figure: Figure, cell: &str, package: &str) -> String {
-    match (figure.read(cell), figure.read(package)) {
-        (Some(own), Some(package)) if size(own) < size(package) => format!("**{own}**"),
+/// A figure is bold when it is better than that in the cell `rival`.
+fn shown(figure: Figure, cell: &str, rival: Option<&str>) -> String {
+    match (figure.read(cell), rival.and_then(|it| figure.read(it))) {
+        (Some(own), Some(rival)) if size(own) < size(rival) => format!("**{own}**"),
         (own, _) => own.unwrap_or(UNMEASURED).to_owned(),
     }
 }

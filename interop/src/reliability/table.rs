@@ -88,9 +88,15 @@ impl Table {
         }
     }
 
-    /// The players of its columns. The default agents are the first.
+    /// The players of its columns. The default agents are the first, and the libraries the last.
     pub const fn players(self) -> &'static [Player] {
         match self {
+            Self::Application => &[
+                Player::Agents,
+                Player::DeadAfter,
+                Player::Libcluster,
+                Player::DnsCluster,
+            ],
             Self::Tested => &[Player::Agents, Player::Tested],
             _ => &[Player::Agents, Player::Libcluster, Player::DnsCluster],
         }
@@ -100,6 +106,7 @@ impl Table {
     pub(super) const fn title(self, player: Player) -> &'static str {
         match (self, player) {
             (Self::Application, Player::Agents) => "package",
+            (_, Player::DeadAfter) => "with `dead_after = \"10s\"`",
             _ => player.name(),
         }
     }

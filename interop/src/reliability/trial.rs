@@ -13,12 +13,15 @@ use super::impact::Impact;
 use super::lists::POLLING_INTERVAL;
 use super::mesh::{Mesh, now};
 use super::record::{Event, Kind, wrongful};
-use super::setup::{Player, Setup};
+use super::setup::{Player, Setup, Transport};
 use crate::otp::Release;
 use crate::workspace;
 
 /// The host whose node registers the `global` name before the fault.
 const NAME_HOLDER: u8 = 3;
+
+/// The value that the manual advises. The title of its column repeats it.
+const DEAD_AFTER: Duration = Duration::from_secs(10);
 
 /// One run of a fault on a fleet.
 #[derive(Clone, Debug)]
@@ -74,6 +77,7 @@ impl Trial {
                 rust_member: fault.rust_member,
                 connect_all: true,
                 player: Player::Agents,
+                dead_after: DEAD_AFTER,
                 application: fault.application,
                 libraries: None,
                 source: fault.source,
@@ -81,7 +85,7 @@ impl Trial {
                 tick: fault.tick,
                 engine: fault.engine.to_owned(),
                 topology: String::new(),
-                tls: false,
+                transport: Transport::Tcp,
                 other_agent: None,
             },
             // OTP notices a dead host after up to 75 s.
@@ -165,9 +169,12 @@ impl fmt::Display for Trial {
         if !setup.connect_all {
             f.write_str("-connect_all-false")?;
         }
-        if setup.tls {
-            f.write_str("-tls")?;
-        }
+        f.write_str(match setup.transport {
+            Transport::Tcp => "",
+            Transport::Tls => "-tls",
+            Transport::Ipv6 => "-ipv6",
+            Transport::NoEpmd => "-no-epmd",
+        })?;
         if setup.other_agent.is_some() {
             f.write_str("-mixed")?;
         }

@@ -8,6 +8,7 @@ mod broken_joins;
 mod dead_hosts;
 mod digitalocean_stand_in;
 mod droplet_names;
+mod drops;
 mod events;
 mod fly_beside_dns_cluster;
 mod fly_dns_troubles;

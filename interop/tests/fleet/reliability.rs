@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::otp::Release::{self, Otp25, Otp29};
-use trunkline_interop::reliability::{Fault, Mesh, Outcome, Player, Source, Trial};
+use trunkline_interop::reliability::{Event, Fault, Kind, Mesh, Outcome, Player, Source, Trial};
 
-use crate::trials::{finish, known, names_pair, saw_name_soon, status_until, trial};
+use crate::trials::{SOON, finish, known, names_pair, saw_name_soon, status_until, trial};
 
 /// Enough for a broken path and others that reach both its ends.
 const NODES: u8 = 5;
@@ -203,10 +203,20 @@ fn blip_of_another_tier_costs_no_link() {
     blip_costs_no_link("blip-of-other-tier");
 }
 
+/// To host 2 the member looks like a deleted host, so it may be dropped.
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
-fn blip_of_a_member_that_dns_lacks_costs_no_link() {
-    blip_costs_no_link("blip-of-member-not-in-dns");
+fn blip_of_a_member_that_dns_lacks_costs_no_link_among_the_others() {
+    let mut trial = trial("blip-of-member-not-in-dns", Otp25);
+    trial.fault.end = |mesh| {
+        mesh.repair()?;
+        mesh.until_whole(SOON);
+        let is_lost = |it: &Event| it.on != 4 && matches!(it.kind, Kind::Down(1..=3, _));
+        let lost = mesh.events().into_iter().filter(is_lost).count();
+        assert_eq!(lost, 0, "{:?}\n{}", mesh.events(), mesh.report());
+        Ok(())
+    };
+    finish(&trial, |_| Ok(()));
 }
 
 #[test]
@@ -322,7 +332,7 @@ fn blip_costs_no_link(name: &str) {
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");
 }
 
-/// Runs a fault of four hosts that lasts as long as the knocks at a departed node.
+/// Runs a fault of four hosts that outlasts the misses after which a draining node is dropped.
 fn departure_costs_no_link(rust_member: Option<u8>, begin: fn(&mut Mesh) -> Result<()>) -> Outcome {
     let mut trial = trial("cut-off-and-unlisted", Otp25);
     trial.setup.rust_member = rust_member;
