@@ -54,7 +54,9 @@ pub(crate) fn choose(
         return Ok(written);
     };
     let text = text.to_string_lossy();
-    let value = text.parse().map_or(Value::from(&*text), Value::Integer);
+    let value = text
+        .parse()
+        .map_or_else(|_| Value::from(&*text), Value::Integer);
     let table = Table::from_iter([(FIELD.name.to_owned(), value)]);
     match read::<Only>("engine", &table, &[FIELD]) {
         Ok(only) => Ok(Some(only.dead_after.0)),

@@ -134,7 +134,7 @@ async fn only_the_logged_warning_for_a_dropped_peer_has_the_cause() {
 #[tokio::test(start_paused = true)]
 async fn node_that_was_dropped_gives_that_cause_for_each_old_link() {
     let logs = Logs::start();
-    let mut scene = Scene::whole().await;
+    let scene = Scene::whole().await;
     scene.goes("a@h", "connection_closed");
     scene.stage.tell(MemberEvent::WasDropped);
     scene.goes("b@h", "disconnect");
