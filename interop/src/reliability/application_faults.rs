@@ -31,8 +31,8 @@ const BLIP: Fault = Fault {
     ..APP
 };
 
-/// TCP doubles its pauses, so it repeats what a blip of 15 s has lost 11 s after the end.
-const RETRANSMITTED: Duration = Duration::from_secs(12);
+/// TCP doubles its pauses, so it repeats what a blip of 15 s has lost up to 15 s after the end.
+const RETRANSMITTED: Duration = Duration::from_secs(20);
 
 /// Faults under an application with a singleton and broadcasts.
 pub const APPLICATION: &[Fault] = &[
@@ -101,7 +101,7 @@ pub const APPLICATION: &[Fault] = &[
     },
     Fault {
         name: "app-blip-of-draining-pod",
-        what: "The singleton's pod is unlisted. After 5 s it has the same blip, and 12 s after that it is killed.",
+        what: "The singleton's pod is unlisted. After 5 s it has the same blip, and 20 s after that it is killed.",
         begin: |mesh| {
             mesh.set_listed(SINGLETON, false)?;
             thread::sleep(POLLING_INTERVAL);
