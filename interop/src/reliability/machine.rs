@@ -230,8 +230,9 @@ impl Machine {
 
     fn start_agent(&mut self, setup: &Setup, config: &str, token: &str) -> Result<()> {
         fs::write(self.dir.join("trunkline.toml"), config)?;
-        let mut run = self.host.command(match &setup.other_agent {
-            Some(other) if self.n.is_multiple_of(2) => other,
+        let mut run = self.host.command(match (&setup.agent, &setup.other_agent) {
+            (_, Some(other)) if self.n.is_multiple_of(2) => other.as_path(),
+            (Some(agent), _) => agent.as_path(),
             _ => workspace::trunkline(),
         });
         run.arg("run")

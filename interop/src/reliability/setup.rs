@@ -101,6 +101,8 @@ pub struct Setup {
     pub topology: String,
     /// How the nodes reach each other.
     pub transport: Transport,
+    /// The agent, in place of the binary under test.
+    pub agent: Option<PathBuf>,
     /// Another build of the agent, for the hosts with even numbers.
     pub other_agent: Option<PathBuf>,
 }

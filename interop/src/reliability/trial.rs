@@ -86,6 +86,7 @@ impl Trial {
                 engine: fault.engine.to_owned(),
                 topology: String::new(),
                 transport: Transport::Tcp,
+                agent: None,
                 other_agent: None,
             },
             // OTP notices a dead host after up to 75 s.

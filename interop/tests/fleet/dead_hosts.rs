@@ -191,10 +191,14 @@ fn fleet_with_agents_of_the_first_release_drops_a_host_and_takes_it_back() -> Re
     Ok(())
 }
 
+/// Twenty debug agents that all knock overload two cores, and an agent that is late counts no miss.
 #[test]
 #[ignore = "a large fleet: cargo xtask test --all repeats"]
 fn ten_of_thirty_nodes_stay_while_they_drain_and_are_dropped_when_they_vanish() -> Result<()> {
-    let mut fleet = Watched::start(hosts(30))?;
+    let mut fleet = Watched::start(Setup {
+        agent: Some(workspace::optimized()),
+        ..hosts(30)
+    })?;
     let all = Vec::from_iter(1..=30);
     let (staying, draining) = all.split_at(20);
 
