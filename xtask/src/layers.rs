@@ -79,6 +79,7 @@ const NODE: Layers = Layers {
         // Services on top of processes.
         "registration",
         "membership",
+        "link_state",
         "service",
         "global",
         "pg",
