@@ -1,11 +1,12 @@
 //! After a drop the agent ends the dials that wait for the dead host, and no handshake.
 
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
 use rustix::process::Signal;
-use trunkline_interop::agent::Place;
+use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::wait::{self, Took};
@@ -36,6 +37,26 @@ fn drop_ends_dials_but_no_handshake_on_otp_27() -> Result<()> {
 #[test]
 fn drop_ends_dials_but_no_handshake_on_otp_29() -> Result<()> {
     drop_and_restart(Release::Otp29)
+}
+
+/// Such a node has booted beside the dead host, and its `global` would wait for the dial.
+#[test]
+fn drop_ends_the_dial_of_a_node_that_never_had_the_link() -> Result<()> {
+    let lab = Lab::new()?;
+    let (here, there) = (lab.host(1)?, lab.host(2)?);
+    let args = Vec::from_iter(KERNEL.split(' '));
+    let start = |host, name| Otp::on(host, Release::Otp25, name, COOKIE, &args);
+    let app = start(&here, APP)?;
+    let _peer = start(&there, PEER)?;
+    let newcomer = start(&here, "new@10.20.0.1")?;
+    let (list, _agent) = join_both(&app, &here)?;
+
+    there.firewall(&["iifname eth0 meta l4proto tcp drop"])?;
+    newcomer.eval(&format!("net_kernel:connect_node('{APP}')"))?;
+    dial(&newcomer, PEER)?;
+    fs::write(&list, APP)?;
+    until(&newcomer, "persistent_term:get(dialled)", "false");
+    Ok(())
 }
 
 fn drop_and_restart(release: Release) -> Result<()> {
@@ -77,15 +98,21 @@ fn drop_and_restart(release: Release) -> Result<()> {
     Ok(())
 }
 
-/// The peer's host falls silent and leaves the list, while `app` holds a lock on both nodes.
-fn transaction_returns_after_the_drop(app: &Otp, here: &Host, there: &Host) -> Result<()> {
+/// Starts the agent of `app`, which lists both nodes. Returns the file with that list.
+fn join_both(app: &Otp, here: &Host) -> Result<(PathBuf, Agent)> {
     let list = here.dir().join("nodes");
     fs::write(&list, format!("{APP}\n{PEER}\n"))?;
     let path = list.display();
     let config = format!("[topologies.all]\nstrategy = 'file'\npath = '{path}'\n");
     fs::write(here.dir().join("trunkline.toml"), config)?;
-    let _agent = Place::new(here, APP, COOKIE).run("agent.log")?;
+    let agent = Place::new(here, APP, COOKIE).run("agent.log")?;
     until(app, "length(nodes())", "1");
+    Ok((list, agent))
+}
+
+/// The peer's host falls silent and leaves the list, while `app` holds a lock on both nodes.
+fn transaction_returns_after_the_drop(app: &Otp, here: &Host, there: &Host) -> Result<()> {
+    let (list, _agent) = join_both(app, here)?;
 
     app.eval(
         "ok = global:sync(),
