@@ -139,7 +139,8 @@ impl Member {
         let Self {
             runtime, sources, ..
         } = self;
-        runtime.shutdown_background();
+        // A task that still runs would take the end of its source as the signal to withdraw.
+        runtime.shutdown_timeout(PATIENCE);
         drop(sources);
     }
 }
