@@ -5,7 +5,7 @@ use std::thread;
 
 use anyhow::Result;
 
-use super::machine::COOKIE;
+use super::machine::{COOKIE, name};
 use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
 
@@ -116,7 +116,8 @@ impl Mesh {
     /// When the node does not answer.
     pub fn set_other_cookie(&mut self, on: u8, other: u8) -> Result<()> {
         self.breaks(on, Some(other));
-        let call = format!("erlang:set_cookie('{}', 'not-{COOKIE}')", self.name(other));
+        // The other host may not exist yet.
+        let call = format!("erlang:set_cookie('{}', 'not-{COOKIE}')", name(other));
         self.machine(on).eval(&call).map(drop)
     }
 
