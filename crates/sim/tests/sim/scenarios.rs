@@ -8,9 +8,9 @@ use trunkline_sim::otp::{Otp, OtpConfig};
 use trunkline_sim::{Answers, Cluster as _, Fault, Line, Rule, Scenario, Source, World, check};
 
 /// Seeds of fixed faults that `cargo xtask sim` found. Add yours.
-const FOUND: [u64; 22] = [
+const FOUND: [u64; 23] = [
     57, 346, 441, 1392, 1873, 2047, 3356, 3573, 4532, 4603, 4679, 4869, 4891, 5288, 5578, 6242,
-    7062, 7441, 9062, 9107, 9607, 9856,
+    7062, 7441, 9062, 9107, 9542, 9607, 9856,
 ];
 
 const fn secs(secs: u64) -> Duration {
