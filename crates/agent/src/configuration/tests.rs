@@ -351,7 +351,7 @@ fn options_of_libcluster_are_explained() {
     config is not supported: its keys belong in the topology itself · trunkline.toml:3 [topologies.web] · move them up, beside strategy
     connect is not supported: the node connects by its own net_kernel · trunkline.toml:4 [topologies.web] · remove it
     network = ":private" is written as an atom of Elixir · trunkline.toml:4 [topologies.web] · write "private"
-    token is the text $DIGITALOCEAN_TOKEN, not the variable: no shell reads this file · trunkline.toml:3 [topologies.web] · write token = { env = "DIGITALOCEAN_TOKEN" }
+    token is written like a variable of a shell: no shell reads this file · trunkline.toml:3 [topologies.web] · put the secret into a variable, and write token = { env = "its_name" }
     "#);
 }
 

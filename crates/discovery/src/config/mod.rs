@@ -1,7 +1,7 @@
 //! Reads the options of a topology. Errors name the key, the value and what is allowed.
 
+mod address;
 pub mod duration;
-mod login;
 mod nearest;
 mod read;
 #[doc(hidden)]
@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+pub(crate) use address::without_secrets;
 pub use duration::Millis;
-pub(crate) use login::without_login;
 pub use nearest::nearest;
 pub(crate) use read::show;
 pub use read::{Field, check_keys, read};
@@ -162,7 +162,7 @@ impl ConfigError {
 
     /// A value that is not allowed. `value` is the user's text, or `(hidden)`.
     pub fn bad_value(place: impl Into<String>, key: &str, value: &str, allowed: &str) -> Self {
-        let value = without_login(value);
+        let value = without_secrets(value);
         Self::new(
             place,
             Some(key),

@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
-use super::{ConfigError, without_login};
+use super::{ConfigError, without_secrets};
 
 /// One option, described for documentation, error texts and `config example`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +122,7 @@ pub fn check_keys(place: &str, table: &Table, fields: &[Field]) -> Result<(), Co
 /// A value as TOML on one line, shortened if it is long.
 pub(crate) fn show(value: &Value) -> String {
     const LONGEST: usize = 120;
-    let text = without_login(&value.to_string().replace('\n', " "));
+    let text = without_secrets(&value.to_string().replace('\n', " "));
     match text.char_indices().nth(LONGEST) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,

@@ -54,7 +54,7 @@ impl Secret {
     pub fn token(&self, env: &Env, place: &str, key: &str) -> Result<SecretText, ConfigError> {
         let text = self.content(env, place, key)?;
         let token = text.expose().trim();
-        self.check(token, place, key, "set it to the API token")?;
+        self.check(token, env, place, key, "set it to the API token")?;
         if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             let what = format!("{key} has a character that no token has{}", self.origin());
             let cure = "copy the token again, without spaces or quotes";
@@ -72,7 +72,7 @@ impl Secret {
             secret = secret.strip_suffix('\n').unwrap_or(secret);
             secret = secret.strip_suffix('\r').unwrap_or(secret);
         }
-        self.check(secret, place, key, "set it, or remove the key")?;
+        self.check(secret, env, place, key, "set it, or remove the key")?;
         Ok(SecretText::new(secret))
     }
 
@@ -92,12 +92,29 @@ impl Secret {
     }
 
     /// Refuses an empty text, and the name of a variable where its value should be.
-    fn check(&self, text: &str, place: &str, key: &str, fill: &str) -> Result<(), ConfigError> {
-        if let (Self::Text(_), Some(name)) = (self, text.strip_prefix('$')) {
-            let name = shown(name.trim_matches(['{', '}']));
-            let what =
-                format!("{key} is the text ${name}, not the variable: no shell reads this file");
-            let cure = format!("write {key} = {{ env = \"{name}\" }}");
+    fn check(
+        &self,
+        text: &str,
+        env: &Env,
+        place: &str,
+        key: &str,
+        fill: &str,
+    ) -> Result<(), ConfigError> {
+        if let (Self::Text(_), Some(name)) = (self, unexpanded(text)) {
+            // The text may be the secret after all, unless such a variable exists.
+            let (what, cure) = match env.get(name) {
+                Some(_) => (
+                    format!("{key} is the text ${name}, not the variable"),
+                    format!("write {key} = {{ env = \"{name}\" }}"),
+                ),
+                None => (
+                    format!("{key} is written like a variable of a shell"),
+                    format!(
+                        "put the secret into a variable, and write {key} = {{ env = \"its_name\" }}"
+                    ),
+                ),
+            };
+            let what = format!("{what}: no shell reads this file");
             return Err(ConfigError::new(place, Some(key), what, cure));
         }
         if text.is_empty() {
@@ -123,6 +140,25 @@ impl Secret {
             _ => format!(" (from {})", self.source()),
         }
     }
+}
+
+/// What a shell would expand, if `text` is `${…}`, `$(…)` or `$name`. A name with small and capital
+/// letters is more likely a password.
+fn unexpanded(text: &str) -> Option<&str> {
+    let rest = text.strip_prefix('$')?;
+    let inside = |open, close| rest.strip_prefix(open)?.strip_suffix(close);
+    let is_mixed = rest.contains(char::is_lowercase) && rest.contains(char::is_uppercase);
+    let bare = Some(rest).filter(|it| is_variable_name(it) && !is_mixed);
+    inside('{', '}').or_else(|| inside('(', ')')).or(bare)
+}
+
+/// Whether a shell takes `text` as the name of a variable.
+pub(super) fn is_variable_name(text: &str) -> bool {
+    text.starts_with(begins_name) && text.chars().all(|c| begins_name(c) || c.is_ascii_digit())
+}
+
+pub(super) const fn begins_name(c: char) -> bool {
+    c.is_ascii_alphabetic() || c == '_'
 }
 
 /// The error for the variable `name`, which has no text.
@@ -303,6 +339,40 @@ mod tests {
         ] {
             let secret = read(text).unwrap().passphrase(&env, "gossip", "secret");
             assert_eq!(secret.unwrap().expose(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_what_a_shell_expands_is_refused_and_only_a_set_name_is_shown() {
+        let env: Env = [("SET", "x")].into_iter().collect();
+        let value = |text: &str| {
+            let secret = Secret::Text(SecretText::new(text));
+            let token = secret.token(&env, "web", "password");
+            assert_eq!(token, secret.passphrase(&env, "web", "password"));
+            token.map_err(|error| format!("{error} {}", error.cure()))
+        };
+
+        for text in [
+            "$Hush77pw!x",
+            "$Hush",
+            "$hush!",
+            "$2b$12$hush",
+            "$",
+            "${hush",
+        ] {
+            assert_eq!(value(text), Ok(SecretText::new(text)));
+        }
+        for text in ["$hush77", "$HUSH_77", "${Hush!77}", "$(Hush77)"] {
+            let error = value(text).unwrap_err();
+            assert!(
+                error.starts_with("web: password is written like"),
+                "{error}"
+            );
+            assert!(!error.to_lowercase().contains("hush"), "{error}");
+        }
+        for text in ["$SET", "${SET}", "$(SET)"] {
+            let error = value(text).unwrap_err();
+            assert!(error.ends_with(r#"password = { env = "SET" }"#), "{error}");
         }
     }
 

@@ -105,6 +105,12 @@ impl Request {
         self.secret()
     }
 
+    /// Marks a request whose query is the user's, so errors must not quote it from the answer.
+    pub(crate) fn hiding_query(mut self) -> Self {
+        self.secrets.add(self.url.query().unwrap_or_default());
+        self
+    }
+
     pub(super) fn secrets(&self) -> Secrets {
         let mut secrets = self.secrets.clone();
         secrets.add_headers(&self.headers);

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::DiscoverError;
+use crate::config::without_secrets;
 use crate::http::Reply;
 
 /// What the users of one API can do when it refuses a request.
@@ -24,7 +25,8 @@ impl Advice<'_> {
     /// The same for an API that means another `status` than it sends.
     pub(crate) fn refused_as(&self, status: u16, reply: &Reply) -> DiscoverError {
         let check = format!("check {}", self.url_key);
-        let to = reply.quote(reply.location.as_deref().unwrap_or("another address"));
+        let to = reply.location.as_deref().unwrap_or("another address");
+        let to = reply.quote(&without_secrets(to));
         let redirects = format!("redirects to {to}");
         let (class, what, general) = match status {
             300..=399 => (

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::PlatformError;
 use crate::DiscoverError;
-use crate::config::without_login;
+use crate::config::without_secrets;
 use crate::http::{Client, Options, Reply, Request, parse_url};
 
 /// The limit for one request. The service is on the same host and answers in a millisecond.
@@ -51,7 +51,7 @@ impl Service {
     pub(crate) fn new(url: &str) -> Result<Self, PlatformError> {
         let text = url.trim_end_matches('/');
         let base = parse_url(text).map_err(|why| PlatformError::BadMetadataUrl {
-            url: without_login(text),
+            url: without_secrets(text),
             why,
         })?;
         let client = Client::new(Options {

@@ -1,6 +1,6 @@
 //! The text of `{ template = "…" }`: `${NAME}`, `${NAME:-default}`, and `$$` for a dollar sign.
 
-use crate::config::secret::shown;
+use crate::config::secret::{begins_name, is_variable_name, shown};
 
 /// A piece of a template.
 pub(super) enum Part<'a> {
@@ -21,7 +21,7 @@ pub(super) fn parse(mut text: &str) -> Result<Vec<Part<'_>>, &'static str> {
             let (inside, rest) = inside.split_once('}').ok_or(CURE)?;
             let split = inside.split_once(":-");
             let name = split.map_or(inside, |(name, _)| name);
-            if !is_name(name) || inside.contains("${") {
+            if !is_variable_name(name) || inside.contains("${") {
                 return Err(CURE);
             }
             let default = split.map(|(_, default)| default);
@@ -52,13 +52,5 @@ pub(super) fn origin(parts: &[Part<'_>]) -> String {
 pub(super) fn lone_variable(text: &str) -> Option<&str> {
     let rest = text.strip_prefix('$')?;
     let braced = rest.strip_prefix('{').and_then(|it| it.strip_suffix('}'));
-    Some(braced.unwrap_or(rest)).filter(|name| is_name(name))
-}
-
-fn is_name(text: &str) -> bool {
-    text.starts_with(begins_name) && text.chars().all(|c| begins_name(c) || c.is_ascii_digit())
-}
-
-const fn begins_name(c: char) -> bool {
-    c.is_ascii_alphabetic() || c == '_'
+    Some(braced.unwrap_or(rest)).filter(|name| is_variable_name(name))
 }

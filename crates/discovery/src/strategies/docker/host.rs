@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use reqwest::Url;
 
 use super::engine::Engine;
-use crate::config::{BuildCx, ConfigError, without_login};
+use crate::config::{BuildCx, ConfigError, without_secrets};
 use crate::env::Env;
 use crate::http::{self, Client, Identity, Route};
 use crate::kit::client;
@@ -43,7 +43,7 @@ pub(super) fn engine(path: &str, given: &Host, cx: &BuildCx) -> Result<Engine, C
             ConfigError::bad_value(path, "docker_host", &format!("{text:?}"), &allowed)
         }
         None => {
-            let text = without_login(&format!("{text:?}"));
+            let text = without_secrets(&format!("{text:?}"));
             let what = format!("DOCKER_HOST = {text} can't be used: {why}");
             ConfigError::new(path, Some("docker_host"), what, "set docker_host").elsewhere()
         }

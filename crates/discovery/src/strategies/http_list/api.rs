@@ -92,7 +92,7 @@ impl Api {
     }
 
     async fn page(&self, url: &Url, cx: &PollCx) -> Result<Value, DiscoverError> {
-        let mut request = Request::new(Method::GET, url.clone());
+        let mut request = Request::new(Method::GET, url.clone()).hiding_query();
         for header in &self.headers {
             request = request.secret_header(header.name.clone(), &header.value())?;
         }

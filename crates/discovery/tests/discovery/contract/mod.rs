@@ -120,6 +120,27 @@ fn normal(debug: &str) -> String {
 }
 
 #[test]
+fn no_refusal_shows_the_query_of_a_url() {
+    let mut refused = 0;
+    for row in TABLE {
+        for field in fields(row).filter(|it| it.allowed.contains("http") || it.name == "proxy") {
+            for url in ["https://h.test/?key=hush", "htp://h.test?key=hush"] {
+                for value in [Value::from(url), vec![url].into()] {
+                    let mut options = table(row, row.example);
+                    options.insert(field.name.into(), value);
+                    if let Err(error) = build(&options) {
+                        let said = format!("{error} {}", error.cure());
+                        assert!(!said.contains("hush"), "{}: {said}", row.name);
+                        refused += 1;
+                    }
+                }
+            }
+        }
+    }
+    assert!(refused > 20, "{refused}");
+}
+
+#[test]
 fn unknown_keys_name_the_nearest_known_one() {
     for row in TABLE {
         for field in fields(row) {

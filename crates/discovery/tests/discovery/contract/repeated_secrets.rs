@@ -61,6 +61,16 @@ async fn secrets_that_a_server_repeats_are_hidden() {
 }
 
 #[tokio::test]
+async fn query_that_a_server_repeats_is_hidden() {
+    for answer in ANSWERS {
+        let server = HttpServer::start(move |_| answer(&format!("key={SECRET}"))).await;
+        let options = format!("strategy = 'http'\nurl = '{}/?key={SECRET}'", server.url());
+        let said = format!("{:?}", support::first(&options, Some("app@10.0.0.9")).await);
+        assert!(!said.contains(SECRET), "{said}");
+    }
+}
+
+#[tokio::test]
 async fn authorization_is_hidden_in_the_note_on_an_entry() {
     let server = HttpServer::start(|request| {
         ok(json!(["10.0.0.1", request.header("authorization")]).to_string())
