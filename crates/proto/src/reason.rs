@@ -275,7 +275,9 @@ impl Reason {
             Self::TlsFailed { fault, .. } => fault.cure(),
             Self::TlsNotSpoken => "start that node with -proto_dist inet_tls, or turn TLS off here",
             Self::NotDist { .. } => "check which program listens on that port",
-            Self::NameMismatch { .. } => "use the name that the node gives itself",
+            Self::NameMismatch { .. } => {
+                "correct the address in DNS or in the list; if you mean that node, list it"
+            }
             Self::Incompatible { .. } => "run OTP 25 or newer on both sides",
             Self::NotAllowed { here: false } => "add this node to net_kernel:allow/1 there",
             Self::NotAllowed { here: true } => {

@@ -85,7 +85,12 @@ impl Engine {
 
         let ended: Vec<_> = self
             .renamed(listed)
-            .filter(|(_, it)| it.presence.is_listed() && self.has_moved(it.name(), answered))
+            .filter(|(_, it)| it.presence.is_listed())
+            .filter(|(_, it)| {
+                let name = it.name();
+                let is_foreign = name.alive() != listed.alive() && !self.is_listed_by_name(name);
+                is_foreign || self.has_moved(name, answered)
+            })
             .map(|(id, it)| (id.clone(), it.name().clone()))
             .collect();
         for (id, name) in ended {

@@ -294,7 +294,7 @@ impl fmt::Display for Event {
             }
             Self::CannotConnect { peer, reason: reason @ Reason::NameMismatch { actual } } => write!(
                 f,
-                "cannot connect (name_mismatch): {reason} · {peer} · {}, if you mean that node: list it as {actual}; otherwise correct the address in DNS or in the list",
+                "cannot connect (name_mismatch): {reason} · {peer} · {} as {actual}",
                 reason.cure()
             ),
             Self::CannotConnect { peer, reason } => {

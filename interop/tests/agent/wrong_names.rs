@@ -164,6 +164,30 @@ fn stale_addresses_merge_no_clusters_and_keep_no_node_out() -> Result<()> {
 }
 
 #[test]
+fn other_basename_without_epmd_is_kept_apart_unless_it_is_listed() -> Result<()> {
+    const FIX: &str = "correct the address in DNS or in the list; if you mean that node, list it";
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    let names = ["blue@10.20.0.1", "green@10.20.0.2", "jobs@10.20.0.3"];
+    let flags = ["-start_epmd", "false", "-erl_epmd_port", "9100"];
+    let start = |(host, name)| node(host, name, &flags);
+    let nodes: Vec<_> = hosts.iter().zip(names).map(start).collect::<Result<_>>()?;
+
+    let place = Place::new(&hosts[0], names[0], COOKIE);
+    place.list(&[names[0], "blue@10.20.0.2", "blue@10.20.0.3", names[2]])?;
+    let mut run = place.command(&["run"]);
+    run.env("ERL_FLAGS", flags.join(" "));
+    let agent = Agent::of(hosts[0].start(run, "agent.log")?);
+    until_logged(&agent, &format!("{FIX} as {}", names[1]), "blue@10.20.0.2");
+    let said = until_says(&place, &["status"], "1 of 2 peers connected");
+    assert!(said.contains(FIX), "{said}");
+
+    assert_eq!(nodes[1].eval("nodes()")?, "[]");
+    assert_eq!(agent.count("WARN", ""), 1, "{}", agent.output());
+    Ok(())
+}
+
+#[test]
 fn long_name_without_a_dot_is_reported() -> Result<()> {
     const FIX: &str = "a long name needs a dot";
     let lab = Lab::new()?;

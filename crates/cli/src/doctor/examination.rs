@@ -59,7 +59,7 @@ impl Examination {
         if request.nodes.is_empty() {
             let listed = mem::take(&mut sources.listed);
             let absent = targets.add_absent(listed, &cluster, request, cx).await?;
-            routes.dial(absent, Some(&mut sources.apart)).await;
+            routes.dial(absent, Some(&mut sources)).await;
             cluster.extend(&routes.sessions).await;
         }
 

@@ -1,6 +1,5 @@
 //! Runs the checks between this host and one node in order, up to the first that fails.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -8,9 +7,10 @@ use trunkline::own_name::probe;
 use trunkline_node::Node;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{NodeName, Reason, Step};
-use trunkline_reconcile::other_image;
+use trunkline_reconcile::{bridge, other_image};
 
 use super::checks::cookie::{self, Fingerprints};
+use super::checks::sources::Sources;
 use super::checks::{epmd, family, handshake, name, port, resolver, tls};
 use super::finding::{Finding, Status};
 use super::way::Session;
@@ -26,25 +26,33 @@ pub(super) struct Routes {
 }
 
 impl Routes {
-    /// Peers whose machines run another image go into `apart`, if it is given, and get no findings.
-    pub(super) async fn dial(
-        &mut self,
-        peers: Vec<Peer>,
-        mut apart: Option<&mut BTreeSet<String>>,
-    ) {
+    /// `sources` are given for peers that they list. A listed name that only stands for another node
+    /// gets no findings.
+    pub(super) async fn dial(&mut self, peers: Vec<Peer>, mut sources: Option<&mut Sources>) {
         peers.iter().for_each(|peer| self.fingerprints.add(peer));
         let checks = peers.iter().map(|peer| check(peer, &self.fingerprints));
         let results = join_all(checks).await;
-        for (peer, (findings, result)) in peers.into_iter().zip(results) {
-            if apart.is_some() && result.as_ref().is_err_and(other_image::involves_runner) {
-                continue;
+        for (peer, (mut findings, result)) in peers.into_iter().zip(results) {
+            if let (Err(why), Some(sources)) = (&result, &mut sources) {
+                if other_image::involves_runner(why) {
+                    continue;
+                }
+                if other_image::find(&peer.node, why).is_some() {
+                    sources.apart.insert(peer.node.to_string());
+                    continue;
+                }
+                if let Reason::NameMismatch { actual } = why {
+                    // A source with several basenames lists each of them at each address.
+                    if actual.alive() != peer.node.alive() && sources.all.contains(actual) {
+                        continue;
+                    }
+                    if !bridge::is_published(&peer.node, actual) {
+                        let failed = findings.iter_mut().filter(|it| it.code == Some(why.code()));
+                        failed.for_each(|it| it.cure = Some(why.cure().into()));
+                    }
+                }
             }
-            if let (Err(why), Some(apart)) = (&result, &mut apart)
-                && other_image::find(&peer.node, why).is_some()
-            {
-                apart.insert(peer.node.to_string());
-                continue;
-            }
+
             let me = result.ok().flatten();
             for finding in findings {
                 self.findings.push((peer.node.clone(), finding));

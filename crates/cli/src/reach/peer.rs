@@ -233,6 +233,8 @@ impl Peer {
             (None, Reason::NameMismatch { actual }) if bridge::is_published(&self.node, actual) => {
                 bridge::FIX
             }
+            // The user has typed this name, so there is no list to correct.
+            (_, Reason::NameMismatch { .. }) => "use the name that the node gives itself",
             _ => why.cure(),
         }
     }

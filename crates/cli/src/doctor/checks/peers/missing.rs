@@ -34,10 +34,12 @@ impl Lister<'_> {
             }
             Seen::Fault(fault, why) => {
                 let cure = match why {
-                    Some(Reason::NameMismatch { actual })
+                    Some(why @ Reason::NameMismatch { actual })
                         if !bridge::is_published(peer, actual) =>
                     {
-                        LONG_NAMES
+                        // A library dials only the listed name, even if it is that node's address.
+                        let is_same_node = peer.alive() == actual.alive() && peer.ip().is_some();
+                        if is_same_node { LONG_NAMES } else { why.cure() }
                     }
                     _ => fault.cure.as_deref().unwrap_or_default(),
                 };
