@@ -1,8 +1,7 @@
 //! `config :trunkline, topologies:` of an Elixir application. `elixir/lib/trunkline/topologies.ex`
 //! sends it.
 //!
-//! The topologies may hold tokens, so they come through a pipe and stay in memory. What the import
-//! would leave out is refused here.
+//! The topologies may hold tokens, so they come through a pipe and stay in memory.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,16 +11,17 @@ use trunkline_discovery::Env;
 use trunkline_etf::{Limits, Term};
 
 use super::data::Data;
+use super::live::{Live, Purpose};
+use super::note::Note;
 use super::original::{MAX_TOPOLOGIES, Original};
-use super::topology::{Note, Topology};
 use super::{forms, ignored};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
 /// Gives `cx` the topologies in `line`, and returns the warnings. Topologies in the configuration
 /// file take precedence.
-pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
-    let taken = fall_back_on(line, cx);
+pub(crate) fn take(line: &str, purpose: Purpose, cx: &Context) -> Result<Vec<Failure>, Failure> {
+    let taken = fall_back_on(line, purpose, cx);
     let is_empty = taken.is_ok() && cx.fallback().is_none();
     let Some(file) = cx.file_with_topologies().filter(|_| !is_empty) else {
         return taken;
@@ -30,13 +30,13 @@ pub(crate) fn take(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
     Ok(vec![Failure::usage(what, PLACE, "keep them in one place")])
 }
 
-fn fall_back_on(line: &str, cx: &Context) -> Result<Vec<Failure>, Failure> {
+fn fall_back_on(line: &str, purpose: Purpose, cx: &Context) -> Result<Vec<Failure>, Failure> {
     let bytes = line
         .strip_prefix(MARK)
         .and_then(|it| STANDARD.decode(it).ok());
     let term = bytes.and_then(|bytes| Term::decode(&bytes.into(), &Limits::default()).ok());
     let term = term.ok_or_else(|| Failure::usage("the topologies can't be read", PLACE, SHAPE))?;
-    let (tables, warnings) = translate(&Data::from(&term), &cx.env)?;
+    let (tables, warnings) = translate(&Data::from(&term), &cx.env, purpose)?;
     if !tables.is_empty() {
         cx.fall_back_on(Fallback::new(tables, "config :trunkline says so")?);
     }
@@ -49,7 +49,11 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 /// `[topologies]` for a keyword list in libcluster's shape, and the warnings.
-fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Failure> {
+fn translate(
+    topologies: &Data,
+    env: &Env,
+    purpose: Purpose,
+) -> Result<(Table, Vec<Failure>), Failure> {
     let wrong = |what: &str, cure| Failure::usage(what, PLACE, cure);
     let pairs = topologies.pairs();
     let pairs = pairs.ok_or_else(|| wrong("the topologies are not a keyword list", SHAPE))?;
@@ -66,21 +70,10 @@ fn translate(topologies: &Data, env: &Env) -> Result<(Table, Vec<Failure>), Fail
             Failure::usage(in_elixir(&note.what), place, in_elixir(&note.cure))
         };
         let (original, ignored) = original(name, spec).map_err(|note| failure(&note))?;
-        let topology = Topology::live(&original, env);
-        if let Some(refusal) = topology.refusals.first() {
-            return Err(failure(refusal));
-        }
-        warnings.extend(ignored.iter().chain(&topology.notes).map(failure));
+        let live = Live::of(&original, env, purpose).map_err(|note| failure(&note))?;
+        warnings.extend(ignored.iter().chain(&live.warnings).map(failure));
 
-        let strategy = topology.strategy.map(|row| ("strategy", row.name.into()));
-        let settings = topology.settings.into_iter().map(|it| (it.key, it.value));
-        let table = settings
-            .chain(strategy)
-            .map(|(key, value)| (key.to_owned(), value));
-        if tables
-            .insert(topology.name, table.collect::<Table>().into())
-            .is_some()
-        {
+        if tables.insert(original.name, live.table.into()).is_some() {
             return Err(failure(&Note::new(
                 "two topologies have this name",
                 "rename one",
@@ -134,7 +127,11 @@ mod tests {
     /// The tables and the warnings, or the refusal, for one topology that is written as Erlang.
     fn translated(spec: &str) -> String {
         let term: Term = format!("[{{web, [{spec}]}}]").parse().unwrap();
-        match translate(&Data::from(&term), &Env::from_iter([("", ""); 0])) {
+        match translate(
+            &Data::from(&term),
+            &Env::from_iter([("", ""); 0]),
+            Purpose::Run,
+        ) {
             Ok((tables, warnings)) => {
                 let warnings = Vec::from_iter(warnings.iter().map(Failure::to_string));
                 format!("{}{}", tables["web"], warnings.concat())
@@ -283,7 +280,7 @@ mod tests {
             "Epmd",
             "{hosts, ['a@h']}, {enabled, false}, {timeout, 1000}",
         );
-        let table = r#"{ enabled = false, hosts = ["a@h"], strategy = "epmd" }left out: timeout"#;
+        let table = r#"{ enabled = false, hosts = ["a@h"], strategy = "epmd" }ignoring timeout"#;
         assert!(seen.starts_with(table), "{seen}");
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use trunkline_discovery::Env;
 
+use super::live::Purpose;
 use super::{application, child, dead_after, printed};
 use crate::console::failure::Failure;
 use crate::console::stderr;
@@ -49,6 +50,10 @@ pub(crate) enum Unread {
 /// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs
 /// under `mix trunkline`.
 pub(crate) fn ask(cx: &Context) -> Answer {
+    ask_for(Purpose::Check, cx)
+}
+
+fn ask_for(purpose: Purpose, cx: &Context) -> Answer {
     if child::is_configured(&cx.env) {
         return Answer::Unread(Unread::Child);
     }
@@ -62,7 +67,7 @@ pub(crate) fn ask(cx: &Context) -> Answer {
             Ok(printed) if printed.lines().any(|line| line == child::SETTING) => {
                 Answer::Unread(Unread::Child)
             }
-            printed => application.answer(printed, cx),
+            printed => application.answer(printed, purpose, cx),
         },
         None => Answer::Read(Vec::new()),
     };
@@ -82,7 +87,7 @@ pub(crate) fn use_topologies(cx: &Context) -> Result<Option<Unread>, Failure> {
     if cx.file_with_topologies().is_some() {
         return Ok(None);
     }
-    match ask(cx) {
+    match ask_for(Purpose::Discover, cx) {
         Answer::Read(warnings) => {
             warnings.iter().for_each(Failure::warn);
             Ok(None)
@@ -115,15 +120,15 @@ impl Application {
 
     /// Evaluates the application's configuration once, and gives `cx` its topologies.
     pub(crate) fn ask(&self, cx: &Context) -> Answer {
-        self.answer(self.run(&cx.env), cx)
+        self.answer(self.run(&cx.env), Purpose::Check, cx)
     }
 
-    fn answer(&self, printed: Result<String, String>, cx: &Context) -> Answer {
+    fn answer(&self, printed: Result<String, String>, purpose: Purpose, cx: &Context) -> Answer {
         let taken = printed.and_then(|printed| {
             // `runtime.exs` and the compiler may print too.
             let line = printed.lines().rfind(|line| application::is_line(line));
             let line = line.ok_or("the application printed none")?;
-            Ok(application::take(line, cx))
+            Ok(application::take(line, purpose, cx))
         });
 
         match taken {

@@ -6,15 +6,21 @@ use trunkline_discovery::config::nearest;
 use trunkline_discovery::strategies::{Strategy, postgres_url};
 
 use super::data::Data;
+use super::note::Note;
 use super::original::UNREADABLE;
 use super::postgrex::is_unsupported;
-use super::topology::{Note, field};
+use super::translation::field;
 
 type Options = Vec<(String, Data)>;
 
+/// Whether `module`, a name of the strategy `row`, takes the options of a repository.
+pub(super) fn applies(row: &Strategy, module: &str) -> bool {
+    row.name == "postgres" && module != row.name
+}
+
 /// Rewrites the library's `options` for our strategy `row`, and returns the warnings. `env` is the
-/// application's environment, which `config import` doesn't know.
-pub(super) fn translate(row: &Strategy, options: &mut Options, env: Option<&Env>) -> Vec<Note> {
+/// application's environment.
+pub(super) fn translate(row: &Strategy, options: &mut Options, env: &Env) -> Vec<Note> {
     options.retain(|(key, value)| !is_unset(key, value));
     for (key, value) in options.iter_mut() {
         if let ("port", Some(Ok(port))) = (key.as_str(), value.text().map(str::parse)) {
@@ -25,7 +31,7 @@ pub(super) fn translate(row: &Strategy, options: &mut Options, env: Option<&Env>
     let url = get(options, "url").and_then(Data::text);
     let in_url = url.map(postgres_url::options_in).unwrap_or_default();
     let mut notes = Vec::from_iter(prefer_url(options, &in_url));
-    notes.extend(env.and_then(|env| fill_gaps(options, &in_url, env)));
+    notes.extend(fill_gaps(options, &in_url, env));
     notes.extend(translate_tls(options, &in_url));
     notes.extend(remove_unread(row, options));
     notes

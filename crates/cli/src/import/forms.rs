@@ -55,6 +55,7 @@ fn query(given: &Data) -> Data {
             ]),
             _ => given.clone(),
         },
+        Data::List(items) if is_our_table(items) => given.clone(),
         Data::List(items) => match items.as_slice() {
             [one] => query(one),
             all => Data::List(all.iter().map(query).collect()),
@@ -72,6 +73,13 @@ fn query(given: &Data) -> Data {
         } if off.is_atom("ignore") => Data::from_env(name, place.clone()),
         other => other.clone(),
     }
+}
+
+/// Whether `items` are a keyword list such as `[env: "NAME"]`, and no pairs of basename and name.
+fn is_our_table(items: &[Data]) -> bool {
+    const KEYS: [&str; 6] = ["env", "default", "file", "template", "basename", "query"];
+    let is_entry = |item: &Data| matches!(item, Data::Tuple(parts) if matches!(parts.as_slice(), [Data::Atom(key), _] if KEYS.contains(&key.as_str())));
+    items.iter().all(is_entry)
 }
 
 /// Whether a value changes nothing there. Our own defaults are compared elsewhere.

@@ -6,8 +6,9 @@ use trunkline_discovery::strategies::{Strategy, find};
 
 use super::data::Data;
 use super::forms;
+use super::note::Note;
 use super::original::{Original, UNREADABLE};
-use super::topology::{Note, field};
+use super::translation::field;
 
 /// Removes the options that have no effect, and returns the warnings. `beside` are the unknown keys
 /// beside `strategy`.

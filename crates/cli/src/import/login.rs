@@ -1,6 +1,10 @@
 //! Users and passwords in addresses: `http://USER:PASSWORD@HOST`, or without `http://`.
 
 use toml::Value;
+use trunkline_discovery::config::Field;
+use trunkline_discovery::strategies::Strategy;
+
+use super::translation::field;
 
 pub(super) struct Login {
     pub(super) user: String,
@@ -9,6 +13,15 @@ pub(super) struct Login {
 
 /// It isn't clear where the password ends: it may have a `/`, or the path an `@`.
 pub(super) struct Unclear;
+
+/// The fix for a login that has no [`fields`] to move to.
+pub(super) const NOT_SENT: &str =
+    "this strategy sends no credentials: use an address that works without them";
+
+/// The options of `row` for a user and a password.
+pub(super) fn fields(row: &Strategy) -> Option<(&'static Field, &'static Field)> {
+    field(row, "username").zip(field(row, "password"))
+}
 
 /// Removes the user and the password from an address, or from all in a list. The last one is
 /// returned. A query or fragment goes too, because it may be a secret.

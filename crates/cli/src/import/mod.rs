@@ -1,5 +1,8 @@
 //! Translates what libcluster or dns_cluster do on a node, or what an Elixir file configures them
 //! to do, into topologies.
+//!
+//! `translation` turns their shape into ours. On top of it, `live` runs the topologies of an
+//! application, and `topology` prepares them for the file that `config import` writes.
 
 pub(crate) mod application;
 pub(crate) mod asking;
@@ -12,21 +15,25 @@ mod elixir;
 mod environment;
 mod forms;
 mod ignored;
+pub(crate) mod live;
 mod login;
 mod node;
+mod note;
 mod original;
 mod other_files;
 mod postgrex;
 mod printed;
 mod text;
 mod topology;
+mod translation;
 mod variables;
 
 use std::ffi::OsStr;
 use std::path::Path;
 
 pub(crate) use self::node::TOPOLOGIES;
-use self::topology::{Note, Topology};
+use self::note::Note;
+use self::topology::Topology;
 use self::variables::Variables;
 use crate::console::failure::Failure;
 use crate::context::Context;

@@ -7,8 +7,8 @@ use trunkline_node::{Node, RpcError};
 use trunkline_proto::Reason;
 
 use super::data::Data;
+use super::note::Note;
 use super::original::{Found, Original};
-use super::topology::Note;
 use crate::console::failure::Failure;
 use crate::context::Context;
 use crate::reach::peer::{Peer, PeerArgs};

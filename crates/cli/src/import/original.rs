@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use trunkline_proto::control_chars::is_control;
 
 use super::data::Data;
-use super::topology::Note;
+use super::note::Note;
 
 /// Everything that was found on a node or in a file.
 pub(super) struct Found {

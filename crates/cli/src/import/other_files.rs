@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-use super::topology::Note;
+use super::note::Note;
 
 /// What the file is, if it is of another kind.
 pub(super) fn kind(file: &Path, text: &str) -> Option<Note> {

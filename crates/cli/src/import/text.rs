@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use serde::Serialize;
 use toml::{Table, Value};
 
-use super::topology::{Note, Topology};
+use super::note::Note;
+use super::topology::Topology;
 use crate::console::output::visible;
 
 /// The whole file.
@@ -126,8 +127,7 @@ impl<'a> Out<'a> {
 
 impl<'a> TopologyOut<'a> {
     fn new(topology: &'a Topology) -> Self {
-        let settings = topology.settings.iter();
-        let variables = settings.clone().filter_map(|setting| {
+        let variables = topology.settings.iter().filter_map(|setting| {
             let name = setting.variable.as_deref()?;
             let option = setting.key;
             Some(VariableOut { name, option })
@@ -137,9 +137,7 @@ impl<'a> TopologyOut<'a> {
             module: &topology.module,
             strategy: topology.strategy.map(|row| row.name),
             variables: variables.collect(),
-            options: settings
-                .map(|setting| (setting.key.to_owned(), setting.value.clone()))
-                .collect(),
+            options: topology.table(),
             notes: topology.notes.iter().map(NoteOut::new).collect(),
         }
     }

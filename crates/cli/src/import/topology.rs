@@ -1,4 +1,5 @@
-//! Turns a topology of libcluster or dns_cluster into one of ours.
+//! A translated topology as `config import` writes it: without secrets, and with a note for each
+//! option that is left out.
 
 mod enabled;
 
@@ -7,33 +8,15 @@ use std::path::Path;
 use toml::{Table, Value};
 use trunkline_agent::config::{Finding, check};
 use trunkline_discovery::Env;
-use trunkline_discovery::config::{Field, Millis, check_keys};
-use trunkline_discovery::strategies::{COMMON, Strategy, find, instead, renamed};
+use trunkline_discovery::config::Field;
+use trunkline_discovery::strategies::Strategy;
 
 use super::data::Data;
-use super::ecto;
-use super::environment;
-use super::forms;
-use super::login;
+use super::note::Note;
 use super::original::{Original, UNREADABLE};
-use super::postgrex;
-use super::text;
+use super::translation::{self, NO_SUCH_OPTION, Translation, field};
 use super::variables::Variables;
-
-/// What can't be taken over, and what to do about it. It holds no secret.
-pub(super) struct Note {
-    pub(super) what: String,
-    pub(super) cure: String,
-}
-
-impl Note {
-    pub(super) fn new(what: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self {
-            what: what.into(),
-            cure: cure.into(),
-        }
-    }
-}
+use super::{environment, forms, login, text};
 
 /// One `[topologies.NAME]`.
 pub(super) struct Topology {
@@ -47,11 +30,6 @@ pub(super) struct Topology {
     /// Options whose values are needed and are not here. Without them the topology would find other
     /// nodes, so it is switched off.
     lost: Vec<String>,
-    /// Why it can't run as it is written. The other notes are harmless.
-    pub(super) refusals: Vec<Note>,
-    /// Whether it runs at once and is written nowhere. It then keeps its secrets, and takes our own
-    /// options too.
-    is_live: bool,
 }
 
 /// An option with its value.
@@ -65,63 +43,38 @@ pub(super) struct Setting {
 impl Topology {
     /// The topology that does the same as `original`. It passes `config check`.
     pub(super) fn of(original: &Original, variables: &mut Variables) -> Self {
-        Self::new(original, variables, None)
-    }
-
-    /// The same for an agent that runs it at once in `env`. Its settings hold the secrets
-    /// themselves.
-    pub(super) fn live(original: &Original, env: &Env) -> Self {
-        Self::new(original, &mut Variables::default(), Some(env))
-    }
-
-    fn new(original: &Original, variables: &mut Variables, env: Option<&Env>) -> Self {
         let module = original.module.as_str();
-        let strategy = find(module);
         let mut topology = Self {
             name: original.name.clone(),
             module: module.to_owned(),
-            strategy,
+            strategy: None,
             settings: Vec::new(),
             notes: Vec::new(),
             lost: Vec::new(),
-            refusals: Vec::new(),
-            is_live: env.is_some(),
         };
-
-        let Some(row) = strategy else {
-            let cure = instead(module).unwrap_or(UNKNOWN);
-            let what = format!("the strategy {module} is not built in");
-            topology.refuse(&what, cure);
-            topology.note(what, cure);
-            return topology;
-        };
-
-        let mut options = original.options.clone();
-        if row.name == "postgres" && module != row.name {
-            topology.notes = ecto::translate(row, &mut options, env);
-            topology
-                .refusals
-                .extend(ecto::read_too_early(&original.options, &options));
-        }
-        for (key, value) in &postgrex::flattened(row.name, &options) {
-            let (key, value) = forms::ours(row.name, key, value);
-            topology.take(row, key, &value, variables);
-        }
-
-        for (key, cure) in FUNCTIONS {
-            if original.functions.iter().any(|function| function == key) {
-                topology.refuse(&format!("{key} is not supported: {cure}"), "remove it");
-                topology.note(format!("left out: {key}"), *cure);
+        let Translation {
+            row,
+            options,
+            notes,
+        } = match Translation::of(original, &no_variables()) {
+            Ok(translation) => translation,
+            Err(note) => {
+                topology.notes.push(note);
+                return topology;
             }
-        }
-        if let Some((what, cure)) = renamed(module) {
-            topology.note(what, cure);
-        }
+        };
+        topology.strategy = Some(row);
+        topology.notes = notes;
 
-        if forms::only_reads(module) {
-            topology.set("register", false.into(), None);
-        } else {
-            topology.outlive_polls(row);
+        for (key, value) in &options {
+            topology.take(row, key, value, variables);
+        }
+        for (key, why) in translation::replaced_functions(original) {
+            topology.note(format!("left out: {key}"), why);
+        }
+        let table = topology.table();
+        if let Some((key, value)) = translation::implied(row, module, &table, &mut topology.notes) {
+            topology.set(key, value, None);
         }
 
         topology.settle();
@@ -146,28 +99,12 @@ impl Topology {
         self.strategy.is_none() || self.get("enabled") == Some(&false.into())
     }
 
-    /// Raises `ttl` where a slow poll would let the own entry expire.
-    fn outlive_polls(&mut self, row: &Strategy) {
-        let millis = |key: &str| {
-            let value = match self.get(key) {
-                Some(value) => value.get("default").unwrap_or(value).clone(),
-                None => field(row, key)?.default?.parse().ok()?,
-            };
-            let number = value.as_str().and_then(|text| text.parse().ok());
-            number
-                .or_else(|| i64::try_from(value.try_into::<Millis>().ok()?.get().as_millis()).ok())
-        };
-        let interval = millis("polling_interval").or_else(|| millis("heartbeat_interval"));
-        if let (Some(ttl), Some(interval)) = (millis("ttl"), interval)
-            && ttl / 2 < interval
-        {
-            // The ratio of the two defaults.
-            let ttl = forms::duration(interval.saturating_mul(4));
-            let what =
-                format!("ttl is raised to {ttl}, because it must be at least twice the interval");
-            self.note(what, "lower both to drop a killed node sooner");
-            self.set("ttl", ttl.into(), None);
-        }
+    /// The settings by their keys.
+    pub(super) fn table(&self) -> Table {
+        let settings = self.settings.iter();
+        settings
+            .map(|it| (it.key.to_owned(), it.value.clone()))
+            .collect()
     }
 
     fn get(&self, key: &str) -> Option<&Value> {
@@ -177,32 +114,21 @@ impl Topology {
 
     /// Takes one option over, or notes why not.
     fn take(&mut self, row: &Strategy, key: &str, given: &Data, variables: &mut Variables) {
-        if given.is_atom("nil") || forms::is_default(key, given) {
-            return;
-        }
         if key == UNREADABLE {
             let what = format!("left out: config, {}", given.code());
             return self.lose(key, what, "set its options");
         }
-        if !self.is_live && !forms::has_effect(&self.module, key) {
+        if !forms::has_effect(&self.module, key) {
             let unknown = format!("Trunkline doesn't know it under {}", self.module);
             let why = forms::in_place_of(&self.module, key).unwrap_or(&unknown);
             return self.note(format!("left out: {key}"), why);
         }
 
         let Some(field) = field(row, key) else {
-            let retired = row.retired.iter().find(|(name, _)| *name == key);
-            let known = retired
-                .map(|(_, why)| *why)
-                .or_else(|| postgrex::advice(key));
-            let why = known.unwrap_or("there is no such option here");
-            if key == "poll_interval" && field(row, "polling_interval").is_some() {
-                self.refuse_unknown(row, key, None);
-            }
+            let why = translation::why_missing(row, key).unwrap_or(NO_SUCH_OPTION);
             if forms::is_dispensable(key) {
                 return self.note(format!("left out: {key}"), why);
             }
-            self.refuse_unknown(row, key, known);
             let what = format!(
                 "switched off: {key} may change which nodes it finds, and is left out ({why})"
             );
@@ -236,9 +162,7 @@ impl Topology {
             }
         }
 
-        // Beside an address, a default replaces a part of it.
-        let replaces = row.name == "postgres" && self.get("url").is_some() && !value.is_bool();
-        if replaces || !is_default(field, &value) {
+        if !translation::repeats_default(row, field, &value, self.get("url").is_some()) {
             self.set(field.name, value, None);
         }
     }
@@ -267,15 +191,6 @@ impl Topology {
 
     /// Names a variable in place of a secret.
     fn hide(&mut self, field: &Field, given: &Data, variables: &mut Variables) {
-        if self.is_live {
-            return match given.toml() {
-                Ok(value) => self.set(field.name, value, None),
-                Err(what) => self.refuse(
-                    &format!("{} holds {what}", field.name),
-                    "set it to a string",
-                ),
-            };
-        }
         let (name, is_new) = variables.of(field, given);
         let value = environment::variable(&name, None);
         self.set(field.name, value, is_new.then_some(name));
@@ -289,24 +204,20 @@ impl Topology {
         login: &login::Login,
         variables: &mut Variables,
     ) {
-        match (field(row, "username"), field(row, "password")) {
-            (Some(username), Some(password)) => {
-                if !login.user.is_empty() {
-                    self.set(username.name, login.user.clone().into(), None);
-                }
-                self.hide(
-                    password,
-                    &Data::Text(login.secret_password.clone()),
-                    variables,
-                );
-            }
-            _ => {
-                let cure =
-                    "this strategy sends no credentials: use an address that works without them";
-                self.refuse(&format!("{key} has a user and a password"), cure);
-                self.note(format!("left out: user and password in {key}"), cure);
-            }
+        let Some((username, password)) = login::fields(row) else {
+            return self.note(
+                format!("left out: user and password in {key}"),
+                login::NOT_SENT,
+            );
+        };
+        if !login.user.is_empty() {
+            self.set(username.name, login.user.clone().into(), None);
         }
+        self.hide(
+            password,
+            &Data::Text(login.secret_password.clone()),
+            variables,
+        );
     }
 
     fn set(&mut self, key: &'static str, value: Value, variable: Option<String>) {
@@ -322,23 +233,8 @@ impl Topology {
         self.notes.push(Note::new(what, cure));
     }
 
-    fn refuse(&mut self, what: &str, cure: &str) {
-        self.refusals.push(Note::new(what, cure));
-    }
-
-    /// Refuses an option that `row` lacks. `why` is known for an option of the original.
-    fn refuse_unknown(&mut self, row: &Strategy, key: &str, why: Option<&str>) {
-        let table = Table::from_iter([(key.to_owned(), true.into())]);
-        match (why, check_keys("", &table, &[row.fields, COMMON].concat())) {
-            (Some(why), _) => self.refuse(&format!("{key} is not supported"), why),
-            (None, Err(error)) => self.refuse(error.what(), error.cure()),
-            (None, Ok(())) => {}
-        }
-    }
-
     /// Notes that the value of an option is missing.
     fn lose(&mut self, key: &str, what: String, cure: &str) {
-        self.refuse(what.trim_start_matches("left out: "), cure);
         let field = self.strategy.and_then(|row| field(row, key));
         if field.is_some_and(|field| !chooses_nodes(field)) {
             return self.note(what, cure);
@@ -365,7 +261,6 @@ impl Topology {
                 for missing in mistakes {
                     let key = missing.key.unwrap_or_default();
                     if !self.lost.contains(&key) {
-                        self.refuse(&missing.what, &missing.cure);
                         self.note(
                             missing.what,
                             format!("{}, and remove the key enabled", missing.cure),
@@ -397,46 +292,22 @@ impl Topology {
         }
     }
 
-    /// What `config check` says about the settings. The environment of this process is ignored.
+    /// What `config check` says about the settings.
     fn mistakes(&self) -> Vec<Finding> {
         let text = text::settings(self);
-        check(Some((Path::new(""), &text)), &Env::from_iter([("", ""); 0])).mistakes
+        check(Some((Path::new(""), &text)), &no_variables()).mistakes
     }
 }
 
-pub(super) fn field(row: &Strategy, key: &str) -> Option<&'static Field> {
-    row.fields
-        .iter()
-        .chain(COMMON)
-        .find(|field| field.name == key)
+/// The file is for other hosts, so the environment of this process is ignored.
+fn no_variables() -> Env {
+    Env::from_iter([("", ""); 0])
 }
 
 /// Whether the strategy finds other nodes without the option.
 fn chooses_nodes(field: &Field) -> bool {
     !field.allowed.contains("a duration") && field.name != "kubernetes_use_cached_resources"
 }
-
-fn is_default(field: &Field, value: &Value) -> bool {
-    let default = field.default.map(|default| format!("value = {default}"));
-    let default = default.and_then(|text| text.parse::<Table>().ok());
-    default.is_some_and(|default| default.get("value") == Some(value))
-}
-
-const UNKNOWN: &str =
-    "write a program that prints the nodes, and use exec; or see trunkline strategies";
-
-/// Functions that a topology of libcluster can replace, and what there is here.
-const FUNCTIONS: &[(&str, &str)] = &[
-    ("connect", "the node connects through its own net_kernel"),
-    (
-        "disconnect",
-        "[engine] on_removed says what happens to nodes that are no longer listed",
-    ),
-    (
-        "list_nodes",
-        "the agent reads the links from the node itself",
-    ),
-];
 
 #[cfg(test)]
 mod tests;

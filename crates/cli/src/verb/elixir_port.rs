@@ -35,6 +35,7 @@ use crate::console::{output, stderr};
 use crate::context::Context;
 use crate::import::application;
 use crate::import::asking::{self, Application};
+use crate::import::live::Purpose;
 use crate::open_files;
 use crate::reach::cookies;
 use crate::reach::node_arg;
@@ -136,7 +137,9 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
         source: "its application".to_owned(),
     };
     if let Some(line) = topologies {
-        application::take(line, cx)?.iter().for_each(Failure::warn);
+        application::take(line, Purpose::Run, cx)?
+            .iter()
+            .for_each(Failure::warn);
     }
     alone::warn_if_unconfigured(&args.node, cx);
     let has_topologies = cx.fallback().is_some();

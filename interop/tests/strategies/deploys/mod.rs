@@ -170,7 +170,7 @@ impl Replica {
     }
 
     /// Empty while the agent doesn't answer.
-    fn status(&self, flags: &[&str]) -> String {
+    pub(crate) fn status(&self, flags: &[&str]) -> String {
         let mut status = self.host.command(workspace::trunkline());
         let output = status.arg("status").args(flags).output().unwrap();
         String::from_utf8_lossy(&output.stdout).into_owned()

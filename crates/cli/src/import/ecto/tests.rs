@@ -1,8 +1,9 @@
+use trunkline_discovery::strategies::{COMMON, find};
 use trunkline_etf::Term;
 
 use super::*;
+use crate::import::live::{Live, Purpose};
 use crate::import::original::Original;
-use crate::import::topology::Topology;
 
 const LIBRARY: &str = "'Elixir.LibclusterPostgres.Strategy'";
 const LOGIN: &str = r#"{username, "dev"}, {password, "dev"}, {database, "dev"}"#;
@@ -20,18 +21,24 @@ fn seen(strategy: &str, options: &str, variables: &[(&str, &str)]) -> String {
     let spec = format!("[{{strategy, {strategy}}}, {{config, [{{channel_name, c}}, {options}]}}]");
     let spec = Data::from(&spec.parse::<Term>().unwrap());
     let original = Original::of("db", &spec).ok().unwrap();
-    let topology = Topology::live(&original, &variables.iter().copied().collect());
-    if let Some(refusal) = topology.refusals.first() {
-        return format!("refused: {} · {}", refusal.what, refusal.cure);
-    }
+    let live = match Live::of(
+        &original,
+        &variables.iter().copied().collect(),
+        Purpose::Run,
+    ) {
+        Ok(live) => live,
+        Err(refusal) => return format!("refused: {} · {}", refusal.what, refusal.cure),
+    };
 
-    let settings = topology.settings.iter();
-    let settings = settings.filter(|it| !["channel_name", "url"].contains(&it.key));
-    let settings = settings.map(|it| {
-        let value = it.value.get("env").unwrap_or(&it.value);
-        format!("{}={value}", it.key).replace('"', "")
+    let fields = find("postgres").unwrap().fields.iter().chain(COMMON);
+    let keys = fields
+        .map(|it| it.name)
+        .filter(|key| !["channel_name", "url"].contains(key));
+    let settings = keys.filter_map(|key| {
+        let value = live.table.get(key)?;
+        Some(format!("{key}={}", value.get("env").unwrap_or(value)).replace('"', ""))
     });
-    let warnings = topology.notes.iter().map(|note| note.what.clone());
+    let warnings = live.warnings.iter().map(|note| note.what.clone());
     Vec::from_iter(settings.chain(warnings)).join(" ")
 }
 
@@ -63,7 +70,7 @@ fn variables_fill_only_gaps() {
         ),
         (
             r#"{hostname, "localhost"}, {port, 5432}, {username, "postgres"}, {password, "pw"}"#,
-            "password=pw database=PGDATABASE",
+            "hostname=localhost port=5432 username=postgres password=pw database=PGDATABASE",
         ),
     ] {
         assert_eq!(seen(LIBRARY, options, ALL_SET), expected);
@@ -99,7 +106,7 @@ fn tls_options_apply_as_in_postgrex() {
         (
             "sslmode=verify-full",
             "{ssl_opts, [{verify, verify_none}]}",
-            "left out: ssl_opts",
+            "ignoring ssl_opts",
         ),
         (
             "",

@@ -24,9 +24,9 @@ use self::scan::Scan;
 use self::source::Source;
 use self::values::Reader;
 use super::data::Data;
+use super::note::Note;
 use super::original::{Found, MAX_TOPOLOGIES, Original, UNREADABLE, Use};
 use super::other_files;
-use super::topology::Note;
 use crate::console::failure::Failure;
 
 /// Reads the topologies of a file.

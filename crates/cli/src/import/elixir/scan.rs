@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use trunkline_discovery::strategies::find;
 
 use super::super::data::Data;
+use super::super::note::Note;
 use super::super::original::{DNS_CLUSTER, MAX_TOPOLOGIES, Original, name_for_people};
-use super::super::topology::Note;
 use super::conditions::Truth;
 use super::names::Names;
 use super::reach::Reach;

@@ -1,0 +1,281 @@
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use trunkline_discovery::config::Field;
+use trunkline_discovery::strategies::TABLE;
+use trunkline_etf::Term;
+
+use super::*;
+
+const LIBRARY: &str = "LibclusterPostgres.Strategy";
+
+fn env(variables: &[(&str, &str)]) -> Env {
+    variables.iter().copied().collect()
+}
+
+fn original(module: &str, config: Data) -> Original {
+    let pairs = [("strategy", Data::atom(module)), ("config", config)];
+    let spec = Data::Map(pairs.map(|(key, it)| (Data::atom(key), it)).into());
+    Original::of("web", &spec).ok().unwrap()
+}
+
+/// The table with the warnings, or the refusal. `options` are Erlang.
+fn seen_by(purpose: Purpose, env: &Env, module: &str, options: &str) -> String {
+    let config = Data::from(&format!("[{options}]").parse::<Term>().unwrap());
+    let line = |note: &Note| format!(" | {} · {}", note.what, note.cure);
+    match Live::of(&original(module, config), env, purpose) {
+        Ok(live) => {
+            let warnings = Vec::from_iter(live.warnings.iter().map(line));
+            format!("{}{}", Value::from(live.table), warnings.concat())
+        }
+        Err(note) => format!("refused{}", line(&note)),
+    }
+}
+
+fn seen(module: &str, options: &str) -> String {
+    seen_by(Purpose::Run, &env(&[]), module, options)
+}
+
+/// The value as Elixir has it. A table is a keyword list or a map.
+fn in_elixir(value: &Value, as_map: bool) -> Data {
+    match value {
+        Value::String(text) => Data::Text(text.clone()),
+        Value::Integer(number) => Data::Integer(*number),
+        Value::Float(number) => Data::Float(*number),
+        Value::Boolean(_) | Value::Datetime(_) => Data::atom(&value.to_string()),
+        Value::Array(all) => Data::List(all.iter().map(|it| in_elixir(it, as_map)).collect()),
+        Value::Table(table) => {
+            let pairs = table.iter();
+            let pairs = pairs.map(|(key, it)| (Data::atom(key), in_elixir(it, as_map)));
+            match as_map || table.is_empty() {
+                true => Data::Map(pairs.collect()),
+                false => Data::List(
+                    pairs
+                        .map(|pair| Data::Tuple(<[_; 2]>::from(pair).into()))
+                        .collect(),
+                ),
+            }
+        }
+    }
+}
+
+/// A value of the option's own type, often with text that looks like a login or a query.
+fn any_value(field: &Field, rng: &mut StdRng) -> Value {
+    const TEXTS: [&str; 10] = [
+        "https://inventory.example.org/nodes?role=web",
+        "https://inventory.example.org/a@b?c=d#e",
+        "http://me:pw@proxy:3128",
+        "me@bastion:22",
+        "me:a@b",
+        "a?b#c",
+        "a, b",
+        "true",
+        "nil",
+        "Elixir.App",
+    ];
+    let usual = [field.default, field.example].map(|it| it?.parse::<Value>().ok());
+    let usual = Vec::from_iter(usual.into_iter().flatten());
+    let text = Value::from(*TEXTS.choose(rng).unwrap());
+
+    match (usual.choose(rng).cloned(), rng.random_range(0..8)) {
+        (_, 0) => r#"{ env = "SET" }"#.parse().unwrap(),
+        (Some(usual), 1 | 2) => usual,
+        (_, 3) if field.allowed.contains("a duration") => {
+            [5_000, 10_000].choose(rng).copied().unwrap().into()
+        }
+        (Some(Value::Boolean(_)), _) => rng.random::<bool>().into(),
+        (Some(Value::Array(mut all)), _) => {
+            all.push(text);
+            all.into()
+        }
+        (Some(Value::Table(table)), _) if !field.secret => Value::Table(
+            table
+                .into_iter()
+                .map(|(key, _)| (key, text.clone()))
+                .collect(),
+        ),
+        _ => text,
+    }
+}
+
+#[test]
+fn value_that_toml_accepts_arrives_unchanged_under_our_own_names() {
+    let mut rng = StdRng::seed_from_u64(1);
+    let env = env(&[("SET", "a.test")]);
+    let mut accepted = 0;
+
+    for row in TABLE {
+        for field in row.fields.iter().chain(COMMON).flat_map(|it| [it; 4]) {
+            let mut options: Table = row.example.parse().unwrap();
+            options.insert(field.name.into(), any_value(field, &mut rng));
+            let config = in_elixir(&options.clone().into(), rng.random());
+
+            options.insert("strategy".into(), row.name.into());
+            let written = Live {
+                row,
+                table: options,
+                warnings: Vec::new(),
+            };
+            if written.mistake("web", &env).is_some() {
+                continue;
+            }
+
+            let live = Live::of(&original(row.name, config), &env, Purpose::Run);
+            let live = live.unwrap_or_else(|note| panic!("{}: {}", note.what, written.table));
+            assert_eq!(live.table, written.table);
+            assert!(live.warnings.is_empty(), "{}", written.table);
+            accepted += 1;
+        }
+    }
+    assert!(accepted > 300, "{accepted}");
+}
+
+#[test]
+fn queries_and_logins_stay_where_the_strategy_takes_them() {
+    for (module, options, kept) in [
+        (
+            "http",
+            r#"{url, "https://h/nodes?role=web"}"#,
+            "/nodes?role=web",
+        ),
+        (
+            "http",
+            r#"{url, "https://h"}, {proxy, "http://me:pw@proxy"}"#,
+            "me:pw@proxy",
+        ),
+        (
+            "exec",
+            r#"{command, ["ssh", "me@bastion:22", "a://b?c"]}"#,
+            r#""me@bastion:22", "a://b?c""#,
+        ),
+        (
+            LIBRARY,
+            r#"{channel_name, c}, {username, "me:a@b"}"#,
+            "me:a@b",
+        ),
+        (
+            "dns",
+            r#"{query, [{env, "QUERY"}]}"#,
+            r#"query = { env = "QUERY" }"#,
+        ),
+        (
+            "DNSCluster",
+            r#"{query, "a.test"}, {log, info}, {connect_timeout, 1}"#,
+            "a.test",
+        ),
+    ] {
+        let seen = seen(module, options);
+        assert!(seen.contains(kept) && !seen.contains(" | "), "{seen}");
+    }
+}
+
+#[test]
+fn address_that_the_strategy_refuses_loses_its_login_and_query() {
+    let etcd = seen(
+        "etcd",
+        r#"{etcd_nodes, ["https://me:pw@h:2379"]}, {directory, "app"}"#,
+    );
+    let expected = r#"{ directory = "app", etcd_nodes = ["https://h:2379"], password = "pw", strategy = "etcd", username = "me" }"#;
+    assert_eq!(etcd, expected);
+
+    let consul = seen(
+        "consul",
+        r#"{service_name, "app"}, {base_url, "http://h:8500?token=hush"}"#,
+    );
+    let is_cut = consul.starts_with(r#"{ base_url = "http://h:8500", "#);
+    assert!(
+        is_cut && consul.contains("takes no query") && !consul.contains("hush"),
+        "{consul}"
+    );
+}
+
+#[test]
+fn refused_address_has_its_cause_and_no_secret() {
+    for (module, options, cause) in [
+        (
+            "http",
+            r#"{url, "ftp://h/nodes?key=hush"}"#,
+            "neither http nor https",
+        ),
+        ("http", r#"{url, "h/nodes?key=hush"}"#, "url is not allowed"),
+        (
+            "http",
+            r#"{url, "https://me:hush@h/?key=hush"}"#,
+            "a user and a password",
+        ),
+        ("http", r#"{url, "https://me:hush/x@h"}"#, "an @ after a /"),
+        (
+            LIBRARY,
+            r#"{channel_name, c}, {url, "ecto://me:12/hush@db/shop"}"#,
+            "%2F",
+        ),
+        (
+            LIBRARY,
+            r#"{channel_name, c}, {url, "ecto://me@db?sslmode=hush"}"#,
+            "sslmode other than",
+        ),
+    ] {
+        let seen = seen(module, options);
+        assert!(
+            seen.starts_with("refused") && seen.contains(cause),
+            "{seen}"
+        );
+        assert!(!seen.contains("hush"), "{seen}");
+    }
+}
+
+#[test]
+fn running_node_names_the_channel_after_its_cookie() {
+    let with = |cookie: &str| {
+        seen_by(
+            Purpose::Run,
+            &env(&[("RELEASE_COOKIE", cookie)]),
+            LIBRARY,
+            "",
+        )
+    };
+
+    let seen = with("Hush-9_a/b==");
+    let (table, warning) = seen.split_once(" | ").unwrap();
+    assert_eq!(
+        table,
+        r#"{ channel_name = "Hush_9_a_b__", strategy = "postgres" }"#
+    );
+    assert!(warning.starts_with("channel_name is missing"), "{warning}");
+    assert!(
+        !warning.contains(" | ") && !warning.contains("Hush"),
+        "{warning}"
+    );
+
+    assert!(with(&"z".repeat(58)).starts_with("{ channel_name"));
+    let long = with(&"z".repeat(59));
+    assert!(
+        long.starts_with("refused") && long.contains("58 bytes") && !long.contains("zz"),
+        "{long}"
+    );
+}
+
+#[test]
+fn cookie_is_no_channel_elsewhere() {
+    let shell = env(&[("RELEASE_COOKIE", "hush")]);
+    for (purpose, module, options) in [
+        (Purpose::Discover, LIBRARY, ""),
+        (Purpose::Run, LIBRARY, "{channel_name, nil}"),
+        (Purpose::Run, "Cluster.Strategy.Postgres", ""),
+        (Purpose::Run, "postgres", ""),
+    ] {
+        let seen = seen_by(purpose, &shell, module, options);
+        assert!(
+            seen.starts_with("refused | channel_name is missing"),
+            "{seen}"
+        );
+    }
+
+    for env in [shell, env(&[])] {
+        let checked = seen_by(Purpose::Check, &env, LIBRARY, "");
+        assert!(
+            checked.contains("} | channel_name is missing") && !checked.contains("hush"),
+            "{checked}"
+        );
+    }
+}
