@@ -317,9 +317,12 @@ fn misspelt_key_is_named_when_nothing_names_the_node() {
 
 /// The lines with which `eval` prints a topology of `DNSPoll`, between other output.
 fn print_topology(option: &str) -> String {
-    let spec = format!(
+    print_spec(&format!(
         "{{strategy, 'Elixir.Cluster.Strategy.DNSPoll'}}, {{config, [{{query, localhost}}, {option}]}}"
-    );
+    ))
+}
+
+fn print_spec(spec: &str) -> String {
     let term: Term = format!("[{{web, [{spec}]}}]").parse().unwrap();
     format!(
         "echo hello; echo term:{}; echo bye",
@@ -456,6 +459,19 @@ fn check_and_discover_read_the_topologies_of_their_release() {
 
     let seen = Release::new(DNS).own_with_eval("config check", &good);
     assert!(seen.contains("ignoring these topologies"), "{seen}");
+}
+
+#[test]
+fn channel_that_is_named_after_the_cookie_passes_the_check_and_is_not_asked() {
+    let release = Release::new("");
+    let eval = print_spec("{strategy, 'Elixir.LibclusterPostgres.Strategy'}");
+    for (verb, start, part) in [
+        ("config check", "exit 0", "named after the cookie"),
+        ("discover", "exit 2", "only a running node"),
+    ] {
+        let seen = release.own_with_eval(verb, &eval);
+        assert!(seen.starts_with(start) && seen.contains(part), "{seen}");
+    }
 }
 
 #[test]

@@ -104,30 +104,35 @@ fn value_that_toml_accepts_arrives_unchanged_under_our_own_names() {
     let env = env(&[("SET", "a.test")]);
     let mut accepted = 0;
 
-    for row in TABLE {
-        for field in row.fields.iter().chain(COMMON).flat_map(|it| [it; 4]) {
-            let mut options: Table = row.example.parse().unwrap();
-            options.insert(field.name.into(), any_value(field, &mut rng));
-            let config = in_elixir(&options.clone().into(), rng.random());
+    for row in TABLE.iter().flat_map(|row| [row; 2]) {
+        let mut written = Live {
+            row,
+            table: row.example.parse().unwrap(),
+            warnings: Vec::new(),
+        };
+        written.table.insert("strategy".into(), row.name.into());
 
-            options.insert("strategy".into(), row.name.into());
-            let written = Live {
-                row,
-                table: options,
-                warnings: Vec::new(),
-            };
-            if written.mistake("web", &env).is_some() {
-                continue;
+        // The topology grows by each value that `config check` accepts.
+        for field in row.fields.iter().chain(COMMON) {
+            let before = written.table.clone();
+            written
+                .table
+                .insert(field.name.into(), any_value(field, &mut rng));
+            match written.mistake("web", &env) {
+                Some(_) => written.table = before,
+                None => accepted += 1,
             }
-
-            let live = Live::of(&original(row.name, config), &env, Purpose::Run);
-            let live = live.unwrap_or_else(|note| panic!("{}: {}", note.what, written.table));
-            assert_eq!(live.table, written.table);
-            assert!(live.warnings.is_empty(), "{}", written.table);
-            accepted += 1;
         }
+
+        let mut options = written.table.clone();
+        options.remove("strategy");
+        let config = in_elixir(&options.into(), rng.random());
+        let live = Live::of(&original(row.name, config), &env, Purpose::Run);
+        let live = live.unwrap_or_else(|note| panic!("{}: {}", note.what, written.table));
+        assert_eq!(live.table, written.table);
+        assert!(live.warnings.is_empty(), "{}", written.table);
     }
-    assert!(accepted > 300, "{accepted}");
+    assert!(accepted > 150, "{accepted}");
 }
 
 #[test]
