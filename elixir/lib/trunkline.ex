@@ -56,7 +56,8 @@ defmodule Trunkline do
       {Trunkline, topologies: topologies}
 
   It needs `config :trunkline, start: :child` in `config/config.exs`, so that no agent starts
-  before it. Without that line, or with a mistake in its options, the child fails to start.
+  before it. Without that line, or with a mistake in its options, the child fails to start. So does
+  a child with a topology in a release that has no binary for its system.
 
   ## Options
 

@@ -50,6 +50,29 @@ defmodule Trunkline.ChildTest do
     end
   end
 
+  defmodule App do
+    use Application
+
+    def start(_type, _args) do
+      worker = %{id: :worker, start: {Agent, :start_link, [fn -> nil end, [name: :worker]]}}
+      {:ok, tree} = Supervisor.start_link([worker, {Trunkline, query: :ignore}], strategy: :rest_for_one)
+      {:ok, tree, tree}
+    end
+
+    # The application controller already waits for the stop.
+    def prep_stop(tree) do
+      Agent.stop(:worker)
+      Supervisor.which_children(tree)
+    end
+  end
+
+  @tag :capture_log
+  test "an application stops while its supervisor restarts the child" do
+    :ok = :application.load({:application, :with_child, mod: {App, []}})
+    :ok = Application.start(:with_child)
+    assert Application.stop(:with_child) == :ok
+  end
+
   test "the specification that a supervisor logs shows no token" do
     refute inspect(Trunkline.child_spec(topologies: @web)) =~ "hush"
   end

@@ -6,13 +6,16 @@ defmodule Trunkline.Agent do
 
   require Logger
 
-  alias Trunkline.{DeadAfter, Events, Global, Launch, Output, Topologies}
+  alias Trunkline.{DeadAfter, Events, Global, Launch, NodePort, Output, Topologies}
 
   @verb "elixir-port"
 
   # In milliseconds: before a crashed agent starts again, and for the agent to end.
   @pause 1_000
   @stop_limit 3_000
+
+  # The status of a binary for another system.
+  @enoexec 8
 
   # `line` is the part of a long line that has arrived. `callers` maps each waiting caller to its request.
   # `start` is the answer to `:start`, once it is known. `error` is the agent's last error.
@@ -28,7 +31,7 @@ defmodule Trunkline.Agent do
 
   @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
   @spec call(:start | :status | :await | :round, timeout()) ::
-          :ok | {:ok, map() | atom()} | {:error, :no_agent | :timeout | {:refused, String.t()}}
+          :ok | {:ok, map() | atom()} | {:error, :no_agent | :other_system | :timeout | {:refused, String.t()}}
   def call(request, timeout) do
     # Also with a timeout of 0 the server needs a moment to answer.
     GenServer.call(__MODULE__, {request, timeout}, if(timeout == 0, do: 1_000, else: timeout))
@@ -117,7 +120,8 @@ defmodule Trunkline.Agent do
       TRUNKLINE_CHILD: Launch.by_child?(),
       TRUNKLINE_CONFIG: options[:config],
       TRUNKLINE_DEAD_AFTER: DeadAfter.text(),
-      TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?()
+      TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?(),
+      TRUNKLINE_NODE_PORT: NodePort.text()
     ]
 
     env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
@@ -137,11 +141,13 @@ defmodule Trunkline.Agent do
     if Launch.booted?(), do: ended(refused, 2), else: without_agent(refused)
   end
 
+  defp ended(%{start: nil} = state, @enoexec), do: ended(started(state, {:error, :other_system}), @enoexec)
+
   defp ended(%{start: {:error, :no_agent}} = state, _status), do: without_agent(state)
 
   defp ended(%{launch: {binary, _}} = state, status) do
-    # 1 and 2 are lasting mistakes, like a wrong configuration. 8 is ENOEXEC, from a binary for another system.
-    if status in [1, 2, 8] do
+    # 1 and 2 are lasting mistakes, like a wrong configuration.
+    if status in [1, 2, @enoexec] do
       Logger.error("trunkline: the agent has ended with status #{status}, this node goes on without it · #{binary}")
     else
       level = if status == 0, do: :info, else: :warning

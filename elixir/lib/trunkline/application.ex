@@ -38,9 +38,11 @@ defmodule Trunkline.Application do
   end
 
   defp children(nil), do: []
+  defp children({:error, _}), do: []
   defp children(launch), do: [Trunkline.Events, {Trunkline.Agent, launch}]
 
   defp await(nil), do: :ok
+  defp await({:error, _} = refused), do: refused
 
   defp await({binary, _options}) do
     limit = limit(Application.get_env(:trunkline, :await, @default_await))
@@ -48,6 +50,7 @@ defmodule Trunkline.Application do
 
     case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
       {:error, {:refused, mistake}} -> refuse(mistake)
+      {:error, :other_system} -> Launch.without_binary()
       _ when limit == 0 -> :ok
       _ -> await_first_round(max(deadline - System.monotonic_time(:millisecond), 0), limit, binary)
     end

@@ -13,11 +13,27 @@ defmodule Trunkline.Child do
   @doc "`options` is a function, because a supervisor logs the arguments of a child that fails."
   @spec start(fun()) :: :ignore | {:error, term()}
   def start(options) do
-    with {:ok, _} <- Application.ensure_all_started(:trunkline),
+    with :ok <- ensure_started(),
          :ok <- check_config(),
          {:ok, name, topologies} <- read(options.()),
          :ok <- join(name, topologies),
          do: :ignore
+  end
+
+  # A supervisor may restart this child while its application stops. The application controller then waits for that
+  # supervisor, and answers no call.
+  defp ensure_started do
+    cond do
+      match?({:stopping, _}, :init.get_status()) -> :ignore
+      Process.whereis(Trunkline.Application) -> :ok
+      true -> start_application()
+    end
+  end
+
+  defp start_application do
+    # Unlike the next call, this one has a timeout.
+    _ = Application.started_applications()
+    with {:ok, _} <- Application.ensure_all_started(:trunkline), do: :ok
   end
 
   # This fails in `mix test` too. On a server the package's own start would have joined the peers

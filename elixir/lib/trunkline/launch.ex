@@ -6,11 +6,18 @@ defmodule Trunkline.Launch do
 
   alias Trunkline.{Binary, DeadAfter, Topologies}
 
+  @get_binary "run `cargo xtask dist` in a clone of Trunkline on such a system, add the binary and its checksum to " <>
+                "vendor/trunkline/dist/release, or name its folder by an absolute path in " <>
+                "`config :trunkline, release:`, and build again on such a system"
+
   @typedoc "The binary, and its options for `Trunkline.Agent`."
   @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}
 
-  @doc "`nil` where no agent starts. `mix phx.server` and `bin/my_app eval` have no node name, so they get none."
-  @spec find() :: t() | nil
+  @doc """
+  `nil` where no agent starts. `mix phx.server` and `bin/my_app eval` have no node name, so they get none.
+  The error is that of `without_binary/0`.
+  """
+  @spec find() :: t() | nil | {:error, String.t()}
   def find do
     cond do
       off?() or before_child?() -> nil
@@ -18,6 +25,18 @@ defmodule Trunkline.Launch do
       root = release_root() -> in_release(root)
       Topologies.configured?() -> bundled([])
       true -> nil
+    end
+  end
+
+  @doc "Fails the start of a child in a release, because a deploy must not replace a cluster by lone nodes."
+  @spec without_binary() :: :ok | {:error, String.t()}
+  def without_binary do
+    if Topologies.of_children() != %{} and release_root() != nil and not booted?() do
+      {:error,
+       "Trunkline has no binary for this system, #{architecture()}, so this node would join no cluster; " <>
+         "#{@get_binary}; `config :trunkline, agent: false` boots without an agent"}
+    else
+      :ok
     end
   end
 
@@ -95,19 +114,20 @@ defmodule Trunkline.Launch do
   end
 
   defp bundled(options) do
-    if binary = Binary.bundled() do
-      {binary, options}
-    else
+    with nil <- Binary.bundled(), :ok <- without_binary() do
       Logger.warning(
-        "trunkline: there is no binary for this system, so this node starts no agent · " <>
-          "#{:erlang.system_info(:system_architecture)} · run `cargo xtask dist` in a clone of Trunkline on such " <>
-          "a system, add the binary and its checksum to vendor/trunkline/dist/release, and compile again; " <>
-          "`config :trunkline, agent: false` hides this warning"
+        "trunkline: there is no binary for this system, so this node starts no agent · #{architecture()} · " <>
+          "#{@get_binary}; `config :trunkline, agent: false` hides this warning"
       )
 
       nil
+    else
+      {:error, _} = refused -> refused
+      binary -> {binary, options}
     end
   end
+
+  defp architecture, do: :erlang.system_info(:system_architecture)
 
   defp set?(variable), do: System.get_env(variable, "") != ""
 end

@@ -10,6 +10,7 @@ use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::run;
 
+use crate::release_hello::PATIENCE;
 use crate::release_with_package::{assert_refused, line};
 use crate::release_without_step::{Release, mix, project};
 
@@ -29,19 +30,25 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     joins_and_waits_for_global(&release)?;
     boots_beside_a_peer_without_connect_all(&release)?;
     ignore_overrules_the_variables(&release)?;
+    joins_under_an_epmd_module(
+        &release,
+        31,
+        "-start_epmd false -epmd_module Elixir.SingletonApp.OwnPorts",
+    )?;
+    joins_under_an_epmd_module(&release, 41, "-epmd_module Elixir.SingletonApp.WrappedEpmd")?;
+    node_stops_while_the_child_restarts(&release)?;
 
     let misspelt = r#"[{Trunkline, query: "app.internal", intervl: 1}]"#;
     let host = lab.host(7)?;
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
-    Ok(())
+    needs_a_binary_for_this_system(&project, &release)
 }
 
 fn check_names_the_child(project: &Path, release: &Release<'_>) -> Result<()> {
     let mut of_mix = mix(Command::new("mix"), project);
     of_mix.arg("trunkline");
-    let binary = format!("lib/trunkline-{}/priv/trunkline", env!("CARGO_PKG_VERSION"));
-    for mut command in [of_mix, Command::new(release.root.join(binary))] {
+    for mut command in [of_mix, Command::new(release.binary())] {
         let said = run(command.args(["config", "check"]))?;
         assert!(said.contains("not checked: the topologies"), "{said}");
         assert!(!said.contains("no mistakes"), "{said}");
@@ -134,6 +141,97 @@ fn ignore_overrules_the_variables(release: &Release<'_>) -> Result<()> {
     let log = release.log_of_boot(6, &[(CHILDREN, "[{Trunkline, query: :ignore}]"), QUERY])?;
     assert!(log.contains("[info] trunkline: the child has no"), "{log}");
     assert_eq!(log.matches("trunkline: ").count(), 2, "{log}");
+    Ok(())
+}
+
+/// The nodes have different ports. The first one omits the child, so only the second one dials.
+fn joins_under_an_epmd_module(release: &Release<'_>, n: u8, flags: &str) -> Result<()> {
+    let [a, b] = [n, n + 1].map(|n| release.lab.host(n).unwrap());
+    let flags = ("ERL_AFLAGS", flags);
+    let peer = release.start(&a, &[flags])?;
+    line(&peer, "init: peers []");
+
+    let node = release.start(
+        &b,
+        &[flags, (CHILDREN, &child_that_lists(&a)), ("AWAIT", "20000")],
+    )?;
+    let peers = line(&node, "init: peers");
+    let name = format!("app@{}", a.private());
+    assert!(peers.contains(&format!("[{name}]")), "{}", node.output());
+    let has_port = node.output().contains("without epmd");
+    assert_eq!(
+        has_port,
+        flags.1.contains("-start_epmd false"),
+        "{}",
+        node.output()
+    );
+
+    let say = |args: &[&str]| run(b.command(release.binary()).args(args));
+    let status = say(&["status"])?;
+    assert!(status.contains("1 of 1 peers connected"), "{status}");
+    assert_eq!(
+        say(&["rpc", "erlang:nodes()"])?.trim(),
+        format!("['{name}']")
+    );
+    // A failed check gives an exit code other than 0.
+    say(&["doctor"]).map(drop)
+}
+
+fn node_stops_while_the_child_restarts(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(8)?;
+    let worker = "%{id: 1, start: {Agent, :start_link, [fn -> nil end, [name: :crashes_at_stop]]}}";
+    let tree = format!("[{worker} | {}]", child_that_lists(&host));
+    let children = format!(
+        "[%{{id: 1, type: :supervisor, start: {{Supervisor, :start_link, [{tree}, [strategy: :rest_for_one]]}}}}]"
+    );
+    let mut node = release.start(&host, &[(CHILDREN, &children)])?;
+    line(&node, "init: peers []");
+
+    node.signal(Signal::TERM);
+    line(&node, "stop: the worker has restarted");
+    assert!(node.wait(PATIENCE).success(), "{}", node.output());
+    Ok(())
+}
+
+/// This part comes last, because it removes the binary.
+fn needs_a_binary_for_this_system(project: &Path, release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(9)?;
+    let children = child_that_lists(&host);
+    let child = (CHILDREN, children.as_str());
+    let assert_fails = || -> Result<()> {
+        let mut node = release.start(&host, &[child])?;
+        let reason = line(&node, "Trunkline has no binary for this system");
+        assert!(reason.contains("cargo xtask dist"), "{reason}");
+        assert!(!node.wait(PATIENCE).success());
+        assert!(!node.output().contains("init: peers"), "{}", node.output());
+        Ok(())
+    };
+
+    // A program for macOS begins with these bytes.
+    fs::write(release.binary(), b"\xcf\xfa\xed\xfe")?;
+    assert_fails()?;
+    fs::remove_file(release.binary())?;
+    assert_fails()?;
+
+    release.log_of_boot(10, &[child, ("NO_AGENT", "1")])?;
+    release.log_of_boot(11, &[child, ("TRUNKLINE_EXEC", "1")])?;
+    release.log_of_boot(12, &[child, ("RELEASE_DISTRIBUTION", "none")])?;
+
+    fs::remove_file(project.join("_build/prod/lib/trunkline/priv/trunkline"))?;
+    let mut elixir = mix(host.command("elixir"), project);
+    elixir.args(["--name", "app@10.20.0.9", "--cookie", "outside"]);
+    elixir.args([
+        "-S",
+        "mix",
+        "run",
+        "--no-halt",
+        "--no-compile",
+        "--no-deps-check",
+    ]);
+    elixir.envs([child]);
+    let outside = host.start(elixir, "mix.log")?;
+    line(&outside, "there is no binary for this system");
+    line(&outside, "init: peers []");
     Ok(())
 }
 

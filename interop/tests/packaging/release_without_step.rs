@@ -132,10 +132,7 @@ fn starts_no_agent_that_is_not_wanted(release: &Release<'_>) -> Result<()> {
     assert!(log.contains("the agent looks for no peers"), "{log}");
     assert!(!log.contains("digitalocean"), "{log}");
 
-    fs::remove_file(release.root.join(format!(
-        "lib/trunkline-{}/priv/trunkline",
-        env!("CARGO_PKG_VERSION")
-    )))?;
+    fs::remove_file(release.binary())?;
     let log = release.log_of_boot(9, &[])?;
     assert_eq!(log.matches("trunkline: ").count(), 1, "{log}");
     assert!(log.contains("there is no binary"), "{log}");
@@ -169,6 +166,12 @@ pub(crate) struct Release<'a> {
 }
 
 impl Release<'_> {
+    pub(crate) fn binary(&self) -> PathBuf {
+        let version = env!("CARGO_PKG_VERSION");
+        self.root
+            .join(format!("lib/trunkline-{version}/priv/trunkline"))
+    }
+
     pub(crate) fn script(&self, host: &Host) -> Command {
         let mut script = host.command(self.root.join("bin/app"));
         script.env("RELEASE_NODE", format!("app@{}", host.private()));

@@ -5,6 +5,7 @@ use trunkline_discovery::config::ConfigError;
 use trunkline_discovery::platform::{StrategyChoice, default_strategy};
 
 use super::TopologyOptions;
+use super::node::port_in_variable;
 use crate::release::erl_flags::ErlFlags;
 
 /// The topology that the environment chooses, and why, in one clause.
@@ -15,8 +16,8 @@ pub(super) fn choose(env: &Env) -> (TopologyOptions, String) {
         _ => format!("${} is set", chosen.because),
     };
     // A node with a fixed port has no EPMD to ask.
-    let is_off =
-        chosen.choice == StrategyChoice::LocalEpmd && ErlFlags::of(env).node_port().is_some();
+    let has_port = ErlFlags::of(env).node_port().is_some() || port_in_variable(env).is_some();
+    let is_off = chosen.choice == StrategyChoice::LocalEpmd && has_port;
     let (strategy, mut options) = chosen.choice.options();
     if is_off {
         options.insert("enabled".into(), false.into());

@@ -119,6 +119,15 @@ impl NodeOptions {
     }
 }
 
+/// The Elixir package sets this variable for a node with an EPMD module of its own, unless EPMD
+/// knows that node. Unlike a flag, it doesn't stop an older binary.
+pub(crate) const PORT_VARIABLE: &str = "TRUNKLINE_NODE_PORT";
+
+/// The port in [`PORT_VARIABLE`]. It says nothing about the ports of peers.
+pub(crate) fn port_in_variable(env: &Env) -> Option<u16> {
+    env.text(PORT_VARIABLE)?.parse().ok().map(NonZeroU16::get)
+}
+
 /// The place of the cookie, and that of the old one.
 fn cookies(written: &Value) -> Result<(Secret, Option<Secret>), ConfigError> {
     let place = |written: &Value| match written.clone().try_into::<Secret>() {

@@ -8,6 +8,7 @@ use trunkline_discovery::platform::Env;
 use trunkline_discovery::strategies::{Names, Topology};
 
 use crate::configuration::AgentConfig;
+use crate::configuration::node::{PORT_VARIABLE, port_in_variable};
 use crate::identity::Identity;
 use crate::names::name::bad_address;
 use crate::os::Folders;
@@ -77,12 +78,17 @@ pub(crate) fn warn_of_missing_socket(error: &io::Error, folders: &Folders) {
     );
 }
 
-/// The port of a node that runs without EPMD, from its flags.
-pub(crate) fn port_in_flags(config: &AgentConfig) -> Option<u16> {
-    let (port, flag) = config.flags.node_port()?;
-    tracing::info!(
-        "the node listens on port {port} without epmd, as its flags say · {}",
-        flag.place
-    );
+/// The port of a node that runs without EPMD: from its flags, else from the Elixir package.
+pub(crate) fn port_without_epmd(config: &AgentConfig, env: &Env) -> Option<u16> {
+    if let Some((port, flag)) = config.flags.node_port() {
+        tracing::info!(
+            "the node listens on port {port} without epmd, as its flags say · {}",
+            flag.place
+        );
+        return Some(port);
+    }
+
+    let port = port_in_variable(env)?;
+    tracing::info!("the node listens on port {port} without epmd · {PORT_VARIABLE}");
     Some(port)
 }
