@@ -1,23 +1,18 @@
-//! Looks up a name: tries the names of the search list, follows aliases, and asks one server after
-//! another.
+//! Looks up a name: tries the names of the search list, and follows aliases.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use hickory_proto::rr::{Name, RecordType};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use super::exchange;
 use super::failure::DnsFailure;
+use super::families::GRACE;
 use super::message::{Found, MAX_ALIASES, Question, Reply};
+use super::race::Race;
 use super::servers::SystemConfig;
 use super::verdict::{Flaw, Said, Verdict};
-
-/// If a server answered after an earlier one failed, it is asked first for this time.
-const PREFERENCE: Duration = Duration::from_secs(60);
 
 /// The result for one name.
 type Outcome = Result<Found, Vec<Verdict>>;
@@ -26,8 +21,6 @@ type Outcome = Result<Found, Vec<Verdict>>;
 #[derive(Debug)]
 pub(super) struct Upstream {
     config: SystemConfig,
-    /// The server that is asked first, and since when.
-    preferred: Mutex<Option<(usize, Instant)>>,
     /// The number of queries, for `rotate`.
     questions: AtomicUsize,
 }
@@ -36,7 +29,6 @@ impl Upstream {
     pub(super) fn new(config: SystemConfig) -> Self {
         Self {
             config,
-            preferred: Mutex::default(),
             questions: AtomicUsize::new(0),
         }
     }
@@ -66,6 +58,7 @@ impl Upstream {
         let as_written = names[0].num_labels() == name.num_labels();
 
         let mut outcomes = Vec::new();
+        let mut postponed = Vec::new();
         for (name, after_it) in names.iter().zip((0..names.len()).rev()) {
             tried.push(super::records::host(name));
             let now = Instant::now();
@@ -79,9 +72,18 @@ impl Upstream {
             }
 
             let absent = outcome.as_ref().is_err_and(|said| is_absent(said));
-            if (after_it > 0 || absent)
-                && let Some(none) = self.other_family(name, kind, until).await
-            {
+            let other = self.other_family(name, kind, until);
+            let none = match (absent, after_it > 0) {
+                // The server may drop every query for the other family, and the next name may have
+                // the records.
+                (true, true) => timeout(GRACE, other).await.unwrap_or_else(|_| {
+                    postponed.push(name);
+                    None
+                }),
+                (false, false) => None,
+                _ => other.await,
+            };
+            if let Some(none) = none {
                 return if absent { Ok(none) } else { outcome };
             }
             // The search goes on after a failure, so that one broken search domain can't hide the
@@ -89,7 +91,12 @@ impl Upstream {
             outcomes.push(outcome);
         }
 
-        telling(outcomes, as_written)
+        let others = postponed.into_iter();
+        let others = join_all(others.map(|name| self.other_family(name, kind, until))).await;
+        match others.into_iter().flatten().next() {
+            Some(none) => Ok(none),
+            None => telling(outcomes, as_written),
+        }
     }
 
     /// A host has one name. If `name` has addresses of the other family, it is the right host and
@@ -120,7 +127,8 @@ impl Upstream {
         let mut longest = Duration::MAX;
         let mut answered_by = None;
         for _ in 0..MAX_ALIASES {
-            let (server, reply) = self.all_servers(&question, until).await?;
+            let race = Race::new(&self.config, &question, until);
+            let (server, reply) = race.run(self.first()).await?;
             answered_by = Some(server);
             match reply {
                 Reply::Alias(name, ttl) => {
@@ -140,89 +148,11 @@ impl Upstream {
             .collect())
     }
 
-    /// The first answer of any server. Each server gets its share of the remaining time, but at
-    /// most `timeout`. Further rounds ask only the servers that did not answer.
-    async fn all_servers(
-        &self,
-        question: &Question,
-        until: Instant,
-    ) -> Result<(SocketAddr, Reply), Vec<Verdict>> {
-        let servers = &self.config.servers;
-        let turns = self.config.turns;
-        let first = self.first();
-
-        // In the order of the configuration, so that the same fault always has the same text.
-        let mut verdicts = BTreeMap::new();
-        let mut left = u32::try_from(servers.len()).unwrap_or(u32::MAX) * turns.rounds();
-        for index in self.round_and_round(first) {
-            let spoke = |it: &Verdict| it.said != Said::Timeout;
-            let asked = left;
-            left -= 1;
-            if verdicts.get(&index).is_some_and(spoke) {
-                continue;
-            }
-
-            let server = servers[index];
-            let now = Instant::now();
-            let share = until.saturating_duration_since(now) / asked;
-            let share = turns.timeout.map_or(share, |most| share.min(most));
-            let answer = exchange::ask(server, question, now + share).await;
-            match answer.and_then(|message| question.read(&message)) {
-                Ok(reply) => {
-                    self.prefer(first, index);
-                    return Ok((server, reply));
-                }
-                Err(said) => {
-                    let ends = said == Said::NoSuchName;
-                    verdicts.insert(index, Verdict { server, said });
-                    if ends {
-                        break;
-                    }
-                }
-            }
-        }
-
-        Err(verdicts.into_values().collect())
-    }
-
-    /// The indexes of the servers, beginning with `first`, repeated for each round.
-    fn round_and_round(&self, first: usize) -> impl Iterator<Item = usize> + use<> {
-        let count = self.config.servers.len();
-        let rounds = 0..self.config.turns.rounds();
-        rounds.flat_map(move |_| (0..count).map(move |turn| (first + turn) % count))
-    }
-
-    /// The server that is asked first.
+    /// The index of the server that is asked first.
     fn first(&self) -> usize {
-        let next = || match self.config.turns.rotate {
+        match self.config.turns.rotate {
             true => self.questions.fetch_add(1, Ordering::Relaxed) % self.config.servers.len(),
             false => 0,
-        };
-        self.preferred().unwrap_or_else(next)
-    }
-
-    fn preferred(&self) -> Option<usize> {
-        let preferred = *self
-            .preferred
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let recent = preferred.filter(|(_, since)| since.elapsed() < PREFERENCE);
-        recent.map(|(index, _)| index)
-    }
-
-    /// Remembers the server that answered. With `rotate` this is needed only if the first one did
-    /// not.
-    fn prefer(&self, first: usize, index: usize) {
-        if self.config.turns.rotate && index == first {
-            return;
-        }
-        let mut preferred = self
-            .preferred
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        match *preferred {
-            Some((before, _)) if before == index => {}
-            _ => *preferred = Some((index, Instant::now())),
         }
     }
 }

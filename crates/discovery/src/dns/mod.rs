@@ -5,11 +5,14 @@
 mod cache;
 mod exchange;
 pub(crate) mod failure;
+pub(crate) mod families;
 mod hosts;
 mod lookup;
 mod message;
+mod race;
 mod records;
 mod servers;
+mod silence;
 mod verdict;
 
 use std::fmt;
@@ -81,6 +84,13 @@ impl Family {
         }
     }
 
+    pub(crate) const fn other(self) -> Self {
+        match self {
+            Self::V4 => Self::V6,
+            Self::V6 => Self::V4,
+        }
+    }
+
     fn record(self) -> RecordType {
         match self {
             Self::V4 => RecordType::A,
@@ -113,8 +123,9 @@ impl Resolver {
     }
 
     /// Uses only these name servers, without hosts file and search list. Queries go over UDP, and
-    /// over TCP if an answer doesn't fit. The servers are asked in this order. If one fails, the
-    /// next one is asked. If one says that the name doesn't exist, no other is asked.
+    /// over TCP if an answer doesn't fit. The servers are asked in this order. If one fails or is
+    /// silent for a second, the next one is asked. If one says that the name doesn't exist, no later
+    /// one is asked.
     pub fn with_servers(servers: Vec<SocketAddr>) -> Self {
         Self::new(servers, DEADLINE)
     }
@@ -215,15 +226,9 @@ impl Resolver {
     /// is used, then A and AAAA records, which are queried concurrently. At least one address, or
     /// an error.
     pub async fn addresses(&self, host: &str) -> Result<Vec<IpAddr>, DnsFailure> {
-        let literal = host.trim_start_matches('[').trim_end_matches(']');
-        if let Ok(ip) = literal.parse() {
-            return Ok(vec![ip]);
-        }
-        parse(host)?;
-        let built = self.built()?;
-        let written = built.hosts.get(host);
+        let written = self.without_dns(host)?;
         if !written.is_empty() {
-            return Ok(written.to_vec());
+            return Ok(written);
         }
         let (v4, v6) = tokio::join!(self.lookup(host, Family::V4), self.lookup(host, Family::V6));
         match (v4, v6) {
@@ -238,6 +243,27 @@ impl Resolver {
             (Ok(one), Err(_)) | (Err(_), Ok(one)) if !one.is_empty() => Ok(one),
             (Err(error), _) | (_, Err(error)) => Err(error),
         }
+    }
+
+    /// The same for a node that uses `family`, which comes first. The other family can't delay it.
+    /// Empty if the lookup fails.
+    pub(crate) async fn addresses_for(&self, host: &str, family: Family) -> Vec<IpAddr> {
+        let written = self.without_dns(host).unwrap_or_default();
+        if !written.is_empty() {
+            return written;
+        }
+        let of = async |family| self.lookup(host, family).await.unwrap_or_default();
+        families::own_first(of(family), of(family.other())).await
+    }
+
+    /// The address that `host` spells, otherwise its addresses in the hosts file.
+    fn without_dns(&self, host: &str) -> Result<Vec<IpAddr>, DnsFailure> {
+        let literal = host.trim_start_matches('[').trim_end_matches(']');
+        if let Ok(ip) = literal.parse() {
+            return Ok(vec![ip]);
+        }
+        parse(host)?;
+        self.in_hosts_file(host)
     }
 
     /// The addresses of `host` in the hosts file.

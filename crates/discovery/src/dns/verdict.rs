@@ -105,7 +105,7 @@ impl fmt::Display for Flaw {
 }
 
 /// Shows a server as in `nameservers`, without the port if it is 53.
-struct Shown(SocketAddr);
+pub(super) struct Shown(pub(super) SocketAddr);
 
 impl fmt::Display for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

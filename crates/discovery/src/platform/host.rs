@@ -130,7 +130,8 @@ pub(super) async fn own_address(
     preferred: Family,
 ) -> Option<IpAddr> {
     let topologies = topologies.iter().filter(|topology| !topology.is_service());
-    let found = address_among(lookups(topologies, hosts, listed), preferred).await;
+    let lookups = lookups(topologies, hosts, listed, preferred);
+    let found = address_among(lookups, preferred).await;
     found
         .or_else(|| first_task_address(hosts))
         .or_else(outward_address)
@@ -144,7 +145,7 @@ pub(super) async fn listed_addresses(
     preferred: Family,
 ) -> Vec<IpAddr> {
     let topologies = topologies.iter().filter(|topology| topology.lists_nodes());
-    let found = answers(lookups(topologies, hosts, listed), preferred);
+    let found = answers(lookups(topologies, hosts, listed, preferred), preferred);
     found.collect().await
 }
 
@@ -154,11 +155,13 @@ fn lookups<'a>(
     topologies: impl Iterator<Item = &'a OwnAddress>,
     hosts: &[String],
     listed: &[NodeName],
+    preferred: Family,
 ) -> Vec<Lookup> {
-    let mut lookups: Vec<_> = topologies.map(OwnAddress::addresses).collect();
+    let mut lookups: Vec<_> = topologies.map(|it| it.addresses(preferred)).collect();
     for host in hosts {
         let host = host.clone();
-        lookups.push(async move { addresses(&host).await }.boxed());
+        let lookup = async move { Resolver::default().addresses_for(&host, preferred).await };
+        lookups.push(lookup.boxed());
     }
     let listed = listed.iter().filter_map(NodeName::ip);
     lookups.push(ready(listed.filter(|ip| !ip.is_loopback()).collect()).boxed());

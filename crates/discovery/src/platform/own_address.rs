@@ -12,7 +12,8 @@ use futures_util::future::BoxFuture;
 use super::host;
 use crate::dns::Family;
 
-type Ask = dyn Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync;
+/// Takes the family that the node prefers.
+type Ask = dyn Fn(Family) -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync;
 
 /// A question to a service of this host, such as a container engine. It is only asked when a name
 /// is made. The answer is `None` if the service doesn't know our address, or can't be reached.
@@ -39,7 +40,7 @@ impl OwnAddress {
         ask: impl Fn() -> BoxFuture<'static, Option<IpAddr>> + Send + Sync + 'static,
     ) -> Self {
         Self {
-            ask: Arc::new(move || ask().map(Vec::from_iter).boxed()),
+            ask: Arc::new(move |_| ask().map(Vec::from_iter).boxed()),
             answer: Answer::Own,
         }
     }
@@ -50,7 +51,7 @@ impl OwnAddress {
         peers: impl Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync + 'static,
     ) -> Self {
         Self {
-            ask: Arc::new(peers),
+            ask: Arc::new(move |_| peers()),
             answer: Answer::Network,
         }
     }
@@ -58,7 +59,7 @@ impl OwnAddress {
     /// As [`towards`](Self::towards), for a topology that names its nodes by the addresses that
     /// `nodes` finds. They can correct a platform that is only guessed.
     pub(crate) fn among(
-        nodes: impl Fn() -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync + 'static,
+        nodes: impl Fn(Family) -> BoxFuture<'static, Vec<IpAddr>> + Send + Sync + 'static,
     ) -> Self {
         Self {
             ask: Arc::new(nodes),
@@ -69,8 +70,8 @@ impl OwnAddress {
     /// Asks now.
     pub async fn ask(&self) -> Option<IpAddr> {
         match self.is_service() {
-            true => self.addresses().await.pop(),
-            false => host::address_among(vec![self.addresses()], Family::V4).await,
+            true => self.addresses(Family::V4).await.pop(),
+            false => host::address_among(vec![self.addresses(Family::V4)], Family::V4).await,
         }
     }
 
@@ -82,8 +83,8 @@ impl OwnAddress {
         matches!(self.answer, Answer::Nodes)
     }
 
-    pub(super) fn addresses(&self) -> BoxFuture<'static, Vec<IpAddr>> {
-        (self.ask)()
+    pub(super) fn addresses(&self, preferred: Family) -> BoxFuture<'static, Vec<IpAddr>> {
+        (self.ask)(preferred)
     }
 }
 

@@ -11,6 +11,7 @@ mod cloud_names;
 mod contract;
 mod digitalocean;
 mod dns;
+mod dns_faults;
 mod dns_fuzz;
 mod docker;
 mod docker_swarm;

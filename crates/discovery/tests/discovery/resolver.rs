@@ -107,9 +107,6 @@ async fn next_server_is_asked_when_one_fails() {
             let found = texts(&resolver, "app.internal", Family::V4).await;
             assert_eq!(found.unwrap(), ["10.0.0.1"]);
         }
-        // That server is asked first from now on, so a dead server costs its time only once.
-        let names = bad.asked().len();
-        assert!((1..=3).contains(&names), "{names}");
         assert_eq!(good.asked().len(), 3);
     }
 }

@@ -1,7 +1,7 @@
 //! Lookups against scripted servers.
 
-use std::net::IpAddr;
-use std::sync::Arc;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
 
 use hickory_proto::op::{Message, ResponseCode};
 use hickory_proto::rr::{RData, Record};
@@ -153,6 +153,38 @@ async fn a_host_is_the_first_name_with_an_address_of_either_family() {
 }
 
 #[tokio::test]
+async fn silence_for_the_other_family_does_not_hold_up_the_search() {
+    let script = |name: &str, kind| match (name, kind) {
+        (_, RecordType::AAAA) => Say::Silence,
+        ("app.shop.svc.cluster.local.", _) => Say::Here("10.0.0.1"),
+        _ => Say::Code(ResponseCode::NXDomain),
+    };
+    let (address, asked) = server(script).await;
+    let upstream = read(&format!("ndots:5\n{KUBERNETES}"), &[address]);
+    let name = Name::from_str_relaxed("app.shop").unwrap();
+    let until = Instant::now() + Duration::from_secs(3600);
+    let found = timeout(
+        Duration::from_secs(60),
+        upstream.resolve(&name, RecordType::A, until),
+    );
+    assert_eq!(found.await.unwrap().unwrap().data.len(), 1, "{asked:?}");
+}
+
+#[tokio::test]
+async fn late_address_of_the_other_family_still_explains_nxdomain() {
+    let queries = AtomicUsize::new(0);
+    let script = move |name: &str, kind| match (name, kind) {
+        ("app.shop.", RecordType::A) => match queries.fetch_add(1, Ordering::Relaxed) {
+            0 => Say::Silence,
+            _ => Say::Here("10.0.0.1"),
+        },
+        _ => Say::Code(ResponseCode::NXDomain),
+    };
+    let (found, asked) = search(KUBERNETES, "app.shop", RecordType::AAAA, script).await;
+    assert_eq!(found, "", "{asked}");
+}
+
+#[tokio::test]
 async fn a_name_that_is_written_in_full_is_not_completed() {
     let name = "app.shop.svc.cluster.local";
     let script = |name: &str, _| match name.ends_with("corp.example.") {
@@ -227,7 +259,7 @@ async fn rotate_begins_with_another_server_each_time() {
     let asked = servers.iter().map(|(_, asked)| asked.lock().unwrap().len());
     assert_eq!(asked.collect::<Vec<_>>(), [2, 2, 2]);
 
-    // A server that doesn't answer is skipped for a while.
+    // The turn of a server that fails goes to the next one.
     let closed = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let closed = closed.local_addr().unwrap();
     let upstream = read("rotate timeout:2", &[closed, addresses[0], addresses[1]]);
@@ -235,7 +267,7 @@ async fn rotate_begins_with_another_server_each_time() {
         ask(&upstream).await.unwrap();
     }
     let asked = servers.iter().map(|(_, asked)| asked.lock().unwrap().len());
-    assert_eq!(asked.collect::<Vec<_>>(), [6, 2, 2]);
+    assert_eq!(asked.collect::<Vec<_>>(), [5, 3, 2]);
 }
 
 #[tokio::test(start_paused = true)]

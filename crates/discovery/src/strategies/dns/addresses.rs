@@ -1,14 +1,20 @@
 //! A and AAAA records. One name and one family is the smallest unit that can fail alone.
 
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use tokio::time::timeout;
 use trunkline_reconcile::evidence::{Answer, Labels};
 
-use super::{is_host, other, own_family};
+use super::{is_host, own_family};
 use crate::DiscoverError;
+use crate::dns::families::GRACE;
 use crate::dns::{Family, Resolver};
+use crate::error::DnsFailure;
 use crate::kit::basename::{Basenames, learned};
 use crate::source::{Poll, PollCx};
 
@@ -17,27 +23,41 @@ use crate::source::{Poll, PollCx};
 pub(super) struct Addresses {
     query: String,
     family: Family,
+    /// Whether another source asks for the other family.
+    has_both: bool,
     names: Basenames,
     resolver: Resolver,
+    /// What [`Self::spare`] returned last.
+    last: Mutex<Option<Vec<IpAddr>>>,
     /// Whether the name had addresses of the local node's family at the last lookup.
     has_own: AtomicBool,
 }
 
 impl Addresses {
-    pub(super) fn new(query: String, family: Family, names: Basenames, resolver: Resolver) -> Self {
+    pub(super) fn new(
+        query: String,
+        family: Family,
+        has_both: bool,
+        names: Basenames,
+        resolver: Resolver,
+    ) -> Self {
         Self {
             query,
             family,
+            has_both,
             names,
             resolver,
+            last: Mutex::default(),
             has_own: AtomicBool::new(false),
         }
     }
 
     async fn ask(&self, cx: &PollCx) -> Result<Answer, DiscoverError> {
         let rule = self.names.rule(cx)?;
-        // The engine counts answers before it forgets a peer, so none may be cached (ADR 8).
-        let found = self.resolver.fresh().lookup(&self.query, self.family).await;
+        let found = match own_family(cx) {
+            Some(own) if own != self.family && self.has_both => self.spare(own).await,
+            _ => self.lookup(self.family).await,
+        };
         let found = found.map_err(|why| DiscoverError::Dns {
             name: self.query.clone(),
             why,
@@ -74,6 +94,50 @@ impl Addresses {
         Ok(Answer { peers, notes })
     }
 
+    async fn lookup(&self, family: Family) -> Result<Vec<IpAddr>, DnsFailure> {
+        // The engine counts answers before it forgets a peer, so none may be cached (ADR 8).
+        self.resolver.fresh().lookup(&self.query, family).await
+    }
+
+    /// The addresses of the family that the local node can't dial. They only matter if the name has
+    /// none of the `own` family. If it has some, a failure is no error and the last answer stands.
+    async fn spare(&self, own: Family) -> Result<Vec<IpAddr>, DnsFailure> {
+        let mut lookup = pin!(self.lookup(self.family));
+        // Not polled when the answer comes at once, so a healthy server gets no further query.
+        let mut has_own = pin!(
+            self.lookup(own)
+                .map(|it| it.is_ok_and(|it| it.iter().any(is_host)))
+        );
+        let is_first = self.last().is_none();
+
+        let found = match timeout(GRACE, &mut lookup).await {
+            Ok(Err(why)) if !has_own.as_mut().await => return Err(why),
+            Ok(found) => found.ok(),
+            Err(_) => tokio::select! {
+                biased;
+                found = &mut lookup => match found {
+                    Err(why) if !has_own.await => return Err(why),
+                    found => found.ok(),
+                },
+                has_own = &mut has_own => match has_own {
+                    // A boot waits for the first answer of every source.
+                    true if is_first => None,
+                    true => lookup.await.ok(),
+                    false => Some(lookup.await?),
+                },
+            },
+        };
+
+        let mut last = self.last();
+        let found = found.or_else(|| last.take()).unwrap_or_default();
+        *last = Some(found.clone());
+        Ok(found)
+    }
+
+    fn last(&self) -> MutexGuard<'_, Option<Vec<IpAddr>>> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// A host with both families is one node, and its name has the family that the local node uses.
     /// If the name has addresses of our own family, those of the other one are assumed to be the
     /// same hosts. If it has none, they are listed, and the error `family_mismatch` explains the
@@ -84,7 +148,7 @@ impl Addresses {
         cx: &PollCx,
     ) -> Option<String> {
         let own = own_family(cx).filter(|own| *own != self.family)?;
-        found.find(|ip| Family::of(*ip) == other(own))?;
+        found.find(|ip| Family::of(*ip) == self.family)?;
         // The source of that family has just sent the same query, so the answer is in the cache.
         if let Ok(addresses) = self.resolver.lookup(&self.query, own).await {
             self.has_own.store(!addresses.is_empty(), Ordering::Relaxed);
@@ -92,8 +156,7 @@ impl Addresses {
         let me = cx.me().filter(|_| self.has_own.load(Ordering::Relaxed))?;
         Some(format!(
             "the {} addresses of {} are skipped: it has {own} ones too, and our own node is {me}",
-            other(own),
-            self.query
+            self.family, self.query
         ))
     }
 }

@@ -89,6 +89,15 @@ enum RecordType {
     Srv,
 }
 
+impl RecordType {
+    const fn of(family: Family) -> Self {
+        match family {
+            Family::V4 => Self::A,
+            Family::V6 => Self::Aaaa,
+        }
+    }
+}
+
 /// The part after the `@` for a node from an SRV record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -171,6 +180,8 @@ pub(super) fn sources(
         Err(off) => return Ok(Sources::Off(off)),
     };
 
+    let has = |record| config.resource_types.contains(&record);
+    let has_both = has(RecordType::A) && has(RecordType::Aaaa);
     let mut sources = Vec::new();
     for target in &targets {
         let own = target.basename.as_deref();
@@ -183,11 +194,11 @@ pub(super) fn sources(
             let id = id(place, target, *record);
             sources.push(match record {
                 RecordType::A => {
-                    let ask = Addresses::new(query, Family::V4, names, resolver);
+                    let ask = Addresses::new(query, Family::V4, has_both, names, resolver);
                     source(id, ask, cluster, interval)
                 }
                 RecordType::Aaaa => {
-                    let ask = Addresses::new(query, Family::V6, names, resolver);
+                    let ask = Addresses::new(query, Family::V6, has_both, names, resolver);
                     source(id, ask, cluster, interval)
                 }
                 RecordType::Srv => {
@@ -309,11 +320,4 @@ fn is_host(ip: &IpAddr) -> bool {
 /// (`-proto_dist`).
 fn own_family(cx: &PollCx) -> Option<Family> {
     cx.me()?.ip().map(Family::of)
-}
-
-fn other(family: Family) -> Family {
-    match family {
-        Family::V4 => Family::V6,
-        Family::V6 => Family::V4,
-    }
 }

@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
 use super::{Config, RecordType, is_host};
+use crate::dns::families::own_first;
 use crate::dns::{Family, Resolver, parse_nameserver};
 use crate::platform::OwnAddress;
 
@@ -24,38 +25,47 @@ pub(super) fn address(queries: &[String], config: &Config) -> Option<OwnAddress>
         .iter()
         .map(|it| parse_nameserver(it).ok());
     let resolver = Resolver::with_servers(servers.collect::<Option<_>>()?).with_deadline(DEADLINE);
-    let mut types = config.resource_types.clone();
-    // IPv4 comes first, unless the node prefers IPv6.
-    types.sort_unstable();
-    let questions = queries.iter().flat_map(|query| {
-        let types = types.iter();
-        types.map(|record| (query.clone(), *record))
-    });
-    let questions: Vec<_> = questions.collect();
-    Some(OwnAddress::among(move || {
-        let lookups = questions.iter().cloned();
-        let lookups = lookups.map(|(query, record)| hosts(resolver.clone(), query, record));
-        let all = join_all(lookups);
-        Box::pin(async move { all.await.concat() })
+    let (queries, types) = (queries.to_vec(), config.resource_types.clone());
+    Some(OwnAddress::among(move |preferred| {
+        let (resolver, queries, types) = (resolver.clone(), queries.clone(), types.clone());
+        Box::pin(async move {
+            let lookups = queries.iter();
+            let lookups = lookups.map(|query| hosts(&resolver, query, &types, preferred));
+            join_all(lookups).await.concat()
+        })
     }))
 }
 
-/// The addresses in one answer. Empty if the lookup fails.
-async fn hosts(resolver: Resolver, query: String, record: RecordType) -> Vec<IpAddr> {
-    let found = match record {
-        RecordType::A => resolver.lookup(&query, Family::V4).await,
-        RecordType::Aaaa => resolver.lookup(&query, Family::V6).await,
-        RecordType::Srv => Ok(services(&resolver, &query).await),
+/// The addresses that `query` lists, those of the `preferred` family first. A lookup that fails adds
+/// none.
+async fn hosts(
+    resolver: &Resolver,
+    query: &str,
+    types: &[RecordType],
+    preferred: Family,
+) -> Vec<IpAddr> {
+    let of = async |family| match types.contains(&RecordType::of(family)) {
+        true => resolver.lookup(query, family).await.unwrap_or_default(),
+        false => Vec::new(),
     };
-    let found = found.into_iter().flatten().map(|ip| ip.to_canonical());
-    found.filter(is_host).collect()
+    let targets = async {
+        match types.contains(&RecordType::Srv) {
+            true => services(resolver, query, preferred).await,
+            false => Vec::new(),
+        }
+    };
+    let (addresses, targets) = join(own_first(of(preferred), of(preferred.other())), targets).await;
+    let found = addresses.into_iter().chain(targets);
+    found.map(|ip| ip.to_canonical()).filter(is_host).collect()
 }
 
-async fn services(resolver: &Resolver, query: &str) -> Vec<IpAddr> {
+async fn services(resolver: &Resolver, query: &str, preferred: Family) -> Vec<IpAddr> {
     let records = resolver.srv(query).await.unwrap_or_default();
     let targets = records.iter().take(MAX_HOSTS);
     let targets: Vec<_> = targets.map(|srv| format!("{}.", srv.target)).collect();
-    let lookups: Vec<_> = targets.iter().map(|it| resolver.addresses(it)).collect();
-    let found = join_all(lookups).await;
-    found.into_iter().flatten().flatten().collect()
+    let lookups = targets.iter();
+    let lookups: Vec<_> = lookups
+        .map(|it| resolver.addresses_for(it, preferred))
+        .collect();
+    join_all(lookups).await.concat()
 }

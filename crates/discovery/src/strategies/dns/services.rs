@@ -10,7 +10,7 @@ use futures_util::stream::{self, StreamExt as _};
 use tokio::time::{Instant, timeout_at};
 use trunkline_reconcile::evidence::{Answer, Labels, Peer};
 
-use super::{SrvNames, SrvPort, is_host, other, own_family};
+use super::{SrvNames, SrvPort, is_host, own_family};
 use crate::DiscoverError;
 use crate::dns::{self, Family, Resolver, Srv};
 use crate::error::DnsFailure;
@@ -237,7 +237,7 @@ impl Services {
         };
         let found = self.of(host, own).await?;
         if found.is_empty() {
-            return Ok(self.of(host, other(own)).await?);
+            return Ok(self.of(host, own.other()).await?);
         }
         Ok(found)
     }
