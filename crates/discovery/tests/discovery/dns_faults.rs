@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout_at};
-use trunkline_discovery::Report;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use trunkline_discovery::dns::{Family, Resolver, Said};
+use trunkline_discovery::{Env, Report, strategies};
 
 use crate::support::dns_server::{A, AAAA, Answer, Asked, DnsServer, Rr, SRV};
 use crate::support::{self, DEADLINE, Running, line, nodes};
@@ -317,4 +317,23 @@ async fn last_answer_of_the_other_family_stands_when_it_fails() {
     reports.retain(|it| it.source.0.ends_with("/aaaa"));
     assert!(reports.len() > 1);
     assert!(reports.iter().all(|it| nodes(it) == ["app@10.0.0.2"]));
+}
+
+#[tokio::test]
+async fn own_address_does_not_wait_for_the_other_family() {
+    let server = serve(|asked| match asked.kind {
+        A => vec![Rr::address(&asked.name, "127.0.0.1")].into(),
+        AAAA => Answer::Silence,
+        _ => zone(asked),
+    })
+    .await;
+    for types in ["['a', 'aaaa']", "['srv']"] {
+        let text = format!("query = 'app.internal'\nresource_types = {types}");
+        let table = options(&text, &[&server]).parse().unwrap();
+        let names = (strategies::find("dns").unwrap().names)(&table, &Env::default());
+        let own = names.unwrap().own_address.unwrap();
+        // The lookup of the other family would end after 2.5 s.
+        let found = timeout(Duration::from_secs(2), own.ask()).await;
+        assert_eq!(found, Ok(Some([127, 0, 0, 1].into())), "{types}");
+    }
 }

@@ -33,6 +33,10 @@ const SOURCE: Check = Check("source");
 /// The longest time that `postgres` listens for heartbeats before its first answer.
 const LISTENING: Duration = Duration::from_secs(22);
 
+/// The first of two name servers has 5 s to answer, and only then an empty answer of the second is
+/// used. With the default `--timeout` a lookup also gets to its own error, which names the servers.
+const FIRST_NAME_SERVER: Duration = Duration::from_secs(6);
+
 /// Nodes, with their ports where a source knows them.
 pub(crate) type Listed = BTreeMap<NodeName, Option<u16>>;
 
@@ -159,6 +163,7 @@ impl Sources {
         let mut has_failed = false;
         let limit = match topology.strategy {
             "postgres" => limit.saturating_add(LISTENING),
+            "dns" | "kubernetes_dns" | "fly" => limit.saturating_add(FIRST_NAME_SERVER),
             _ => limit,
         };
         let requests = topology
