@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -33,6 +35,8 @@ pub(super) struct Race<'a> {
     left: u32,
     /// By index in the configuration, so that the same fault always has the same text.
     verdicts: BTreeMap<usize, Said>,
+    /// Whether any server has an answer to the question, even one that doesn't count yet.
+    is_answered: Arc<AtomicBool>,
 }
 
 /// A server whose answer has not come yet.
@@ -52,6 +56,7 @@ impl<'a> Race<'a> {
             until,
             left: count.saturating_mul(config.turns.rounds()),
             verdicts: BTreeMap::new(),
+            is_answered: Arc::default(),
         }
     }
 
@@ -142,12 +147,13 @@ impl<'a> Race<'a> {
                     pending.insert(turn, Pending { server, sent, is_down });
                     let query = Query {
                         server,
-                        all: self.config.servers.clone(),
+                        is_answered: Arc::clone(&self.is_answered),
                         question: self.question.clone(),
                         sent,
                         share,
                     };
-                    answers.push(async move { (turn, query.answer().await) });
+                    let has_rivals = self.config.servers.len() > 1;
+                    answers.push(async move { (turn, query.answer(has_rivals).await) });
                 }
                 else => return None,
             }
@@ -173,8 +179,8 @@ async fn reached(at: Instant) {
 /// The question to one server.
 struct Query {
     server: SocketAddr,
-    /// All servers of the resolver.
-    all: Vec<SocketAddr>,
+    /// Shared with the queries to the other servers.
+    is_answered: Arc<AtomicBool>,
     question: Question,
     sent: Instant,
     share: Duration,
@@ -183,9 +189,9 @@ struct Query {
 impl Query {
     /// One of several servers is heard in a task of its own. That goes on when another server has
     /// won, and so tells a slow server from one that is down.
-    async fn answer(self) -> Result<Reply, Said> {
+    async fn answer(self, has_rivals: bool) -> Result<Reply, Said> {
         let permit = LISTENERS.try_acquire().ok();
-        let Some(permit) = permit.filter(|_| self.all.len() > 1) else {
+        let Some(permit) = permit.filter(|_| has_rivals) else {
             return self.ask(self.sent, self.share).await;
         };
 
@@ -210,12 +216,18 @@ impl Query {
             Err(Said::Timeout) => silence::missed(self.server, &self.question, sent),
             Err(_) => {}
         }
-        self.question.read(&message?)
+
+        let answer = self.question.read(&message?);
+        if matches!(answer, Ok(_) | Err(Said::NoSuchName)) {
+            self.is_answered.store(true, Ordering::Relaxed);
+        }
+        answer
     }
 
-    /// Warns of a server that has timed out, if it is down.
+    /// Warns of a server that has timed out, if it is down. If no server has an answer, the question
+    /// may be the cause, and the error of the lookup names them all.
     async fn report(&self) {
-        if !silence::is_unreported(self.server, &self.all, self.sent) {
+        if !self.is_answered.load(Ordering::Relaxed) || !silence::is_unreported(self.server) {
             return;
         }
         if silence::has_missed(self.server, PROOF)

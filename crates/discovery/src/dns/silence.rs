@@ -33,10 +33,6 @@ struct Record {
 }
 
 impl Record {
-    fn has_answered_since(&self, since: Instant) -> bool {
-        self.answered.as_ref().is_some_and(|(_, at)| *at >= since)
-    }
-
     fn longest_miss(&self) -> Option<Duration> {
         let (wait, at) = self.missed?;
         (at.elapsed() < MISS_COUNTS).then_some(wait)
@@ -63,9 +59,10 @@ pub(super) fn answered(server: SocketAddr, question: &Question) {
 /// server answers another question. If it is down, it soon misses that one too.
 pub(super) fn missed(server: SocketAddr, question: &Question, sent: Instant) {
     with(server, |record| {
-        let is_other =
-            |(last, at): &(Question, Instant)| last != question && at.elapsed() < ANSWER_COUNTS;
-        if record.has_answered_since(sent) || record.answered.as_ref().is_some_and(is_other) {
+        let is_alive = |(last, at): &(Question, Instant)| {
+            *at >= sent || last != question && at.elapsed() < ANSWER_COUNTS
+        };
+        if record.answered.as_ref().is_some_and(is_alive) {
             return;
         }
         let longest = record.longest_miss().unwrap_or_default();
@@ -79,11 +76,9 @@ pub(super) fn has_missed(server: SocketAddr, wait: Duration) -> bool {
     with(server, |record| record.longest_miss()).is_some_and(|missed| missed >= wait / 4 * 3)
 }
 
-/// Whether `server` is silent and not yet named, while one of `all` has answered `since`. If none
-/// has, the lookup fails, and its error names them.
-pub(super) fn is_unreported(server: SocketAddr, all: &[SocketAddr], since: Instant) -> bool {
-    let has_answered = |other: &SocketAddr| with(*other, |it| it.has_answered_since(since));
-    with(server, |it| it.longest_miss().is_some() && !it.is_named) && all.iter().any(has_answered)
+/// Whether `server` is silent, and the log has not named it yet.
+pub(super) fn is_unreported(server: SocketAddr) -> bool {
+    with(server, |it| it.longest_miss().is_some() && !it.is_named)
 }
 
 /// Warns of `server`, once until it answers again.

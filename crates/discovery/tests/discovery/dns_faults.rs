@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use trunkline_discovery::dns::{Family, Resolver, Said};
-use trunkline_discovery::{Env, Report, strategies};
+use trunkline_discovery::{Report, strategies};
 
 use crate::support::dns_server::{A, AAAA, Answer, Asked, DnsServer, Rr, SRV};
 use crate::support::{self, DEADLINE, Running, line, nodes};
@@ -261,18 +261,19 @@ async fn servers_that_are_all_down_are_only_named_by_the_error() {
 async fn failure_of_the_other_family_delays_nothing_and_is_no_error() {
     for (me, other) in [(V4, AAAA), (V6, A)] {
         for fault in [Answer::Silence, SERVFAIL] {
-            let server = serve(move |asked| match asked.kind == other {
+            let script = move |asked: &Asked| match asked.kind == other {
                 true => fault.clone(),
                 false => zone(asked),
-            })
-            .await;
-            let mut running = start(DNS, &[&server], me);
+            };
+            // The second server only ever gets the question that fails.
+            let (server, second) = (serve(script.clone()).await, serve(script).await);
+            let mut running = start(DNS, &[&server, &second], me);
             assert_boots(&mut running, me).await;
             let asked = || server.asked().iter().filter(|it| it.kind == other).count();
             let before = asked();
             assert_quiet(&mut running).await;
             assert!(asked() > before, "it is still asked for");
-            assert_eq!(logged(&server), [""; 0]);
+            assert_eq!([logged(&server), logged(&second)].concat(), [""; 0]);
         }
     }
 }
@@ -330,7 +331,7 @@ async fn own_address_does_not_wait_for_the_other_family() {
     for types in ["['a', 'aaaa']", "['srv']"] {
         let text = format!("query = 'app.internal'\nresource_types = {types}");
         let table = options(&text, &[&server]).parse().unwrap();
-        let names = (strategies::find("dns").unwrap().names)(&table, &Env::default());
+        let names = (strategies::find("dns").unwrap().names)(&table, &support::cx().env);
         let own = names.unwrap().own_address.unwrap();
         // The lookup of the other family would end after 2.5 s.
         let found = timeout(Duration::from_secs(2), own.ask()).await;
