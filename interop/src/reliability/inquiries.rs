@@ -19,6 +19,24 @@ impl Mesh {
         Ok(said.out + &said.err)
     }
 
+    /// The first finding of `trunkline doctor` on this host and its fix, on one line. It is empty
+    /// if all checks pass.
+    ///
+    /// # Errors
+    /// When the command can't be started.
+    pub fn first_finding(&self, n: u8) -> Result<String> {
+        let said = self.machine(n).place().say(&["doctor", "--timeout=2s"])?;
+        let mut lines = said
+            .out
+            .lines()
+            .skip_while(|it| !it.starts_with(['✗', '!']));
+        let first = lines.next();
+        let finding = first
+            .into_iter()
+            .chain(lines.take_while(|it| it.starts_with(' ')));
+        Ok(Vec::from_iter(finding.flat_map(str::split_whitespace)).join(" "))
+    }
+
     /// What `trunkline events` prints on this host about this much of the past.
     ///
     /// # Errors

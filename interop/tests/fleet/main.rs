@@ -22,6 +22,7 @@ mod ipv6;
 mod lab;
 mod leaves;
 mod new_cookie;
+mod one_cause;
 mod planned;
 mod reliability;
 mod replaced;

@@ -23,7 +23,7 @@ pub(crate) struct Cluster {
     pub(crate) members: BTreeMap<String, Member>,
     /// The newest first.
     pub(crate) changes: VecDeque<Change>,
-    pub(super) listed: Listed,
+    pub(crate) listed: Listed,
 }
 
 #[derive(Default)]
@@ -175,6 +175,13 @@ impl Cluster {
         names
             .filter(|name| *name != node && !links.contains(*name) && is_visible(name))
             .collect()
+    }
+
+    /// The nodes that the agent on this host lists and that no member is connected to, each with
+    /// the cause.
+    pub(crate) fn kept_out(&self) -> impl Iterator<Item = (&str, &str)> {
+        let members = self.members.iter();
+        members.filter_map(|(name, it)| Some((name.as_str(), it.absence.as_deref()?)))
     }
 
     /// Each pair of members without a link, once.

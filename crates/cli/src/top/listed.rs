@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use trunkline_agent::socket::LocalAgent;
+use trunkline_agent::status::{AgentStatus, PeerStatus};
 
 use super::poll::Poller;
 
 #[derive(Default)]
-pub(super) struct Listed {
+pub(crate) struct Listed {
     /// The agent's node. The list applies only while that is a member.
-    pub(super) by: String,
+    pub(crate) by: String,
     /// Each peer, and why it isn't connected.
-    pub(super) absent: BTreeMap<String, String>,
+    pub(crate) absent: BTreeMap<String, String>,
 }
 
 impl Listed {
@@ -25,7 +26,7 @@ impl Listed {
         let mut absent = agent.status.absent();
         absent.retain(|peer| !peer.runs_other_image() && !planned.contains(&peer.node));
         let absent = absent.into_iter().map(|peer| {
-            let why = peer.reason.as_ref().map(|why| format!(": {}", why.text));
+            let why = cause(peer, &agent.status).map(|why| format!(": {why}"));
             let why = format!("listed, but not connected{}", why.unwrap_or_default());
             (peer.node.clone(), why)
         });
@@ -34,6 +35,16 @@ impl Listed {
             absent: absent.collect(),
         }
     }
+}
+
+/// A third member may know only the broken path.
+fn cause(peer: &PeerStatus, status: &AgentStatus) -> Option<String> {
+    let path = status
+        .broken_paths
+        .iter()
+        .find(|it| it.contains(&peer.node));
+    let path = path.map(|[one, other]| format!("{one} and {other} can't connect"));
+    peer.reason.as_ref().map(|why| why.text.clone()).or(path)
 }
 
 impl Poller<'_> {

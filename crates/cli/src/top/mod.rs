@@ -20,7 +20,7 @@ pub(crate) mod answer;
 pub(crate) mod cluster;
 pub(crate) mod ets;
 pub(crate) mod focus;
-mod listed;
+pub(crate) mod listed;
 pub(crate) mod poll;
 pub(crate) mod processes;
 pub(crate) mod sample;

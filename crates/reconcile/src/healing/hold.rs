@@ -78,7 +78,7 @@ impl Hold {
                 "give both the same cookie; look for erlang:set_cookie/2 or -setcookie NODE COOKIE on either"
             }
             Self::Refused(..) => {
-                "the logs of these two nodes name the cause; look for net_kernel:allow/1 and TLS options"
+                "on both nodes, check the limit of open files (ulimit -n), net_kernel:allow/1 and the TLS options"
             }
             Self::Unresolved { .. } => {
                 "check that host's DNS record; a new one, as of a new pod, may take a while to appear"

@@ -263,6 +263,8 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.audit()?;
 
     browser.shows("#problems", "175 nodes → shop@10.20.0.81")?;
+    // That node is frozen, and each of the others has a bad link to it.
+    browser.shows("#nodes tr:first-child", "shop@10.20.0.81")?;
     browser.press(&format!("{TAB}{TAB}wait"))?;
     browser.until(
         "return document.querySelectorAll('#nodes tr').length",

@@ -55,7 +55,8 @@ fn host_that_was_connected_has_stopped_answering_and_counts_in_top() -> Result<(
     found.says("epmd", stopped).says("epmd", "down or cut off");
 
     let pty = Pty::start(&place.command(&["top", "--interval", "300ms"]))?;
-    pty.shows("1 of 2 members up")?;
+    pty.shows("1 of 2 members up · 1 not connected")?;
+    pty.shows(&format!("! {B}: listed, but not connected: "))?;
     let snapshot = place.say(&["top"])?.out;
     assert!(
         snapshot.contains(&format!("{B}: listed, but not connected")),

@@ -57,6 +57,7 @@ export function combine(status, mesh) {
   nodes.forEach((node, i) => (node.number = i + 1));
   const bad = badLinks(members);
   for (const [node, links] of Map.groupBy(bad, (link) => link.from)) node.badLinks = links.length;
+  for (const node of bad.flatMap((link) => [link.from, link.to])) node.badEnds = (node.badEnds ?? 0) + 1;
   return { status, own, nodes, isBlind, bad, brokenPaths, links: pairs(nodes, "links"), broken: pairs(nodes, "broken") };
 }
 

@@ -3,7 +3,7 @@
 import { byId, html, show } from "./dom.js";
 import { UNKNOWN, bytes, duration, figure, number, toneOf } from "./figures.js";
 
-const WEIGHTS = { warn: 1, bad: 2 };
+const WEIGHTS = { warn: 1, bad: 2, silent: 3 };
 
 // The heading, the key in the event `mesh`, and the format.
 const COLUMNS = [
@@ -24,11 +24,13 @@ export function drawNodes({ nodes }) {
 }
 
 // Higher ranks come first, and unknown values last.
-function rank({ sample, tone, badLinks }, key) {
+function rank({ sample, state, tone, badEnds = 0 }, key) {
   if (key === "uptime_ms") return -(sample?.uptime_ms ?? Number.MAX_VALUE);
   if (key !== "problems") return sample?.[key] ?? -1;
-  const tones = [tone, badLinks && "warn", ...COLUMNS.map(([, key]) => toneOf(sample, key))];
-  return Math.max(...tones.map((it) => WEIGHTS[it] ?? 0));
+
+  // A frozen node fills the queues of healthy ones, and is at one end of all their bad links.
+  const tones = [state === "no answer" ? "silent" : tone, badEnds && "warn", ...COLUMNS.map(([, key]) => toneOf(sample, key))];
+  return Math.max(...tones.map((it) => WEIGHTS[it] ?? 0)) + badEnds / (badEnds + 1);
 }
 
 function nodeRow(node) {

@@ -7,6 +7,8 @@ use super::text::join;
 const NOT_READY: &str = "not dialled: its pod is not ready · if it waits for the cluster, \
     set publishNotReadyAddresses: true in the Service, or kubernetes_ip_lookup_mode = \"pods\"";
 
+const FLAPPING: &str = "run trunkline doctor, which finds a differing net_ticktime";
+
 /// Sorts peers: failures that a person has to fix come before those that pass by themselves.
 pub(super) fn urgency(peer: &PeerStatus) -> u8 {
     match (peer.state.as_str(), &peer.reason) {
@@ -62,7 +64,9 @@ pub(super) fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
         },
         ("waiting", None) => {
             let wait = duration(peer.next_attempt_ms.unwrap_or_default());
-            format!("its links keep ending after a few seconds · dialled again in {wait}")
+            format!(
+                "its links keep ending after a few seconds · {FLAPPING} · dialled again in {wait}"
+            )
         }
         _ => "being connected".to_owned(),
     }

@@ -165,6 +165,19 @@ fn labels_of_a_source_name_the_cause() {
 }
 
 #[test]
+fn links_that_keep_ending_lead_to_doctor() {
+    let peers = [peer(
+        "app@10.0.0.6",
+        "waiting",
+        json!({"next_attempt_ms": 4000}),
+    )];
+    let topologies = json!([topology("web", &peers, json!({}))]);
+    let said = text(&status(&topologies, json!({})), PLAIN);
+    let line = "its links keep ending after a few seconds · run trunkline doctor, which finds a differing net_ticktime · dialled again in 4 s";
+    assert!(said.contains(line), "{said}");
+}
+
+#[test]
 fn sections_have_at_most_20_lines() {
     let peers: Vec<_> = (0..100)
         .map(|n| peer(&format!("a{n}@h"), "connected", json!({"connected_ms": n})))

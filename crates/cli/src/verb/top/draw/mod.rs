@@ -142,22 +142,30 @@ fn summary(cluster: &Cluster) -> Lines {
     }
     let up = cluster.members.values().filter_map(Member::sample).count();
     let all = cluster.members.len();
-    let links = match cluster.missing_pairs().len() {
-        0 => Tone::Plain.span("no link missing"),
-        1 => Tone::Warning.span("1 link missing"),
-        count => Tone::Warning.span(&format!("{count} links missing")),
+    let links = match (cluster.missing_pairs().len(), cluster.kept_out().count()) {
+        (0, 0) => Tone::Plain.span("no link missing"),
+        (0, count) => Tone::Warning.span(&format!("{count} not connected")),
+        (1, _) => Tone::Warning.span("1 link missing"),
+        (count, _) => Tone::Warning.span(&format!("{count} links missing")),
     };
     let up = Tone::warning_if(up < all).span(&format!("{up} of {all} members up"));
     let through = Tone::Plain.span(&format!(" · through {first}"));
     let mut lines = vec![Line::from(vec![up, " · ".into(), links, through]).bold()];
     let mut troubles = Line::default();
     let link = worst_link(table::bad_links(cluster).collect());
-    for trouble in first_overload(cluster).into_iter().chain(link) {
+    let all = [first_kept_out(cluster), first_overload(cluster), link];
+    for trouble in all.into_iter().flatten() {
         troubles.extend((troubles.width() > 0).then(|| Tone::Plain.span(" · ")));
         troubles.extend(trouble.spans);
     }
     lines.push(troubles);
     lines
+}
+
+/// Prefers a node whose cause is known, because its text is longer.
+fn first_kept_out(cluster: &Cluster) -> Option<Line<'static>> {
+    let (node, why) = cluster.kept_out().max_by_key(|(_, why)| why.len())?;
+    Some(Tone::Bad.line(&format!("! {node}: {why}")))
 }
 
 fn first_overload(cluster: &Cluster) -> Option<Line<'static>> {

@@ -6,6 +6,7 @@ use trunkline_etf::{Atom, Pid, Term};
 use super::super::table::{Selection, Sort};
 use super::*;
 use crate::top::focus::Focus;
+use crate::top::listed::Listed;
 use crate::top::processes::{Detail, Scan};
 use crate::top::sample::Sample;
 
@@ -192,6 +193,19 @@ fn every_view_is_drawn_in_a_tiny_terminal() {
         }
         assert_eq!(desk.lines(14, 5)[4], "q quit ? keys");
     }
+}
+
+#[test]
+fn node_that_is_kept_out_is_named_with_its_cause() {
+    let mut desk = Desk::new();
+    desk.cluster.listed = Listed {
+        by: NODE.to_owned(),
+        absent: [("b@host".to_owned(), "the cookies differ".to_owned())].into(),
+    };
+    desk.cluster.answered(NODE, Sample::default());
+    let lines = desk.lines(80, 24);
+    assert!(lines[0].starts_with("1 of 2 members up · 1 not connected"));
+    assert_eq!(lines[1], "! b@host: the cookies differ");
 }
 
 #[test]
