@@ -67,7 +67,9 @@ defmodule Trunkline.Agent do
   def handle_info({port, {:data, data}}, %{port: port} = state), do: {:noreply, read(state, data)}
   def handle_info({port, {:exit_status, status}}, %{port: port} = state), do: {:noreply, ended(state, status)}
   # A port that fails at a write reports no status.
-  def handle_info({:EXIT, port, reason}, %{port: port} = state), do: {:noreply, ended(state, reason)}
+  def handle_info({:EXIT, port, reason}, %{port: port, launch: {binary, _}} = state) do
+    {:noreply, ended(state, if(state.start == nil and other_system?(binary), do: @enoexec, else: reason))}
+  end
 
   def handle_info({:synced, port}, %{port: port} = state) do
     {:noreply, answer(%{state | round: :ended}, [:await], :ok)}
@@ -135,13 +137,22 @@ defmodule Trunkline.Agent do
       %__MODULE__{launch: launch}
   end
 
+  defp other_system?(binary) do
+    match?({_, @enoexec}, System.cmd(binary, ["--version"], stderr_to_stdout: true))
+  catch
+    :error, _ -> false
+  end
+
   # A binary whose loader is missing also ends with 2, but names no mistake.
   defp ended(%{start: nil, error: mistake} = state, 2) when mistake != nil do
     refused = started(state, {:error, {:refused, mistake}})
     if Launch.booted?(), do: ended(refused, 2), else: without_agent(refused)
   end
 
-  defp ended(%{start: nil} = state, @enoexec), do: ended(started(state, {:error, :other_system}), @enoexec)
+  defp ended(%{start: nil} = state, @enoexec) do
+    refused = started(state, {:error, :other_system})
+    if Launch.without_binary() == :ok, do: ended(refused, @enoexec), else: without_agent(refused)
+  end
 
   defp ended(%{start: {:error, :no_agent}} = state, _status), do: without_agent(state)
 

@@ -57,6 +57,8 @@ fn query(given: &Data) -> Data {
         },
         Data::List(items) if is_our_table(items) => given.clone(),
         Data::List(items) => match items.as_slice() {
+            // As in TOML, a variable in a list is one name, whatever commas it has.
+            [Data::List(one)] if is_our_table(one) => given.clone(),
             [one] => query(one),
             all => Data::List(all.iter().map(query).collect()),
         },

@@ -21,7 +21,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use hickory_proto::rr::{Name, RData, RecordType};
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
 pub use records::Srv;
 pub(crate) use servers::search_domains;
@@ -226,11 +227,41 @@ impl Resolver {
     /// is used, then A and AAAA records, which are queried concurrently. At least one address, or
     /// an error.
     pub async fn addresses(&self, host: &str) -> Result<Vec<IpAddr>, DnsFailure> {
+        self.both_families(host, None).await
+    }
+
+    /// The same for a server, which either family may reach. A family that has addresses waits
+    /// only a second for the other one.
+    pub(crate) async fn server_addresses(&self, host: &str) -> Result<Vec<IpAddr>, DnsFailure> {
+        self.both_families(host, Some(Duration::from_secs(1))).await
+    }
+
+    async fn both_families(
+        &self,
+        host: &str,
+        grace: Option<Duration>,
+    ) -> Result<Vec<IpAddr>, DnsFailure> {
         let written = self.without_dns(host)?;
         if !written.is_empty() {
             return Ok(written);
         }
-        let (v4, v6) = tokio::join!(self.lookup(host, Family::V4), self.lookup(host, Family::V6));
+
+        let found = Notify::new();
+        let of = async |family| {
+            let too_late = async {
+                found.notified().await;
+                sleep(grace.unwrap_or_default()).await;
+            };
+            let answer = tokio::select! {
+                answer = self.lookup(host, family) => answer,
+                () = too_late, if grace.is_some() => Ok(Vec::new()),
+            };
+            if answer.as_ref().is_ok_and(|it| !it.is_empty()) {
+                found.notify_one();
+            }
+            answer
+        };
+        let (v4, v6) = tokio::join!(of(Family::V4), of(Family::V6));
         match (v4, v6) {
             (Ok(mut v4), Ok(v6)) => {
                 v4.extend(v6);

@@ -368,7 +368,7 @@ impl reqwest::dns::Resolve for Lookup {
             .unwrap_or_else(|| name.as_str())
             .to_owned();
         Box::pin(async move {
-            let found = resolver.addresses(&host).await?;
+            let found = resolver.server_addresses(&host).await?;
             let addresses: reqwest::dns::Addrs =
                 Box::new(found.into_iter().map(|ip| SocketAddr::new(ip, 0)));
             Ok(addresses)

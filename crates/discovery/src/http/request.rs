@@ -9,7 +9,7 @@ use reqwest::header::{
 use reqwest::{Method, RequestBuilder, Response, Url};
 use zeroize::Zeroizing;
 
-use super::{Client, Reply, Secrets, errors, secret_value};
+use super::{Client, Reply, Secrets, errors, secret_value, secrets};
 use crate::DiscoverError;
 use crate::config::SecretText;
 use crate::usage;
@@ -108,6 +108,11 @@ impl Request {
     /// Marks a request whose query is the user's, so errors must not quote it from the answer.
     pub(crate) fn hiding_query(mut self) -> Self {
         self.secrets.add(self.url.query().unwrap_or_default());
+        // A short value, such as a page's number, would hide the server's own words.
+        let values = self.url.query_pairs().map(|(_, value)| value);
+        for value in values.filter(|it| it.len() >= secrets::SHORT) {
+            self.secrets.add(&value);
+        }
         self
     }
 

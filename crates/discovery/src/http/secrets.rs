@@ -97,7 +97,7 @@ fn hide_one(text: &str, secret: &str) -> String {
 const HIDDEN: &str = "(hidden)";
 
 /// A shorter secret is hidden only as a whole word. Gaps in the server's words would reveal it.
-const SHORT: usize = 8;
+pub(super) const SHORT: usize = 8;
 
 #[cfg(test)]
 mod tests {

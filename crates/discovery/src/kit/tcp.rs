@@ -19,7 +19,7 @@ pub(crate) async fn connect(
     limit: Duration,
 ) -> Result<TcpStream, DiscoverError> {
     let to = format!("{host}:{port}");
-    let found = resolver.addresses(host).await;
+    let found = resolver.server_addresses(host).await;
     let addresses = found.map_err(|why| DiscoverError::Dns {
         name: host.into(),
         why,

@@ -338,3 +338,26 @@ async fn own_address_does_not_wait_for_the_other_family() {
         assert_eq!(found, Ok(Some([127, 0, 0, 1].into())), "{types}");
     }
 }
+
+#[tokio::test]
+async fn server_with_a_host_name_is_dialled_although_one_family_gets_no_answer() {
+    let dns = serve(|asked| match asked.kind {
+        A => vec![Rr::address(&asked.name, "127.0.0.1")].into(),
+        _ => Answer::Silence,
+    })
+    .await;
+    let mut cx = support::cx();
+    cx.resolver = Some(resolver(&[&dns]));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+
+    for options in [
+        format!("strategy = 'http'\nurl = 'http://api.internal:{port}'"),
+        format!(
+            "strategy = 'postgres'\nchannel_name = 'a'\nhostname = 'db.internal'\nport = {port}"
+        ),
+    ] {
+        let _running = support::start_with(&options, Some(V4), &cx);
+        assert!(timeout(SHARE, listener.accept()).await.is_ok(), "{options}");
+    }
+}

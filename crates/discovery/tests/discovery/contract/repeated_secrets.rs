@@ -63,7 +63,7 @@ async fn secrets_that_a_server_repeats_are_hidden() {
 #[tokio::test]
 async fn query_that_a_server_repeats_is_hidden() {
     for answer in ANSWERS {
-        let server = HttpServer::start(move |_| answer(&format!("key={SECRET}"))).await;
+        let server = HttpServer::start(move |_| answer(&format!("no key {SECRET}"))).await;
         let options = format!("strategy = 'http'\nurl = '{}/?key={SECRET}'", server.url());
         let said = format!("{:?}", support::first(&options, Some("app@10.0.0.9")).await);
         assert!(!said.contains(SECRET), "{said}");
