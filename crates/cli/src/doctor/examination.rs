@@ -25,6 +25,8 @@ pub(super) struct Examination {
     /// The agents on this host.
     pub(super) agents: Vec<LocalAgent>,
     pub(super) targets: Targets,
+    /// Whether the node is dialled through `--via`.
+    pub(super) is_tunnelled: bool,
     pub(super) routes: Routes,
     pub(super) cluster: Cluster,
     /// The peers that each dialled node's libcluster or dns_cluster lists.
@@ -69,6 +71,7 @@ impl Examination {
             env: cx.env.clone(),
             agents,
             targets,
+            is_tunnelled: request.connection.via.is_some(),
             routes,
             cluster,
             wanted,

@@ -18,6 +18,9 @@ pub(crate) struct Finding {
     /// like this.
     #[serde(skip)]
     pub(super) is_host_silent: bool,
+    /// Whether another finding names its cause. The short text leaves it out below a failure.
+    #[serde(skip)]
+    pub(super) is_effect: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -41,6 +44,7 @@ impl Check {
             text: text.to_string(),
             cure: None,
             is_host_silent: false,
+            is_effect: false,
         }
     }
 
@@ -93,6 +97,12 @@ impl Finding {
             Status::Failed => '✗',
         };
         format!("{mark} {:9}", self.check.0)
+    }
+
+    /// Marks it as the effect of another finding.
+    pub(super) const fn effect_if(mut self, is_explained: bool) -> Self {
+        self.is_effect |= is_explained;
+        self
     }
 
     /// Turns a failure into a warning.

@@ -50,12 +50,17 @@ pub(crate) fn text(report: &Report, width: usize) -> Option<String> {
     Some(out)
 }
 
-/// Failures before warnings, and within each, causes before their effects.
+/// Failures before warnings, and within each, possible causes first. Known effects are left out,
+/// but only if a failure remains.
 fn problems(report: &Report) -> Vec<Problem<'_>> {
     let mut found = Vec::new();
     for (subject, findings) in &report.findings {
         let bad = findings.iter().filter(|it| it.status != Status::Ok);
         found.extend(bad.map(|finding| (subject, finding)));
+    }
+    let is_cause = |it: &Finding| it.status == Status::Failed && !it.is_effect;
+    if found.iter().any(|(_, it)| is_cause(it)) {
+        found.retain(|(_, it)| !it.is_effect);
     }
     found.sort_by_key(|&(subject, it)| (it.status != Status::Failed, rank(subject, it)));
 
@@ -91,6 +96,8 @@ fn rank(subject: &Subject, finding: &Finding) -> u8 {
         (_, "source" | "peers") if finding.code == Some("not_checked") => 3,
         _ if finding.code == Some("not_checked") => 5,
         (_, "exposure" | "release") => 5,
+        // An agent knows why a connection is missing. It may be out of date, so the routes come first.
+        (Subject::Sources, "paths") => 3,
         (_, "paths" | "global" | "mailboxes" | "mnesia" | "alarm") => 4,
         (Subject::Cluster, _) => 3,
         (Subject::Node(_), _) => 2,
@@ -189,6 +196,22 @@ mod tests {
             report.add(subject, [Check(check).warn(code, "", "")]);
             assert_eq!(problems(&report)[0].finding.check.0, first, "{code}");
         }
+    }
+
+    #[test]
+    fn effect_is_left_out_only_below_a_failure() {
+        let codes = |report: &Report| {
+            Vec::from_iter(problems(report).iter().filter_map(|it| it.finding.code))
+        };
+        let effect = Check("paths").fail("effect", "a", "").effect_if(true);
+        let mut report = Report::default();
+        report.add(Subject::Cluster, [effect]);
+        report.add(Subject::Host, [Check("name").warn("warning", "b", "")]);
+        assert_eq!(codes(&report), ["effect", "warning"]);
+
+        report.add(Subject::Cluster, [Check("paths").fail("other", "c", "")]);
+        report.add(Subject::Sources, [Check("paths").fail("cause", "d", "")]);
+        assert_eq!(codes(&report), ["cause", "other", "warning"]);
     }
 
     #[test]

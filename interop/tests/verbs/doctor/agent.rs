@@ -9,12 +9,13 @@ use trunkline_interop::process::Process;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
+use crate::doctor::first_cause::until_both_begin_with;
 use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
 
 const TESTED: &str = "[engine]\njoins = 'tested'\n";
 
 /// An agent that finds its node in EPMD and its peers in a file.
-fn agent(host: &Host, listed: &str) -> Result<Process> {
+pub(super) fn agent(host: &Host, listed: &str) -> Result<Process> {
     agent_with(host, listed, "")
 }
 
@@ -59,8 +60,8 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     let mut site = Site::new()?;
     site.desk = site.server.clone();
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
-    hosts[0].firewall(&["ip saddr 10.20.0.3 tcp dport 9100 reject with tcp reset"])?;
-    hosts[2].firewall(&["ip saddr 10.20.0.1 tcp dport 9100 reject with tcp reset"])?;
+    hosts[0].firewall(&["ip saddr 10.20.0.3 tcp dport { 4369, 9100 } reject with tcp reset"])?;
+    hosts[2].firewall(&["ip saddr 10.20.0.1 tcp dport { 4369, 9100 } reject with tcp reset"])?;
     let start = |host| {
         node_on(
             host,
@@ -94,6 +95,18 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     assert_eq!(event["kind"], "alarm");
     until_status(lone.0, lone.1, "refuses the connection · open the");
 
+    let (pair, fix) = (
+        ["app@10.20.0.1", "app@10.20.0.3"],
+        "open the distribution port",
+    );
+    let on_lone_node = until_both_begin_with(lone.0, pair, fix);
+    assert!(on_lone_node.contains("refuses the"), "{on_lone_node}");
+    until_both_begin_with(&hosts[1], pair, fix);
+    site.desk = hosts[1].clone();
+    let failures = ["paths/partitioned", "paths/path_missing"];
+    site.finds(&[], &failures, &["paths/held_back"])?;
+    site.desk = site.server.clone();
+
     hosts[0].open_firewall()?;
     hosts[2].open_firewall()?;
     let kind = wait::until("the hook runs", PATIENCE, || {
@@ -125,7 +138,7 @@ fn say(host: &Host, verb: &str) -> Result<Said> {
 }
 
 /// The output of `status`, once it contains `text`.
-fn until_status(host: &Host, agent: &Process, text: &str) -> String {
+pub(super) fn until_status(host: &Host, agent: &Process, text: &str) -> String {
     let status = || say(host, "status").map(|said| said.out).unwrap_or_default();
     let found = wait::within(PATIENCE, || Some(status()).filter(|out| out.contains(text)));
     found.unwrap_or_else(|| panic!("no {text:?} in {}\n{}", status(), agent.output()))
@@ -146,7 +159,9 @@ fn join_held_back_by_a_cookie_names_the_pair_and_not_the_ports() -> Result<()> {
     assert!(names_cookie && !ready.contains("no path"), "{ready}");
     let doctor = site.doctor(&[])?;
     assert!(doctor.code == 1 && doctor.out.contains(why), "{doctor:?}");
-    assert!(!doctor.out.contains("open the ports"), "{doctor:?}");
+    assert!(!doctor.out.contains("open the"), "{doctor:?}");
+    let pair = ["app@10.20.0.2", "app@10.20.0.3"];
+    until_both_begin_with(&host, pair, "give both the same cookie");
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 mod agent;
 mod cluster;
+mod first_cause;
 mod healthy;
 mod hidden;
 mod incidents;

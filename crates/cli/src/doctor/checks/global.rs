@@ -2,14 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use trunkline_proto::NodeName;
+
 use super::silent_host;
 use crate::console::output::list;
-use crate::doctor::cluster::SECOND_LOOK;
+use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 
 const GLOBAL: Check = Check("global");
+
+/// The resource that `global` locks for each registration and each sync.
+const OWN_LOCK: &str = "global";
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     let answers = &exam.answers();
@@ -34,7 +39,7 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
             // `global`'s own lock blocks every registration. An application may hold its lock on
             // purpose, so that is only a warning.
             match lock.resource.as_str() {
-                "global" => own_lock.insert(holder),
+                OWN_LOCK => own_lock.insert(holder),
                 "" => locks.insert(format!("a lock by {holder}")),
                 name => locks.insert(format!("{name} by {holder}")),
             };
@@ -47,13 +52,6 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         findings.push(GLOBAL.fail("no_answer", text, "restart that node"));
     }
 
-    if !syncs.is_empty() {
-        let text = format!("syncs still pending after {SECOND_LOOK:?}: {}", list(syncs));
-        let restart = "restart the node that the others wait for: global:sync/0 hangs until then";
-        let cure = cure_of_wait(&exam.survey, restart);
-        findings.push(GLOBAL.fail("sync_pending", text, cure));
-    }
-
     if !own_lock.is_empty() {
         let text = format!(
             "global's own lock is still held after {SECOND_LOOK:?}, by {}",
@@ -61,6 +59,18 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         );
         let restart = "restart that node, or end the process if it is the application's: no name can be registered until then";
         findings.push(GLOBAL.fail("lock_held", text, cure_of_wait(&exam.survey, restart)));
+    }
+
+    if !syncs.is_empty() {
+        let text = format!("syncs still pending after {SECOND_LOOK:?}: {}", list(syncs));
+        let mut waiting = answers.iter().filter(|(_, it)| !it.syncing.is_empty());
+        let is_behind_lock = waiting.all(|(node, _)| waits_for_lock(&exam.cluster, node));
+        let cure = match is_behind_lock {
+            true => "see global's own lock: the syncs go on when it is released",
+            false => "restart the node that the others wait for: global:sync/0 hangs until then",
+        };
+        let finding = GLOBAL.fail("sync_pending", text, cure_of_wait(&exam.survey, cure));
+        findings.push(finding.effect_if(is_behind_lock));
     }
 
     if !locks.is_empty() {
@@ -80,6 +90,16 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     GLOBAL.or_ok(findings, "no sync is pending, no lock stays held")
 }
 
+/// Whether `node` has a pending sync, while `global`'s own lock stays held in its partition.
+pub(super) fn waits_for_lock(cluster: &Cluster, node: &NodeName) -> bool {
+    let partition = |node| cluster.members.get(node).map(|it| it.partition);
+    let mut near = cluster
+        .answers()
+        .filter(|(it, _)| partition(*it) == partition(node));
+    cluster.facts(node).is_some_and(|it| !it.syncing.is_empty())
+        && near.any(|(_, facts)| facts.locks.iter().any(|lock| lock.resource == OWN_LOCK))
+}
+
 /// Each lock and each exchange of names waits for all members. So beside a silent host the nodes
 /// that wait are not at fault. `dead_after` drops no frozen node, because its host answers.
 fn cure_of_wait(survey: &Survey, otherwise: &str) -> String {
@@ -96,8 +116,6 @@ fn cure_of_wait(survey: &Survey, otherwise: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use trunkline_proto::NodeName;
-
     use super::*;
     use crate::doctor::links::verdict::{Fault, Kind, Silence};
 

@@ -5,6 +5,7 @@ mod alarms;
 pub(super) mod all;
 mod alone;
 mod balancer;
+mod broken_paths;
 mod certificates;
 mod clock;
 pub(super) mod cookie;

@@ -1,11 +1,12 @@
 //! Whether each member is connected to each other one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
 use super::alone::{self, Cause};
+use super::broken_paths::Blocked;
+use super::global;
 use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
@@ -13,7 +14,7 @@ use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::member::Member;
 
-const PATHS: Check = Check("paths");
+pub(super) const PATHS: Check = Check("paths");
 
 const ON_THEIR_HOSTS: &str = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
 
@@ -26,7 +27,8 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     {
         return Vec::new();
     }
-    judge(cluster, exam.targets.is_one_cluster, |node| {
+    let blocked = Blocked::of(exam);
+    judge(cluster, exam.targets.is_one_cluster, &blocked, |node| {
         alone::cause(node, exam)
     })
 }
@@ -34,6 +36,7 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
 fn judge(
     cluster: &Cluster,
     is_one_cluster: bool,
+    blocked: &Blocked<'_>,
     why_alone: impl Fn(&NodeName) -> Option<Cause>,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -67,17 +70,19 @@ fn judge(
                 findings.push(PATHS.fail("partitioned", text, ON_THEIR_HOSTS));
             }
         } else if answers.iter().any(|(_, facts)| facts.membership != "left") {
-            partitions.push(format!("[{nodes}]"));
+            partitions.push(Vec::from_iter(answers.iter().map(|(node, _)| *node)));
         }
     }
 
     partitions.extend(of_rust_nodes(cluster));
     if partitions.len() > 1 {
-        let text = format!("no connection between {}", list(partitions));
+        let each = partitions.iter().map(|nodes| format!("[{}]", list(nodes)));
+        let text = format!("no connection between {}", list(each));
         findings.push(
             PATHS
                 .fail("partitioned", text, ON_THEIR_HOSTS)
-                .warning_if(!is_one_cluster),
+                .warning_if(!is_one_cluster)
+                .effect_if(partitions.iter().all(|nodes| blocked.isolates(nodes))),
         );
     }
 
@@ -93,6 +98,10 @@ fn judge(
         };
         // With `connect_all` off, OTP does not complete the mesh.
         let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
+        // `global` connects a newcomer to the other members only after its sync.
+        let is_explained = |pair: &[NodeName; 2]| {
+            blocked.has(pair) || pair.iter().any(|it| global::waits_for_lock(cluster, it))
+        };
         let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
         let cure = format!(
             "run trunkline doctor {to} on {}, and the other way round",
@@ -101,7 +110,8 @@ fn judge(
         findings.push(
             PATHS
                 .fail("path_missing", format!("not connected: {pairs}"), cure)
-                .warning_if(may_be_intended),
+                .warning_if(may_be_intended)
+                .effect_if(cluster.missing.iter().all(is_explained)),
         );
     }
 
@@ -123,11 +133,13 @@ fn of_lone_node(cause: Option<Cause>) -> Finding {
     };
     let text = format!("the node has no peer{why}");
     // Only a warning, because the node may be the only replica.
-    PATHS.warn("alone", text, format!("if it should have one, {fix}"))
+    let finding = PATHS.warn("alone", text, format!("if it should have one, {fix}"));
+    // Any failure is the likelier cause.
+    finding.effect_if(true)
 }
 
 /// The partitions in which only Rust nodes have answered.
-fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = String> {
+fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = Vec<&NodeName>> {
     let mut partitions = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
         if member.rust.as_ref().is_some_and(|it| !it.is_hidden) {
@@ -137,57 +149,13 @@ fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = String> {
     for member in cluster.members.values().filter(|it| it.facts.is_ok()) {
         partitions.remove(&member.partition);
     }
-    partitions
-        .into_values()
-        .map(|nodes| format!("[{}]", list(nodes)))
-}
-
-/// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is
-/// no failure.
-pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let pairs = status.broken_paths.iter();
-    let pairs = pairs.filter(|pair| !pair.iter().any(|node| draining.contains(node)));
-    let broken = pairs.filter(|pair| status.cause_of(pair).is_none());
-    let broken = Vec::from_iter(broken);
-    if !broken.is_empty() {
-        let pairs = list(broken.iter().map(|pair| pair.join(" - ")));
-        let text = format!("the agents cannot connect {pairs}");
-        let mut cure = "open the ports of EPMD and of the nodes between their hosts".to_owned();
-        let peers = status.topologies.iter().flat_map(|it| &it.peers);
-        let mut unlisted = BTreeSet::from_iter(broken.into_iter().flatten());
-        unlisted
-            .retain(|it| **it != status.node.name && peers.clone().all(|peer| peer.node != **it));
-        if !unlisted.is_empty() {
-            cure += &format!(
-                ", or start {} with -hidden: no source lists it",
-                list(unlisted)
-            );
-        }
-        findings.push(PATHS.fail("path_missing", text, cure));
-    }
-
-    let mut held = BTreeMap::new();
-    let absent = status.absent().into_iter();
-    for peer in absent.filter(|peer| !draining.contains(&peer.node)) {
-        if let Some(why) = peer.reason.as_ref().filter(|why| why.is_hold()) {
-            let (_, peers) = held.entry(&why.text).or_insert((why, Vec::new()));
-            peers.push(&peer.node);
-        }
-    }
-
-    for (why, peers) in held.into_values() {
-        let text = format!("the join with {} is held back: {}", list(peers), why.text);
-        // A broken path has failed above.
-        let is_told = matches!(why.code.as_str(), "broken_path" | "larger_mesh");
-        let finding = PATHS.fail("held_back", text, &why.cure);
-        findings.push(finding.warning_if(is_told || !why.lasting));
-    }
-    findings
+    partitions.into_values()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
@@ -200,7 +168,8 @@ mod tests {
                 .members
                 .insert("a@h".parse().unwrap(), Member::of_rust(0, &[]));
             cluster.members.insert("b@h".parse().unwrap(), apart);
-            Vec::from_iter(judge(&cluster, true, |_| None).iter().map(|it| it.code))
+            let findings = judge(&cluster, true, &Blocked::default(), |_| None);
+            Vec::from_iter(findings.iter().map(|it| it.code))
         };
         assert_eq!(codes(false), [Some("partitioned")]);
         assert_eq!(codes(true), [None]);

@@ -6,7 +6,7 @@ use trunkline_agent::health::Health;
 use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
 
-use super::balancer;
+use super::{balancer, broken_paths};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
@@ -27,8 +27,13 @@ pub(super) fn explained_routes(exam: &Examination) -> Vec<(NodeName, Finding)> {
     findings
 }
 
-/// Rewrites a finding about a port that doesn't answer, if links or lists show more about `node`.
+/// Rewrites a finding about a port that doesn't answer, if agents, links or lists show more about
+/// `node`.
 pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) {
+    if broken_paths::explain(node, finding, exam) {
+        return;
+    }
+
     let agents = &exam.agents;
     let survey = &exam.survey;
     let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));

@@ -18,9 +18,9 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::bridge;
 use trunkline_reconcile::evidence::Answer;
 
+use super::broken_paths;
 use super::family::FAMILY;
 use super::name::NAME;
-use super::paths;
 use crate::console::failure::Failure;
 use crate::console::output::{counted, list};
 use crate::context::Context;
@@ -277,7 +277,8 @@ impl Sources {
             self.findings.extend(finding);
         }
 
-        self.findings.extend(paths::of_agent(status, draining));
+        self.findings
+            .extend(broken_paths::of_agent(status, draining));
     }
 
     fn read_topology(&mut self, topology: &TopologyStatus) {
