@@ -12,6 +12,7 @@
 //! Other commands find the second and the last in `/proc/net/unix`.
 //!
 //! Further routes are `GET /api/v1/records` for `events`, `GET /api/v1/flags` for `env`,
+//! `GET /api/v1/way?NODE` for every command that dials,
 //! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`,
 //! `GET /api/v1/cookies` and `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie
 //! nor TLS options in their environment. Only the socket's owner and root can open it. These users
@@ -32,6 +33,9 @@ use crate::identity::rotation::NodeCookie;
 pub use crate::local_agent::{Claim, ClaimError, LocalAgent, LocalError, all_use_defaults, served};
 pub use crate::os::Folders;
 use crate::release::RemoteFlags;
+use crate::state::LiveStatus;
+#[doc(hidden)]
+pub use crate::status::way::Way;
 use crate::tls::{KNOWS_BOTH, TlsFiles};
 use crate::view::View;
 
@@ -97,6 +101,15 @@ pub(crate) fn cookies_route(cookie: Arc<NodeCookie>) -> Router {
 /// `GET /api/v1/flags`: the flags for `bin/my_app rpc`.
 pub(crate) fn flags_route(flags: RemoteFlags) -> Router {
     Router::new().route("/api/v1/flags", get(async move || Json(flags)))
+}
+
+/// `GET /api/v1/way?NODE`: where the agent dials that node, or null.
+pub(crate) fn way_route(status: Arc<LiveStatus>) -> Router {
+    let answer = async move |uri: axum::http::Uri| match uri.query().map(str::parse) {
+        Some(Ok(node)) => Json(status.way_to(node).await),
+        _ => Json(None),
+    };
+    Router::new().route("/api/v1/way", get(answer))
 }
 
 #[cfg(test)]

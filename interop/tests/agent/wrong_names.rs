@@ -181,6 +181,12 @@ fn other_basename_without_epmd_is_kept_apart_unless_it_is_listed() -> Result<()>
     until_logged(&agent, &format!("{FIX} as {}", names[1]), "blue@10.20.0.2");
     let said = until_says(&place, &["status"], "1 of 2 peers connected");
     assert!(said.contains(FIX), "{said}");
+    let reason = said.lines().find(|line| line.contains(FIX)).unwrap();
+    let (_, reason) = reason.split_once("name_mismatch: ").unwrap();
+    let doctor = until_says(&place, &["doctor"], FIX);
+    for (line, part) in doctor.lines().zip(reason.split(" · ")).take(2) {
+        assert!(line.contains(part), "{said}\n{doctor}");
+    }
 
     assert_eq!(nodes[1].eval("nodes()")?, "[]");
     assert_eq!(agent.count("WARN", ""), 1, "{}", agent.output());

@@ -19,6 +19,7 @@ pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
 use crate::os::{Folders, is_foreign, path_in};
 use crate::release::{RemoteFlags, name_at};
 use crate::status::health::Health;
+use crate::status::way::Way;
 use crate::status::{AgentStatus, FullStatus};
 
 /// An agent answers from memory. One that takes longer hangs.
@@ -328,6 +329,17 @@ impl LocalAgent {
     pub async fn remote_flags(&self) -> RemoteFlags {
         let body = get(&self.socket, "/api/v1/flags").await.unwrap_or_default();
         serde_json::from_slice(&body).unwrap_or_default()
+    }
+
+    /// Where it dials `node` now. `None` from an older agent, and for a node that is neither its
+    /// own nor a peer.
+    #[doc(hidden)]
+    pub async fn way_to(&self, node: &NodeName) -> Option<Way> {
+        // Other characters have a meaning in a request.
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-_".contains(c);
+        let name = Some(node.as_str()).filter(|name| name.chars().all(is_plain))?;
+        let body = get(&self.socket, &format!("/api/v1/way?{name}")).await;
+        serde_json::from_slice(&body.ok()?).ok()?
     }
 
     /// Sends a GET request and returns status and body.

@@ -4,6 +4,7 @@
 
 pub(crate) mod first_round;
 mod local_node;
+mod way;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

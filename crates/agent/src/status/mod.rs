@@ -3,6 +3,7 @@
 
 pub(crate) mod health;
 mod held_back;
+pub(crate) mod way;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

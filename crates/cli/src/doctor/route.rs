@@ -99,7 +99,7 @@ async fn take_steps(
         // The callers read from this reason what runs there instead.
         (Err(why @ Reason::NotRegistered { .. }), _) => return Err(why.clone()),
         (Err(why), Some(last)) if last.step == Step::Epmd => {
-            findings.push(epmd::EPMD.fail_for(why));
+            findings.push(epmd::failure(why, peer));
             return Ok(None);
         }
         _ => findings.extend(epmd::check(peer, &addresses).await),

@@ -10,6 +10,7 @@ use trunkline::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::NodeName;
 
+use crate::reach::agent_ways::AgentWays;
 use crate::reach::cookie_pair::CookiePair;
 use crate::reach::peer::Peer;
 
@@ -26,6 +27,7 @@ pub(super) struct Way {
     me: Node,
     cookies: Arc<CookiePair>,
     first: Target,
+    agent_ways: AgentWays,
     hops: Vec<NodeName>,
     /// How long a call may take.
     pub(super) limit: Duration,
@@ -42,6 +44,7 @@ impl Session {
             me: self.me.clone(),
             cookies: Arc::clone(&self.cookies),
             first: self.peer.target(),
+            agent_ways: self.peer.ways.clone(),
             hops: Vec::new(),
             limit: self.peer.timeout,
             is_from_session: true,
@@ -98,7 +101,11 @@ impl Way {
 
     /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.
     pub(super) async fn open(&self, limit: Duration) -> Result<(), RpcError> {
-        match timeout(limit, self.cookies.dial(&self.me, &self.first)).await {
+        let dial = async {
+            let first = self.agent_ways.target(self.first.clone()).await;
+            self.cookies.dial(&self.me, &first).await
+        };
+        match timeout(limit, dial).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(why)) => {
                 tracing::debug!("no connection of our own to {}: {why}", self.first.name);

@@ -1,8 +1,9 @@
 //! How a verb reaches members: the argument NODE, the cookies, the port, the dial and the probe.
 //!
 //! A verb connects to its node with `Peer::connect`, and to each further node with
-//! `CookiePair::dial`, which tries both cookies.
+//! `CookiePair::dial`, which tries both cookies. `AgentWays::target` says where to dial it.
 
+pub(crate) mod agent_ways;
 pub(crate) mod agents;
 pub(crate) mod cookie_pair;
 pub(crate) mod cookies;

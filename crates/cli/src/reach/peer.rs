@@ -10,11 +10,12 @@ use trunkline_agent::config::NodeOptions;
 use trunkline_agent::hosts::HostResolver;
 use trunkline_agent::identity;
 use trunkline_agent::identity::cookie::Asker;
-use trunkline_agent::socket::{self, LocalAgent};
+use trunkline_agent::socket::{self, LocalAgent, Way};
 use trunkline_node::{Node, Resolve, RpcError, StartError, Target, Tls};
 use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::bridge;
 
+use super::agent_ways::{AgentWays, along};
 use super::cookie_pair::CookiePair;
 use super::cookies::{self, CookieFiles};
 use super::failed_dials::FailedDials;
@@ -40,8 +41,8 @@ pub(crate) struct PeerArgs {
 pub(crate) struct ConnectionArgs {
     #[command(flatten)]
     pub(crate) cookies: CookieFiles,
-    /// The node's distribution port, where no EPMD knows it [default: the configuration for its own
-    /// node, else the EPMD on the node's host]
+    /// The node's distribution port, where no EPMD knows it [default: the one that the agent on this
+    /// host dials, else the configuration for its own node, else the EPMD on the node's host]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) port: Option<u16>,
     /// Where a tunnel to the node's distribution port begins: that of `kubectl port-forward`,
@@ -57,7 +58,11 @@ pub(crate) struct ConnectionArgs {
 #[derive(Debug)]
 pub(crate) struct Peer {
     pub(crate) node: NodeName,
+    /// Its port for a dial without the agent's way.
     pub(crate) port: Option<u16>,
+    /// The agent's way to it when the command began.
+    pub(crate) way: Option<Way>,
+    pub(crate) ways: AgentWays,
     /// The tunnel to its port. Other nodes are then reachable only through this one.
     pub(crate) via: Option<SocketAddr>,
     pub(crate) cookies: Option<CookiePair>,
@@ -130,9 +135,16 @@ impl Peer {
             None => None,
         };
 
+        // A flag takes precedence over the agent.
+        let follows_agent = is_direct && args.connection.port.is_none();
+        let ways = AgentWays::new(agent.as_ref().filter(|_| follows_agent), epmd_port);
+        let way = ways.to(&node).await;
+
         Ok(Self {
             node,
             port,
+            way,
+            ways,
             via,
             cookies,
             has_build_cookie,
@@ -156,6 +168,11 @@ impl Peer {
 
     /// Its name, and where to dial.
     pub(crate) fn target(&self) -> Target {
+        along(self.way, self.plain_target())
+    }
+
+    /// Where to dial without the agent's way.
+    fn plain_target(&self) -> Target {
         Target {
             name: self.node.clone(),
             address: self.via.map(|via| via.ip()),
@@ -182,7 +199,8 @@ impl Peer {
             me = me.tls(tls.clone());
         }
         let me = me.start().await.map_err(bad)?;
-        cookies.dial(&me, &self.target()).await?;
+        let target = self.ways.target(self.plain_target()).await;
+        cookies.dial(&me, &target).await?;
         Ok(me)
     }
 
@@ -233,10 +251,19 @@ impl Peer {
             (None, Reason::NameMismatch { actual }) if bridge::is_published(&self.node, actual) => {
                 bridge::FIX
             }
+            (None, Reason::EpmdUnreachable { refused: true, .. }) if self.is_linked() => {
+                "the node runs, but no new node can dial it from here: start EPMD on its host (epmd -daemon), or open EPMD's port in the firewall"
+            }
             // The user has typed this name, so there is no list to correct.
             (_, Reason::NameMismatch { .. }) => "use the name that the node gives itself",
             _ => why.cure(),
         }
+    }
+
+    /// Whether the agent's node is connected to it, and this command asks the agent's EPMD.
+    fn is_linked(&self) -> bool {
+        let agent = self.agent.as_ref().filter(|_| self.way.is_some());
+        agent.is_some_and(|agent| agent.has_link_to(&self.node))
     }
 
     /// The failure when the connected node gives no answer.

@@ -24,7 +24,8 @@ impl Peer {
         }
     }
 
-    /// Where to dial another member. `None` with a tunnel, which reaches only this node.
+    /// Where to dial another member without the agent's way. `None` with a tunnel, which reaches
+    /// only this node.
     pub(crate) fn other(&self, node: &NodeName) -> Option<Target> {
         self.via.is_none().then(|| Target {
             name: node.clone(),
@@ -68,6 +69,7 @@ impl Dial for Peer {
             let result = if let Some(why) = failed.pending(node.as_str(), Instant::now()) {
                 Err(why)
             } else {
+                let target = self.ways.target(target).await;
                 let result = cookies.dial(me, &target).await;
                 failed.record(node.as_str(), &result, Instant::now());
                 result

@@ -46,7 +46,7 @@ impl NodeEnvironment {
         Some(self.session()?.beam)
     }
 
-    fn session(&self) -> Option<Session> {
+    pub(super) fn session(&self) -> Option<Session> {
         let session = self.session.upgrade()?;
         let session = session.read().unwrap_or_else(PoisonError::into_inner);
         session.clone()

@@ -2,6 +2,7 @@
 
 use trunkline_etf::Term;
 use trunkline_node::Target;
+use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_proto::{NameForm, Reason};
 
 use crate::beam::calls::{ANSWER_LIMIT, Beam, address};
@@ -15,21 +16,34 @@ static LOCATE: Program = Program::new(include_str!("locate.erl"));
 pub(super) struct LocalNode {
     /// Where the agent reaches the node.
     pub(super) target: Target,
+    /// The node's port, which stays valid when its EPMD ends.
+    pub(super) port: Option<u16>,
     /// Whether the node was started with `-name` and its host has no dot.
     lacks_dot: bool,
-    has_epmd_module: bool,
+    pub(super) has_epmd_module: bool,
 }
 
 impl LocalNode {
     /// A node that doesn't know a function counts as an ordinary one.
-    pub(super) async fn read(beam: &Beam, target: Target) -> Result<Self, MemberError> {
+    pub(super) async fn read(
+        beam: &Beam,
+        target: Target,
+        probing: &ProbeConfig,
+    ) -> Result<Self, MemberError> {
         let ask = async |function| match beam.ask("net_kernel", function, vec![]).await {
             Err(MemberError::Failed(_)) => Ok(Term::nil()),
             answer => answer,
         };
         let (state, module) = tokio::try_join!(ask("get_state"), ask("epmd_module"))?;
+        let config = ProbeConfig {
+            depth: Depth::Epmd,
+            ..probing.clone()
+        };
+        let found = Box::pin(probe(&config, &target)).await.result;
+
         let domain = state.as_map().and_then(|it| it.get_atom("name_domain"));
         Ok(Self {
+            port: found.map_or(target.port, |it| it.port),
             lacks_dot: target.name.form() == NameForm::Short
                 && domain.is_some_and(|it| it.is_atom("longnames")),
             has_epmd_module: module.as_atom().is_some_and(|it| *it != "erl_epmd"),

@@ -17,6 +17,7 @@ mod retries;
 mod sampler;
 mod session;
 mod watcher;
+mod way;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -244,7 +244,7 @@ impl Keeper {
         let Ok(probing) = self.follow(&beam).await else {
             return ended;
         };
-        let Ok(local) = LocalNode::read(&beam, self.target.clone()).await else {
+        let Ok(local) = LocalNode::read(&beam, self.target.clone(), &self.probing).await else {
             return ended;
         };
 

@@ -1,6 +1,7 @@
 //! `trunkline doctor` in a laboratory that breaks one thing at a time.
 
 mod agent;
+mod agents_way;
 mod cluster;
 mod first_cause;
 mod healthy;

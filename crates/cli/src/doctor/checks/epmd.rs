@@ -7,7 +7,8 @@ use std::time::Duration;
 use futures_util::future::{join_all, select_ok};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use trunkline_node::epmd::client;
+use trunkline_node::epmd::client::{self, QueryError};
+use trunkline_proto::Reason;
 use trunkline_proto::epmd::NameEntry;
 
 use crate::console::output::list;
@@ -22,8 +23,20 @@ const MAX_ENTRIES: usize = 32;
 /// A refusal takes one round trip. A port that is silent for longer is behind a firewall.
 const REFUSAL: Duration = Duration::from_secs(1);
 
+/// The finding when EPMD has not told the node's port.
+pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
+    Finding {
+        cure: Some(peer.cure(why).to_owned()),
+        ..EPMD.fail_for(why)
+    }
+}
+
 pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
-    if peer.target().port.is_some() || addresses.is_empty() {
+    // The agent has told us the port of its node. Other nodes still have to ask EPMD.
+    let has_skipped_epmd = peer
+        .way
+        .is_some_and(|it| it.needs_epmd && it.port.is_some());
+    if (peer.target().port.is_some() && !has_skipped_epmd) || addresses.is_empty() {
         return vec![EPMD.ok("not needed, the port is known")];
     }
 
@@ -32,10 +45,16 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
         client::names(epmd, peer.timeout)
             .await
             .map(|entries| (epmd, entries))
+            .map_err(|why| (epmd, why))
     };
     let (epmd, entries) = match select_ok(addresses.iter().map(|ip| Box::pin(ask(*ip)))).await {
         Ok((answer, _)) => answer,
-        Err(why) => {
+        Err((epmd, why)) if has_skipped_epmd && !matches!(why, QueryError::FileLimit(_)) => {
+            let why = why.to_reason(epmd, peer.node.alive());
+            let cure = "start EPMD on this host (epmd -daemon), and the node registers again; if EPMD runs, check its addresses (ERL_EPMD_ADDRESS) and the firewall";
+            return vec![cannot_be_dialled(&why, cure)];
+        }
+        Err((_, why)) => {
             return vec![EPMD.warn(
                 "not_checked",
                 format!("cannot list the names in EPMD: {why}"),
@@ -43,6 +62,16 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
             )];
         }
     };
+
+    let alive = peer.node.alive();
+    if has_skipped_epmd && entries.iter().all(|entry| entry.alive != alive) {
+        let why = Reason::NotRegistered {
+            alive: alive.to_owned(),
+            registered: Vec::from_iter(entries.iter().map(|it| it.alive.as_str())).join(", "),
+        };
+        let cure = "wait a few seconds for the node to register again; if it doesn't, restart it";
+        return vec![cannot_be_dialled(&why, cure)];
+    }
 
     let shown = |entry: &NameEntry| format!("{} at port {}", entry.alive, entry.port);
     let mut findings = vec![EPMD.ok(format!("{epmd} has {}", list(entries.iter().map(shown))))];
@@ -63,6 +92,12 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
         findings.push(EPMD.warn("stale_entry", text, cure));
     }
     findings
+}
+
+/// The finding for the agent's node, which runs while EPMD doesn't tell its port.
+fn cannot_be_dialled(why: &Reason, cure: &str) -> Finding {
+    let text = format!("the node runs and keeps its links, but no new node can dial it: {why}");
+    EPMD.fail(why.code(), text, cure)
 }
 
 async fn is_refused(addresses: &[IpAddr], port: u16) -> bool {

@@ -25,7 +25,7 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
         _ => peer.cure(why),
     };
     // Without a known port, the host's EPMD has answered.
-    let is_first = peer.port.is_some() && peer.via.is_none();
+    let is_first = peer.target().port.is_some() && peer.via.is_none();
     Finding {
         is_host_silent: is_first && matches!(why, Reason::PortUnreachable { refused: false, .. }),
         ..PORT.fail(why.code(), why, cure)

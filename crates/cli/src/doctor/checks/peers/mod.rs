@@ -155,6 +155,8 @@ async fn look(
     let peer = Peer {
         node: target.name,
         port: target.port,
+        way: first.ways.to(node).await,
+        ways: first.ways.clone(),
         cookies: first.cookies.clone(),
         resolver: Arc::clone(&first.resolver),
         tls: first.tls.clone(),

@@ -1,0 +1,45 @@
+//! Tells a command on this host where the agent dials a node.
+
+use trunkline_node::Target;
+use trunkline_proto::NodeName;
+
+use super::LiveStatus;
+use crate::status::way::Way;
+
+impl LiveStatus {
+    /// `None` unless `node` is the agent's own, a listed peer or a connected one.
+    pub(crate) async fn way_to(&self, node: NodeName) -> Option<Way> {
+        if node.as_str() == self.node {
+            let attached = self.attached.as_ref()?;
+            let Target { address, port, .. } = attached.way_to_node()?;
+            return Some(Way {
+                address,
+                port,
+                needs_epmd: attached.needs_epmd(),
+            });
+        }
+
+        let engine = self.cluster.status().engine;
+        let listed = engine.peers.iter().find(|peer| peer.node == node);
+        if listed.is_none() && !engine.links.contains(&node) {
+            return None;
+        }
+        let peer = Target {
+            port: listed.and_then(|peer| peer.port),
+            ..Target::new(node)
+        };
+
+        // Until the node says otherwise, the agent expects its peers on the node's own port.
+        let assumed = peer.port.or(self.port);
+        let found = match &self.attached {
+            Some(attached) => attached.way_to_peer(peer).await,
+            None => None,
+        };
+        let (address, port) = found.map_or((None, assumed), |it| (it.address, it.port));
+        Some(Way {
+            address,
+            port,
+            needs_epmd: false,
+        })
+    }
+}
