@@ -44,20 +44,25 @@ fn first_finding(doctor: &Said) -> String {
     Vec::from_iter(doctor.out.lines().take(2)).join("\n")
 }
 
-/// Asserts that the first reason in `status` and the first finding of `doctor` are `cause`, and
-/// have the same fix.
+/// Asserts that the first reason in `status` and the first finding of `doctor` are about `peer`,
+/// and have the same fix. `code` is that of the reason.
 #[track_caller]
-fn both_begin_with(place: &Place, cause: &str) {
+fn both_begin_with(place: &Place, peer: &str, code: &str) {
     let first_reason = |status: &Said| {
         let mut lines = status.out.lines().skip_while(|it| *it != "not connected:");
         lines.nth(1).unwrap_or_default().to_owned()
     };
-    let status = until(place, &["status"], |it| first_reason(it).contains(cause));
+    let status = until(place, &["status"], |it| {
+        first_reason(it).contains(&format!("{peer}  {code}: "))
+    });
     let reason = first_reason(&status);
     let fix = reason.split(" · ").nth(1).unwrap();
 
-    let doctor = until(place, &["doctor"], |it| first_finding(it).contains(cause));
-    assert!(first_finding(&doctor).contains(fix), "{reason}\n{doctor:?}");
+    let doctor = until(place, &["doctor"], |it| first_finding(it).contains(fix));
+    assert!(
+        first_finding(&doctor).contains(peer),
+        "{reason}\n{doctor:?}"
+    );
     assert!(
         doctor.code == 1 && !doctor.out.contains("epmd"),
         "{doctor:?}"
@@ -75,7 +80,7 @@ fn without_epmd_status_and_doctor_name_another_cookie_or_name() -> Result<()> {
     odd.eval("erlang:set_cookie(node(), other)")?;
     let (place, agent) = serve(&hosts[0], &own, &[peer.name(), odd.name()], FLAGS)?;
     until(&place, &["status"], |it| it.out.contains("1 of 2 peers"));
-    both_begin_with(&place, "the cookies differ");
+    both_begin_with(&place, odd.name(), "cookie_mismatch");
     succeeds(&place, &["ping", peer.name()]);
     succeeds(&place, &["rpc", peer.name(), "node()"]);
 
@@ -91,7 +96,7 @@ fn without_epmd_status_and_doctor_name_another_cookie_or_name() -> Result<()> {
     drop((agent, odd));
     let _renamed = node_on(&hosts[2], Release::Otp25, "jobs", FLAGS)?;
     let (place, _agent) = serve(&hosts[0], &own, &[peer.name(), "app@10.20.0.3"], FLAGS)?;
-    both_begin_with(&place, "jobs@10.20.0.3");
+    both_begin_with(&place, "app@10.20.0.3", "name_mismatch");
     Ok(())
 }
 
