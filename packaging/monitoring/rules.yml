@@ -57,6 +57,19 @@ groups:
         annotations:
           summary: The node at {{ $labels.instance }} does not answer
           description: Look at the processor, memory and swap of that host, and run trunkline status there.
+      - alert: TrunklineAddressGone
+        expr: trunkline_alarms{code="address_gone"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The host of {{ $labels.instance }} has lost the address in its node's name
+          description: No peer can reach the node. Bring up the interface that had the address.
+      - alert: TrunklineDuplicateName
+        expr: trunkline_alarms{code="duplicate_name"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Two peers of the node at {{ $labels.instance }} have one name
+          description: They take the links from each other. Run trunkline status on that host for their addresses.
       - alert: TrunklineMnesiaPartitioned
         expr: trunkline_alarms{code="mnesia_partitioned"} > 0
         for: 1m

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
+use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::{Otp, Release, epmd_on};
@@ -71,14 +72,20 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
     let _both = node(&one, "both@both.test", &flags)?;
     let first = node(&one, "app@db.test", &flags)?;
     let listed = ["app@db.test", "both@10.20.0.2", "both@203.0.113.2"];
-    let (place, agent) = serve(&here, web.name(), &listed)?;
+    let place = Place::new(&here, web.name(), COOKIE);
+    place.list(&listed)?;
+    let hooked = here.dir().join("hooked");
+    let file = here.dir().join("trunkline.toml");
+    let mut file = OpenOptions::new().append(true).open(file)?;
+    writeln!(file, "[hooks]\non_change = 'cat >> {}'", hooked.display())?;
+    let agent = place.run("agent.log")?;
     until_logged(&agent, "INFO connected", "app@db.test");
     until_logged(&agent, "INFO connected", "both@both.test");
 
     let second = node(&other, "app@db.test", &flags)?;
     let dial = "net_kernel:connect_node('web@10.20.0.1')";
     second.eval(dial)?;
-    until_logged(&agent, "WARN", TWICE);
+    until_logged(&agent, "WARN alarm (duplicate_name)", TWICE);
     // Now the name and the link lead to the first node, so only the agent knows the second one.
     first.eval(dial)?;
     wait::until("the second loss", PATIENCE, || {
@@ -86,10 +93,43 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
     });
     let said = until_says(&place, &["doctor", "--all", web.name()], TWICE);
     assert_eq!(said.matches("two nodes have").count(), 1, "{said}");
+    let said = until_says(
+        &place,
+        &["status"],
+        "but two nodes have the name app@db.test",
+    );
+    assert!(said.contains("alarms:\n  duplicate_name  for "), "{said}");
+    let said = until_says(&place, &["events"], &format!("{TWICE}, so "));
+    assert!(
+        !said.contains("crash") && !said.contains("firewall"),
+        "{said}"
+    );
 
     drop(second);
     until_logged(&agent, "no longer answer with this name", "app@db.test");
     assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
+
+    let told = wait::until("the hook's recovery", PATIENCE, || {
+        let told = std::fs::read_to_string(&hooked).ok()?;
+        told.contains("alarm over (duplicate_name)").then_some(told)
+    });
+    let alarm = format!(r#""text":"alarm (duplicate_name): {TWICE}"#);
+    // The summary of a delivery repeats each event.
+    assert_eq!(told.matches(TWICE).count(), 2, "{told}");
+    assert!(told.contains(&alarm), "{told}");
+    let said = place.say(&["status"])?.out;
+    assert!(!said.contains("two nodes"), "{said}");
+
+    // The node moves to the other address. Its old link is still open, so it is replaced too.
+    let replaced = agent.count("wait_pending", "");
+    one.cable(false)?;
+    drop(first);
+    let moved = node(&other, "app@db.test", &flags)?;
+    moved.eval(dial)?;
+    wait::until("the replaced link", PATIENCE, || {
+        (agent.count("wait_pending", "") > replaced).then_some(())
+    });
+    one.cable(true)?;
 
     // One node at two addresses, as `doctor` meets it.
     add_host(&here, "203.0.113.2 both.test")?;
@@ -98,6 +138,57 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
         said.contains("both@both.test") && !said.contains("two nodes"),
         "{said}"
     );
+
+    // The agent checks a name a second after its link was replaced.
+    let again = || (agent.count("two nodes have", "") > 1).then_some(());
+    let again = wait::within(Duration::from_secs(4), again);
+    assert!(again.is_none(), "{}", agent.output());
+    Ok(())
+}
+
+#[test]
+fn lost_address_is_told_from_a_frozen_node_and_from_a_nat() -> Result<()> {
+    const GONE: &str = "the address 10.20.0.1 in the node's name is gone from this host";
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    // The last host never has the address in its node's name.
+    let names = ["app@10.20.0.1", "app@10.20.0.2", "app@10.99.0.3"];
+    let mut running = Vec::new();
+    for (host, name) in hosts.iter().zip(names) {
+        // The silence must outlast the 10 s of `node_silent`.
+        let node = node(host, name, &["-kernel", "net_ticktime", "16"])?;
+        let (place, agent) = serve(host, name, &[name])?;
+        until_logged(&agent, "INFO attached", name);
+        running.push((place, agent, node));
+    }
+    let ((place, agent, _), frozen) = running.split_first().unwrap();
+    let address = |verb| hosts[0].run("ip", &["addr", verb, "10.20.0.1/24", "dev", "eth0"]);
+
+    address("del")?;
+    for (.., node) in frozen {
+        node.signal(Signal::STOP);
+    }
+    until_logged(agent, "WARN alarm (address_gone)", GONE);
+    for verb in ["status", "doctor"] {
+        let said = until_says(place, &[verb], "10.20.0.1 in the node's name");
+        let first = said.lines().next().unwrap();
+        assert!(first.contains("the address 10.20.0.1"), "{said}");
+        assert!(!said.contains("frozen") && !said.contains("swap"), "{said}");
+    }
+
+    for (_, agent, node) in frozen {
+        until_logged(agent, "WARN alarm (node_silent)", node.name());
+        node.signal(Signal::CONT);
+        assert_eq!(agent.count("address_gone", ""), 0, "{}", agent.output());
+    }
+
+    wait::until("the attachment over loopback", PATIENCE, || {
+        (agent.count("INFO attached", "") == 2).then_some(())
+    });
+    until_says(place, &["status"], GONE);
+    address("add")?;
+    until_logged(agent, "INFO alarm over (address_gone)", names[0]);
+    assert_eq!(agent.count("node_silent", ""), 0, "{}", agent.output());
     Ok(())
 }
 

@@ -23,7 +23,7 @@ pub(crate) use bind::bind_except;
 pub use bind::{AdminError, DEFAULT_LISTEN, bind};
 pub use guard::Guard;
 
-use crate::health::{Health, NODE_SILENT};
+use crate::health::{ADDRESS_GONE, Health, NODE_SILENT};
 use crate::http;
 use crate::metrics;
 use crate::status::{AgentStatus, FullStatus, duration};
@@ -93,7 +93,9 @@ fn with_silence(
     if let Some(time) = health.silent_ms.map(duration) {
         text.insert_str(0, &format!("the node has not answered for {time}\n"));
     }
-    if is_unready && health.alarms.iter().any(|it| it.code == NODE_SILENT) {
+    let has = |code| health.alarms.iter().any(|it| it.code == code);
+    let is_cut_off = has(ADDRESS_GONE) && health.silent_ms.is_some();
+    if is_unready && (has(NODE_SILENT) || is_cut_off) {
         code = StatusCode::SERVICE_UNAVAILABLE;
     }
     (code, text)
@@ -199,6 +201,7 @@ mod tests {
             |code, time| format!("{code} the node has not answered for {time}\n2 of 2 nodes\n");
         assert_eq!(said(32_000, "node_silent", false), text(200, "32 s"));
         assert_eq!(said(32_000, "node_silent", true), text(503, "32 s"));
+        assert_eq!(said(32_000, "address_gone", true), text(503, "32 s"));
         assert_eq!(said(3000, "link_stalled", true), text(200, "3 s"));
     }
 

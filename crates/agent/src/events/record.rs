@@ -11,6 +11,8 @@ pub(super) const TIMEOUT: &str = "net_tick_timeout";
 pub(super) const CLOSED: &str = "connection_closed";
 /// OTP's reason when a process of this node called `disconnect_node/1`, as `global` does.
 pub(super) const DISCONNECT: &str = "disconnect";
+/// OTP's reason when a new connection has the peer's name.
+pub(super) const REPLACED: &str = "wait_pending";
 
 /// The `code` of a planned loss when the node has left.
 pub(super) const LEFT: &str = "left";

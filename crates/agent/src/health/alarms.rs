@@ -11,14 +11,18 @@ use trunkline_proto::control_chars::escape;
 use super::ActiveAlarm;
 use crate::status::{duration, millis};
 
+pub(crate) const ADDRESS_GONE: &str = "address_gone";
+pub(crate) const DUPLICATE_NAME: &str = "duplicate_name";
 pub(crate) const NODE_SILENT: &str = "node_silent";
 pub(super) const NODE_OVERLOADED: &str = "node_overloaded";
 pub(super) const LINK_STALLED: &str = "link_stalled";
 pub(super) const LINK_SATURATED: &str = "link_saturated";
 
 /// Every code, the most urgent first.
-pub(crate) const CODES: [&str; 6] = [
+pub(crate) const CODES: [&str; 8] = [
+    ADDRESS_GONE,
     NODE_SILENT,
+    DUPLICATE_NAME,
     "mnesia_partitioned",
     NODE_OVERLOADED,
     LINK_STALLED,

@@ -4,9 +4,11 @@
 // Each alarm also has a rule in `packaging/monitoring/rules.yml` and a row in
 // `docs/guides/alarms.md`.
 
+mod address;
 mod alarms;
 mod bad_links;
 pub mod certificates;
+mod duplicate_names;
 pub mod figures;
 mod link_ages;
 pub mod mnesia;
@@ -29,7 +31,7 @@ use trunkline_node::Tls;
 use trunkline_proto::NodeName;
 
 use self::alarms::Alarms;
-pub(crate) use self::alarms::{CODES, NODE_SILENT};
+pub(crate) use self::alarms::{ADDRESS_GONE, CODES, DUPLICATE_NAME, NODE_SILENT};
 use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;
 use crate::state::LocalNode;
@@ -89,6 +91,12 @@ pub(crate) fn start(
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(drop));
     };
     spawn(readings::watch(Arc::clone(health), node.sampler()).boxed());
+    if let Some(address) = name.ip() {
+        spawn(address::watch(Arc::clone(health), address.to_canonical()).boxed());
+    }
+    if let Some(names) = health.cluster.duplicate_names() {
+        spawn(duplicate_names::watch(Arc::clone(health), names).boxed());
+    }
     // A member runs in this process, so it can't be silent while the agent runs.
     if let LocalNode::Attached(_) = node {
         spawn(link_ages::watch(health.cluster.clone(), node.sampler()).boxed());

@@ -3,7 +3,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
@@ -42,12 +42,28 @@ const CURE: &str = "look at its host's processor, memory and swap, and for a sto
 
 /// How long the node has been silent, for the status.
 #[derive(Debug, Default)]
-pub(crate) struct Silence(AtomicU64);
+pub(crate) struct Silence {
+    ms: AtomicU64,
+    /// Whether the agent's connection is at fault, so that the silence says nothing about the node.
+    is_excused: AtomicBool,
+}
 
 impl Silence {
     /// `None` while it answers.
     pub(crate) fn ms(&self) -> Option<u64> {
-        Some(self.0.load(Ordering::Relaxed)).filter(|ms| *ms >= millis(PAUSE))
+        Some(self.ms.load(Ordering::Relaxed)).filter(|ms| *ms >= millis(PAUSE))
+    }
+
+    /// Reports no alarm and no pause until the node's next answer. An alarm that is raised stays.
+    pub(super) fn excuse(&self) {
+        if self.ms.load(Ordering::Relaxed) < millis(ALARM) {
+            self.is_excused.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether the silence was excused.
+    pub(super) fn end_excuse(&self) -> bool {
+        self.is_excused.swap(false, Ordering::Relaxed)
     }
 }
 
@@ -87,7 +103,8 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
         let alarm = waits.observe(lasted.min(ALARM), INTERVAL, run_queue);
         health.alarms.set(NODE_OVERLOADED, Vec::from_iter(alarm));
 
-        if is_pause {
+        let was_excused = health.silence.end_excuse();
+        if is_pause && !was_excused {
             let time = duration(millis(lasted));
             let node = &health.node;
             let line = format!("the node did not answer for {time}, and answers again · {node}");
@@ -101,8 +118,9 @@ pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
 }
 
 fn show(health: &LiveHealth, silent: Duration) {
-    health.silence.0.store(millis(silent), Ordering::Relaxed);
-    let alarm = (silent >= ALARM).then(|| ActiveAlarm {
+    health.silence.ms.store(millis(silent), Ordering::Relaxed);
+    let is_excused = health.silence.is_excused.load(Ordering::Relaxed);
+    let alarm = (silent >= ALARM && !is_excused).then(|| ActiveAlarm {
         text: "the node does not answer".to_owned(),
         cure: CURE.to_owned(),
         lasted_ms: millis(silent),

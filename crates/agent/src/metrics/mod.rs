@@ -330,6 +330,8 @@ mod tests {
             ),
             "trunkline_alarms{code=\"link_stalled\"} 2".to_owned(),
             "trunkline_alarms{code=\"mnesia_partitioned\"} 0".to_owned(),
+            "trunkline_alarms{code=\"duplicate_name\"} 0".to_owned(),
+            "trunkline_alarms{code=\"address_gone\"} 0".to_owned(),
             "trunkline_node_silent_seconds 2.5".to_owned(),
             "trunkline_broken_paths 1".to_owned(),
             "trunkline_links_lost_total 2".to_owned(),

@@ -63,8 +63,8 @@ pub struct CertificateEnds {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ActiveAlarm {
-    /// `node_silent`, `node_overloaded`, `link_saturated`, `link_stalled`, `mnesia_partitioned` or
-    /// `certificate_expires`.
+    /// `node_silent`, `node_overloaded`, `address_gone`, `duplicate_name`, `link_saturated`,
+    /// `link_stalled`, `mnesia_partitioned` or `certificate_expires`.
     pub code: String,
     /// The peer that it is about, if any.
     pub peer: Option<String>,

@@ -21,7 +21,7 @@ use trunkline_proto::{NodeName, Reason};
 
 use super::{Session, say};
 use crate::lock::lock;
-use crate::member::MemberEvent;
+use crate::member::{Duplicates, MemberEvent};
 use crate::remote::duplicates::{addresses_of, differ, find};
 
 /// The time for the connection that has replaced a link to come up.
@@ -43,6 +43,8 @@ pub(super) struct Suspects {
 /// What is known of a name that was checked.
 struct Checked {
     addresses: BTreeSet<IpAddr>,
+    /// Where two nodes last answered.
+    places: Option<[IpAddr; 2]>,
     at: Instant,
     /// How many checks in a row found no duplicate. It is set while the name is reported as one.
     misses: Option<u32>,
@@ -138,9 +140,16 @@ pub(super) async fn watch(
         for (name, addresses) in due {
             let (checked, event) = check(session, &name, addresses, known.remove(&name)).await;
             known.insert(name, checked);
-            if let Some(event) = event {
-                publish(session, &known).await;
-                say(events, event);
+            let Some(event) = event else {
+                continue;
+            };
+
+            publish(session, &known).await;
+            // An agent makes an alarm of it, so its hooks must not get an alert too.
+            match (event, session.board.set_duplicates(duplicates(&known))) {
+                (MemberEvent::Alert(_), true) => {}
+                (MemberEvent::AlertOver(line), true) => say(events, MemberEvent::Note(line)),
+                (event, _) => say(events, event),
             }
         }
     }
@@ -153,6 +162,7 @@ async fn check(
     before: Option<Checked>,
 ) -> (Checked, Option<MemberEvent>) {
     let misses = before.as_ref().and_then(|it| it.misses);
+    let places = before.as_ref().and_then(|it| it.places);
     addresses.extend(before.into_iter().flat_map(|it| it.addresses));
     addresses.extend(session.beam.link_address(name).await);
     let found = find(&probing(session), name, &addresses).await;
@@ -174,10 +184,18 @@ async fn check(
 
     let checked = Checked {
         addresses: found.map_or(addresses, BTreeSet::from),
+        places: found.or(places),
         at: Instant::now(),
         misses,
     };
     (checked, event)
+}
+
+fn duplicates(known: &BTreeMap<NodeName, Checked>) -> Duplicates {
+    let reported = known.iter().filter(|(_, it)| it.misses.is_some());
+    reported
+        .filter_map(|(name, it)| Some((name.clone(), it.places?)))
+        .collect()
 }
 
 async fn publish(session: &Session, known: &BTreeMap<NodeName, Checked>) {

@@ -28,7 +28,7 @@ use crate::beam::calls::Beam;
 use crate::beam::cookie::AgentCookie;
 use crate::beam::two_cookies::TwoCookies;
 use crate::joining::{JoinTask, Joining, Local, Programs, Steps};
-use crate::member::{Board, MemberError, MemberEvent};
+use crate::member::{Board, Duplicates, MemberError, MemberEvent};
 use crate::remote::hidden_nodes::HiddenNodes;
 use crate::remote::own_name::probe;
 
@@ -311,6 +311,9 @@ impl Keeper {
             never = Box::pin(duplicate_names::watch(&session, &self.events)) => match never {},
             never = join(joiner) => match never {},
         };
+
+        // Nothing checks these names any more.
+        self.board.set_duplicates(Duplicates::new());
 
         // The notice of a planned stop may have arrived together with the end of the connection.
         unconstrained(watching).now_or_never();

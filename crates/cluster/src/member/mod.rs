@@ -16,8 +16,8 @@ use trunkline_reconcile::healing::{Hold, Listing, Path};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Membership, Proof};
 
-pub(crate) use self::board::Board;
 pub use self::board::Joins;
+pub(crate) use self::board::{Board, Duplicates};
 use self::dropped::Dropped;
 use self::notice::Notice;
 

@@ -14,6 +14,8 @@ fn each_alarm_of_the_agent_fires_one_rule() -> Result<()> {
     installed("promtool", "prometheus")?;
     let alerts = [
         ("node_silent", "TrunklineNodeSilent"),
+        ("address_gone", "TrunklineAddressGone"),
+        ("duplicate_name", "TrunklineDuplicateName"),
         ("mnesia_partitioned", "TrunklineMnesiaPartitioned"),
         ("node_overloaded", "TrunklineNodeOverloaded"),
         ("link_stalled", "TrunklineLinkStalled"),

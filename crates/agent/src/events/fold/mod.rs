@@ -3,7 +3,8 @@
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `removals` | takes out the losses of a node whose links the agents ended, because it had left the list or was dead |
+//! | `duplicates` | takes out the losses of a name that two nodes have |
+//! | `removals` | the same for a node whose links the agents ended, because it had left the list or was dead |
 //! | `outages` | the same for a node that went silent and came back restarted |
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
@@ -17,6 +18,7 @@
 
 mod absence;
 mod causes;
+mod duplicates;
 mod losses;
 mod outages;
 mod paths;
@@ -211,7 +213,8 @@ impl Draft<'_> {
 pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) -> Vec<Incident> {
     let all = All(seen);
     let mut losses = losses::losses(seen);
-    let mut drafts = removals::take(&mut losses, all);
+    let mut drafts = duplicates::take(&mut losses, all);
+    drafts.extend(removals::take(&mut losses, all));
     drafts.extend(outages::take(&mut losses, all));
     let mut bursts = losses::bursts(losses);
     drafts.extend(paths::take(&mut bursts, all));

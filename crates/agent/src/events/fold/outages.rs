@@ -10,10 +10,8 @@ use std::collections::BTreeMap;
 use super::causes::{bare_draft, consequence, leaver, outcome};
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, words};
-use crate::events::record::Kind;
+use crate::events::record::{Kind, REPLACED};
 
-/// OTP's reason when the peer dials although its old link still exists.
-const REPLACED: &str = "wait_pending";
 /// How the agent's note begins when it starts before its node.
 const WAITING: &str = "waiting for the node to start";
 /// An agent records a restart within this time after it has attached. Both ends record a new link

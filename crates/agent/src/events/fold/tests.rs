@@ -2,6 +2,7 @@
 //! default settings.
 
 mod deploys;
+mod duplicates;
 mod outages;
 mod paths;
 mod removals;

@@ -10,7 +10,12 @@ use crate::doctor::report::{Report, Subject};
 const ALARM: Check = Check("alarm");
 
 /// An alarm's code, and the checks and codes that say the same.
-const KNOWN: [(&str, &[(&str, &str)]); 6] = [
+const KNOWN: [(&str, &[(&str, &str)]); 8] = [
+    ("address_gone", &[]),
+    (
+        "duplicate_name",
+        &[("name", "duplicate_name"), ("alarm", "duplicate_name")],
+    ),
     (
         "node_silent",
         &[("members", "no_answer"), ("members", "overloaded")],

@@ -82,10 +82,10 @@ impl Printed {
         let before = std::mem::take(&mut self.0);
         let mut news = Vec::new();
         for incident in incidents {
-            // A path may be found after its cuts were printed, and then has no other line.
+            // These may be found after their losses were printed, and then have no other line.
+            let is_found_late = matches!(incident.cause, "broken_path" | "duplicate_name");
             let mut earlier = incident.keys.iter().filter_map(|key| before.get(key));
-            let printed =
-                earlier.find(|it| incident.cause != "broken_path" || it.0 == incident.cause);
+            let printed = earlier.find(|it| !is_found_late || it.0 == incident.cause);
             if printed.is_none() && incident.settled_ms > now_ms {
                 continue;
             }

@@ -119,6 +119,11 @@ fn head(
         let time = duration(ms);
         format!("the node has not answered for {time}, so its links are unknown")
     });
+    let says = match health.alarms.iter().find(|it| it.code == "address_gone") {
+        // The silence, the reason and the missing peers all follow from it.
+        Some(alarm) => alarm.text.clone(),
+        None => says,
+    };
     let says = match &node.membership {
         Some(membership) => format!("{says} · {membership}, until trunkline join"),
         None if health.draining.contains(&node.name) => format!("{says} · a planned stop"),
@@ -131,7 +136,8 @@ fn head(
     )
 }
 
-/// OTP keeps the link to a dead host until its tick, so the count alone would look healthy.
+/// The count alone would look healthy while two nodes take turns on one link, or until OTP's tick
+/// ends the link to a dead host.
 fn peers_connected(
     peers: &BTreeMap<&str, &PeerStatus>,
     health: &Health,
@@ -139,6 +145,11 @@ fn peers_connected(
 ) -> String {
     let connected = || peers.values().copied().filter(|peer| is_connected(peer));
     let count = format!("{} of {} peers connected", connected().count(), peers.len());
+
+    if let Some(alarm) = health.alarms.iter().find(|it| it.code == "duplicate_name") {
+        let name = syntax.node(alarm.peer.as_deref().unwrap_or_default());
+        return format!("{count}, but two nodes have the name {name}");
+    }
 
     let stalled = Vec::from_iter(connected().filter(|peer| {
         let link = health.links.get(&peer.node);

@@ -1,0 +1,150 @@
+//! Finds the links that fell because two nodes had one name.
+//!
+//! Such nodes take each link from each other, so to their peers one node seems to crash again and
+//! again. Only an agent's alarm names the cause. Older agents have the same words in a line of the
+//! log.
+
+use super::causes::{bare_draft, outcome};
+use super::losses::{CASCADE, Loss};
+use super::{All, Draft, SKEW, Seen, words};
+use crate::events::record::{Kind, REPLACED};
+use crate::health::DUPLICATE_NAME;
+
+/// How the report begins.
+const BEGINS: &str = "two nodes have the name ";
+/// What stands before the name when it ends.
+const ENDS: &str = "two nodes no longer answer with this name · ";
+/// An agent reports the name within this time after the first link was replaced.
+const REPORTED: u64 = 60_000;
+
+/// The time in which any agent reported one name.
+struct Overlap<'a> {
+    name: &'a str,
+    first: Seen<'a>,
+    /// The nodes whose agents still report it.
+    reporters: Vec<&'a str>,
+    /// When the last of the others ceased to.
+    until: u64,
+    lines: Vec<Seen<'a>>,
+}
+
+/// Takes the losses that a duplicate name explains out of `losses`, and returns their incidents.
+pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
+    let overlaps = overlaps(all).into_iter();
+    overlaps.filter_map(|it| it.explain(losses, all)).collect()
+}
+
+fn overlaps(all: All<'_>) -> Vec<Overlap<'_>> {
+    let mut ended = Vec::new();
+    let mut open = Vec::<Overlap<'_>>::new();
+    for &seen in all.0 {
+        if let Some(name) = reported(seen) {
+            match open.iter_mut().find(|it| it.name == name) {
+                Some(overlap) => {
+                    overlap.reporters.push(seen.node);
+                    overlap.lines.push(seen);
+                }
+                None => open.push(Overlap {
+                    name,
+                    first: seen,
+                    reporters: vec![seen.node],
+                    until: seen.at,
+                    lines: vec![seen],
+                }),
+            }
+        }
+
+        for overlap in &mut open {
+            overlap.follow(seen);
+        }
+        ended.extend(open.extract_if(.., |it| it.reporters.is_empty()));
+    }
+    ended.extend(open);
+    ended
+}
+
+/// The name that this record reports as a duplicate.
+fn reported(seen: Seen<'_>) -> Option<&str> {
+    let text = &seen.record.text;
+    match seen.record.event {
+        Kind::Alarm if seen.is_alarm(DUPLICATE_NAME) => Some(seen.peer()),
+        Kind::Log if text.starts_with(BEGINS) => text.split(" · ").nth(1),
+        _ => None,
+    }
+}
+
+impl<'a> Overlap<'a> {
+    /// An agent that stops or loses its node may record no end.
+    fn follow(&mut self, seen: Seen<'a>) {
+        let is_end = match seen.record.event {
+            Kind::AlarmOver => seen.is_alarm(DUPLICATE_NAME) && seen.peer() == self.name,
+            Kind::Log => seen.record.text.strip_prefix(ENDS) == Some(self.name),
+            _ => false,
+        };
+        if is_end {
+            self.lines.push(seen);
+        }
+
+        let forgets = [Kind::AgentStarted, Kind::AgentStopped, Kind::Attached];
+        if is_end || forgets.contains(&seen.record.event) {
+            self.reporters.retain(|node| *node != seen.node);
+            self.until = seen.at;
+        }
+    }
+
+    /// `None` if no link fell. The alarm is then an incident by itself.
+    fn explain(self, losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Option<Draft<'a>> {
+        let is_over = self.reporters.is_empty();
+        let until = if is_over { self.until } else { u64::MAX };
+        let replaced = losses.iter().find(|it| {
+            let is_near = (it.at()..=it.at() + REPORTED).contains(&self.first.at);
+            is_near && it.has(self.name) && it.end_with(REPLACED).is_some()
+        });
+        let times = replaced
+            .map_or(self.first.at, Loss::at)
+            .saturating_sub(SKEW)..=until;
+
+        // A time-out and a planned stop have causes of their own.
+        let is_open = |it: &Loss<'_>| {
+            times.contains(&it.at())
+                && it.tick().is_none()
+                && !it.ends().any(|end| end.record.planned)
+        };
+        let own = losses.iter().filter(|it| is_open(it) && it.has(self.name));
+        let own = Vec::from_iter(own.map(Loss::at));
+        let is_effect = |it: &Loss<'_>| {
+            let next = own.partition_point(|at| at + CASCADE < it.at());
+            let follows = own.get(next).is_some_and(|at| *at <= it.at() + SKEW);
+            let is_cut = it.is_disconnect() || it.is_closed_by_peer() && it.back().is_some();
+            it.has(self.name) || follows && is_cut
+        };
+        let fallen = Vec::from_iter(losses.extract_if(.., |it| is_open(it) && is_effect(it)));
+        if fallen.is_empty() {
+            return None;
+        }
+
+        let line = &*self.first.record.text;
+        let line = line.find(BEGINS).map_or(line, |start| &line[start..]);
+        let mut parts = line.splitn(3, " · ");
+        let (what, fix) = (parts.next().unwrap_or_default(), parts.nth(1));
+        let text = format!("{what}, so {} fell", words::links(fallen.len(), ""));
+        let mut draft = bare_draft(DUPLICATE_NAME, text, &fallen, all);
+        // Further losses must not keep `--follow` waiting.
+        draft.settled = self.first.at + CASCADE;
+
+        match is_over {
+            true => draft.text += &outcome(&mut draft.whole_at, draft.at, fallen.iter()),
+            false => draft.text += "; no end is recorded",
+        }
+        if let Some(fix) = fix {
+            draft.text += &format!(" · {fix}");
+        }
+
+        // The records of two nodes under one name don't pair up with the losses.
+        let ups = all.during(times).filter(|it| it.is(Kind::LinkUp));
+        let ups = ups.filter(|it| [it.node, it.peer()].contains(&self.name));
+        draft.explained.extend(ups);
+        draft.explained.extend(self.lines);
+        Some(draft)
+    }
+}
