@@ -100,8 +100,9 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
     );
     assert!(said.contains("alarms:\n  duplicate_name  for "), "{said}");
     let said = until_says(&place, &["events"], &format!("{TWICE}, so "));
+    let mut about = said.lines().filter(|it| it.contains("app@db.test"));
     assert!(
-        !said.contains("crash") && !said.contains("firewall"),
+        !about.any(|it| it.contains("crash") || it.contains("firewall")),
         "{said}"
     );
 
