@@ -69,19 +69,24 @@ fn causes_agree(fault: &str, transport: Transport, hosts: &[u8]) {
     assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
-/// What `doctor` begins with, or an empty text if that has the fix of the first problem in
-/// `status`. `None` while `status` has no problem with a fix.
+/// What `doctor` begins with, or an empty text if that has the cause or the fix of the first
+/// problem in `status`. `None` while `status` has no problem with a fix.
 fn difference(mesh: &Mesh, host: u8) -> Result<Option<String>> {
     let status = mesh.status(host)?;
     let is_heading = |line: &str| PROBLEMS.contains(&line.trim_end_matches(':'));
     let mut problems = status.lines().skip_while(|line| !is_heading(line));
-    let Some(fix) = problems.find_map(|line| line.split(" · ").nth(1)) else {
+    let Some((what, rest)) = problems.find_map(|line| line.split_once(" · ")) else {
         return Ok(None);
     };
+    // The peer and the code come first.
+    let cause = what.split_once(": ").map_or(what, |(_, cause)| cause);
+    let fix = rest.split(" · ").next().unwrap_or(rest);
 
     let finding = mesh.first_finding(host)?;
-    Ok(Some(match finding.contains(fix) {
-        true => String::new(),
-        false => format!("doctor begins with {finding:?}"),
-    }))
+    Ok(Some(
+        match finding.contains(cause) || finding.contains(fix) {
+            true => String::new(),
+            false => format!("doctor begins with {finding:?}"),
+        },
+    ))
 }
