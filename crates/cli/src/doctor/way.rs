@@ -43,7 +43,7 @@ impl Session {
         Way {
             me: self.me.clone(),
             cookies: Arc::clone(&self.cookies),
-            first: self.peer.target(),
+            first: self.peer.plain_target(),
             agent_ways: self.peer.ways.clone(),
             hops: Vec::new(),
             limit: self.peer.timeout,

@@ -129,16 +129,21 @@ impl Peer {
             Some(port) => Some(port),
             None => own_port(&options, &node, agent.as_ref()),
         };
-        let resolver = Arc::new(HostResolver::default());
-        let via = match &args.connection.via {
-            Some(via) => Some(via.resolve(&*resolver).await?),
-            None => None,
-        };
 
         // A flag takes precedence over the agent.
         let follows_agent = is_direct && args.connection.port.is_none();
         let ways = AgentWays::new(agent.as_ref().filter(|_| follows_agent), epmd_port);
         let way = ways.to(&node).await;
+
+        let is_attached = way.is_some() && agent.as_ref().is_some_and(|it| it.node == node);
+        let resolver = Arc::new(match is_attached {
+            true => HostResolver::default().here(node.host()),
+            false => HostResolver::default(),
+        });
+        let via = match &args.connection.via {
+            Some(via) => Some(via.resolve(&*resolver).await?),
+            None => None,
+        };
 
         Ok(Self {
             node,
@@ -172,7 +177,7 @@ impl Peer {
     }
 
     /// Where to dial without the agent's way.
-    fn plain_target(&self) -> Target {
+    pub(crate) fn plain_target(&self) -> Target {
         Target {
             name: self.node.clone(),
             address: self.via.map(|via| via.ip()),

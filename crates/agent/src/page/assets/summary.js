@@ -37,6 +37,8 @@ export function drawSummary(cluster, isLost) {
 
 function headline({ status, nodes, own, isBlind }) {
   const silence = status.health?.silent_ms;
+  const isCutOff = status.health?.alarms?.some((it) => it.code === "address_gone");
+  if (isCutOff) return ["The node's address is gone from this host"];
   if (!status.node.attached) return ["The agent is not attached to its node"];
   if (isBlind) return [silence ? `The node does not answer (${duration(silence)})` : "Waiting for the node", "the state of the cluster is unknown"];
   if (own.state === "left") return ["This node has left the cluster", "trunkline join brings it back"];
@@ -80,7 +82,7 @@ function drawProblems({ status, nodes, own, bad, brokenPaths }) {
     ...status.topologies.flatMap((it) => it.sources).map((it) => [it.id, { text: it.error, cure: it.cure }]),
     ...brokenPaths.filter((ends) => !hasCause(ends, nodes)).map((ends) => [ends.join(" ↔ "), BROKEN_PATH]),
     ...BAD_STATES.flatMap((state) => linkProblems(state, bad.filter((it) => it.state === state && isNews(it)))),
-    ...nodes.filter((node) => !hasAlarm("node_silent", node)).map((node) => [node.name, node.reason]),
+    ...nodes.filter((node) => !hasAlarm("node_silent", node) && !hasAlarm("address_gone", node)).map((node) => [node.name, node.reason]),
     ...nodes.flatMap(figureProblems),
   ].filter(([, reason]) => reason?.text);
   byId("attention").hidden = !problems.length;
