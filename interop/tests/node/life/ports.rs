@@ -95,6 +95,11 @@ fn agent_connects_nodes_without_epmd() -> Result<()> {
         let own = desk.say(&["ping", "a@127.0.0.1"])?;
         assert!(own.out.starts_with("pong"), "{own:?}");
         let asked = desk.say(&["ping", "b@127.0.0.2"])?;
+        assert!(asked.out.starts_with("pong"), "{asked:?}");
+
+        // Only the agent knows the peer's port.
+        drop(agent);
+        let asked = desk.say(&["ping", "b@127.0.0.2"])?;
         assert!(asked.out.starts_with("pang: epmd_unreachable"), "{asked:?}");
         let told = desk.say(&["ping", "b@127.0.0.2", "--port", &port.to_string()])?;
         assert!(told.out.starts_with("pong"), "{told:?}");
