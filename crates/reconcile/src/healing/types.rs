@@ -45,7 +45,7 @@ impl From<Mesh> for View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The cause is not known. The nodes log it.
+    /// The cause is not known.
     Unknown,
     /// The two nodes have different cookies for each other.
     Cookie,

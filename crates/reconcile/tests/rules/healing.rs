@@ -486,3 +486,10 @@ fn application_that_dials_by_itself_is_reported_once() {
         [broken, HealingEvent::DialsByItself(path(2, 3))]
     );
 }
+
+#[test]
+fn dial_that_fails_names_open_files_and_promises_no_log() {
+    let fix = Hold::Refused(path(2, 4), Refusal::Unknown).fix();
+    assert!(fix.contains("limit of open files"), "{fix}");
+    assert!(!fix.contains("log"), "{fix}");
+}

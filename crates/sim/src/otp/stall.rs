@@ -53,7 +53,9 @@ impl Otp {
         let sends = self.config.traffic.is_some() && self.nodes[from].links[to] == link;
         match self.stalls.get_mut(&(from, to)) {
             Some(stall) if sends => stall.unsent.push((link, Message::Any)),
-            _ => drop(self.stalls.remove(&(from, to))),
+            _ => {
+                self.stalls.remove(&(from, to));
+            }
         }
     }
 
