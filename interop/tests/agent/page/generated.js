@@ -1,5 +1,5 @@
 // Replaces the agent's stream with a generated cluster. The query gives the number of nodes and the faults:
-// /?nodes=200&cookies&links&mailbox&draining&frozen
+// /?nodes=200&cookies&links&mailbox&draining&frozen&twins&address
 window.fetch = async () => {
   const query = new URLSearchParams(location.search);
   const has = (fault) => query.has(fault);
@@ -31,6 +31,8 @@ window.fetch = async () => {
     broken_paths: has("cookies") && isLarge ? [[name(size >> 1), name(4)]] : [],
     health: {
       alarms: [
+        has("twins") && alarm("duplicate_name", name(1), `two nodes have the name ${name(1)}`),
+        has("address") && alarm("address_gone", null, "the address 10.20.0.1 is gone"),
         has("frozen") && alarm("node_silent", null, "the node has not answered for 32 s"),
         has("links") && alarm("link_saturated", name(2), `the link to ${name(2)} stays saturated`),
       ].filter(Boolean),

@@ -251,6 +251,11 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     let browser = Browser::start(host)?;
     let script = json!({ "source": include_str!("generated.js") });
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", script)?;
+    browser.open(&format!("{PAGE}?nodes=3&twins"))?;
+    browser.shows("#problems", "two nodes have the name worker@10.20.0.1")?;
+    browser.open(&format!("{PAGE}?nodes=3&address"))?;
+    browser.shows("#verdict", "address is gone from this host")?;
+
     browser.open(&format!("{PAGE}?nodes=200&cookies&links&mailbox"))?;
     browser.shows("#verdict", "197 of 200 nodes")?;
     for part in ["#nodes", "#graph", "#problems p"] {
