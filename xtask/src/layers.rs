@@ -134,6 +134,7 @@ const CLUSTER: Layers = Layers {
         "cluster/work",
         "cluster/driver",
         "cluster/handle",
+        "cluster/first_round",
         "cluster/plan_questions",
         "cluster",
         "low_level",

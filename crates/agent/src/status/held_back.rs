@@ -30,7 +30,7 @@ impl From<&Hold> for ReasonStatus {
             code: hold.code().to_owned(),
             text: hold.to_string(),
             cure: hold.fix().to_owned(),
-            lasting: !matches!(hold, Hold::Silent(_) | Hold::Queued(_)),
+            lasting: hold.is_lasting(),
         }
     }
 }

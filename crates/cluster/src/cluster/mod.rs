@@ -5,6 +5,7 @@ pub(crate) mod change;
 mod driver;
 pub(crate) mod epmd;
 mod event;
+mod first_round;
 mod handle;
 mod images;
 mod plan_questions;

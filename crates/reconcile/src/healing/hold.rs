@@ -43,6 +43,12 @@ pub enum Hold {
 }
 
 impl Hold {
+    /// Whether it lasts until a person acts. No part of the stable API.
+    #[doc(hidden)]
+    pub const fn is_lasting(&self) -> bool {
+        !matches!(self, Self::Silent(_) | Self::Queued(_))
+    }
+
     /// Whether a test or a dial has failed. Only that withholds a dial past its deadline.
     pub(super) const fn is_evidence(&self) -> bool {
         self.path().is_some()
