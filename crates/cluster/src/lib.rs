@@ -94,7 +94,7 @@ pub use library::elixir;
 pub use library::error::{BoxError, Error};
 #[doc(hidden)]
 pub use library::node::MIN_DEAD_AFTER;
-pub use library::node::{HasCookie, NoCookie, Node, NodeBuilder, To};
+pub use library::node::{HasCookie, NoCookie, Node, NodeBuilder, ServerRef, To};
 pub use library::pubsub::Subscription;
 pub use library::server::{Caller, Context, GenServer, Reply, Restart, Timer};
 pub use library::topology::Topology;

@@ -96,6 +96,16 @@ pub enum Error {
     /// A reply or a message does not fit the Rust type.
     #[error("cannot decode the term: {0}")]
     Decode(String),
+    /// The server did not understand the request of a [`ServerRef`](crate::ServerRef), and keeps
+    /// running. It may be of another type or version.
+    #[error("the server {server} does not take this request (bad_request): {why}")]
+    #[non_exhaustive]
+    BadRequest {
+        /// The server's pid or name.
+        server: String,
+        /// The server's explanation.
+        why: String,
+    },
     /// The supervisor of this server reached its restart limit.
     #[error("the server {} exited too often and is not restarted", .0.elixir())]
     TooManyRestarts(Atom),

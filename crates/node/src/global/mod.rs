@@ -134,6 +134,22 @@ impl Global {
         (pid.node != server.pid.node || server.node.is_alive(&pid)).then_some(pid)
     }
 
+    /// Waits until the owner of a name, or the lack of one, is `wanted`. Unlike a monitor of the
+    /// owner, this dials no node. For the crate `trunkline`, and no part of the stable API.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    #[doc(hidden)]
+    pub async fn wait_for_owner(
+        &self,
+        name: &Term,
+        wanted: impl Fn(Option<&Pid>) -> bool,
+    ) -> Result<(), GlobalError> {
+        let look =
+            |state: &mut State| wanted(state.table.get(name).map(|it| &it.pid)).then_some(());
+        self.server()?.wait(look).await
+    }
+
     /// All names, sorted: `global:registered_names/0`.
     pub fn names(&self) -> Vec<Term> {
         let all = |state: &mut State| state.table.entries().map(|it| it.name.clone()).collect();

@@ -21,6 +21,8 @@ impl Node {
     /// Calls, casts and sends come from one pid, so they arrive in order. Messages to that pid are
     /// dropped. To receive them, call from a [`process`](Self::process).
     ///
+    /// For a server in Rust, [`server`](Self::server) also checks the type of the request.
+    ///
     /// # Errors
     /// If the server can't be reached, exits, does not answer in time, or answers with another
     /// type.
@@ -30,13 +32,22 @@ impl Node {
         request: impl Serialize,
         limit: Duration,
     ) -> Result<R, Error> {
-        let to: To<'_> = to.into();
+        let reply = self.call_for_term(to.into(), request, limit).await?;
+        decode(&self.client(), &reply)
+    }
+
+    pub(super) async fn call_for_term(
+        &self,
+        to: To<'_>,
+        request: impl Serialize,
+        limit: Duration,
+    ) -> Result<Term, Error> {
         let mut found = None;
         let client = self.client();
         let dest = to.resolve(self, &mut found)?;
         let reply = client.call(dest.clone(), encode(request)?, limit).await;
 
-        let reply = reply.map_err(|why| match why {
+        reply.map_err(|why| match why {
             CallError::NoProcess => Error::NoProcess(to.to_string()),
             CallError::NodeDown => self.send_error(SendError::NotConnected, &dest),
             CallError::Unsendable(why) => self.send_error(why, &dest),
@@ -44,8 +55,7 @@ impl Node {
             CallError::Exit(reason) => Error::Exit(reason),
             CallError::Undecodable(why) => Error::Decode(why),
             other => Error::Refused(other.to_string()),
-        });
-        decode(&client, &reply?)
+        })
     }
 
     /// `GenServer.cast/2`.

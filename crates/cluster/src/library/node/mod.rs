@@ -8,11 +8,13 @@ mod exports;
 mod from_env;
 mod peers;
 mod port_mapper;
+mod server_ref;
 mod servers;
 mod stopping;
 mod to;
 
 use std::fmt;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -26,6 +28,7 @@ use trunkline_node::{ExitReason, Process};
 use trunkline_proto::NodeName;
 
 pub use builder::{HasCookie, MIN_DEAD_AFTER, NoCookie, NodeBuilder};
+pub use server_ref::ServerRef;
 pub use to::To;
 
 use crate::cluster::Cluster;
@@ -48,6 +51,8 @@ pub(crate) struct Shared {
     cluster: OnceLock<Cluster>,
     /// How many topologies were joined.
     topologies: Mutex<usize>,
+    /// Whether the program has waited for the first round since the last `join`.
+    has_waited: AtomicBool,
     exports: exports::Exports,
     pub(crate) servers: Servers,
     pub(crate) pubsubs: PubSubs,
@@ -89,6 +94,7 @@ impl Node {
             options,
             cluster: OnceLock::new(),
             topologies: Mutex::default(),
+            has_waited: AtomicBool::new(false),
             exports: exports::Exports::default(),
             pubsubs: PubSubs::default(),
             given_up: watch::Sender::new(None),

@@ -1,7 +1,9 @@
 //! Finds and connects other nodes.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::time::{Instant, timeout_at};
 use trunkline_discovery::Env;
 use trunkline_node::{NodeEvents, NodeType, Target};
 use trunkline_proto::NodeName;
@@ -16,7 +18,7 @@ use crate::{Error, Node, Topology};
 
 impl Node {
     /// Keeps this node connected to the nodes of a topology from now on. A node can join several.
-    /// Returns before the first connection: see [`wait_for_nodes`](Self::wait_for_nodes).
+    /// Returns before the first connection: see [`wait_for_first_round`](Self::wait_for_first_round).
     ///
     /// The topology need not list this node, if it lists nodes of another application.
     ///
@@ -33,7 +35,45 @@ impl Node {
         }
         let cluster = self.shared.cluster.get_or_init(|| self.start_cluster());
         cluster.change(change).await;
+        self.shared.has_waited.store(false, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Waits until this node has met the peers that run, and knows their global names. Call it
+    /// after [`join`](Self::join), and before the program registers a name or takes requests.
+    ///
+    /// The first round has ended when every source has answered or failed, and every listed peer is
+    /// connected, has been tried once, or is on a host that doesn't answer. So the first node of a
+    /// cluster goes on as soon as it has the list. After 5 s this logs a warning and returns, and
+    /// the node keeps connecting. Further calls return at once, until the next `join`.
+    pub async fn wait_for_first_round(&self) {
+        if self.shared.has_waited.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let deadline = Instant::now() + FIRST_ROUND_LIMIT;
+        let probing = &self.shared.probing;
+        let port = probing.peer_port.unwrap_or(probing.epmd_port);
+        if let Some(cluster) = self.cluster()
+            && let round = cluster.first_round(port, &*probing.resolver)
+            && timeout_at(deadline, round).await.is_err()
+        {
+            tracing::warn!(
+                "the first round of connects has not ended after {FIRST_ROUND_LIMIT:?}, the program goes on · {} · \
+                 a source or a peer is slow; if it fails, a later line has the cause",
+                self.name()
+            );
+        } else if !self.shared.options.hidden
+            && timeout_at(deadline, self.global().sync()).await.is_err()
+        {
+            tracing::warn!(
+                "global has not exchanged names with the peers after {FIRST_ROUND_LIMIT:?}, the program goes on · {} · \
+                 if a member's host has just died, global may block for about a minute, or until dead_after has passed \
+                 if the nodes have it",
+                self.name()
+            );
+        }
+        self.shared.has_waited.store(true, Ordering::Relaxed);
     }
 
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
@@ -123,6 +163,9 @@ fn failures(cluster: &Cluster) -> Vec<String> {
     let peers = peers.filter_map(|peer| Some(Error::connect(peer.node, peer.reason?).to_string()));
     sources.chain(peers).collect()
 }
+
+/// The same as in the Elixir package.
+pub(super) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

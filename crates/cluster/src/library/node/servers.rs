@@ -1,9 +1,15 @@
 //! Starts servers on a node, with or without a supervisor.
 
-use trunkline_etf::Pid;
+use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::time::{Instant, timeout_at};
+use trunkline_etf::{Atom, Pid, Term};
+
+use super::peers::FIRST_ROUND_LIMIT;
 use crate::library::convert;
-use crate::{Error, GenServer, Node, Restart};
+use crate::library::server::Restarts;
+use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
 impl Node {
     /// Starts a server under a name, as `GenServer.start/3`. It is not restarted. Returns when the
@@ -33,12 +39,68 @@ impl Node {
         restart: Restart,
         new: impl Fn() -> S + Send + 'static,
     ) -> Result<Pid, Error> {
-        let name = convert::atom(name)?;
-        let stop_limit = self.shared.options.shutdown_limit / 2;
-        let given_up = self.shared.given_up.clone();
+        let restarts = self.restarts(convert::atom(name)?, restart);
         self.shared
             .servers
-            .supervise(self.core(), name, restart, new, stop_limit, given_up)
+            .supervise(self.core(), restarts, new, self.stop_limit())
             .await
+    }
+
+    /// Runs the server that `new` makes once in the cluster, under a global name. Every node that
+    /// may run it calls this, after [`join`](Self::join). In Elixir it is `{:global, :name}`.
+    ///
+    /// It [waits for the first round](Self::wait_for_first_round), and returns when the name has an
+    /// owner on any node, or after 5 s. The server starts on the node that finds the name free.
+    ///
+    /// | when | the server |
+    /// |---|---|
+    /// | its node stops | terminates, and then starts on another node, with a new state |
+    /// | its node is lost | starts on another node as soon as that [link ends](crate::guide::operating#dead-hosts) |
+    /// | it exits, or its `init` fails | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
+    /// | it ends normally under [`Restart::transient`] | starts no more on that node, but on another |
+    /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart |
+    ///
+    /// While it moves, calls fail with [`Error::NoProcess`] or [`Error::Exit`]. The name belongs to
+    /// a stand-in for the server, so [`Context::pid`](crate::Context::pid) is another pid.
+    ///
+    /// # Errors
+    /// If the node is hidden, or the name is too long for an atom.
+    pub async fn singleton<S: GenServer>(
+        &self,
+        name: &str,
+        restart: Restart,
+        new: impl Fn() -> S + Send + 'static,
+    ) -> Result<ServerRef<S>, Error> {
+        let name = convert::atom(name)?;
+        if self.shared.options.hidden {
+            return Err(Error::Invalid(format!(
+                "cannot run the singleton {}: a hidden node gets no global names · remove .hidden()",
+                name.elixir()
+            )));
+        }
+
+        let deadline = Instant::now() + FIRST_ROUND_LIMIT;
+        self.wait_for_first_round().await;
+
+        let node = Arc::downgrade(&self.shared);
+        let new_process = move || Some(node.upgrade()?.core.process());
+        let restarts = self.restarts(name.clone(), restart);
+        let servers = &self.shared.servers;
+        servers.supervise_singleton(self.core(), new_process, restarts, new, self.stop_limit());
+
+        // A dead member can block `global` for a minute, and must not block the program's start.
+        let (global, name) = (self.global(), Term::from(name));
+        let owned = global.wait_for_owner(&name, |owner| owner.is_some());
+        timeout_at(deadline, owned).await.ok();
+        Ok(self.server(To::global(name)))
+    }
+
+    fn restarts(&self, name: Atom, restart: Restart) -> Restarts {
+        Restarts::new(name, restart, self.shared.given_up.clone())
+    }
+
+    /// `:shutdown` of a child specification.
+    fn stop_limit(&self) -> Duration {
+        self.shared.options.shutdown_limit / 2
     }
 }

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use trunkline_etf::{Pid, Term};
+use trunkline_etf::{Atom, Pid, Reference, Term};
 use trunkline_node::Dest;
+use trunkline_proto::NodeName;
 
 use crate::{Error, Node};
 
@@ -66,6 +67,38 @@ impl fmt::Display for To<'_> {
             Kind::Direct(Dest::NameAt(name, node)) => write!(f, "{} on {node}", name.elixir()),
             Kind::Direct(Dest::Alias(alias)) => alias.fmt(f),
             Kind::Global(name) => write!(f, "{{:global, {}}}", name.elixir()),
+        }
+    }
+}
+
+/// A [`To`] that borrows nothing.
+#[derive(Clone)]
+pub(super) enum OwnedTo {
+    Pid(Pid),
+    Name(Atom),
+    NameAt(Atom, NodeName),
+    Alias(Reference),
+    Global(Term),
+}
+
+impl OwnedTo {
+    pub(super) fn new(to: To<'_>) -> Self {
+        match to.0 {
+            Kind::Direct(Dest::Pid(pid)) => Self::Pid(pid.clone()),
+            Kind::Direct(Dest::Name(name)) => Self::Name(name),
+            Kind::Direct(Dest::NameAt(name, node)) => Self::NameAt(name, node.clone()),
+            Kind::Direct(Dest::Alias(alias)) => Self::Alias(alias.clone()),
+            Kind::Global(name) => Self::Global(name),
+        }
+    }
+
+    pub(super) fn as_to(&self) -> To<'_> {
+        match self {
+            Self::Pid(pid) => pid.into(),
+            Self::Name(name) => name.into(),
+            Self::NameAt(name, node) => (name, node).into(),
+            Self::Alias(alias) => alias.into(),
+            Self::Global(name) => To::global(name.clone()),
         }
     }
 }

@@ -1,22 +1,23 @@
 //! Starts and stops servers.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedMutexGuard, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use trunkline_etf::{Atom, Pid, term};
 use trunkline_node::{Message, Process};
 
-use super::serve::Running;
+use super::serve::{Running, panic_reason};
 use super::{Context, GenServer};
 use crate::Error;
 use crate::lock::lock;
 
 /// The servers of a node.
 pub(crate) struct Servers {
-    replier: Arc<Process>,
+    pub(super) replier: Arc<Process>,
     /// Supervisors and unsupervised servers, oldest first.
     top_level: Mutex<Vec<Pid>>,
 }
@@ -36,7 +37,14 @@ impl Servers {
         name: Option<Atom>,
         server: S,
     ) -> Result<Pid, Error> {
+        let name = name.map(Name::Local);
         let pid = start(&mut core.process(), &self.replier, None, name, server).await?;
+        self.add_top_level(core, pid.clone());
+        Ok(pid)
+    }
+
+    /// Has the node stop a process at its shutdown.
+    pub(super) fn add_top_level(&self, core: &trunkline_node::Node, pid: Pid) {
         let mut pids = lock(&self.top_level);
         // Pruning only when the list is full keeps a start at constant amortized cost.
         if pids.len() == pids.capacity() {
@@ -44,8 +52,7 @@ impl Servers {
             let alive = pids.len();
             pids.reserve(alive);
         }
-        pids.push(pid.clone());
-        Ok(pid)
+        pids.push(pid);
     }
 
     /// Stops the newest server first, because it may depend on older ones. If one uses up `limit`,
@@ -65,18 +72,39 @@ impl Servers {
     }
 }
 
+/// The name of a server that starts.
+pub(super) enum Name {
+    /// The start registers it.
+    Local(Atom),
+    /// This stand-in has it in `global`. The server reads the stand-in's mailbox too.
+    Global(Atom, OwnedMutexGuard<Process>),
+}
+
+/// Calls a supervisor's `new`. A panic is a start that failed.
+pub(super) fn make<S>(new: &impl Fn() -> S) -> Result<S, Error> {
+    catch_unwind(AssertUnwindSafe(new)).map_err(|panic| Error::Exit(panic_reason(&*panic)))
+}
+
 /// Starts a server, linked to `parent`, and waits for its `init`. After a failure the name is free.
 pub(super) async fn start<S: GenServer>(
     starter: &mut Process,
     replier: &Arc<Process>,
     parent: Option<Pid>,
-    name: Option<Atom>,
+    name: Option<Name>,
     server: S,
 ) -> Result<Pid, Error> {
+    let (name, stand_in) = match name {
+        Some(Name::Local(name)) => (Some(name), None),
+        Some(Name::Global(name, stand_in)) => (Some(name), Some(stand_in)),
+        None => (None, None),
+    };
+
     let (report, started) = oneshot::channel();
     let mut taken = None;
     let pid = starter.spawn(|process| {
-        taken = name.clone().filter(|name| !process.register(name));
+        taken = name
+            .clone()
+            .filter(|name| stand_in.is_none() && !process.register(name));
         if let Some(parent) = &parent {
             process.link(parent);
         }
@@ -84,6 +112,7 @@ pub(super) async fn start<S: GenServer>(
         let running = taken.is_none().then(|| Running {
             server,
             name,
+            stand_in,
             parent: parent.unwrap_or_else(|| process.pid()),
             suspended: false,
             cx: Context {
@@ -114,9 +143,19 @@ pub(super) async fn start<S: GenServer>(
 
 /// Asks a server to terminate for the reason `shutdown`, and kills it after `limit`.
 pub(super) async fn stop(stopper: &mut Process, server: &Pid, limit: Duration) {
+    stop_through(stopper, server, server, limit).await;
+}
+
+/// As [`stop`], with the request behind the messages of `mailbox`, which the server reads.
+pub(super) async fn stop_through(
+    stopper: &mut Process,
+    mailbox: &Pid,
+    server: &Pid,
+    limit: Duration,
+) {
     let request = term!({system, {(stopper.pid()), stop}, {terminate, shutdown}});
     // Signals to a local pid don't fail.
-    stopper.send(server, request).await.ok();
+    stopper.send(mailbox, request).await.ok();
     let exited = tokio::time::timeout(limit, wait_for_exit(stopper, server));
     if exited.await.is_err() {
         tracing::warn!("a server did not stop in time and is killed · {server}");

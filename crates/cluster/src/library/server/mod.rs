@@ -2,7 +2,9 @@
 
 mod context;
 mod lifecycle;
+mod restart;
 mod serve;
+mod singleton;
 mod supervisor;
 mod sys;
 mod timer;
@@ -13,14 +15,15 @@ use trunkline_node::Message;
 
 pub use context::{Caller, Context, Reply};
 pub(crate) use lifecycle::Servers;
-pub use supervisor::Restart;
+pub use restart::Restart;
+pub(crate) use restart::Restarts;
 pub use timer::Timer;
 
 use crate::BoxError;
 
 /// A process that handles one request at a time. Start it with
-/// [`Node::start_server`](crate::Node::start_server) or
-/// [`Node::supervise`](crate::Node::supervise).
+/// [`Node::start_server`](crate::Node::start_server), [`Node::supervise`](crate::Node::supervise)
+/// or [`Node::singleton`](crate::Node::singleton).
 ///
 /// A call that does not fit [`Call`](Self::Call) is answered with `{:error, {:bad_request, text}}`.
 /// A cast that does not fit is logged. The server keeps running in both cases. A panic ends it.

@@ -4,9 +4,9 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 
 use futures_util::FutureExt as _;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedMutexGuard, oneshot};
 use trunkline_etf::{Atom, Pid, Term, term};
-use trunkline_node::Message;
+use trunkline_node::{Message, Process};
 
 use super::{Context, GenServer};
 use crate::library::error::with_causes;
@@ -17,6 +17,8 @@ pub(super) struct Running<S> {
     pub(super) server: S,
     pub(super) cx: Context,
     pub(super) name: Option<Atom>,
+    /// The process that has the global name of a singleton.
+    pub(super) stand_in: Option<OwnedMutexGuard<Process>>,
     /// The supervisor. As in OTP, a server without one is its own parent.
     pub(super) parent: Pid,
     pub(super) suspended: bool,
@@ -55,10 +57,7 @@ impl<S: GenServer> Running<S> {
 
     async fn serve(&mut self) -> Term {
         loop {
-            let suspended = self.suspended;
-            let parent = &self.parent;
-            let wanted = |message: &Message| !suspended || is_system(message, parent);
-            match self.cx.process.recv_matching(wanted).await {
+            match self.next_message().await {
                 Some(Message::Term(message)) => self.dispatch(message).await,
                 Some(Message::Exit { from, reason }) if from == self.parent => return reason,
                 Some(signal) => self.server.info(signal, &mut self.cx).await,
@@ -68,6 +67,21 @@ impl<S: GenServer> Running<S> {
             if let Some(reason) = self.cx.stop.take() {
                 return reason;
             }
+        }
+    }
+
+    async fn next_message(&mut self) -> Option<Message> {
+        let (suspended, parent) = (self.suspended, &self.parent);
+        let wanted = |message: &Message| !suspended || is_system(message, parent);
+        let own = self.cx.process.recv_matching(wanted);
+        let Some(stand_in) = &mut self.stand_in else {
+            return own.await;
+        };
+
+        // Messages that were forwarded would no longer count towards `max_mailboxes`.
+        tokio::select! {
+            message = own => message,
+            Some(message) = stand_in.recv_matching(wanted) => Some(message),
         }
     }
 

@@ -1,84 +1,34 @@
 //! Restarts a server.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use serde::Deserialize;
-use tokio::sync::{oneshot, watch};
-use tokio::time::Instant;
-use trunkline_etf::{Atom, Pid, Term, term};
+use tokio::sync::oneshot;
+use trunkline_etf::{Pid, Term, term};
 use trunkline_node::{Message, Process};
 
-use super::serve::{is_normal, panic_reason};
-use super::{Context, GenServer, Reply, Servers, lifecycle};
+use super::lifecycle::{self, Name};
+use super::{Context, GenServer, Reply, Restarts, Servers};
 use crate::Error;
 use crate::library::exception;
 
-/// When a server is restarted, and how often. The defaults are those of Elixir's `Supervisor`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[must_use]
-pub struct Restart {
-    after_normal_exit: bool,
-    max_restarts: usize,
-    period: Duration,
-}
-
-impl Restart {
-    /// Restarts after every exit. This is the default.
-    pub const fn permanent() -> Self {
-        Self {
-            after_normal_exit: true,
-            max_restarts: 3,
-            period: Duration::from_secs(5),
-        }
-    }
-
-    /// Restarts unless the reason is `:normal`, `:shutdown` or `{:shutdown, _}`.
-    pub const fn transient() -> Self {
-        Self {
-            after_normal_exit: false,
-            ..Self::permanent()
-        }
-    }
-
-    /// Allows at most `count` restarts within `period`. Default: 3 in 5 s.
-    pub const fn max_restarts(mut self, count: usize, period: Duration) -> Self {
-        self.max_restarts = count;
-        self.period = period;
-        self
-    }
-}
-
-impl Default for Restart {
-    fn default() -> Self {
-        Self::permanent()
-    }
-}
-
 impl Servers {
-    /// Starts a supervisor for the servers that `new` makes. Above the restart limit it sends
-    /// `name` to `given_up`.
+    /// Starts a supervisor for the servers that `new` makes.
     pub(crate) async fn supervise<S: GenServer>(
         &self,
         core: &trunkline_node::Node,
-        name: Atom,
-        restart: Restart,
+        restarts: Restarts,
         new: impl Fn() -> S + Send + 'static,
         stop_limit: Duration,
-        given_up: watch::Sender<Option<Atom>>,
     ) -> Result<Pid, Error> {
         let (report, mut failure) = oneshot::channel();
         let supervisor = Supervisor {
-            name,
             new: Box::new(new),
-            restart,
-            restarts: Vec::new(),
+            restarts,
             child: None,
             stopper: core.process(),
             stop_limit,
             start_failure: Some(report),
-            given_up,
         };
 
         let started = self.start_top_level(core, None, supervisor).await;
@@ -87,18 +37,14 @@ impl Servers {
 }
 
 struct Supervisor<S> {
-    name: Atom,
     new: Box<dyn Fn() -> S + Send>,
-    restart: Restart,
-    /// The times of the restarts within the period.
-    restarts: Vec<Instant>,
+    restarts: Restarts,
     child: Option<Pid>,
     /// Stops the child in `terminate`, which has no context.
     stopper: Process,
     /// `:shutdown` of a child specification. By default it is 5 s, as in Elixir.
     stop_limit: Duration,
     start_failure: Option<oneshot::Sender<Error>>,
-    given_up: watch::Sender<Option<Atom>>,
 }
 
 #[derive(Deserialize)]
@@ -127,7 +73,7 @@ impl<S: GenServer> GenServer for Supervisor<S> {
         match request {
             Request::WhichChildren => {
                 let pid = child.map_or_else(|| term!(undefined), Term::from);
-                term!([{(&self.name), (pid), worker, []}]).into()
+                term!([{(&self.restarts.name), (pid), worker, []}]).into()
             }
             Request::CountChildren => {
                 let active = usize::from(child.is_some());
@@ -139,7 +85,7 @@ impl<S: GenServer> GenServer for Supervisor<S> {
     async fn info(&mut self, message: Message, cx: &mut Context) {
         if let Message::Exit { from, reason } = message
             && self.child.take_if(|child| *child == from).is_some()
-            && (self.restart.after_normal_exit || !is_normal(&reason))
+            && self.restarts.is_due(&reason)
         {
             self.restart_child(exception::exit(&reason), cx).await;
         }
@@ -154,36 +100,23 @@ impl<S: GenServer> GenServer for Supervisor<S> {
 
 impl<S: GenServer> Supervisor<S> {
     async fn start_child(&mut self, cx: &mut Context) -> Result<(), Error> {
-        let server = catch_unwind(AssertUnwindSafe(&self.new))
-            .map_err(|panic| Error::Exit(panic_reason(&*panic)))?;
+        let server = lifecycle::make(&self.new)?;
         let parent = Some(cx.pid());
-        let name = Some(self.name.clone());
-        let child = lifecycle::start(&mut cx.process, &cx.replier, parent, name, server);
+        let name = Name::Local(self.restarts.name.clone());
+        let child = lifecycle::start(&mut cx.process, &cx.replier, parent, Some(name), server);
         self.child = Some(child.await?);
         Ok(())
     }
 
     /// A start that fails counts as a restart, as in OTP.
     async fn restart_child(&mut self, mut why: String, cx: &mut Context) {
-        while self.count_restart() {
-            tracing::warn!("restarting a server: {why} · {}", self.name);
+        while self.restarts.count(&why) {
             match self.start_child(cx).await {
                 Ok(()) => return,
                 Err(error) => why = error.to_string(),
             }
             tokio::task::yield_now().await;
         }
-        let name = &self.name;
-        tracing::error!("a server exited too often and is not restarted: {why} · {name}");
-        self.given_up.send_replace(Some(name.clone()));
         cx.stop(term!(shutdown));
-    }
-
-    /// Returns whether the restart is within the limit.
-    fn count_restart(&mut self) -> bool {
-        let period = self.restart.period;
-        self.restarts.retain(|at| at.elapsed() <= period);
-        self.restarts.push(Instant::now());
-        self.restarts.len() <= self.restart.max_restarts
     }
 }

@@ -1,0 +1,187 @@
+//! Supervises a server that runs once in the cluster.
+//!
+//! `global` kills the process that loses a conflict. So a stand-in has the name, and the server,
+//! which reads the stand-in's mailbox, can still terminate in order.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use trunkline_etf::{Pid, Term, term};
+use trunkline_node::global::{Global, GlobalError};
+use trunkline_node::{Message, Process};
+
+use super::lifecycle::{self, Name};
+use super::{GenServer, Restarts, Servers};
+use crate::Error;
+use crate::library::exception;
+
+impl Servers {
+    /// Starts a supervisor that runs the server of `new` whenever it gets the global name.
+    /// `new_process` returns `None` when the node is gone.
+    pub(crate) fn supervise_singleton<S: GenServer>(
+        &self,
+        core: &trunkline_node::Node,
+        new_process: impl Fn() -> Option<Process> + Send + 'static,
+        restarts: Restarts,
+        new: impl Fn() -> S + Send + 'static,
+        stop_limit: Duration,
+    ) {
+        let supervisor = core.spawn(|process| {
+            process.trap_exit(true);
+            let supervisor = Supervisor {
+                process,
+                global: core.global(),
+                name: Term::from(&restarts.name),
+                new: Box::new(new),
+                new_process: Box::new(new_process),
+                replier: Arc::clone(&self.replier),
+                restarts,
+                stop_limit,
+            };
+            async {
+                supervisor.run().await;
+                term!(shutdown)
+            }
+        });
+        self.add_top_level(core, supervisor);
+    }
+}
+
+struct Supervisor<S> {
+    process: Process,
+    global: Global,
+    name: Term,
+    new: Box<dyn Fn() -> S + Send>,
+    /// The supervisor holds no node, so that dropping the last clone still stops it.
+    new_process: Box<dyn Fn() -> Option<Process> + Send>,
+    replier: Arc<Process>,
+    restarts: Restarts,
+    stop_limit: Duration,
+}
+
+/// Why the server no longer runs here.
+enum End {
+    Exited(Term),
+    FailedToStart(Error),
+    LostName,
+    NodeStops,
+}
+
+impl<S: GenServer> Supervisor<S> {
+    async fn run(mut self) {
+        // Until the names of the peers have arrived, the name only looks free.
+        let synced = tokio::select! {
+            synced = self.global.sync() => synced,
+            () = stop_request(&mut self.process) => return,
+        };
+        if let Err(why @ GlobalError::NotSynced(_)) = synced {
+            tracing::warn!("a singleton may start twice: {why} · {}", self.name);
+        }
+
+        while let Some(stand_in) = (self.new_process)() {
+            let pid = stand_in.pid();
+            let claimed = tokio::select! {
+                claimed = claim(&self.global, &self.name, &pid) => claimed,
+                () = stop_request(&mut self.process) => return,
+            };
+
+            let end = match claimed {
+                Ok(()) => self.serve(stand_in).await,
+                Err(GlobalError::Stopped) => End::NodeStops,
+                Err(why) => End::FailedToStart(why.into()),
+            };
+            let goes_on = match end {
+                End::Exited(reason) => {
+                    self.restarts.is_due(&reason) && self.restarts.count(&exception::exit(&reason))
+                }
+                End::FailedToStart(error) => self.restarts.count(&error.to_string()),
+                End::LostName => true,
+                End::NodeStops => false,
+            };
+            if !goes_on {
+                return;
+            }
+        }
+    }
+
+    /// Runs the server while `stand_in` has the name. The stand-in ends last, so that no other node
+    /// starts the server before `terminate` has returned here.
+    async fn serve(&mut self, stand_in: Process) -> End {
+        let pid = stand_in.pid();
+        let stand_in = Arc::new(Mutex::new(stand_in));
+        let name = self.restarts.name.clone();
+        let name = Name::Global(name, Arc::clone(&stand_in).lock_owned().await);
+
+        tracing::info!("a singleton starts on this node · {}", self.name);
+        let end = match self.start(name).await {
+            Ok(server) => self.watch(&server, &pid).await,
+            Err(error) => End::FailedToStart(error),
+        };
+
+        // Callers monitor the stand-in, so it exits for the server's reason.
+        if let End::Exited(reason) | End::FailedToStart(Error::Exit(reason)) = &end
+            && let Some(stand_in) = Arc::into_inner(stand_in)
+        {
+            stand_in.into_inner().end(reason.clone());
+        }
+        end
+    }
+
+    async fn start(&mut self, name: Name) -> Result<Pid, Error> {
+        let server = lifecycle::make(&self.new)?;
+        let parent = Some(self.process.pid());
+        lifecycle::start(&mut self.process, &self.replier, parent, Some(name), server).await
+    }
+
+    /// Returns when the server has ended.
+    async fn watch(&mut self, server: &Pid, stand_in: &Pid) -> End {
+        let is_lost = |owner: Option<&Pid>| owner != Some(stand_in);
+        loop {
+            let message = tokio::select! {
+                biased;
+                lost = self.global.wait_for_owner(&self.name, is_lost) => {
+                    if lost.is_ok() {
+                        tracing::info!("a singleton has lost its name and stops on this node · {}", self.name);
+                    }
+                    lifecycle::stop(&mut self.process, server, self.stop_limit).await;
+                    return End::LostName;
+                }
+                message = self.process.recv() => message,
+            };
+
+            match message {
+                Some(Message::Exit { from, reason }) if from == *server => {
+                    return End::Exited(reason);
+                }
+                Some(message) if !is_stop_request(&message) => {}
+                _ => {
+                    let limit = self.stop_limit;
+                    lifecycle::stop_through(&mut self.process, stand_in, server, limit).await;
+                    return End::NodeStops;
+                }
+            }
+        }
+    }
+}
+
+/// Returns when `pid` has the name.
+async fn claim(global: &Global, name: &Term, pid: &Pid) -> Result<(), GlobalError> {
+    loop {
+        global.wait_for_owner(name, |owner| owner.is_none()).await?;
+        match global.register(name.clone(), pid).await {
+            Err(GlobalError::NameTaken(_)) => {}
+            result => return result,
+        }
+    }
+}
+
+/// Drops other messages, such as the exits of earlier servers.
+async fn stop_request(process: &mut Process) {
+    while process.recv().await.is_some_and(|it| !is_stop_request(&it)) {}
+}
+
+fn is_stop_request(message: &Message) -> bool {
+    let tuple = message.as_term().and_then(Term::as_tuple);
+    matches!(tuple, Some([_system, _from, request]) if *request == term!({terminate, shutdown}))
+}
