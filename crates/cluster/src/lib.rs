@@ -1,4 +1,5 @@
-//! Makes a Rust program a node of an Elixir, Erlang or Gleam cluster.
+//! Makes a Rust program a node of an Elixir, Erlang or Gleam cluster. Rust nodes alone are a
+//! cluster too, and need no Erlang: see [A cluster of Rust services](guide::services).
 //!
 //! ```no_run
 //! use trunkline::{Node, Topology, tokio};
@@ -22,10 +23,11 @@
 //! |---|---|
 //! | `--name`, `--cookie` | [`Node::builder`] |
 //! | `RELEASE_NODE`, `RELEASE_COOKIE` | [`Node::from_env`] |
-//! | libcluster, `DNSCluster` | [`Node::join`], [`Topology`] |
+//! | libcluster, `DNSCluster` | [`Node::join`], [`Topology`], [`Node::wait_for_first_round`] |
 //! | `GenServer.call`, `cast`, `send`, `:erpc.call` | [`Node::call`], [`cast`](Node::cast), [`send`](Node::send), [`erpc`](Node::erpc) |
 //! | `def` | [`Node::export`], [`try_export`](Node::try_export), [`export_blocking`](Node::export_blocking) |
-//! | `use GenServer`, `Supervisor` | [`GenServer`], [`Node::start_server`], [`Node::supervise`] |
+//! | `use GenServer`, `Supervisor` | [`GenServer`], [`Node::start_server`], [`Node::supervise`], [`ServerRef`] |
+//! | `name: {:global, name}`, Highlander | [`Node::singleton`] |
 //! | `Phoenix.PubSub` | [`Node::subscribe`], [`Node::broadcast`] |
 //! | `Endpoint.broadcast`, to channels | [`Node::endpoint_broadcast`] |
 //! | `:pg`, `:global` | [`Node::pg`], [`Node::global`] |

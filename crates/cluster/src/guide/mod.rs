@@ -14,9 +14,11 @@
 //! [phoenix]: phoenix
 //! [push]: examples#push
 //! [reasons]: crate::Reason
+//! [services]: services
 //! [serving]: serving
 //! [strategy]: crate#features
 //! [terms]: terms
+//! [testing]: testing
 //! [tls]: crate::Tls
 //! [types]: elixir_types
 //! [worker]: examples#worker

@@ -110,3 +110,24 @@ pub(crate) async fn global_name_and_erl_call_reach_a_server(app: &App, node: &No
     ]);
     assert_eq!(run(&mut erl_call).unwrap(), "42");
 }
+
+/// Elixir has the name first. The Rust server follows, and looks like a `GenServer` under it.
+pub(crate) async fn singleton_follows_one_of_elixir(app: &App, node: &Node) {
+    app.run("{:ok, _} = GenServer.start(Counter, 0, name: {:global, :single})");
+    let singleton = node.singleton("single", Restart::transient(), Counter::default);
+    singleton.await.unwrap();
+    app.run("true = node(:global.whereis_name(:single)) == node()");
+
+    app.run(":ok = GenServer.stop({:global, :single})");
+    app.until("pid = :global.whereis_name(:single); is_pid(pid) and node(pid) == rust");
+    app.run(
+        r#"server = {:global, :single}
+        GenServer.cast(server, {:add, 10})
+        :global.send(:single, :hello)
+        111 = Counter.call(server, {:add, 1})
+        111 = :sys.get_state(server, :infinity)
+        monitor = Process.monitor(:global.whereis_name(:single))
+        :ok = GenServer.stop(server, {:shutdown, :done})
+        {:shutdown, :done} = receive(do: ({:DOWN, ^monitor, _, _, reason} -> reason))"#,
+    );
+}
