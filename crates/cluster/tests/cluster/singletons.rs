@@ -264,3 +264,37 @@ async fn hidden_node_refuses_a_singleton() {
     let error = refused.await.unwrap_err().to_string();
     assert!(error.ends_with("remove .hidden()"), "{error}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_drains_takes_no_singleton_over() {
+    let fleet = Fleet::new();
+    let (a, _) = fleet.boot("a").await;
+    let (b, _) = fleet.boot("b").await;
+
+    // A running export keeps the shutdown of `b` away from its servers.
+    let (begun, mut calls) = tokio::sync::mpsc::unbounded_channel();
+    b.export("work", "wait", move |()| {
+        begun.send(()).unwrap();
+        std::future::pending::<()>()
+    });
+    b.export("work", "one", async |()| 1);
+    let scenario = async {
+        calls.recv().await;
+        let draining = b.clone();
+        tokio::spawn(async move { draining.shutdown(LIMIT * 4).await });
+        let one = || a.erpc::<Term>(b.name(), "work", "one", (), LIMIT);
+        while one().await.is_ok() {}
+
+        a.shutdown(LIMIT).await;
+        let (global, other) = (b.global(), b.process());
+        until(|| b.list().is_empty() && global.names().is_empty()).await;
+        let free = global.register(atom!("witness"), &other.pid()).await;
+        assert_eq!(free, Ok(()));
+    };
+    let running = b.erpc::<Term>(b.name(), "work", "wait", (), LIMIT * 4);
+    tokio::select! {
+        () = scenario => {}
+        ended = running => panic!("{ended:?}"),
+    }
+    assert_eq!(fleet.journal(), ["a starts", "a ends :shutdown"]);
+}

@@ -14,7 +14,6 @@ mod stopping;
 mod to;
 
 use std::fmt;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -51,8 +50,8 @@ pub(crate) struct Shared {
     cluster: OnceLock<Cluster>,
     /// How many topologies were joined.
     topologies: Mutex<usize>,
-    /// Whether the program has waited for the first round since the last `join`.
-    has_waited: AtomicBool,
+    /// Cancelled when the program has waited for the first round. Each `join` puts a new one here.
+    waited: Mutex<CancellationToken>,
     exports: exports::Exports,
     pub(crate) servers: Servers,
     pub(crate) pubsubs: PubSubs,
@@ -94,7 +93,7 @@ impl Node {
             options,
             cluster: OnceLock::new(),
             topologies: Mutex::default(),
-            has_waited: AtomicBool::new(false),
+            waited: Mutex::default(),
             exports: exports::Exports::default(),
             pubsubs: PubSubs::default(),
             given_up: watch::Sender::new(None),

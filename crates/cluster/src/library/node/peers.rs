@@ -1,9 +1,9 @@
 //! Finds and connects other nodes.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
 use trunkline_discovery::Env;
 use trunkline_node::{NodeEvents, NodeType, Target};
 use trunkline_proto::NodeName;
@@ -35,7 +35,7 @@ impl Node {
         }
         let cluster = self.shared.cluster.get_or_init(|| self.start_cluster());
         cluster.change(change).await;
-        self.shared.has_waited.store(false, Ordering::Relaxed);
+        *lock(&self.shared.waited) = CancellationToken::new();
         Ok(())
     }
 
@@ -47,7 +47,8 @@ impl Node {
     /// cluster goes on as soon as it has the list. After 5 s this logs a warning and returns, and
     /// the node keeps connecting. Further calls return at once, until the next `join`.
     pub async fn wait_for_first_round(&self) {
-        if self.shared.has_waited.load(Ordering::Relaxed) {
+        let waited = lock(&self.shared.waited).clone();
+        if waited.is_cancelled() {
             return;
         }
 
@@ -73,7 +74,7 @@ impl Node {
                 self.name()
             );
         }
-        self.shared.has_waited.store(true, Ordering::Relaxed);
+        waited.cancel();
     }
 
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).

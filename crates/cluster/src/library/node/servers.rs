@@ -50,18 +50,23 @@ impl Node {
     /// may run it calls this, after [`join`](Self::join). In Elixir it is `{:global, :name}`.
     ///
     /// It [waits for the first round](Self::wait_for_first_round), and returns when the name has an
-    /// owner on any node, or after 5 s. The server starts on the node that finds the name free.
+    /// owner on any node, or after 5 s. The server starts on the node that finds the name free, and
+    /// its `init` may still be running.
     ///
     /// | when | the server |
     /// |---|---|
     /// | its node stops | terminates, and then starts on another node, with a new state |
     /// | its node is lost | starts on another node as soon as that [link ends](crate::guide::operating#dead-hosts) |
     /// | it exits, or its `init` fails | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
-    /// | it ends normally under [`Restart::transient`] | starts no more on that node, but on another |
+    /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart |
+    /// | a node's source fails at its boot, and no peer has dialled it | also starts on that node, as in a split |
     ///
-    /// While it moves, calls fail with [`Error::NoProcess`] or [`Error::Exit`]. The name belongs to
-    /// a stand-in for the server, so [`Context::pid`](crate::Context::pid) is another pid.
+    /// While it moves, calls fail or time out.
+    ///
+    /// The name belongs to a stand-in, whose mailbox the server reads. So
+    /// [`Context::pid`](crate::Context::pid) is another pid, and a `max_mailbox` of the server's
+    /// process doesn't limit the requests by name.
     ///
     /// # Errors
     /// If the node is hidden, or the name is too long for an atom.

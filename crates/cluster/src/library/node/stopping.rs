@@ -48,7 +48,8 @@ impl Node {
     /// Stops the node in these steps. The result names what was cut short in the last one.
     ///
     /// 1. Takes the program's processes out of their `pg` groups, and stops discovery. The agents
-    ///    of visible peers learn that the stop is planned, and log no warning.
+    ///    of visible peers learn that the stop is planned, and log no warning. The node takes
+    ///    over no singleton from now on.
     /// 2. Refuses new calls of exports, and waits for the others, for at most half of `limit`.
     ///    Calls that still wait for a thread after a quarter of `limit` are refused too.
     /// 3. Terminates the servers, newest first. A server that still runs at half of the remaining
@@ -79,6 +80,8 @@ impl Node {
     }
 
     async fn stop_in_order(&self, begun: Instant, limit: Duration) -> Shutdown {
+        self.shared.servers.stopping.cancel();
+
         // PubSub's workers stay, so that subscribers get broadcasts to the end.
         let was_member = self.core().leave_groups(PHOENIX_PUBSUB);
         if let Some(cluster) = self.cluster() {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedMutexGuard, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use trunkline_etf::{Atom, Pid, term};
 use trunkline_node::{Message, Process};
 
@@ -20,6 +21,8 @@ pub(crate) struct Servers {
     pub(super) replier: Arc<Process>,
     /// Supervisors and unsupervised servers, oldest first.
     top_level: Mutex<Vec<Pid>>,
+    /// Cancelled when the shutdown begins, long before the servers stop.
+    pub(crate) stopping: CancellationToken,
 }
 
 impl Servers {
@@ -27,6 +30,7 @@ impl Servers {
         Self {
             replier: Arc::new(core.process()),
             top_level: Mutex::default(),
+            stopping: CancellationToken::new(),
         }
     }
 
@@ -43,7 +47,7 @@ impl Servers {
         Ok(pid)
     }
 
-    /// Has the node stop a process at its shutdown.
+    /// Adds a process that the node stops at its shutdown.
     pub(super) fn add_top_level(&self, core: &trunkline_node::Node, pid: Pid) {
         let mut pids = lock(&self.top_level);
         // Pruning only when the list is full keeps a start at constant amortized cost.
@@ -146,7 +150,8 @@ pub(super) async fn stop(stopper: &mut Process, server: &Pid, limit: Duration) {
     stop_through(stopper, server, server, limit).await;
 }
 
-/// As [`stop`], with the request behind the messages of `mailbox`, which the server reads.
+/// As [`stop`], but queues the request in `mailbox`, so that the server handles the earlier
+/// requests there first.
 pub(super) async fn stop_through(
     stopper: &mut Process,
     mailbox: &Pid,

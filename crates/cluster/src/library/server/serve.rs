@@ -78,7 +78,7 @@ impl<S: GenServer> Running<S> {
             return own.await;
         };
 
-        // Messages that were forwarded would no longer count towards `max_mailboxes`.
+        // The stand-in forwards nothing, because only its own mailbox counts towards `max_mailboxes`.
         tokio::select! {
             message = own => message,
             Some(message) = stand_in.recv_matching(wanted) => Some(message),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
+use tokio_util::sync::CancellationToken;
 use trunkline_etf::{Pid, Term, term};
 use trunkline_node::global::{Global, GlobalError};
 use trunkline_node::{Message, Process};
@@ -36,6 +37,7 @@ impl Servers {
                 new: Box::new(new),
                 new_process: Box::new(new_process),
                 replier: Arc::clone(&self.replier),
+                stopping: self.stopping.clone(),
                 restarts,
                 stop_limit,
             };
@@ -56,6 +58,8 @@ struct Supervisor<S> {
     /// The supervisor holds no node, so that dropping the last clone still stops it.
     new_process: Box<dyn Fn() -> Option<Process> + Send>,
     replier: Arc<Process>,
+    /// A node that took the name while it stops would make the server move twice.
+    stopping: CancellationToken,
     restarts: Restarts,
     stop_limit: Duration,
 }
@@ -73,7 +77,7 @@ impl<S: GenServer> Supervisor<S> {
         // Until the names of the peers have arrived, the name only looks free.
         let synced = tokio::select! {
             synced = self.global.sync() => synced,
-            () = stop_request(&mut self.process) => return,
+            () = self.stopping.cancelled() => return,
         };
         if let Err(why @ GlobalError::NotSynced(_)) = synced {
             tracing::warn!("a singleton may start twice: {why} · {}", self.name);
@@ -82,8 +86,9 @@ impl<S: GenServer> Supervisor<S> {
         while let Some(stand_in) = (self.new_process)() {
             let pid = stand_in.pid();
             let claimed = tokio::select! {
+                biased;
+                () = self.stopping.cancelled() => return,
                 claimed = claim(&self.global, &self.name, &pid) => claimed,
-                () = stop_request(&mut self.process) => return,
             };
 
             let end = match claimed {
@@ -136,33 +141,36 @@ impl<S: GenServer> Supervisor<S> {
 
     /// Returns when the server has ended.
     async fn watch(&mut self, server: &Pid, stand_in: &Pid) -> End {
+        let (process, limit) = (&mut self.process, self.stop_limit);
         let is_lost = |owner: Option<&Pid>| owner != Some(stand_in);
-        loop {
-            let message = tokio::select! {
-                biased;
-                lost = self.global.wait_for_owner(&self.name, is_lost) => {
-                    if lost.is_ok() {
-                        tracing::info!("a singleton has lost its name and stops on this node · {}", self.name);
-                    }
-                    lifecycle::stop(&mut self.process, server, self.stop_limit).await;
-                    return End::LostName;
-                }
-                message = self.process.recv() => message,
-            };
+        let lost = tokio::select! {
+            biased;
+            lost = self.global.wait_for_owner(&self.name, is_lost) => lost,
+            end = exit_or_stop(process, server, stand_in, limit) => return end,
+        };
 
-            match message {
-                Some(Message::Exit { from, reason }) if from == *server => {
-                    return End::Exited(reason);
-                }
-                Some(message) if !is_stop_request(&message) => {}
-                _ => {
-                    let limit = self.stop_limit;
-                    lifecycle::stop_through(&mut self.process, stand_in, server, limit).await;
-                    return End::NodeStops;
-                }
-            }
+        if lost.is_ok() {
+            tracing::info!(
+                "a singleton has lost its name and stops on this node · {}",
+                self.name
+            );
+        }
+        lifecycle::stop(process, server, limit).await;
+        End::LostName
+    }
+}
+
+/// Waits for the server's exit, or stops it at the request of the node's shutdown.
+async fn exit_or_stop(process: &mut Process, server: &Pid, stand_in: &Pid, limit: Duration) -> End {
+    loop {
+        match process.recv().await {
+            Some(Message::Exit { from, reason }) if from == *server => return End::Exited(reason),
+            Some(message) if !is_stop_request(&message) => {}
+            _ => break,
         }
     }
+    lifecycle::stop_through(process, stand_in, server, limit).await;
+    End::NodeStops
 }
 
 /// Returns when `pid` has the name.
@@ -174,11 +182,6 @@ async fn claim(global: &Global, name: &Term, pid: &Pid) -> Result<(), GlobalErro
             result => return result,
         }
     }
-}
-
-/// Drops other messages, such as the exits of earlier servers.
-async fn stop_request(process: &mut Process) {
-    while process.recv().await.is_some_and(|it| !is_stop_request(&it)) {}
 }
 
 fn is_stop_request(message: &Message) -> bool {
