@@ -158,6 +158,16 @@ impl Reason {
     const fn is_kept_out(&self) -> bool {
         matches!(self, Self::DiffersFromHere { detail } if starts_with(detail.as_bytes(), KEPT_OUT.as_bytes()))
     }
+
+    /// The peer accepts the agent's handshake, but the attached Rust node has not dialled it.
+    pub fn not_dialled() -> Self {
+        let detail = NOT_DIALLED.into();
+        Self::DiffersFromHere { detail }
+    }
+
+    const fn is_not_dialled(&self) -> bool {
+        matches!(self, Self::DiffersFromHere { detail } if starts_with(detail.as_bytes(), NOT_DIALLED.as_bytes()))
+    }
 }
 
 /// The one of slices is not `const`.
@@ -173,6 +183,7 @@ const fn starts_with(mut text: &[u8], mut prefix: &[u8]) -> bool {
 
 const DUPLICATE: &str = "two nodes have the name ";
 const KEPT_OUT: &str = "this node is alone, gets no broadcasts and runs its own singletons: ";
+const NOT_DIALLED: &str = "the peer accepts connections, but this Rust node has made none, and an agent can't make it dial";
 
 impl Reason {
     /// The stable code, as in `ping --json`.
@@ -233,6 +244,9 @@ impl Reason {
             }
             _ if self.is_kept_out() => {
                 "repair that pair's connection, and this node joins by itself; trunkline status names the fix"
+            }
+            _ if self.is_not_dialled() => {
+                "call join in the service, with a topology that lists the peer; if it does, look at the service's log"
             }
             Self::BadName { .. } => "write it as name@host",
             Self::NameForm {
@@ -356,7 +370,7 @@ impl fmt::Display for Reason {
             Self::CookieMismatch => f.write_str("the cookies differ"),
             Self::Timeout { step } => write!(f, "no answer in time ({step})"),
             Self::Closed { step } => write!(f, "the other end closed the connection ({step})"),
-            Self::DiffersFromHere { detail } if self.is_kept_out() => f.write_str(detail),
+            Self::DiffersFromHere { detail } if self.is_kept_out() || self.is_not_dialled() => f.write_str(detail),
             Self::DiffersFromHere { detail } => {
                 write!(
                     f,

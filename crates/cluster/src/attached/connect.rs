@@ -214,7 +214,7 @@ fn reached_handshake(seen: &Probe) -> bool {
 
 /// OTP dials the address in a name, whatever a source says, so that address is probed. Without EPMD
 /// all nodes listen on one port.
-fn to_target(dial: Dial, probing: &Probing) -> Target {
+pub(super) fn to_target(dial: Dial, probing: &Probing) -> Target {
     Target {
         address: dial.node.ip().or(dial.address),
         name: dial.node,

@@ -31,6 +31,7 @@ pub(super) struct LinkChanges<'a> {
     /// restarted node causes no second report.
     pub(super) reading: &'a AtomicBool,
     pub(super) suspects: &'a Suspects,
+    pub(super) is_rust: bool,
 }
 
 /// A watcher that has subscribed.
@@ -45,6 +46,8 @@ pub(super) struct Watcher {
 pub(super) enum Refused {
     /// The connection is gone, and the request with it.
     Disconnected,
+    /// A Rust node runs no Erlang code.
+    RustNode,
     /// The node starts no process for us, with its reason.
     NotStarted(String),
     /// The watcher ended before it had subscribed, with the reason.
@@ -87,6 +90,10 @@ impl LinkChanges<'_> {
     }
 
     async fn start_now(&self) -> Result<Watcher, Refused> {
+        if self.is_rust {
+            return Err(Refused::RustNode);
+        }
+
         let mut process = self.node.process();
         process.trap_exit(true);
         let (module, function, args) = watcher::program(&process.pid());
@@ -276,6 +283,9 @@ impl Refused {
             Self::Broke(why) if why == "undef" => {
                 "keep stdlib's erl_eval in the release, so that the node reports each change at once"
             }
+            Self::RustNode => {
+                "no action needed if the service calls join: it dials its peers itself"
+            }
             Self::Ended(_) => "find out what kills processes on that node",
             _ => "retrying every 30 s",
         }
@@ -286,6 +296,7 @@ impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Disconnected => f.write_str("the connection is gone"),
+            Self::RustNode => f.write_str("it is a Rust node"),
             Self::NotStarted(why) => write!(f, "the node refused to start it ({why})"),
             Self::Broke(why) => write!(f, "erl_eval:exprs/2 returned {why}"),
             Self::Silent => write!(f, "it did not start within {START_LIMIT:?}"),

@@ -21,6 +21,7 @@ pub(super) struct LocalNode {
     /// Whether the node was started with `-name` and its host has no dot.
     lacks_dot: bool,
     pub(super) has_epmd_module: bool,
+    pub(super) is_rust: bool,
 }
 
 impl LocalNode {
@@ -29,6 +30,7 @@ impl LocalNode {
         beam: &Beam,
         target: Target,
         probing: &ProbeConfig,
+        is_rust: bool,
     ) -> Result<Self, MemberError> {
         let ask = async |function| match beam.ask("net_kernel", function, vec![]).await {
             Err(MemberError::Failed(_)) => Ok(Term::nil()),
@@ -47,6 +49,7 @@ impl LocalNode {
             lacks_dot: target.name.form() == NameForm::Short
                 && domain.is_some_and(|it| it.is_atom("longnames")),
             has_epmd_module: module.as_atom().is_some_and(|it| *it != "erl_epmd"),
+            is_rust,
             target,
         })
     }

@@ -1,7 +1,8 @@
 //! Controls a BEAM node that we did not start, through erpc over one hidden connection.
 //!
 //! No module of ours is loaded into it. We connect under a fixed name, run one watcher process
-//! there (`watcher.rs`), and attach again whenever the connection is lost.
+//! there (`watcher.rs`), and attach again whenever the connection is lost. Beside a Rust
+//! node the agent only observes (`rust_service.rs`).
 
 mod config;
 mod connect;
@@ -14,6 +15,7 @@ mod other_agent;
 mod relay;
 mod resolver;
 mod retries;
+mod rust_service;
 mod sampler;
 mod session;
 mod watcher;
@@ -213,6 +215,10 @@ impl Member for Attached {
                 let Ok(session) = self.session() else {
                     return detached().into();
                 };
+                if session.local.is_rust {
+                    return Box::pin(rust_service::await_dial(&session, target)).await;
+                }
+
                 let attempt = connect::connect(&session, target.clone(), proof).await;
                 // Either the peer refused our cookie, or it took ours and refused the node's.
                 let may_be_cookie = matches!(
@@ -259,7 +265,11 @@ impl Member for Attached {
 
     fn leave(&self) -> BoxFuture<'_, Result<(), MemberError>> {
         async move {
-            let beam = self.session()?.beam;
+            let Session { beam, local, .. } = self.session()?;
+            if local.is_rust {
+                return Err(MemberError::Failed(rust_service::CANNOT_LEAVE.to_owned()));
+            }
+
             databases::release(&beam, &beam.name).await?;
             // The driver drops this future when the node is listed again.
             beam.global_disconnect(|| std::future::ready(false)).await

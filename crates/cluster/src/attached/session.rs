@@ -241,17 +241,13 @@ impl Keeper {
             step: Step::Connect,
         };
 
-        let Ok(probing) = self.follow(&beam).await else {
-            return ended;
-        };
-        let Ok(local) = LocalNode::read(&beam, self.target.clone(), &self.probing).await else {
-            return ended;
-        };
-
-        let suspects = Arc::<Suspects>::default();
-        let programs = match Programs::parsed_by(node, &beam.name).await {
+        let programs = Programs::parsed_by(node, &beam.name).await;
+        let is_rust = matches!(programs, Err(MemberError::Failed(_))) && beam.is_rust().await;
+        let programs = match programs {
             Ok(programs) => Some(programs),
             Err(MemberError::Detached) => return ended,
+            // The service tests the paths in its own joins.
+            Err(MemberError::Failed(_)) if is_rust => None,
             Err(MemberError::Failed(why)) => {
                 let cure = "keep stdlib's erl_scan and erl_parse in the release";
                 let text = format!(
@@ -263,6 +259,15 @@ impl Keeper {
             }
         };
 
+        let Ok(probing) = self.follow(&beam, is_rust).await else {
+            return ended;
+        };
+        let local = LocalNode::read(&beam, self.target.clone(), &self.probing, is_rust);
+        let Ok(local) = local.await else {
+            return ended;
+        };
+
+        let suspects = Arc::<Suspects>::default();
         let two_cookies = Arc::new(TwoCookies::new(beam.clone(), Arc::clone(&self.cookie)));
         let Ok(joiner) = self.joiner(&beam, programs, &two_cookies).await else {
             return ended;
@@ -277,6 +282,7 @@ impl Keeper {
             board: &self.board,
             reading: &self.reading,
             suspects: &suspects,
+            is_rust,
         };
         let watcher = changes.start().await;
         if matches!(watcher, Err(Refused::Disconnected)) {
@@ -380,8 +386,12 @@ impl Keeper {
     }
 
     /// Configures probes for the address family that the node dials, and for the port where it
-    /// looks for peers.
-    async fn follow(&self, beam: &Beam) -> Result<ProbeConfig, MemberError> {
+    /// looks for peers. A Rust node reports neither, and dials both families by default.
+    async fn follow(&self, beam: &Beam, is_rust: bool) -> Result<ProbeConfig, MemberError> {
+        if is_rust {
+            return Ok(self.probing.clone());
+        }
+
         let family = match beam.uses_ipv6().await {
             Ok(true) => Some(Family::V6),
             Ok(false) => Some(Family::V4),

@@ -1,6 +1,7 @@
 //! A cluster around a simulated member.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod beside_rust;
 mod calls;
 mod elixir_types;
 mod exports;

@@ -15,7 +15,7 @@ pub(crate) fn check(answered: SocketAddr, addresses: &[IpAddr]) -> Finding {
     if addresses.iter().any(|ip| Family::of(*ip) != family) {
         FAMILY.ok(format!("{family}; its host has addresses of both families"))
     } else if family == Family::V6 {
-        FAMILY.ok("IPv6, so its peers need -proto_dist inet6_tcp or inet6_tls")
+        FAMILY.ok("IPv6, so BEAM nodes that dial it need -proto_dist inet6_tcp or inet6_tls")
     } else {
         FAMILY.ok(family)
     }

@@ -277,6 +277,10 @@ impl TwoCookies {
         match KEEP.run(route, &variables).await {
             Err(RpcError::Timeout | RpcError::Disconnected) => return,
             Ok(started) if started.is_atom("true") => {}
+            _ if self.beam.is_rust().await => self.cookie.say(MemberEvent::Note(format!(
+                "the node can't take the old cookie for its peers: a Rust node has only one · {} · restart all nodes with the new cookie",
+                self.beam.name
+            ))),
             // The error may contain the cookie.
             _ => self.cookie.say(MemberEvent::Note(format!(
                 "the node can't take the old cookie for its peers · {} · keep stdlib's erl_eval, erl_scan and erl_parse in the release",
