@@ -10,17 +10,18 @@ use tokio::time::timeout;
 use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::build_cx;
 use trunkline_agent::socket::LocalAgent;
-use trunkline_agent::status::{AgentStatus, TopologyStatus};
+use trunkline_agent::status::{AgentStatus, ReasonStatus, TopologyStatus};
 use trunkline_discovery::platform::{StrategyChoice, default_strategy};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, Quota};
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::bridge;
 use trunkline_reconcile::evidence::Answer;
 
 use super::broken_paths;
 use super::family::FAMILY;
 use super::name::NAME;
+use super::paths::PATHS;
 use crate::console::failure::Failure;
 use crate::console::output::{counted, list};
 use crate::context::Context;
@@ -254,7 +255,7 @@ impl Sources {
                     self.findings.push(finding);
                 }
                 // The cause is in the agent's node, so a dial from here doesn't meet it.
-                Some(why) if of_local_node(&why.code).is_some() => {
+                Some(why) if of_local_node(why).is_some() => {
                     let (_, peers) = misnamed.entry(&why.text).or_insert((why, Vec::new()));
                     peers.push(&peer.node);
                 }
@@ -272,8 +273,7 @@ impl Sources {
                 list(peers),
                 why.text
             );
-            let finding =
-                of_local_node(&why.code).map(|(check, code)| check.fail(code, text, &why.cure));
+            let finding = of_local_node(why).map(|(check, code)| check.fail(code, text, &why.cure));
             self.findings.extend(finding);
         }
 
@@ -337,15 +337,19 @@ fn asks_dns(strategy: &str) -> bool {
     matches!(strategy, "dns" | "kubernetes_dns")
 }
 
-/// The check and the code for a reason that depends on the name or the flags of the node that
-/// dials.
-fn of_local_node(code: &str) -> Option<(Check, &'static str)> {
+/// The check and the code for a reason that depends on the name, the flags or the kind of the node
+/// that dials.
+fn of_local_node(why: &ReasonStatus) -> Option<(Check, &'static str)> {
+    if why.cure == Reason::not_dialled().cure() {
+        return Some((PATHS, "path_missing"));
+    }
+
     let known = [
         (NAME, "name_form"),
         (NAME, "duplicate_name"),
         (FAMILY, "family_mismatch"),
     ];
-    known.into_iter().find(|(_, known)| *known == code)
+    known.into_iter().find(|(_, known)| *known == why.code)
 }
 
 /// The first answer of a source, and its quota after that. The source registers nothing.
