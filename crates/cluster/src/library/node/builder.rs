@@ -13,6 +13,7 @@ use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::conn::Sending;
 use trunkline_proto::{Cookie, NodeName};
 
+use super::platform_name::PlatformName;
 use super::port_mapper::{self, PortMapper};
 use super::{Node, Options};
 use crate::Error;
@@ -46,8 +47,14 @@ pub trait HasCookie {}
 impl HasCookie for Cookie {}
 
 #[derive(Clone, Debug)]
+pub(super) enum Name {
+    Given(String),
+    Platform(PlatformName),
+}
+
+#[derive(Clone, Debug)]
 struct Settings {
-    name: String,
+    name: Name,
     cookie: Result<Cookie, String>,
     hidden: bool,
     strict: bool,
@@ -72,6 +79,10 @@ struct Settings {
 
 impl NodeBuilder {
     pub(super) fn new(name: String) -> Self {
+        Self::named(Name::Given(name))
+    }
+
+    pub(super) fn named(name: Name) -> Self {
         let settings = Settings {
             name,
             cookie: Err("it is not set".to_owned()),
@@ -261,7 +272,7 @@ impl<C> NodeBuilder<C> {
     ///
     /// # Errors
     /// If the name, the cookie or [`dead_after`](Self::dead_after) is not valid, or the name or the
-    /// port is taken.
+    /// port is taken. After [`Node::from_env`], also if the platform gives no name.
     // The box keeps the bound out of the future's type, so a missing cookie is reported once.
     pub fn start(self) -> Pin<Box<dyn Future<Output = Result<Node, Error>> + Send>>
     where
@@ -273,10 +284,12 @@ impl<C> NodeBuilder<C> {
 
 impl Settings {
     async fn start(self) -> Result<Node, Error> {
-        let name: NodeName = self
-            .name
-            .parse()
-            .map_err(|why| Error::Invalid(format!("{:?} is not a node name: {why}", self.name)))?;
+        let name: NodeName = match &self.name {
+            Name::Given(text) => text
+                .parse()
+                .map_err(|why| Error::Invalid(format!("{text:?} is not a node name: {why}")))?,
+            Name::Platform(platform) => platform.find().await?,
+        };
         let cookie = self
             .cookie
             .map_err(|why| Error::Invalid(format!("the cookie is not valid: {why}")))?;

@@ -7,6 +7,7 @@ mod calls;
 mod exports;
 mod from_env;
 mod peers;
+mod platform_name;
 mod port_mapper;
 mod server_ref;
 mod servers;

@@ -1,0 +1,70 @@
+//! The name that Fly or a Droplet gives a node without `RELEASE_NODE`.
+//!
+//! The address family needs no setting. A node listens on both and dials both, and the strategies
+//! take theirs from the address in its name.
+
+use trunkline_discovery::platform::{self, Env, Platform, PlatformError, fly};
+use trunkline_proto::NodeName;
+
+use crate::Error;
+
+/// A platform that can name this node.
+#[derive(Clone, Debug)]
+pub(super) enum PlatformName {
+    Fly(Env),
+    #[cfg(feature = "digitalocean")]
+    Droplet(Env, Box<platform::NameOptions>),
+}
+
+impl PlatformName {
+    /// The platform of this host, if it names nodes. Sends no request.
+    pub(super) fn detect(env: &Env) -> Result<Option<Self>, String> {
+        // A laptop may have DigitalOcean's token too, and must not ask for a Droplet's metadata.
+        let detected = platform::detect(env).filter(|it| !it.is_guess());
+        match detected.map(|it| it.platform) {
+            Some(Platform::Fly) => Ok(Some(Self::Fly(env.clone()))),
+            #[cfg(feature = "digitalocean")]
+            Some(Platform::Droplet) => {
+                let options = platform::NameOptions {
+                    // It may hold white space, which counts as not set.
+                    ignore_release_node: true,
+                    ..Default::default()
+                };
+                Ok(Some(Self::Droplet(env.clone(), Box::new(options))))
+            }
+            #[cfg(not(feature = "digitalocean"))]
+            Some(Platform::Droplet) => Err(format!(
+                "RELEASE_NODE is not set, and this program was built without the feature that names \
+                 a Droplet · add \"digitalocean\" to the features of trunkline in Cargo.toml, or {FIX}"
+            )),
+            _ => Ok(None),
+        }
+    }
+
+    /// The name that `trunkline env` gives here without a configuration.
+    #[cfg_attr(
+        not(feature = "digitalocean"),
+        expect(clippy::unused_async, reason = "only a Droplet sends a request")
+    )]
+    pub(super) async fn find(&self) -> Result<NodeName, Error> {
+        let found = match self {
+            // What `platform::name` calls on Fly. That function needs an HTTP client.
+            Self::Fly(env) => fly::node_name(env, None),
+            #[cfg(feature = "digitalocean")]
+            Self::Droplet(env, options) => platform::name(env, options).await.map(|it| it.node),
+        };
+        found.map_err(|why| Error::Invalid(explain(&why)))
+    }
+}
+
+/// Shows no variable's value, and none of the command's flags that `PlatformError::cure` names.
+fn explain(why: &PlatformError) -> String {
+    let what = match why {
+        PlatformError::Missing { variable, .. } => format!("{variable} is not set"),
+        PlatformError::NoIp { variable, .. } => format!("{variable} is not an IP address"),
+        _ => format!("{why} · {}", why.place()),
+    };
+    format!("cannot name this node: {what} · {FIX}")
+}
+
+const FIX: &str = "set RELEASE_NODE to a name like rust@10.0.0.5";
