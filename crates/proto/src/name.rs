@@ -8,7 +8,9 @@ use core::fmt;
 use core::net::IpAddr;
 use core::str::FromStr;
 
+use serde_core::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use thiserror::Error;
+use trunkline_etf::Atom;
 
 /// The longest atom in characters. A node name is an atom.
 const MAX_CHARS: usize = 255;
@@ -132,6 +134,22 @@ impl AsRef<str> for NodeName {
     }
 }
 
+/// An atom in a term, and a string in other formats.
+impl Serialize for NodeName {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let atom = Atom::new(self.as_str()).map_err(ser::Error::custom)?;
+        atom.serialize(serializer)
+    }
+}
+
+/// From an atom or a binary in a term, and from a string in other formats.
+impl<'de> Deserialize<'de> for NodeName {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(deserializer)?.parse::<Self>();
+        name.map_err(|why| de::Error::custom(format_args!("not a node name: {why}")))
+    }
+}
+
 /// Short (`-sname`) or long (`-name`) names. Nodes with different forms refuse each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NameForm {
@@ -223,7 +241,34 @@ pub enum NameError {
 
 #[cfg(test)]
 mod tests {
+    use trunkline_etf::{Term, from_term, to_term};
+
     use super::*;
+
+    #[test]
+    fn name_is_a_string_in_json_and_an_atom_in_a_term() {
+        // The longest name has more bytes than an atom has characters.
+        for text in ["app@fdaa::1", &format!("a@{}", "ü".repeat(253))] {
+            let name: NodeName = text.parse().unwrap();
+            let json = serde_json::to_string(&name).unwrap();
+            assert_eq!(json, format!("\"{text}\""));
+            assert_eq!(serde_json::from_str::<NodeName>(&json).unwrap(), name);
+
+            let term = to_term(&name).unwrap();
+            assert_eq!(term, Term::from(Atom::new(text).unwrap()));
+            assert_eq!(from_term::<NodeName>(&term).unwrap(), name);
+            assert_eq!(from_term::<NodeName>(&Term::from(text)).unwrap(), name);
+        }
+    }
+
+    #[test]
+    fn invalid_name_is_not_deserialized() {
+        let error = from_term::<NodeName>(&Term::atom("app")).unwrap_err();
+        assert!(
+            error.to_string().contains("not a node name: the @"),
+            "{error}"
+        );
+    }
 
     #[test]
     fn canonical_addresses() {
