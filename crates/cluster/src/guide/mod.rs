@@ -54,6 +54,10 @@ pub mod operating {
     #![doc = include_str!("operating.md")]
 }
 
+pub mod testing {
+    #![doc = include_str!("testing.md")]
+}
+
 pub mod libraries {
     //! [rem]: crate::NodeBuilder::hidden
     //!
