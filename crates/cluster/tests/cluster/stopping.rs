@@ -135,3 +135,24 @@ async fn shutdown_limit_gives_longer_calls_time() {
         );
     }
 }
+
+#[tokio::test]
+async fn run_until_serves_while_its_work_runs_and_then_stops_the_node() {
+    let node = alone().await;
+    let server = node.start_server("slow", Slow).await.unwrap();
+    let work = async { assert_eq!(node.call::<u64>(&server, 0, LIMIT).await.unwrap(), 0) };
+    node.run_until(work).await.unwrap();
+    assert!(!node.core().is_alive(&server));
+}
+
+#[tokio::test]
+async fn run_until_fails_without_waiting_for_its_work() {
+    let node = alone().await;
+    let restart = Restart::permanent().max_restarts(0, LIMIT);
+    node.supervise("slow", restart, || Slow).await.unwrap();
+    let stop = term!({system, {(node.process().pid()), stop}, {terminate, normal}});
+    node.send(atom!("slow"), stop).await.unwrap();
+
+    let ended = timeout(LIMIT, node.run_until(pending())).await.unwrap();
+    assert!(matches!(ended, Err(Error::TooManyRestarts(_))), "{ended:?}");
+}

@@ -17,18 +17,29 @@ impl Node {
     /// [`shutdown`](Self::shutdown) by another task. Then shuts down within about 10 s, or the
     /// builder's [`shutdown_limit`](crate::NodeBuilder::shutdown_limit).
     ///
-    /// This is the last line of most programs. One that handles signals itself calls `shutdown`.
+    /// This is the last line of most programs. One that handles signals itself calls
+    /// [`run_until`](Self::run_until).
     ///
     /// # Errors
     /// [`Error::TooManyRestarts`] if a supervisor gives up. That stops the node too, as it stops an
     /// Elixir release. [`Error::Global`] if `global_name_server` is killed, which halts OTP too.
     pub async fn run(&self) -> Result<(), Error> {
+        self.run_until(stop_signal()).await
+    }
+
+    /// As [`run`](Self::run), but the node stops when `work` has ended, and not at a signal. So an
+    /// HTTP server can finish its requests first: see [the guide](crate::guide::services).
+    ///
+    /// If the node stops for another reason, `work` is dropped.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub async fn run_until(&self, work: impl Future<Output = ()>) -> Result<(), Error> {
         let mut given_up = self.shared.given_up.subscribe();
         let mut failure = None;
         tokio::select! {
             Some(error) = self.global_failure() => failure = Some(error),
-            Ok(()) = tokio::signal::ctrl_c() => {}
-            Some(()) = sigterm() => {}
+            () = work => {}
             Some(()) = self.stop_request() => {}
             () = self.shared.stopped.cancelled() => {}
             _ = given_up.wait_for(Option::is_some) => {}
@@ -139,6 +150,15 @@ impl Node {
 /// would not know whether a call ran that met a closed connection. This is a round trip between
 /// continents.
 const LINGER: Duration = Duration::from_millis(250);
+
+/// Never returns if the program can't listen for signals.
+async fn stop_signal() {
+    tokio::select! {
+        Ok(()) = tokio::signal::ctrl_c() => {}
+        Some(()) = sigterm() => {}
+        else => std::future::pending().await,
+    }
+}
 
 #[cfg(unix)]
 async fn sigterm() -> Option<()> {
