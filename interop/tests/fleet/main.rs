@@ -26,5 +26,6 @@ mod one_cause;
 mod planned;
 mod reliability;
 mod replaced;
+mod rust_service;
 mod short_list;
 mod trials;

@@ -25,6 +25,15 @@
 //!
 #![doc = include_str!("rust.md")]
 
+pub mod services {
+    //! [dead hosts]: super::operating#dead-hosts
+    //! [guide]: super
+    //! [operating]: super::operating
+    //! [testing]: super::testing
+    //!
+    #![doc = include_str!("rust-services.md")]
+}
+
 pub mod elixir_types {
     //! [terms]: super::terms
     //!

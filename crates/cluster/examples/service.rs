@@ -1,0 +1,81 @@
+//! An HTTP service on Fly.io or on Droplets, with one counter for the whole cluster and a broadcast
+//! to all nodes. `docs/guides/rust-services.md` deploys it.
+
+use std::{env, time::Duration};
+
+use anyhow::{Context as _, Result};
+use axum::routing::{get, post};
+use axum::{Json, Router, extract::State, http::StatusCode};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use trunkline::{Context, Error, GenServer, Node, Reply, Restart, ServerRef, Topology};
+
+const PUBSUB: &str = "Service.PubSub";
+const LIMIT: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+struct Counter(u64);
+
+impl GenServer for Counter {
+    type Call = u64;
+    type Cast = ();
+
+    async fn call(&mut self, add: u64, _: &mut Context) -> Reply {
+        self.0 += add;
+        self.0.into()
+    }
+}
+
+type App = State<(Node, ServerRef<Counter>)>;
+
+async fn visit(State((node, counter)): App, name: String) -> Result<Json<u64>, StatusCode> {
+    let unavailable = |_: Error| StatusCode::SERVICE_UNAVAILABLE; // as while the counter moves
+    let count: u64 = counter.call(1, LIMIT).await.map_err(unavailable)?;
+    let sent = node.broadcast(PUBSUB, "visits", (name, count));
+    sent.await.map_err(unavailable)?;
+    Ok(Json(count))
+}
+
+fn topology() -> Result<Topology> {
+    if env::var_os("FLY_APP_NAME").is_some() {
+        return Ok(Topology::new("fly").option("node_basename", "learn"));
+    }
+    let token = env::var("DIGITALOCEAN_TOKEN").context("DIGITALOCEAN_TOKEN is not set")?;
+    let droplets = Topology::new("digitalocean").option("tag_name", "web");
+    Ok(droplets.option("token", token))
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    tracing_subscriber::fmt().init();
+    let mut sigterm = signal(SignalKind::terminate())?;
+    let mut sigint = signal(SignalKind::interrupt())?;
+    let node = Node::from_env()?.strict().port(9100).start().await?;
+
+    // Subscribe before the join, so that no peer's broadcast is missed.
+    let mut visits = node.subscribe::<(String, u64)>(PUBSUB, "visits").await?;
+    tokio::spawn(async move {
+        while let Some(visit) = visits.next().await {
+            if let Ok((name, count)) = visit {
+                tracing::info!("{name:?} is visitor {count}");
+            }
+        }
+    });
+
+    // `singleton` waits for the peers, so the port opens when the node is in the cluster.
+    node.join(topology()?).await?;
+    let counter = node.singleton("counter", Restart::default(), Counter::default);
+    let peers = async |State((node, _)): App| Json(node.list());
+    let app = Router::new()
+        .route("/visits", post(visit))
+        .route("/peers", get(peers))
+        .with_state((node.clone(), counter.await?));
+
+    // At a signal the HTTP server finishes its requests, and then the node stops.
+    let http = axum::serve(TcpListener::bind("[::]:8080").await?, app);
+    let http = http.with_graceful_shutdown(async move {
+        tokio::select! { _ = sigterm.recv() => {}, _ = sigint.recv() => {} }
+    });
+    let http = async { http.await.expect("axum's server returns no error") };
+    Ok(node.run_until(http).await?)
+}
