@@ -8,6 +8,7 @@ use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trunkline_etf::atom;
+use trunkline_node::global::Global;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Message, Node, NodeEvent, NodeEvents, NodeType, Process, Target};
 use trunkline_proto::{NodeName, Reason};
@@ -18,7 +19,7 @@ use crate::beam::membership;
 use crate::beam::membership::is_stopping;
 use crate::joining::{Greeter, JoinTask, Joining, Local, Native, Programs, Seen, Steps, Turn};
 use crate::member::dropped;
-use crate::member::notice::{Detail, Notice, send_from};
+use crate::member::notice::{Detail, Notice, Word, send_from};
 use crate::member::{Board, Joins, Member, MemberError, MemberEvent, MemberEvents};
 use crate::remote::hidden_nodes::HiddenNodes;
 
@@ -67,6 +68,7 @@ impl RustNode {
         let forward = forward(
             agent,
             links,
+            member.is_visible().then(|| member.node.global()),
             member.joining.clone(),
             Arc::clone(&member.board),
             events,
@@ -187,13 +189,20 @@ impl RustNode {
 async fn forward(
     mut agent: Process,
     mut links: NodeEvents,
+    global: Option<Global>,
     joining: Option<Joining>,
     board: Arc<Board>,
     events: mpsc::UnboundedSender<MemberEvent>,
 ) {
     let pass_on = |message| {
         let Message::Term(term) = message else { return };
-        let notice = Notice::parse(&term).map(MemberEvent::Notice);
+        let notice = Notice::parse(&term);
+        if let (Some(notice), Some(global)) = (&notice, &global)
+            && notice.word == Word::Stopping
+        {
+            global.expect_stop(&notice.from);
+        }
+        let notice = notice.map(MemberEvent::Notice);
         let event = notice.or_else(|| dropped::event(&term));
         event.map(|event| events.send(event));
     };

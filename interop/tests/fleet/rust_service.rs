@@ -67,11 +67,9 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
         assert_eq!(service.starts(), starts, "{}", service.logs());
     }
     let logs = service.logs();
-    assert!(!logs.contains("lost its name"), "{logs}");
-    // As in OTP, `global` warns if a peer's report of a stopped node overtakes that link's end.
-    let lines = logs.lines().filter(|it| !it.contains("global disconnects"));
-    let mut warnings = lines.filter(|it| it.contains(" WARN ") || it.contains(" ERROR "));
-    assert_eq!(warnings.next(), None, "{logs}");
+    for unwanted in ["lost its name", " WARN ", " ERROR "] {
+        assert!(!logs.contains(unwanted), "{unwanted}:\n{logs}");
+    }
 
     let mut starts = service.starts();
     service.delete(service.owner);

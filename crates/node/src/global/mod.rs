@@ -150,6 +150,15 @@ impl Global {
         self.server()?.wait(look).await
     }
 
+    /// Notes that a peer has announced its stop, so that its loss causes no warning. For the crate
+    /// `trunkline`, and no part of the stable API.
+    #[doc(hidden)]
+    pub fn expect_stop(&self, node: &NodeName) {
+        if let (Ok(server), Ok(node)) = (self.server(), Atom::new(node.as_str())) {
+            server.update(|state| state.expect_stop(node));
+        }
+    }
+
     /// All names, sorted: `global:registered_names/0`.
     pub fn names(&self) -> Vec<Term> {
         let all = |state: &mut State| state.table.entries().map(|it| it.name.clone()).collect();

@@ -10,6 +10,9 @@ use super::state::{Effect, Peer, State};
 /// The reports about the last 65,536 pairs of nodes are remembered.
 const MAX_REPORTS: usize = 1 << 16;
 
+/// At most 1,024 announced stops are remembered. Many nodes never come back under the same name.
+const MAX_STOPPING: usize = 1024;
+
 /// Every node forwards a report to all others, so each report arrives many times.
 pub(super) struct Losses {
     incarnation: u64,
@@ -55,6 +58,13 @@ impl State {
             Some(Peer::Leaving) => false,
             None => self.known.contains_key(node),
         }
+    }
+
+    pub(super) fn expect_stop(&mut self, node: Atom) {
+        if self.stopping.len() >= MAX_STOPPING {
+            self.stopping.clear();
+        }
+        self.stopping.insert(node);
     }
 
     pub(super) fn report_loss(&mut self, node: &Atom) {

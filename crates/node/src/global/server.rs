@@ -24,6 +24,10 @@ const PASSIVE_CONNECT: Duration = Duration::from_secs(2);
 /// other reports a loss.
 const DISCONNECT: Duration = Duration::from_secs(30);
 
+/// How long the notice of a node's stop may arrive after a report of its loss. They come over
+/// different links, and this is more than a round trip between continents.
+const STOP_NOTICE: Duration = Duration::from_millis(500);
+
 pub(super) struct Server {
     pub(super) node: Node,
     pub(super) pid: Pid,
@@ -157,14 +161,25 @@ impl Server {
                 Arc::clone(self).dial(node),
             ),
             Effect::Kill(loser) => self.kill(&loser),
-            Effect::Excluded(node) => tracing::warn!(
-                "global disconnects from {node} to prevent overlapping partitions · two nodes of the cluster lost \
-                 their connection"
+            Effect::Excluded(node) => router.life.spawn(
+                "waiting for the notice of a stop",
+                Arc::clone(self).warn_of_exclusion(node),
             ),
             Effect::Full => tracing::warn!(
                 "global ignores new names on this node · names and locks have reached the limit of 512 MiB · unregister some names"
             ),
             _ => {}
+        }
+    }
+
+    /// When a node stops, a peer's report of that loss often overtakes the end of our own link.
+    async fn warn_of_exclusion(self: Arc<Self>, node: Atom) {
+        let announced = self.wait(|state| state.stopping.contains(&node).then_some(()));
+        if timeout(STOP_NOTICE, announced).await.is_err() {
+            tracing::warn!(
+                "global disconnects from {node} to prevent overlapping partitions · two nodes of the cluster lost \
+                 their connection"
+            );
         }
     }
 

@@ -58,6 +58,8 @@ pub(super) struct State {
     pub(super) known: BTreeMap<Atom, u64>,
     /// The peers for which an [`Effect::ExpectDisconnect`] runs.
     pub(super) asked_to_leave: HashSet<Atom>,
+    /// The nodes that have announced their stop, until they connect again.
+    pub(super) stopping: HashSet<Atom>,
     pub(super) exchange: Option<Exchange>,
     pub(super) losses: Losses,
     pub(super) last_tag: u64,
@@ -75,6 +77,7 @@ impl State {
             peers: BTreeMap::new(),
             known: BTreeMap::new(),
             asked_to_leave: HashSet::new(),
+            stopping: HashSet::new(),
             exchange: None,
             losses: Losses::new(incarnation),
             // A peer may still answer a tag of an earlier run.
@@ -91,6 +94,7 @@ impl State {
             Input::Down(pid) => self.table.remove_owner(&pid, &mut self.effects),
             Input::NodeUp { node, visible } => {
                 self.dialled.remove(&node);
+                self.stopping.remove(&node);
                 self.connected.insert(node.clone());
                 self.effects
                     .extend(self.table.owners_on(&node).into_iter().map(Effect::Monitor));
