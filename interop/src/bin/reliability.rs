@@ -1,5 +1,5 @@
 //! Runs the faults of the reliability laboratory and writes what they cost into
-//! `docs/reliability.md`. `cargo xtask reliability` calls it.
+//! `docs/measurements.md`. `cargo xtask reliability` calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,7 +15,7 @@ use anyhow::{Context, Result, ensure};
 use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{
     Fault, Outcome, Player, Table, Transport, Trial, all_faults, cells, fault, refresh, row,
-    write_row,
+    summarise, write_row,
 };
 use trunkline_interop::workspace;
 
@@ -225,9 +225,12 @@ impl Wanted {
         if self.only_print {
             return Ok(());
         }
-        let path = workspace::root().join("docs/reliability.md");
-        let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-        Ok(fs::write(&path, edit(&page)?)?)
+        let path = |name| workspace::root().join("docs").join(name);
+        let read = |name| fs::read_to_string(path(name)).with_context(|| format!("docs/{name}"));
+        let page = edit(&read("measurements.md")?)?;
+        let overview = summarise(&read("reliability.md")?, &page)?;
+        fs::write(path("measurements.md"), page)?;
+        Ok(fs::write(path("reliability.md"), overview)?)
     }
 }
 

@@ -4,7 +4,7 @@
 //! [`DAYS`], [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A
 //! [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an [`Outcome`]. A
 //! [`Comparison`] holds the outcomes of the agents and a library against each other.
-//! `cargo xtask reliability` runs every trial and writes `docs/reliability.md`, which has a row for
+//! `cargo xtask reliability` runs every trial and writes `docs/measurements.md`, which has a row for
 //! each fault. What happens to every cluster goes to `days.rs`, a fault around a join to
 //! `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to
 //! `faults.rs`.
@@ -51,7 +51,7 @@ pub use lists::Source;
 pub use machine::name;
 pub use mesh::Mesh;
 pub use outages::OUTAGES;
-pub use page::{refresh, row, write_row};
+pub use page::{refresh, row, summarise, write_row};
 pub use record::{Break, Event, Kind, whole_since, wrongful};
 pub use setup::{Player, Setup, Transport};
 pub use table::Table;

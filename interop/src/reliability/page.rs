@@ -1,5 +1,5 @@
-//! Writes the tables of `docs/reliability.md`. The page itself stores the figures: a run replaces
-//! only the rows that it measured.
+//! Writes the tables of `docs/measurements.md`, and the short one of `docs/reliability.md`. The
+//! first page stores the figures: a run replaces only the rows that it measured.
 
 use anyhow::{Context, Result};
 
@@ -12,7 +12,7 @@ use super::table::Table;
 const SUMMARY: &str = "summary";
 const END: &str = "<!-- end -->";
 
-/// The page with these cells of the players in a row of this table. The short table follows.
+/// The page with these cells of the players in a row of this table.
 /// With fewer cells than players, the last columns stay as they are.
 ///
 /// # Errors
@@ -25,8 +25,7 @@ pub fn write_row(page: &str, table: Table, fault: &Fault, cells: &[String]) -> R
     refresh(&format!("{before}{new}{old}{after}"))
 }
 
-/// The page with a row for each of today's faults, and with the short table made from those rows.
-/// It keeps every figure.
+/// The page with a row for each of today's faults. It keeps every figure.
 ///
 /// # Errors
 /// As [`write_row`].
@@ -45,8 +44,16 @@ pub fn refresh(page: &str) -> Result<String> {
             String::from_iter(rows)
         );
     }
-    let (before, _, after) = parts(&page, SUMMARY)?;
-    Ok(format!("{before}{}{after}", short_table(&page)?))
+    Ok(page)
+}
+
+/// `overview` with the short table made from the rows of `page`.
+///
+/// # Errors
+/// As [`write_row`].
+pub fn summarise(overview: &str, page: &str) -> Result<String> {
+    let (before, _, after) = parts(overview, SUMMARY)?;
+    Ok(format!("{before}{}{after}", short_table(page)?))
 }
 
 /// One line of a full table.
@@ -104,6 +111,10 @@ mod tests {
     use super::*;
 
     fn page() -> String {
+        std::fs::read_to_string(crate::workspace::root().join("docs/measurements.md")).unwrap()
+    }
+
+    fn overview() -> String {
         std::fs::read_to_string(crate::workspace::root().join("docs/reliability.md")).unwrap()
     }
 
@@ -148,7 +159,8 @@ mod tests {
             ["none 9.0 s", "none 8.0 s"],
         );
         assert!(page.contains("| none 9.0 s | none 8.0 s | none 2.0 s | none 30.0 s |"));
-        assert!(page.contains("| 9.0 s | 8.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
+        let overview = summarise(&overview(), &page).unwrap();
+        assert!(overview.contains("| 9.0 s | 8.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
     }
 
     #[test]
@@ -171,16 +183,14 @@ mod tests {
                 page = write_row(&page, table, fault, &cells(fault, &runs).unwrap()).unwrap();
             }
         }
+        let page = summarise(&page, &page).unwrap();
         assert!(!page.contains(&format!("| {UNMEASURED} |")), "{page}");
     }
 
     #[test]
     fn short_table_of_the_page_has_the_figures_of_its_full_tables() {
         let page = page();
-        assert_eq!(
-            parts(&page, SUMMARY).unwrap().1,
-            short_table(&page).unwrap()
-        );
+        assert_eq!(summarise(&overview(), &page).unwrap(), overview());
         refresh(&page).expect("the markers of every table");
     }
 

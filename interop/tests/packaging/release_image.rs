@@ -1,4 +1,4 @@
-//! Follows the install page and the Docker guide, with the Dockerfile in the package's README: two
+//! Follows the install page and the Docker guide, with the Dockerfile in the package's reference: two
 //! containers form a cluster.
 
 use std::fs;
@@ -9,7 +9,7 @@ use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
 use crate::release_hello::{
-    COOKIE, Elixir, INSTALL, PATIENCE, Project, README, line, readme_names_the_copy,
+    COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, line, readme_names_the_copy,
 };
 
 /// What the real base image has and the lab's lacks.
@@ -77,14 +77,14 @@ fn build(podman: &Podman, lab: &Lab) {
         context,
     ];
     podman.run(&base).unwrap();
-    let from = line(README, "FROM hexpm/");
+    let from = line(REFERENCE, "FROM hexpm/");
     let builder = format!("docker.io/{}", from.split(' ').nth(1).unwrap());
     let elixir = debian::elixir().unwrap();
     let import = ["import", "--quiet", elixir.to_str().unwrap(), &builder];
     podman.run(&import).unwrap();
 
-    let readme = fs::read_to_string(workspace::root().join(README)).unwrap();
-    let (_, block) = readme.split_once("```dockerfile\n").unwrap();
+    let page = fs::read_to_string(workspace::root().join(REFERENCE)).unwrap();
+    let (_, block) = page.split_once("```dockerfile\n").unwrap();
     let lines = block.lines().take_while(|line| *line != "```");
     let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
     let mut dockerfile = Vec::from_iter(lines).join("\n");

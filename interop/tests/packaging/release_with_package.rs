@@ -292,8 +292,7 @@ fn empty_topologies_and_those_of_libcluster_are_explained() -> Result<()> {
 
 #[test]
 fn recipe_for_a_strategy_of_ones_own_connects_the_nodes() -> Result<()> {
-    let guide =
-        fs::read_to_string(workspace::root().join("docs/guides/moving-from-libcluster.md"))?;
+    let guide = fs::read_to_string(workspace::root().join("docs/libcluster.md"))?;
     let (_, recipe) = guide.split_once("## A strategy of your own").unwrap();
     let blocks = Vec::from_iter(
         recipe

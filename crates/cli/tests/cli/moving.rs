@@ -8,10 +8,10 @@ use std::path::Path;
 use crate::support::{stdout, trunkline};
 use serde_json::Value;
 
-const MOVING: [&str; 2] = ["moving-from-libcluster", "moving-from-dns_cluster"];
+const MOVING: [&str; 2] = ["libcluster", "guides/moving-from-dns_cluster"];
 
 fn guide(name: &str) -> String {
-    let path = format!("{}/../../docs/guides/{name}.md", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../../docs/{name}.md", env!("CARGO_MANIFEST_DIR"));
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
