@@ -1,13 +1,62 @@
 defmodule Trunkline do
   @moduledoc """
-  Puts the command `trunkline` into a release, so that its nodes find each other and form one cluster.
+  Joins the nodes of your application into one cluster, in place of `DNSCluster` or `Cluster.Supervisor`.
 
-      # config/runtime.exs
-      config :trunkline, topologies: [web: [strategy: Cluster.Strategy.DNSPoll, config: [query: "my-app.internal"]]]
+  An *agent* runs beside the node, as a process of the operating system. It finds the peers, has the
+  node connect to them, and logs why when it can't.
 
-  The application starts the agent. A node that has no name yet also needs the step `release/1`. The README of this package shows both.
+  ## The child
 
-  To join at a place of your choice in the supervision tree, see `child_spec/1`.
+  Add this line to `config/config.exs`, so that no agent starts before the child:
+
+      config :trunkline, start: :child
+
+  Then put the child into your supervision tree, with a DNS name that resolves to all your hosts:
+
+      children = [
+        {Phoenix.PubSub, name: MyApp.PubSub},
+        {Trunkline, query: Application.get_env(:my_app, :dns_cluster_query) || :ignore},
+        MyApp.Singleton,
+        MyAppWeb.Endpoint
+      ]
+
+  The next child starts when the node has met its peers and knows their `:global` names, or after 5 s.
+  With `:ignore`, as in development and tests, no agent starts.
+
+  The child also takes libcluster's topologies. `child_spec/1` has all options.
+
+      {Trunkline, topologies: topologies, name: Cluster.Supervisor}
+
+  All nodes need the same `RELEASE_COOKIE`, and names such as `my_app@10.0.0.5`. If yours have no names
+  yet, add the release step `release/1`.
+
+  ## The status
+
+  `status/0` says which peers are connected, and why the others are not:
+
+      {:ok, status} = Trunkline.status()
+      status.links
+      #=> ["my_app@10.0.0.6"]
+
+      for topology <- status.topologies, %{reason: %{code: code}} = peer <- topology.peers, do: {peer.node, code}
+      #=> [{"my_app@10.0.0.7", "cookie_mismatch"}]
+
+  ## Telemetry
+
+  If your release has `:telemetry`, the package emits these events. Each has the measurement `%{count: 1}`,
+  and its metadata are strings.
+
+  | event | when | metadata |
+  |---|---|---|
+  | `[:trunkline, :peer, :connected]` | a link to a listed peer is up | `node` |
+  | `[:trunkline, :peer, :lost]` | that link has ended, and the peer should still be connected | `node`, `reason` |
+  | `[:trunkline, :peer, :failed]` | a peer can't be connected; once for each cause | `node`, `reason`, `message` |
+
+  For example, count the lost links with `Telemetry.Metrics`:
+
+      counter("trunkline.peer.lost.count", tags: [:node])
+
+  A handler that is attached after the child misses the first links, so read `status/0` there.
   """
 
   alias Trunkline.{Binary, Steps, Topologies}
@@ -19,7 +68,7 @@ defmodule Trunkline do
   @name ~S'eval "$(trunkline env --with-cookie)"'
 
   @typedoc """
-  The main keys of `status/0`. `links` has all visible nodes that are connected, and `unlisted` those that no topology lists any more.
+  The main keys of `status/0`. `links` has all visible nodes that are connected, and `unlisted` the peers that have left the list.
   """
   @type status :: %{
           :version => String.t(),
@@ -53,7 +102,7 @@ defmodule Trunkline do
   child starts after the first round of connects.
 
       {Trunkline, query: Application.get_env(:my_app, :dns_cluster_query) || :ignore}
-      {Trunkline, topologies: topologies}
+      {Trunkline, topologies: topologies, name: Cluster.Supervisor}
 
   It needs `config :trunkline, start: :child` in `config/config.exs`, so that no agent starts
   before it. Without that line, or with a mistake in its options, the child fails to start. So does

@@ -50,6 +50,12 @@ defmodule Trunkline.ChildTest do
     end
   end
 
+  test "a tree that had both libraries boots with the children of the guides, and keeps libcluster's id" do
+    children = [{Trunkline, query: :ignore}, {Trunkline, topologies: @web, name: Cluster.Supervisor}]
+    assert {:ok, tree} = Supervisor.start_link(children, strategy: :one_for_one)
+    assert Supervisor.terminate_child(tree, Cluster.Supervisor) == :ok
+  end
+
   defmodule App do
     use Application
 

@@ -133,11 +133,12 @@ impl Project {
     }
 }
 
-/// The line of `document` that begins with `start`.
+/// The line of `document` that begins with `start`, also after the `+` of a diff.
 pub(crate) fn line(document: &str, start: &str) -> String {
     let text = fs::read_to_string(workspace::root().join(document)).unwrap();
-    let found = text.lines().map(str::trim).find(|it| it.starts_with(start));
-    found
+    let mut lines = text.lines().map(|it| it.trim().trim_start_matches('+'));
+    lines
+        .find(|it| it.starts_with(start))
         .unwrap_or_else(|| panic!("{document} has no {start}"))
         .to_owned()
 }

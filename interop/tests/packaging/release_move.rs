@@ -150,12 +150,14 @@ impl Member {
         }
     }
 
-    /// Types the guide's command in a shell without the service's variables.
+    /// Runs the guide's command as `kubectl exec` does, without a shell, and without the service's
+    /// variables.
     fn until_status_is_whole(&self) {
-        let typed = line(GUIDE, "/app/lib/trunkline*/priv/trunkline status");
-        let typed = typed.replace("/app", self.app.root.to_str().unwrap());
+        let typed = line(GUIDE, "/app/lib/trunkline-");
+        let words = Vec::from_iter(typed.split(' ').take(2));
+        let program = words[0].replace("/app", self.app.root.to_str().unwrap());
         wait::until("the status of a whole cluster", PATIENCE, || {
-            let status = run(self.app.command(Path::new("sh")).args(["-c", &typed])).ok()?;
+            let status = run(self.app.command(Path::new(&program)).arg(words[1])).ok()?;
             status.contains("2 of 2 peers connected").then_some(())
         });
     }
