@@ -21,6 +21,7 @@ mod exec_follow;
 mod exec_name;
 mod exec_stop;
 mod exec_tools;
+mod first_pages;
 mod generated;
 mod guides;
 mod import;

@@ -109,19 +109,6 @@ fn readme_of_discovery_names_exactly_the_built_in_strategies() {
 }
 
 #[test]
-fn figures_in_the_readme_are_those_of_the_reliability_page() {
-    let readme = read(&root().join("README.md"));
-    let page = read(&root().join("docs/reliability.md"));
-    let rows = Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("| [")));
-    assert!(rows.len() >= 5, "{rows:?}");
-    for row in rows {
-        let (when, rest) = row.split_once("](").unwrap();
-        let (_link, figures) = rest.split_once(')').unwrap();
-        assert!(page.contains(&format!("| {when}{figures}")), "{row}");
-    }
-}
-
-#[test]
 fn links_and_anchors_are_read_as_github_reads_them() {
     let text = "# `A.b` → c_d: [e](f.md)\n## x\n## x\n`[no](no.md)` [two\nlines](g.md#h)\n\
                 ```sh\n# no\n[no](no.md)\n```\n[no](https://example.org)";
@@ -129,17 +116,17 @@ fn links_and_anchors_are_read_as_github_reads_them() {
     assert_eq!(Vec::from_iter(anchors(text)), ["ab--c_d-e", "x", "x-1"]);
 }
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     root.canonicalize().unwrap()
 }
 
-fn read(path: &Path) -> String {
+pub(crate) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 /// The Markdown files under `dir`, except in hidden folders and in the output of builds.
-fn pages(dir: &Path) -> Vec<PathBuf> {
+pub(crate) fn pages(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap().map(Result::unwrap) {
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -198,7 +185,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
 }
 
 /// The lines outside fenced code.
-fn prose(text: &str) -> Vec<&str> {
+pub(crate) fn prose(text: &str) -> Vec<&str> {
     let mut is_code = false;
     let lines = text.lines().filter(|line| {
         let is_fence = line.trim_start().starts_with("```");

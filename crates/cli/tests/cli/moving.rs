@@ -1,4 +1,4 @@
-//! The guides for moving from libcluster and dns_cluster name existing options, and the documents
+//! The page on the strategies of libcluster and dns_cluster names existing options, and the documents
 //! for contributors name existing files.
 
 use std::collections::BTreeSet;
@@ -8,20 +8,13 @@ use std::path::Path;
 use crate::support::{stdout, trunkline};
 use serde_json::Value;
 
-const MOVING: [&str; 2] = ["libcluster", "guides/moving-from-dns_cluster"];
-
-fn guide(name: &str) -> String {
-    let path = format!("{}/../../docs/{name}.md", env!("CARGO_MANIFEST_DIR"));
+fn page() -> String {
+    let path = format!("{}/../../docs/libcluster.md", env!("CARGO_MANIFEST_DIR"));
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
 fn json(args: &str) -> Value {
     serde_json::from_str(&stdout(&mut trunkline(args))).unwrap()
-}
-
-fn is_built(name: &str) -> bool {
-    let shown = trunkline(&format!("strategies {name}")).output().unwrap();
-    shown.status.success()
 }
 
 fn options(strategy: &str) -> BTreeSet<String> {
@@ -42,34 +35,23 @@ fn quoted(text: &str) -> impl Iterator<Item = &str> {
 fn options_in_the_guides_exist() {
     let example = stdout(&mut trunkline("config example"));
     let mut checked = 0;
-    for name in MOVING {
-        let mut known = options("dns");
-        for line in guide(name).lines() {
-            if let Some((_, ours)) = line.strip_prefix("## ").and_then(|l| l.split_once('→')) {
-                let strategy = quoted(ours).next().unwrap();
-                known = match is_built(strategy) {
-                    true => options(strategy),
-                    // The guide also describes strategies that aren't built yet.
-                    false => BTreeSet::new(),
-                };
-            }
-            let Some(cell) = line.strip_prefix('|').and_then(|row| row.split('|').nth(1)) else {
-                continue;
+    let mut known = options("dns");
+    for line in page().lines() {
+        // `options` fails for a strategy that doesn't exist.
+        if let Some((_, ours)) = line.strip_prefix("## ").and_then(|l| l.split_once('→')) {
+            known = options(quoted(ours).next().unwrap());
+        }
+        let Some(cell) = line.strip_prefix('|').and_then(|row| row.split('|').nth(1)) else {
+            continue;
+        };
+
+        for option in quoted(cell) {
+            checked += 1;
+            let exists = match option.split_once("] ") {
+                Some((_, key)) => example.contains(&format!("\n#{key} = ")),
+                None => known.contains(option),
             };
-            for option in quoted(cell) {
-                checked += 1;
-                if let Some((_, key)) = option.split_once("] ") {
-                    assert!(
-                        example.contains(&format!("\n#{key} = ")),
-                        "{name}: {option}"
-                    );
-                } else {
-                    assert!(
-                        known.is_empty() || known.contains(option),
-                        "{name}: {line}: {option}"
-                    );
-                }
-            }
+            assert!(exists, "{line}: {option}");
         }
     }
     assert!(checked > 20, "{checked}");
@@ -77,25 +59,18 @@ fn options_in_the_guides_exist() {
 
 #[test]
 fn every_module_has_a_heading_with_its_strategy() {
-    let guides: String = MOVING.iter().map(|name| guide(name)).collect();
+    let page = page();
     let list = json("strategies --json");
     for row in list["strategies"].as_array().unwrap() {
         for module in row["modules"].as_array().unwrap() {
             let module = module.as_str().unwrap();
-            let heading = guides
+            let heading = page
                 .lines()
                 .find(|line| line.starts_with(&format!("## `{module}`")));
             let heading = heading.unwrap_or_else(|| panic!("no heading for {module}"));
             let ours = format!("→ `{}`", row["name"].as_str().unwrap());
             assert!(heading.ends_with(&ours), "{heading}");
         }
-    }
-    let unbuilt = guides
-        .lines()
-        .filter(|line| line.starts_with("## ") && line.ends_with(": not built yet"));
-    for heading in unbuilt {
-        let module = quoted(heading).next().unwrap();
-        assert!(!is_built(module), "{heading}: it is built now");
     }
 }
 

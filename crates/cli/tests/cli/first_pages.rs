@@ -1,0 +1,126 @@
+//! The pages that a new user reads first are short, and agree with each other.
+
+use crate::manual::{pages, prose, read, root};
+
+/// The most words that a page may have. CONTRIBUTING.md says where the rest goes.
+const BUDGETS: [(&str, usize); 17] = [
+    ("README.md", 650),
+    ("elixir/README.md", 600),
+    ("docs/install.md", 550),
+    ("docs/how-it-works.md", 800),
+    ("docs/reliability.md", 700),
+    ("docs/guides/moving-from-dns_cluster.md", GUIDE),
+    ("docs/guides/moving-from-libcluster.md", GUIDE),
+    ("docs/guides/fly.md", GUIDE),
+    ("docs/guides/kubernetes.md", GUIDE),
+    ("docs/guides/docker.md", GUIDE),
+    ("docs/guides/droplets.md", GUIDE),
+    ("docs/guides/systemd.md", GUIDE),
+    ("docs/guides/other-platforms.md", GUIDE),
+    ("docs/guides/laptop.md", GUIDE),
+    ("docs/guides/relx.md", GUIDE),
+    ("docs/guides/gleam.md", GUIDE),
+    ("docs/guides/rabbitmq-and-ejabberd.md", GUIDE),
+];
+
+const GUIDE: usize = 550;
+
+#[test]
+fn first_pages_keep_their_budgets() {
+    let counted = BUDGETS.map(|(name, budget)| (name, words(&page(name)), budget));
+    let over = Vec::from_iter(counted.iter().filter(|(_, words, budget)| words > budget));
+    assert!(over.is_empty(), "page, words and budget: {over:?}");
+}
+
+#[test]
+fn words_are_counted_outside_code_blocks_and_generated_tables() {
+    let text = "# One\n- <a id=\"no\"></a>[two `three`](no.md)\n```sh\nno\n```\n| four | · |\n|---|---|\n\
+                <!-- summary -->\n| no |\n<!-- end -->\nfive";
+    assert_eq!(words(text), 5);
+}
+
+/// `interop/tests/packaging/release_move.rs` deploys the guide's lines.
+#[test]
+fn readmes_show_the_three_lines_of_the_guide() {
+    let diff = |name| {
+        let text = page(name);
+        let (_, rest) = text.split_once("```diff\n").unwrap();
+        rest.split_once("```").unwrap().0.to_owned()
+    };
+    let guide = diff("docs/guides/moving-from-dns_cluster.md");
+    assert_eq!(guide.lines().filter(|it| it.starts_with('+')).count(), 3);
+    assert_eq!(diff("README.md"), guide);
+    assert_eq!(diff("elixir/README.md"), guide);
+}
+
+/// A `*` in its place would fail under `kubectl exec`, which starts no shell.
+#[test]
+fn path_of_the_command_in_a_release_has_this_version() {
+    let expected = concat!("-", env!("CARGO_PKG_VERSION"), "/priv/trunkline");
+    let mut seen = 0;
+    for page in pages(&root().join("docs")) {
+        let text = read(&page);
+        let rests = text.split("lib/trunkline").skip(1);
+        let paths = rests.filter_map(|rest| rest.split_whitespace().next());
+        for path in paths.filter(|path| path.contains("/priv/")) {
+            assert!(path.starts_with(expected), "{}: {path}", page.display());
+            seen += 1;
+        }
+    }
+    assert!(seen >= 4, "only {seen} paths");
+}
+
+#[test]
+fn figures_in_the_readme_are_those_of_the_reliability_page() {
+    let measured = Vec::from_iter(rows(&page("docs/reliability.md")).filter_map(|row| {
+        let [
+            when,
+            figure,
+            package,
+            _dead_after,
+            libcluster,
+            dns_cluster,
+            _fault,
+        ] = &row[..]
+        else {
+            return None;
+        };
+        let is_of_the_readme = figure == "second starts / time without a singleton";
+        is_of_the_readme.then(|| [when, package, libcluster, dns_cluster].map(String::clone))
+    }));
+
+    let readme = page("README.md");
+    let (_, table) = readme.split_once("| libcluster | dns_cluster |\n").unwrap();
+    let shown = Vec::from_iter(rows(table).skip(1));
+    assert!((4..=6).contains(&shown.len()), "{shown:?}");
+    for row in shown {
+        assert!(measured.iter().any(|it| it[..] == row), "{row:?}");
+    }
+}
+
+fn page(name: &str) -> String {
+    read(&root().join(name))
+}
+
+/// The cells of each line of a table.
+fn rows(text: &str) -> impl Iterator<Item = Vec<String>> {
+    let lines = text.lines().filter_map(|line| line.strip_prefix('|'));
+    lines.map(|line| Vec::from_iter(line.split_terminator('|').map(|it| it.trim().to_owned())))
+}
+
+/// The words outside code blocks and generated tables.
+fn words(text: &str) -> usize {
+    let mut is_generated = false;
+    let lines = prose(text).into_iter().filter(|line| {
+        let is_marker = line.starts_with("<!--");
+        if is_marker {
+            is_generated = *line == "<!-- summary -->";
+        }
+        !is_marker && !is_generated
+    });
+
+    // An anchor's `<a id="…">` has a space in it.
+    let words = lines.flat_map(str::split_whitespace);
+    let words = words.filter(|word| *word != "<a" && word.contains(char::is_alphanumeric));
+    words.count()
+}
