@@ -12,13 +12,12 @@ use super::trial::Outcome;
 /// A cell without a figure.
 pub(super) const UNMEASURED: &str = "–";
 
-/// One figure of a cell in the application's table.
+/// A figure that the short table takes from a cell of the application's table.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Figure {
     SecondStarts,
     WithTwo,
     WithNone,
-    Lost,
     Start,
 }
 
@@ -48,11 +47,9 @@ impl Figure {
             Self::SecondStarts => "second starts ",
             Self::WithTwo => "two ",
             Self::WithNone => "none ",
-            Self::Lost => "lost ",
             Self::Start => "start ",
         };
-        let figure = cell.split("; ").find_map(|part| part.strip_prefix(label))?;
-        figure.split(" of ").next()
+        cell.split("; ").find_map(|part| part.strip_prefix(label))
     }
 }
 
@@ -170,7 +167,7 @@ mod tests {
 
     #[test]
     fn figures_of_the_application_are_read_back() {
-        use Figure::{Lost, SecondStarts, Start, WithNone, WithTwo};
+        use Figure::{SecondStarts, Start, WithNone, WithTwo};
         let impact = Some(Impact {
             second_starts: 1,
             with_two: Duration::from_secs(2),
@@ -184,11 +181,9 @@ mod tests {
         });
         let cells = row("app-boot-beside-dead", outcomes);
 
-        let read = |cell| [SecondStarts, WithTwo, WithNone, Lost, Start].map(|it| it.read(cell));
-        assert_eq!(
-            read(&cells[1]),
-            ["1", "2.0 s", "3.0 s", "4", "5.0 s"].map(Some)
-        );
-        assert_eq!(read(UNMEASURED), [None; 5]);
+        let read = |cell| [SecondStarts, WithTwo, WithNone, Start].map(|it| it.read(cell));
+        assert_eq!(read(&cells[1]), ["1", "2.0 s", "3.0 s", "5.0 s"].map(Some));
+        assert!(cells[1].contains("; lost 4 of 90; "), "{}", cells[1]);
+        assert_eq!(read(UNMEASURED), [None; 4]);
     }
 }

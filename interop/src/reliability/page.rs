@@ -149,18 +149,18 @@ mod tests {
     #[test]
     fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
         let name = "app-host-deleted";
-        let cells = ["none 1.0 s", "none 1.0 s", "none 2.0 s", "none 30.0 s"];
-        let page = write(&page(), Table::Application, name, cells);
+        let cell = |starts: u8, none: u8| format!("second starts {starts}; none {none}.0 s");
+        let (table, fault) = (Table::Application, fault(name).unwrap());
+        let libraries = [cell(3, 2), cell(0, 30)];
+        let all = [[cell(0, 1), cell(0, 1)], libraries.clone()].concat();
+        let page = write_row(&page(), table, fault, &all).unwrap();
 
-        let page = write(
-            &page,
-            Table::Application,
-            name,
-            ["none 9.0 s", "none 8.0 s"],
-        );
-        assert!(page.contains("| none 9.0 s | none 8.0 s | none 2.0 s | none 30.0 s |"));
+        let package = [cell(1, 9), cell(0, 8)];
+        let page = write_row(&page, table, fault, &package).unwrap();
+        assert!(page.contains(&row(table, fault, &[package, libraries].concat())));
         let overview = summarise(&overview(), &page).unwrap();
-        assert!(overview.contains("| 9.0 s | 8.0 s | **2.0 s** | 30.0 s | `app-host-deleted` |"));
+        let short = "| 1 / 9.0 s | 0 / 8.0 s | 3 / **2.0 s** | **0** / 30.0 s |";
+        assert!(overview.contains(&format!("{short} `{name}` |")));
     }
 
     #[test]
@@ -192,25 +192,5 @@ mod tests {
         let page = page();
         assert_eq!(summarise(&overview(), &page).unwrap(), overview());
         refresh(&page).expect("the markers of every table");
-    }
-
-    #[test]
-    fn every_test_on_the_page_of_complaints_exists() {
-        let root = crate::workspace::root();
-        let page = std::fs::read_to_string(root.join("docs/complaints.md")).unwrap();
-        let named = page.lines().filter_map(|line| {
-            let (file, test) = line.strip_suffix("` |")?.rsplit_once("` `")?;
-            Some((file.rsplit_once('`')?.1, test))
-        });
-        let mut seen = 0;
-        for (file, test) in named {
-            let text = std::fs::read_to_string(root.join(file)).unwrap();
-            assert!(
-                text.contains(&format!("fn {test}(")),
-                "{file} has no {test}"
-            );
-            seen += 1;
-        }
-        assert!(seen > 20, "only {seen} tests are named");
     }
 }

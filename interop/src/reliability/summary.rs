@@ -11,36 +11,39 @@ pub(super) struct Line {
     figures: &'static [Figure],
 }
 
+/// Lost broadcasts depend on the application, so only the full table has them.
+const USUAL_FIGURES: &[Figure] = &[Figure::SecondStarts, Figure::WithNone];
+
 pub(super) const LINES: &[Line] = &[
     Line {
         fault: "app-rolling-deploy",
         when: "A rolling deploy of three pods",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-dns-outage",
         when: "DNS fails for 30 s",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-path-refuses",
-        when: "The path between two hosts refuses connections for 2 min",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        when: "The path between two hosts refuses connections for 2 min. The node that Trunkline keeps out gets no broadcasts",
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-path-drops",
-        when: "The path between two hosts drops packets for 2 min",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        when: "The path between two hosts drops packets for 2 min. The node that Trunkline keeps out gets no broadcasts",
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-host-deleted",
         when: "The singleton's host is deleted",
-        figures: &[Figure::WithNone],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-power-loss",
         when: "The singleton's host loses its power and stays listed",
-        figures: &[Figure::WithNone],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-boot-beside-dead",
@@ -50,17 +53,17 @@ pub(super) const LINES: &[Line] = &[
     Line {
         fault: "app-drained-pod-vanishes",
         when: "The singleton's pod drains and vanishes, and a new one boots",
-        figures: &[Figure::WithNone, Figure::WithTwo],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-blip",
         when: "The singleton's host loses its network for 15 s and stays listed",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        figures: USUAL_FIGURES,
     },
     Line {
         fault: "app-blip-of-draining-pod",
         when: "The singleton's pod loses its network for 15 s while it drains",
-        figures: &[Figure::SecondStarts, Figure::Lost],
+        figures: USUAL_FIGURES,
     },
 ];
 
@@ -96,7 +99,6 @@ const fn title(figure: Figure) -> &'static str {
         Figure::SecondStarts => "second starts",
         Figure::WithTwo => "time with two singletons",
         Figure::WithNone => "time without a singleton",
-        Figure::Lost => "lost broadcasts",
         Figure::Start => "time to start",
     }
 }
