@@ -83,7 +83,7 @@ pub const APPLICATION: &[Fault] = &[
     },
     Fault {
         name: "app-drained-pod-vanishes",
-        what: "The singleton's pod is unlisted for 25 s, and then vanishes without closing a connection. A new pod boots at once.",
+        what: "The singleton's pod leaves the list, and 25 s later vanishes without closing a connection. A new pod boots at once.",
         lasts: Duration::from_secs(25),
         begin: |mesh| mesh.set_listed(SINGLETON, false),
         end: |mesh| {
@@ -101,7 +101,7 @@ pub const APPLICATION: &[Fault] = &[
     },
     Fault {
         name: "app-blip-of-draining-pod",
-        what: "The singleton's pod is unlisted. After 5 s it has the same blip, and 20 s after that it is killed.",
+        what: "The singleton's pod leaves the list. After 5 s it has the same blip, and 20 s after that it is killed.",
         begin: |mesh| {
             mesh.set_listed(SINGLETON, false)?;
             thread::sleep(POLLING_INTERVAL);
