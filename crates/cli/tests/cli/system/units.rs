@@ -1,4 +1,4 @@
-//! The units in the systemd guide.
+//! The units in the systemd guide and its reference page.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,7 +17,10 @@ fn units_in_the_systemd_guide_are_valid() {
     let program = dir.path().join("program");
     fs::copy(TRUNKLINE, &program).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    let text = include_str!("../../../../../docs/guides/systemd.md");
+    let text = concat!(
+        include_str!("../../../../../docs/guides/systemd.md"),
+        include_str!("../../../../../docs/guides/systemd-reference.md"),
+    );
     let is_exec = |line: &&str| line.starts_with("ExecStart=trunkline exec ");
     let exec = text.lines().find(is_exec).unwrap();
     let mut units = Vec::new();
