@@ -7,6 +7,7 @@ mod docker_guide;
 mod hex_package;
 mod hex_registry;
 mod install_script;
+mod platform_guides;
 mod rabbitmq_and_ejabberd;
 mod release_boot;
 mod release_child;

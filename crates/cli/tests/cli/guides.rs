@@ -130,6 +130,29 @@ fn env_sh_of_flys_guide_causes_no_warning() {
     assert_eq!(starts_the_release("fly", &words, FLY_GUIDE, &named), "");
 }
 
+/// The release step adds `bin/trunkline`. Without it the command is in the package's folder, whose
+/// name has the version: `kubectl exec` and the like start no shell that would expand a `*`.
+#[test]
+fn guides_name_the_command_where_their_release_has_it() {
+    let all = blocks();
+    let bundled = format!("lib/trunkline-{}/priv/trunkline", env!("CARGO_PKG_VERSION"));
+    for guide in ["fly", "kubernetes", "docker", "droplets", "systemd"] {
+        let blocks = all.iter().filter(|(name, _)| name == guide);
+        let text = String::from_iter(blocks.map(|(_, block)| block.text.as_str()));
+        let has_step = text.contains("&Trunkline.release/1");
+        let command = if has_step {
+            "bin/trunkline"
+        } else {
+            bundled.as_str()
+        };
+
+        let is_status = |line: &&str| line.starts_with("$ ") && line.contains(" status");
+        let typed = text.lines().find(is_status).expect(guide);
+        assert!(typed.contains(&format!("{command} status")), "{typed}");
+        assert!(!typed.contains('*'), "{typed}");
+    }
+}
+
 /// Runs a `CMD` of the guide with a script in place of the release. Returns the warnings.
 fn starts_the_release(
     guide: &str,

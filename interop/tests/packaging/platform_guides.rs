@@ -1,0 +1,124 @@
+//! Follows the guides for Fly and for systemd in a project that has renamed its child. Two nodes
+//! form a cluster, and the guide's command shows that.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+use trunkline_interop::fly::machine;
+use trunkline_interop::fly::{Fly, Settings, zone};
+use trunkline_interop::netns::Lab;
+use trunkline_interop::process::run;
+use trunkline_interop::{wait, workspace};
+
+use crate::release_hello::{App, COOKIE, Elixir, PATIENCE, Project};
+
+/// The child of `Project::move_to_child`.
+const CHILD: &str =
+    "{Trunkline, query: Application.get_env(:hello, :dns_cluster_query) || :ignore}";
+
+#[test]
+fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
+    let block = |text| block("fly", text);
+    assert_eq!(block("{Trunkline, query:"), CHILD);
+    let folder = tempfile::tempdir()?;
+    let project = with_child(folder.path(), &block("node_basename: \"learn\""));
+    project.write("rel/env.sh.eex", &block("export RELEASE_NODE="));
+    let built = project.build("built");
+
+    let mut fly = Fly::new(Settings::default())?;
+    let mut nodes = Vec::new();
+    for n in [1, 2] {
+        fly.create(n, &machine::App::hello())?;
+        let app = built.install(&fly.member(n).host);
+        let mut start = app.bin("server");
+        start.envs(fly.machine(n).environment());
+        let image = format!("registry.fly.io/hello:deployment-01K000000{n}");
+        start.env("FLY_IMAGE_REF", image).envs([COOKIE]);
+        nodes.push((app, start));
+    }
+    let records = fly.zone_of(&[1, 2]);
+    fly.server.serve(zone::ORIGIN, records)?;
+
+    let console = block("fly ssh console");
+    let typed = console.split('"').nth(1).unwrap();
+    form_a_cluster(nodes, typed.strip_prefix("/app/").unwrap());
+    Ok(())
+}
+
+/// The guides for Kubernetes, Droplets and other platforms have the same child.
+#[test]
+fn step_and_child_of_the_systemd_guide_share_one_topology() -> Result<()> {
+    let child = block("systemd", "{Trunkline, topologies:");
+    for guide in ["kubernetes", "droplets", "other-platforms"] {
+        assert_eq!(block(guide, "{Trunkline, topologies:"), child, "{guide}");
+    }
+
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?];
+    let project = with_child(lab.dir(), &child);
+    let step = block("systemd", "releases:");
+    replace(&project, "mix.exs", "releases: []", &step);
+    let topology = block("systemd", "# config/prod.exs")
+        .replace("10.0.0.5", &hosts[0].private().to_string())
+        .replace("10.0.0.6", &hosts[1].private().to_string());
+    project.write("config/prod.exs", &format!("import Config\n{topology}\n"));
+    project.write("rel/env.sh.eex", "#!/bin/sh\n");
+    let built = project.build("built");
+
+    let nodes = hosts.iter().map(|host| {
+        let app = built.install(host);
+        let mut start = app.bin("server");
+        start.envs([COOKIE]);
+        (app, start)
+    });
+    let console = block("systemd", "trunkline status");
+    let typed = console.lines().next().unwrap();
+    form_a_cluster(
+        nodes.collect(),
+        typed.strip_prefix("$ /opt/hello/").unwrap(),
+    );
+    Ok(())
+}
+
+/// The guide's first block of code with this text, for the project `hello`.
+fn block(guide: &str, text: &str) -> String {
+    let page = workspace::root().join(format!("docs/guides/{guide}.md"));
+    let page = fs::read_to_string(page).unwrap();
+    let mut blocks = page.split("\n```").skip(1).step_by(2);
+    let found = blocks.find(|block| block.contains(text));
+    let found = found.unwrap_or_else(|| panic!("{guide}.md has no {text}"));
+    found.split_once('\n').unwrap().1.replace("my_app", "hello")
+}
+
+fn with_child(folder: &Path, child: &str) -> Project {
+    let project = Project::new(folder, Elixir::V1_14);
+    project.move_to_child();
+    replace(&project, "lib/hello/application.ex", CHILD, child);
+    project
+}
+
+fn replace(project: &Project, file: &str, old: &str, new: &str) {
+    let text = fs::read_to_string(project.root.join(file)).unwrap();
+    assert!(text.contains(old), "{file} has no {old}");
+    project.write(file, &text.replace(old, new));
+}
+
+/// Starts both nodes, and runs `typed` in each release without a shell.
+fn form_a_cluster(nodes: Vec<(App, Command)>, typed: &str) {
+    let (program, verb) = typed.split_once(' ').unwrap();
+    let started = nodes
+        .into_iter()
+        .map(|(app, start)| (app.start(start), app));
+    for (process, app) in &Vec::from_iter(started) {
+        let status = || run(app.command(&app.root.join(program)).arg(verb));
+        let is_whole = |said: &String| said.contains("1 of 1 peers connected");
+        let whole = wait::within(PATIENCE, || status().ok().filter(is_whole));
+
+        let log = process.output();
+        assert!(whole.is_some(), "{:?}\n{log}", status());
+        // A topology in the wrong place draws this warning. Others are about a peer that starts.
+        assert!(!log.contains("ignoring"), "{log}");
+    }
+}
