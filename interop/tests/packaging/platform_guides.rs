@@ -59,7 +59,7 @@ fn step_and_child_of_the_systemd_guide_share_one_topology() -> Result<()> {
     let hosts = [lab.host(1)?, lab.host(2)?];
     let project = with_child(lab.dir(), &child);
     let step = block("systemd", "releases:");
-    replace(&project, "mix.exs", "releases: []", &step);
+    project.replace("mix.exs", "releases: []", &step);
     let topology = block("systemd", "# config/prod.exs")
         .replace("10.0.0.5", &hosts[0].private().to_string())
         .replace("10.0.0.6", &hosts[1].private().to_string());
@@ -95,14 +95,8 @@ fn block(guide: &str, text: &str) -> String {
 fn with_child(folder: &Path, child: &str) -> Project {
     let project = Project::new(folder, Elixir::V1_14);
     project.move_to_child();
-    replace(&project, "lib/hello/application.ex", CHILD, child);
+    project.replace("lib/hello/application.ex", CHILD, child);
     project
-}
-
-fn replace(project: &Project, file: &str, old: &str, new: &str) {
-    let text = fs::read_to_string(project.root.join(file)).unwrap();
-    assert!(text.contains(old), "{file} has no {old}");
-    project.write(file, &text.replace(old, new));
 }
 
 /// Starts both nodes, and runs `typed` in each release without a shell.

@@ -107,7 +107,7 @@ impl Project {
         fs::write(self.root.join(file), text).unwrap();
     }
 
-    fn replace(&self, file: &str, old: &str, new: &str) {
+    pub(crate) fn replace(&self, file: &str, old: &str, new: &str) {
         let text = fs::read_to_string(self.root.join(file)).unwrap();
         assert!(text.contains(old), "{file} has no {old}");
         self.write(file, &text.replace(old, new));

@@ -206,13 +206,14 @@ fn configuration(guide: &str) -> String {
     found.unwrap().1.text
 }
 
-/// Every block of every guide, with the guide's name.
+/// Every block of every guide and of `libcluster.md`, with the page's name.
 fn blocks() -> Vec<(String, Block)> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides");
-    let mut paths: Vec<PathBuf> = fs::read_dir(dir)
+    let mut paths: Vec<PathBuf> = fs::read_dir(&dir)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.extension().is_some_and(|end| end == "md"))
+        .chain([dir.join("../libcluster.md")])
         .collect();
     paths.sort();
     let of = |path: &PathBuf| {
