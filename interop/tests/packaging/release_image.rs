@@ -1,10 +1,12 @@
 //! Follows the install page and the Docker guide, with the Dockerfile in the package's reference: two
-//! containers form a cluster.
+//! containers form a cluster, and a stage provides the binary.
 
 use std::fs;
+use std::process::Command;
 
 use trunkline_interop::netns::Lab;
 use trunkline_interop::podman::Podman;
+use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
@@ -24,7 +26,11 @@ const DOWNLOADS: [&str; 2] = ["RUN apt-get ", "RUN mix local.hex "];
 fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
     let lab = Lab::new().unwrap();
     let podman = Podman::new(&lab).unwrap();
-    build(&podman, &lab);
+    let project = Project::new(lab.dir(), Elixir::V1_14);
+    project.remove_dns_cluster();
+    project.add_package();
+    build(&podman, &project, &dockerfile());
+
     podman.run(&["network", "create", "app"]).unwrap();
     let cookie = format!("{}={}", COOKIE.0, COOKIE.1);
     let containers = ["one", "two"];
@@ -63,10 +69,68 @@ fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
     }
 }
 
-fn build(podman: &Podman, lab: &Lab) {
+/// The binary under test takes the place of the stage's build, which would take many minutes.
+#[test]
+fn stage_of_the_install_page_gives_the_binary_to_a_release_without_the_step() {
+    let lab = Lab::new().unwrap();
+    let podman = Podman::new(&lab).unwrap();
     let project = Project::new(lab.dir(), Elixir::V1_14);
-    project.remove_dns_cluster();
-    project.add_package();
+    project.move_to_child();
+    let files = project.root.join("vendor/trunkline/dist/release");
+    fs::rename(&files, project.root.join("prebuilt")).unwrap();
+
+    let copy = block(INSTALL, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
+    let mut sh = Command::new("sh");
+    sh.args(["-ec", &copy]).arg(workspace::root());
+    run(sh.current_dir(&project.root)).unwrap();
+    assert!(!files.exists(), "only the stage has the binary");
+
+    let rust = format!("docker.io/library/{}", image(INSTALL, "FROM rust:"));
+    podman.run(&["tag", "debian:bookworm-slim", &rust]).unwrap();
+    let stage = block(INSTALL, "FROM rust:");
+    let stage = stage.replace("RUN cargo xtask dist", "COPY prebuilt dist/release");
+    let lines = block(INSTALL, "ENV TRUNKLINE_RELEASE=");
+    let rest = dockerfile().replace(&line(INSTALL, "COPY vendor/"), &lines);
+    build(&podman, &project, &format!("{stage}\n{rest}"));
+
+    podman.run(&["network", "create", "app"]).unwrap();
+    let env = [
+        "--env=HOST_IP=127.0.0.1",
+        "--env=DNS_CLUSTER_QUERY=localhost",
+    ];
+    let container = ["--network", "app", "--name", "one", "my_app"];
+    let _turn = Turn::of(1).unwrap();
+    podman.start(&[&env[..], &container].concat()).unwrap();
+    let command = concat!(
+        "lib/trunkline-",
+        env!("CARGO_PKG_VERSION"),
+        "/priv/trunkline"
+    );
+    let found = wait::within(PATIENCE, || {
+        let said = podman.run(&["exec", "one", command, "status"]);
+        said.ok().filter(|it| it.contains("hello@127.0.0.1"))
+    });
+    assert!(found.is_some(), "{:?}", podman.run(&["logs", "one"]));
+}
+
+/// The Dockerfile of the package's reference, without its downloads.
+fn dockerfile() -> String {
+    let whole = block(REFERENCE, "FROM hexpm/");
+    let lines = whole.lines();
+    let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
+    let mut dockerfile = Vec::from_iter(lines).join("\n");
+
+    let copy = line(INSTALL, "COPY vendor/");
+    if !readme_names_the_copy() {
+        let deps = "RUN mix deps.get";
+        dockerfile = dockerfile.replace(deps, &format!("{copy}\n{deps}"));
+    }
+    assert!(dockerfile.contains(&copy));
+    dockerfile.replace("my_app", "hello")
+}
+
+/// Builds the image `my_app`.
+fn build(podman: &Podman, project: &Project, dockerfile: &str) {
     let context = project.root.to_str().unwrap();
 
     project.write("Dockerfile", BASE);
@@ -77,25 +141,27 @@ fn build(podman: &Podman, lab: &Lab) {
         context,
     ];
     podman.run(&base).unwrap();
-    let from = line(REFERENCE, "FROM hexpm/");
-    let builder = format!("docker.io/{}", from.split(' ').nth(1).unwrap());
+    let builder = format!("docker.io/{}", image(REFERENCE, "FROM hexpm/"));
     let elixir = debian::elixir().unwrap();
     let import = ["import", "--quiet", elixir.to_str().unwrap(), &builder];
     podman.run(&import).unwrap();
 
-    let page = fs::read_to_string(workspace::root().join(REFERENCE)).unwrap();
-    let (_, block) = page.split_once("```dockerfile\n").unwrap();
-    let lines = block.lines().take_while(|line| *line != "```");
-    let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
-    let mut dockerfile = Vec::from_iter(lines).join("\n");
-    let copy = line(INSTALL, "COPY vendor/");
-    if !readme_names_the_copy() {
-        let deps = "RUN mix deps.get";
-        dockerfile = dockerfile.replace(deps, &format!("{copy}\n{deps}"));
-    }
-    project.write("Dockerfile", &dockerfile.replace("my_app", "hello"));
-    assert!(dockerfile.contains(&copy));
-
+    project.write("Dockerfile", dockerfile);
     let build = ["build", "--layers=false", "--tag", "my_app", context];
     podman.run(&build).unwrap();
+}
+
+/// The image in the line of `document` that begins with `from`.
+fn image(document: &str, from: &str) -> String {
+    line(document, from).split(' ').nth(1).unwrap().to_owned()
+}
+
+/// The first block of code in `document` that contains `words`.
+fn block(document: &str, words: &str) -> String {
+    let page = fs::read_to_string(workspace::root().join(document)).unwrap();
+    let mut blocks = page.split("\n```").skip(1).step_by(2);
+    let found = blocks.find(|it| it.contains(words));
+    let found = found.unwrap_or_else(|| panic!("{document} has no block with {words}"));
+    let (_language, text) = found.split_once('\n').unwrap();
+    text.to_owned()
 }
