@@ -1,7 +1,6 @@
 //! Follows the guides for Fly and for systemd in a project that has renamed its child. Two nodes
 //! form a cluster, and the guide's command shows that.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,9 +9,9 @@ use trunkline_interop::fly::machine;
 use trunkline_interop::fly::{Fly, Settings, zone};
 use trunkline_interop::netns::Lab;
 use trunkline_interop::process::run;
-use trunkline_interop::{wait, workspace};
+use trunkline_interop::wait;
 
-use crate::release_hello::{App, COOKIE, Elixir, PATIENCE, Project};
+use crate::release_hello::{self, App, COOKIE, Elixir, PATIENCE, Project};
 
 /// The child of `Project::move_to_child`.
 const CHILD: &str =
@@ -84,12 +83,7 @@ fn step_and_child_of_the_systemd_guide_share_one_topology() -> Result<()> {
 
 /// The guide's first block of code with this text, for the project `hello`.
 fn block(guide: &str, text: &str) -> String {
-    let page = workspace::root().join(format!("docs/guides/{guide}.md"));
-    let page = fs::read_to_string(page).unwrap();
-    let mut blocks = page.split("\n```").skip(1).step_by(2);
-    let found = blocks.find(|block| block.contains(text));
-    let found = found.unwrap_or_else(|| panic!("{guide}.md has no {text}"));
-    found.split_once('\n').unwrap().1.replace("my_app", "hello")
+    release_hello::block(&format!("docs/guides/{guide}.md"), text).replace("my_app", "hello")
 }
 
 fn with_child(folder: &Path, child: &str) -> Project {

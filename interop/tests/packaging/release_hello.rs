@@ -143,6 +143,16 @@ pub(crate) fn line(document: &str, start: &str) -> String {
         .to_owned()
 }
 
+/// The first block of code in `document` that contains `words`.
+pub(crate) fn block(document: &str, words: &str) -> String {
+    let page = fs::read_to_string(workspace::root().join(document)).unwrap();
+    let mut blocks = page.split("\n```").skip(1).step_by(2);
+    let found = blocks.find(|it| it.contains(words));
+    let found = found.unwrap_or_else(|| panic!("{document} has no block with {words}"));
+    let (_language, text) = found.split_once('\n').unwrap();
+    text.to_owned()
+}
+
 /// Whether the package's README takes it from `vendor/`, as it does until the package is published.
 pub(crate) fn readme_names_the_copy() -> bool {
     let readme = fs::read_to_string(workspace::root().join(README)).unwrap();

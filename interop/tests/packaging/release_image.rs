@@ -11,7 +11,7 @@ use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
 use crate::release_hello::{
-    COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, line, readme_names_the_copy,
+    COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, block, line, readme_names_the_copy,
 };
 
 /// What the real base image has and the lab's lacks.
@@ -154,14 +154,4 @@ fn build(podman: &Podman, project: &Project, dockerfile: &str) {
 /// The image in the line of `document` that begins with `from`.
 fn image(document: &str, from: &str) -> String {
     line(document, from).split(' ').nth(1).unwrap().to_owned()
-}
-
-/// The first block of code in `document` that contains `words`.
-fn block(document: &str, words: &str) -> String {
-    let page = fs::read_to_string(workspace::root().join(document)).unwrap();
-    let mut blocks = page.split("\n```").skip(1).step_by(2);
-    let found = blocks.find(|it| it.contains(words));
-    let found = found.unwrap_or_else(|| panic!("{document} has no block with {words}"));
-    let (_language, text) = found.split_once('\n').unwrap();
-    text.to_owned()
 }
