@@ -28,7 +28,8 @@ defmodule Trunkline do
       {Trunkline, topologies: topologies, name: Cluster.Supervisor}
 
   All nodes need the same `RELEASE_COOKIE`, and names such as `my_app@10.0.0.5`. If yours have no names
-  yet, add the release step `release/1`.
+  yet, add the release step `release/1`. It reads `DNS_CLUSTER_QUERY` and `config :trunkline, topologies:`,
+  but not the child's options.
 
   ## The status
 
