@@ -8,7 +8,7 @@ defmodule Trunkline.Launch do
 
   @get_binary "run `cargo xtask dist` in a clone of Trunkline on such a system, add the binary and its checksum to " <>
                 "vendor/trunkline/dist/release, or name its folder by an absolute path in " <>
-                "`config :trunkline, release:`, and build again on such a system"
+                "TRUNKLINE_RELEASE or `config :trunkline, release:`, and build again on such a system"
 
   @typedoc "The binary, and its options for `Trunkline.Agent`."
   @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}
