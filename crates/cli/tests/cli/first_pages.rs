@@ -62,7 +62,8 @@ fn path_of_the_command_in_a_release_has_this_version() {
         let text = read(&page);
         let rests = text.split("lib/trunkline").skip(1);
         let paths = rests.filter_map(|rest| rest.split_whitespace().next());
-        for path in paths.filter(|path| path.contains("/priv/")) {
+        // The folder in `_build` has no version.
+        for path in paths.filter(|path| path.contains("/priv/") && !path.starts_with('/')) {
             assert!(path.starts_with(expected), "{}: {path}", page.display());
             seen += 1;
         }
