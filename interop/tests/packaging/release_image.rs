@@ -71,6 +71,7 @@ fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
 
 /// The binary under test takes the place of the stage's build, which would take many minutes.
 #[test]
+#[ignore = "a second build of an image: cargo xtask test --all repeats"]
 fn stage_of_the_install_page_gives_the_binary_to_a_release_without_the_step() {
     let lab = Lab::new().unwrap();
     let podman = Podman::new(&lab).unwrap();
