@@ -14,8 +14,9 @@ use crate::pair::{Pair, Peer};
 use crate::place::{Place, Watched};
 use crate::process::Process;
 
-/// How long one run may take before it counts as stuck.
-const LIMIT: Duration = Duration::from_secs(30);
+/// How long one run may take before it counts as stuck. The transfers send 1 GB, which a debug
+/// build on a busy machine does at 0.05 GB/s or less.
+const LIMIT: Duration = Duration::from_secs(120);
 
 /// A pair that is running.
 #[derive(Debug)]

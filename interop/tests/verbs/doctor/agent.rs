@@ -118,7 +118,10 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
         Some(events.find(|event| is_mended(&event.to_string()))?["kind"].clone())
     });
     assert_eq!(kind, "recovery");
-    wait::until("no check fails", PATIENCE, || site.fails(&[], &[]).ok());
+    // The last attempt's error shows which check still fails.
+    if wait::within(PATIENCE, || site.fails(&[], &[]).ok()).is_none() {
+        site.fails(&[], &[])?;
+    }
     Ok(())
 }
 
