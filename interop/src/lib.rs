@@ -8,9 +8,9 @@
 //! nodes and sources of a fleet and counts what that costs.
 //!
 //! Everything here needs Linux, root, and Debian's `iproute2`, `nftables`, `erlang`, `elixir`,
-//! `mmdebstrap`, `openssl`, `knot`, `unbound`, `podman`; a test says which one is missing. Nothing
-//! outlives a test: namespaces, their processes and files go when the [`netns::Lab`] is dropped,
-//! and those of a test process that was killed go when the next one starts.
+//! `mmdebstrap`, `openssl`, `knot`, `unbound`, `podman`; a test says which one is missing. Namespaces
+//! and their processes go when the [`netns::Lab`] is dropped, and those of a test process that was
+//! killed go when the next one starts. Only the [`folder`] of a failed test stays.
 
 pub mod agent;
 pub mod certificates;
@@ -19,6 +19,7 @@ pub mod digitalocean;
 pub mod dns;
 pub mod fleet;
 pub mod fly;
+pub mod folder;
 pub mod hex;
 pub mod iex;
 pub mod member;

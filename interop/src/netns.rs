@@ -29,7 +29,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tempfile::TempDir;
 
 use crate::process::{Process, run};
-use crate::wait;
+use crate::{folder, wait};
 
 /// The host number of the stand-in API, which `/etc/hosts` of every host calls
 /// `api.digitalocean.com`.
@@ -63,7 +63,7 @@ impl Lab {
         );
         let switch = Namespace::create(format!("{id}-switch"))?;
         switch.ip("link add br0 type bridge mcast_snooping 0\nlink set br0 up\n")?;
-        let dir = tempfile::Builder::new().prefix(&id).tempdir()?;
+        let dir = folder::new("lab-")?;
         Ok(Self {
             switch: Arc::new(switch),
             dir: Arc::new(dir),
@@ -142,7 +142,7 @@ impl Host {
         Ipv6Addr::new(0xfdaa, 0, 0x1da8, 0xa7b, 0xac2, 0, 0, self.n.into())
     }
 
-    /// Its own folder (home of what runs there), removed with the lab.
+    /// Its own folder (home of what runs there).
     pub fn dir(&self) -> &Path {
         &self.dir
     }

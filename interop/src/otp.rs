@@ -22,7 +22,7 @@ use crate::netns::Host;
 use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{Process, run};
 use crate::turn::Turn;
-use crate::wait;
+use crate::{folder, wait};
 
 pub use self::calls::Evaluator;
 
@@ -57,6 +57,17 @@ const CONTROL: &str = r#"spawn(fun() ->
         {ok, S} = gen_tcp:accept(L),
         Pid = spawn(fun() -> receive go -> Serve(S) end end),
         gen_tcp:controlling_process(S, Pid), Pid ! go, Accept() end)() end)."#;
+
+/// Writes each `nodeup` and `nodedown` with its time to the file that [`Process::start`] names. The
+/// first line loads the modules, so that no later one adds atoms.
+const LINKS: &str = r#"os:getenv("INTEROP_LINKS") =:= false orelse begin
+    Write = fun(Event) ->
+        Time = calendar:system_time_to_rfc3339(os:system_time(microsecond), [{unit, microsecond}, {offset, "Z"}]),
+        file:write_file(os:getenv("INTEROP_LINKS"), io_lib:format("~s ~w~n", [Time, Event]), [append, raw]) end,
+    Write({start, node()}),
+    spawn(fun() ->
+        net_kernel:monitor_nodes(true, [nodedown_reason]),
+        (fun Record() -> receive Event -> Write(Event), Record() end end)() end) end."#;
 
 /// Which OTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +114,7 @@ impl Epmd {
         let mut epmd = Self {
             port: free_port()?,
             process: None,
-            dir: tempfile::tempdir()?,
+            dir: folder::new("epmd-")?,
         };
         epmd.restart()?;
         Ok(epmd)
@@ -162,8 +173,8 @@ impl Otp {
     ) -> Result<Self> {
         // Certificates and option files of a test.
         let mut command = release.command("erl", &[std::env::temp_dir()])?;
-        command.args(args).args(["-eval", CONTROL]);
-        Self::on_loopback(command, epmd, name, cookie, tempfile::tempdir()?)
+        command.args(args).args(["-eval", LINKS, "-eval", CONTROL]);
+        Self::on_loopback(command, epmd, name, cookie, folder::new("node-")?)
     }
 
     fn on_loopback(
@@ -232,7 +243,9 @@ impl Otp {
         args: &[&str],
         in_turn: bool,
     ) -> Result<Self> {
-        let dir = tempfile::tempdir_in(host.dir())?;
+        let mut dir = TempDir::with_prefix_in("node-", host.dir())?;
+        // It goes with the host's folder.
+        dir.disable_cleanup(true);
         let file = dir.path().join(".erlang.cookie");
         std::fs::write(&file, cookie)?;
         // OTP refuses a cookie file that others can read.
@@ -245,7 +258,7 @@ impl Otp {
         command
             .args([form(name), name, "-noinput", "-start_epmd", "false"])
             .args(args)
-            .args(["-eval", CONTROL])
+            .args(["-eval", LINKS, "-eval", CONTROL])
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("HOME", dir.path());
         if !args.windows(2).any(|it| it == ["-start_epmd", "false"]) {
@@ -284,6 +297,12 @@ impl Otp {
     ///
     /// # Errors When the expression raises, or the node does not answer.
     pub fn eval(&self, expression: &str) -> Result<String> {
+        let value = self.ask(expression);
+        wait::saw(format_args!("{expression} on {}: {value:?}", self.name));
+        value
+    }
+
+    fn ask(&self, expression: &str) -> Result<String> {
         let mut stream = match &self.host {
             Some(host) => host.inside(|| TcpStream::connect(self.control))??,
             None => TcpStream::connect(self.control)?,

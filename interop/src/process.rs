@@ -5,24 +5,35 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::wait;
+use crate::{folder, wait};
 
 /// A running program. Both output streams are in one file, in the order they were written.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
     log: PathBuf,
+    /// Whether the test has set the log level, and so reads debug lines too.
+    has_own_level: bool,
     status: Option<ExitStatus>,
 }
 
 impl Process {
     /// Starts `command` with its output in `log` (appended, so that a restarted program continues
-    /// its log) and no input.
+    /// its log) and no input. In a test an agent logs at `debug`, and a node of the laboratory
+    /// records its links beside the log.
     pub fn start(mut command: Command, log: impl Into<PathBuf>) -> Result<Self> {
         let log = log.into();
+        let has_own_level = command.get_envs().any(|(name, _)| name == "TRUNKLINE_LOG");
+        if folder::of_test().is_some() {
+            command.env("INTEROP_LINKS", log.with_extension("links"));
+            if !has_own_level {
+                command.env("TRUNKLINE_LOG", "debug");
+            }
+        }
+
         let out = File::options()
             .create(true)
             .append(true)
@@ -37,6 +48,7 @@ impl Process {
         Ok(Self {
             child,
             log,
+            has_own_level,
             status: None,
         })
     }
@@ -46,9 +58,9 @@ impl Process {
         self.child.id()
     }
 
-    /// What it has written so far.
+    /// What it has written so far, without debug lines unless the test has asked for them.
     pub fn output(&self) -> String {
-        read_lossy(&self.log)
+        read_lines(&self.log, self.has_own_level)
     }
 
     /// Sends a signal. A process that has ended is not an error.
@@ -97,15 +109,12 @@ pub fn run(command: &mut Command) -> Result<String> {
         .stdin(Stdio::null())
         .output()
         .with_context(|| format!("start {program}: {}", missing(&program)))?;
-    if !output.status.success() {
-        bail!(
-            "{command:?}: {}: {}{}",
-            output.status,
-            String::from_utf8_lossy(&output.stderr),
-            String::from_utf8_lossy(&output.stdout)
-        );
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    let status = output.status;
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
+    wait::saw(format_args!("{status}: {err}{out}"));
+    ensure!(status.success(), "{command:?}: {status}: {err}{out}");
+    Ok(out.into_owned())
 }
 
 /// Fails with the line that installs `package` when `program` is not in `PATH`.
@@ -134,10 +143,51 @@ fn missing(program: &str) -> String {
     format!("when missing: apt-get install -y --no-install-recommends {package}")
 }
 
-/// A text file's content, empty while there is none.
+/// A text file's content without an agent's debug lines, empty while there is none.
 pub fn read_lossy(path: &Path) -> String {
-    std::fs::read(path).map_or_else(
-        |_| String::new(),
-        |bytes| String::from_utf8_lossy(&bytes).into_owned(),
-    )
+    read_lines(path, false)
+}
+
+fn read_lines(path: &Path, with_debug: bool) -> String {
+    let bytes = std::fs::read(path).unwrap_or_default();
+    let text = match String::from_utf8_lossy(&bytes) {
+        text if with_debug => text.into_owned(),
+        text => without_debug(&text),
+    };
+    wait::saw(format_args!("{}: {text}", path.display()));
+    text
+}
+
+/// The level follows a time of a fixed length: in our text, in our JSON, and in Elixir's `Logger`,
+/// which also puts an empty line first.
+fn without_debug(log: &str) -> String {
+    let mut kept = String::new();
+    for line in log.split_inclusive('\n') {
+        let has = |at, level| line.get(at..).is_some_and(|it| it.starts_with(level));
+        if has(12, " [debug] trunkline: ") {
+            if kept == "\n" || kept.ends_with("\n\n") {
+                kept.pop();
+            }
+        } else if !has(26, "Z DEBUG ") && !has(35, r#"Z","level":"debug""#) {
+            kept.push_str(line);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_lines_leave_no_trace_in_what_a_test_reads() {
+        let info = "2026-11-22T01:27:10.123456Z  INFO a DEBUG line\n\n01:27:10.123 [debug] mine\n";
+        for debug in [
+            "2026-11-22T01:27:10.123456Z DEBUG joining\n",
+            "\n01:27:10.123 [debug] trunkline: joining\n",
+            "{\"time\":\"2026-11-22T01:27:10.123456Z\",\"level\":\"debug\"}\n",
+        ] {
+            assert_eq!(without_debug(&[debug, info, debug].concat()), info);
+        }
+    }
 }

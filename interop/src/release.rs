@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 use crate::netns::Host;
 use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{read_lossy, run};
-use crate::workspace;
+use crate::{wait, workspace};
 
 /// Which Erlang runs a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,6 +104,12 @@ impl Release {
     /// Evaluates an Elixir expression in the running application without using the distribution,
     /// and returns the inspected value.
     pub fn eval(&self, expression: &str) -> Result<String> {
+        let (value, n) = (self.ask(expression), self.host.n());
+        wait::saw(format_args!("{expression} on host {n}: {value:?}"));
+        value
+    }
+
+    fn ask(&self, expression: &str) -> Result<String> {
         let socket = self.host.dir().join("console");
         let mut stream = UnixStream::connect(&socket)
             .with_context(|| format!("the application's console at {}", socket.display()))?;

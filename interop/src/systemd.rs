@@ -91,7 +91,7 @@ impl Systemd {
 
     /// Boots `base` in the namespaces that `unshare` makes, and further ones.
     fn start(unshare: &Command, base: &Path, trunkline: Option<&Path>) -> Result<Self> {
-        let dir = tempfile::tempdir()?;
+        let dir = crate::folder::new("systemd-")?;
         let group = Group::new(dir.path())?;
         let root = dir.path().join("root");
         fs::create_dir(&root)?;

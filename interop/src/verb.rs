@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::otp::Epmd;
 use crate::process::Process;
-use crate::workspace;
+use crate::{folder, wait, workspace};
 
 /// The time limit for one verb.
 const LONGEST: Duration = Duration::from_secs(300);
@@ -42,7 +42,7 @@ impl Desk {
     /// With `RELEASE_COOKIE` set to `cookie`.
     pub fn new(epmd: &Epmd, cookie: &str) -> Result<Self> {
         Ok(Self {
-            dir: tempfile::tempdir()?,
+            dir: folder::new("desk-")?,
             epmd_port: epmd.port,
             cookie: Some(cookie.to_owned()),
         })
@@ -116,10 +116,13 @@ impl Said {
         ended.send(()).ok();
         watch.join().ok();
         let output = output?;
-        Ok(Self {
+        let said = Self {
             code: output.status.code().unwrap_or(-1),
             out: String::from_utf8_lossy(&output.stdout).into_owned(),
             err: String::from_utf8_lossy(&output.stderr).into_owned(),
-        })
+        };
+        let Self { code, out, err } = &said;
+        wait::saw(format_args!("exit code {code}: {out}{err}"));
+        Ok(said)
     }
 }

@@ -8,6 +8,7 @@ mod hex;
 mod layers;
 mod lint;
 mod long_tier;
+mod pauses;
 mod platforms;
 mod release;
 mod reliability;
@@ -15,6 +16,7 @@ mod rules;
 mod run;
 mod setup;
 mod sim;
+mod stress;
 mod test;
 mod test_runner;
 
@@ -29,6 +31,7 @@ usage: cargo xtask COMMAND
   check   before a commit: formatting, clippy, lint and cargo test
   test    the tests that need OTP, servers and namespaces [TOPIC] [arguments of cargo nextest run]
   test --all    the long tier: every test, with a new seed [PART…]
+  stress  run tests of interop/ many times, and count their failures: FILTER… [--runs N] [--jobs N] [--pause] [--ignored]
   setup   only install what these tests need [TOPIC]
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
   book    build the manual into target/book/html/, and check its links
@@ -51,6 +54,7 @@ fn main() -> ExitCode {
         Some("test") if rest.first().is_some_and(|it| it == "--all") => long_tier::run(&rest[1..]),
         Some("test") => test::run(&rest),
         Some(test_runner::VERB) => test_runner::run(&rest),
+        Some("stress") => stress::run(&rest),
         Some("lint") => lint::run(),
         Some("book") => book::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),

@@ -35,8 +35,8 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
     if !cfg!(target_os = "linux") {
         bail!("these tests need Linux; `cargo test` runs the others");
     }
-    if topic != Some("system") && !rustix::process::geteuid().is_root() {
-        bail!("these tests need root, to make network namespaces; `cargo test` runs the others");
+    if topic != Some("system") {
+        require_root()?;
     }
     let suites = setup::install(topic)?;
     match topic {
@@ -49,6 +49,19 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
         }
     }
     report_not_run(&suites)
+}
+
+/// The topics that are programs in `interop/tests/`.
+pub(crate) fn programs() -> impl Iterator<Item = &'static str> {
+    let topics = TOPICS.iter().copied();
+    topics.filter(|topic| !matches!(*topic, "lab" | "system"))
+}
+
+pub(crate) fn require_root() -> Result<()> {
+    if !rustix::process::geteuid().is_root() {
+        bail!("these tests need root, to make network namespaces; `cargo test` runs the others");
+    }
+    Ok(())
 }
 
 /// Splits the topic off the arguments.
@@ -73,17 +86,12 @@ fn system(rest: &[String]) -> Result<()> {
 
 /// `.config/nextest.toml` says in which order the tests run, and how many at once.
 fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()> {
-    if output(cargo().args(["nextest", "--version"])).is_err() {
-        shown(cargo().args(["install", "--locked", "cargo-nextest"]))?;
-    }
-    // Otherwise the first test that needs a program compiles it, beside tests whose nodes must
-    // answer in time.
-    shown(cargo().args(["build", "--bins", "--examples"]))?;
+    build()?;
     if matches!(topic, None | Some("packaging")) {
         dist::compile(env::var_os("REAL_DIST").map_or(Profile::Debug, |_| Profile::Dist))?;
     }
 
-    let mut nextest = nextest();
+    let mut nextest = nextest("run");
     nextest.arg("--config").arg(test_runner::config());
     match topic {
         None => &mut nextest,
@@ -93,16 +101,29 @@ fn interop(topic: Option<&str>, skipped: &[&str], rest: &[String]) -> Result<()>
     shown(nextest.arg("--filterset").arg(filter(skipped)).args(rest))
 }
 
-fn nextest() -> Command {
+/// Installs nextest, and builds the programs. Otherwise the first test that needs one compiles it,
+/// beside tests whose nodes must answer in time.
+pub(crate) fn build() -> Result<()> {
+    if output(cargo().args(["nextest", "--version"])).is_err() {
+        shown(cargo().args(["install", "--locked", "cargo-nextest"]))?;
+    }
+    shown(cargo().args(["build", "--bins", "--examples"]))
+}
+
+pub(crate) fn nextest(verb: &str) -> Command {
     let mut nextest = cargo();
-    nextest.env("ERL_ZFLAGS", NO_BUSY_WAIT);
-    // With this variable the Hex package would download a release, and not take the binary under
-    // test.
-    nextest.env_remove(dist::RELEASE_SETTING);
     // With the whole workspace the dependencies have the features that `cargo test` built them
     // with.
-    nextest.args(["nextest", "run", "--workspace"]);
+    set_variables(&mut nextest).args(["nextest", verb, "--workspace"]);
     nextest
+}
+
+/// Sets the environment of a test.
+pub(crate) fn set_variables(command: &mut Command) -> &mut Command {
+    command.env("ERL_ZFLAGS", NO_BUSY_WAIT);
+    // With this variable the Hex package would download a release, and not take the binary under
+    // test.
+    command.env_remove(dist::RELEASE_SETTING)
 }
 
 /// The tests of the packages that `cargo test` leaves out, without those whose names begin with one
@@ -132,7 +153,11 @@ mod tests {
     #[test]
     fn tests_do_not_inherit_the_address_of_a_release() {
         let removed = ("TRUNKLINE_RELEASE".as_ref(), None);
-        assert!(nextest().get_envs().any(|variable| variable == removed));
+        assert!(
+            nextest("run")
+                .get_envs()
+                .any(|variable| variable == removed)
+        );
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! `xtask test-runner PROGRAM…`: starts one test for nextest, with its own share of the processors.
+//! `xtask test-runner PROGRAM…`: starts one test for nextest, with its own share of the processors
+//! and a folder that stays if it fails.
 //!
 //! A BEAM that loads code yields the processor hundreds of times, and then waits for every busy
 //! thread of its scheduling group. Beside 16 busy processes on two cores, a boot in embedded mode
@@ -6,22 +7,34 @@
 //! autogroups (see `sched(7)`), so one test's load doesn't make the nodes of another look frozen.
 //! Outside the root CPU cgroup, as in most containers, it changes nothing.
 
-use std::os::unix::process::CommandExt as _;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::process::{self, Command};
+use std::{env, fs};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rustix::process::{getpgid, getppid, setpgid, setsid};
+
+use crate::pauses;
 
 pub(crate) const VERB: &str = "test-runner";
 
 /// The value of `--config` that makes nextest start each test through [`run`].
 pub(crate) fn config() -> String {
-    // The file in `target` is replaced whenever cargo builds xtask with other features.
-    let xtask = format!("/proc/{}/exe", process::id());
-    format!("target.'cfg(unix)'.runner = ['{xtask}', '{VERB}']")
+    format!("target.'cfg(unix)'.runner = ['{}', '{VERB}']", program())
 }
 
-/// Replaces this process by the test. It returns only when that fails.
+/// This program. The file in `target` is replaced whenever cargo builds xtask with other features.
+pub(crate) fn program() -> String {
+    format!("/proc/{}/exe", process::id())
+}
+
+/// The folder of the runner with this process id. Its name is short, because sockets lie in it.
+pub(crate) fn folder(runner: u32) -> PathBuf {
+    env::temp_dir().join(format!("tl-{runner}"))
+}
+
+/// Runs the test, and fails if it does.
 pub(crate) fn run(args: &[String]) -> Result<()> {
     let (program, args) = args.split_first().context("expected a program")?;
 
@@ -31,5 +44,51 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
     setpgid(None, Some(getpgid(getppid())?)).context("leave the process group")?;
     setsid().context("setsid")?;
 
-    Err(Command::new(program).args(args).exec()).with_context(|| format!("start {program}"))
+    let mut test = Command::new(program);
+    in_folder(test.args(args), &folder(process::id()))
+}
+
+fn in_folder(test: &mut Command, folder: &Path) -> Result<()> {
+    // An earlier runner may have had the same process id.
+    match fs::remove_dir_all(folder) {
+        Err(why) if why.kind() != ErrorKind::NotFound => Err(why),
+        _ => fs::create_dir(folder),
+    }
+    .with_context(|| format!("make {}", folder.display()))?;
+    // At a time-out nextest ends this process too.
+    eprintln!("the test's files are in {}", folder.display());
+
+    let child = test.env("INTEROP_FOLDER", folder).spawn();
+    let mut child = child.with_context(|| format!("start {:?}", test.get_program()))?;
+    if env::var_os(pauses::SETTING).is_some() {
+        pauses::until_end(&mut child, folder)?;
+    }
+
+    let status = child.wait()?;
+    let path = folder.display();
+    ensure!(status.success(), "{status}; the logs stay in {path}");
+    // A daemon that is still ending may write there. That is no failure of the test.
+    fs::remove_dir_all(folder).ok();
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failed_test_keeps_its_folder() {
+        let parent = tempfile::tempdir().unwrap();
+        let folder = parent.path().join("test");
+        let run = |code| {
+            let script = format!("echo {code} >\"$INTEROP_FOLDER/log\"; exit {code}");
+            in_folder(Command::new("sh").args(["-c", &script]), &folder)
+        };
+
+        let error = run(1).unwrap_err().to_string();
+        assert!(error.ends_with(folder.to_str().unwrap()), "{error}");
+        assert_eq!(fs::read_to_string(folder.join("log")).unwrap(), "1\n");
+        run(0).unwrap();
+        assert!(!folder.exists());
+    }
 }

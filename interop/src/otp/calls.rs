@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::{Epmd, Otp, Release};
 use crate::process::run;
-use crate::workspace;
+use crate::{folder, workspace};
 
 /// Whether a node has `erl_eval`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Otp {
         cookie: &str,
         args: &[&str],
     ) -> Result<Self> {
-        let dir = tempfile::tempdir()?;
+        let dir = folder::new("node-")?;
         let without = dir.path().join(WITHOUT);
         std::fs::create_dir(&without)?;
         compile("calls", dir.path())?;

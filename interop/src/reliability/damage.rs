@@ -10,6 +10,23 @@ use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
 
 impl Mesh {
+    /// Ends the link between two nodes in such a way that `global` cuts no other one.
+    ///
+    /// # Errors
+    /// When a node does not answer.
+    pub fn unlink_quietly(&self, one: u8, other: u8) -> Result<()> {
+        for (n, peer) in [(one, other), (other, one)] {
+            let peer = self.name(peer);
+            self.machine(n).eval(&format!(
+                "sys:suspend(global_name_server), global_name_server ! {{remove_connection, '{peer}'}}"
+            ))?;
+        }
+        for n in [one, other] {
+            self.machine(n).eval("sys:resume(global_name_server)")?;
+        }
+        Ok(())
+    }
+
     /// Drops every packet between these pairs of hosts.
     ///
     /// # Errors

@@ -157,7 +157,7 @@ fn freeze(node: &Otp) -> Result<()> {
     let pid = node.eval("list_to_integer(os:getpid())")?;
     node.signal(Signal::STOP);
     wait::until("the node is frozen", PATIENCE, || {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let status = wait::seen(fs::read_to_string(format!("/proc/{pid}/status"))).ok()?;
         status.find("T (stopped)")
     });
     Ok(())

@@ -74,7 +74,7 @@ fn two_nodes_become_one_cluster() -> Result<()> {
     // The agent of a starts before its node.
     let agent_a = desk_a.start(&["run"], "run.log")?;
     wait::until("the agent answers", PATIENCE, || {
-        get(port_a, "/healthz").ok()
+        wait::seen(get(port_a, "/healthz")).ok()
     });
     assert_eq!(get(port_a, "/readyz")?.0, 503);
     let (a, b) = (node(&epmd, NODES[0])?, node(&epmd, NODES[1])?);
@@ -82,7 +82,7 @@ fn two_nodes_become_one_cluster() -> Result<()> {
     until_sees(&a, "['b@127.0.0.2']");
     until_sees(&b, "['a@127.0.0.1']");
     wait::until("ready", PATIENCE, || {
-        (get(port_a, "/readyz").ok()?.0 == 200).then_some(())
+        (wait::seen(get(port_a, "/readyz")).ok()?.0 == 200).then_some(())
     });
     until_attached(port_b, &agent_b);
 
@@ -218,7 +218,7 @@ fn node_without_erl_eval_is_served() -> Result<()> {
     let peer = |state: &str| {
         let state = state.to_owned();
         wait::until(format!("{} is {state}", NODES[1]), PATIENCE, || {
-            let said = status(port)?;
+            let said = wait::seen(status(port))?;
             (said["topologies"][0]["peers"][0]["state"] == state).then_some(())
         });
     };

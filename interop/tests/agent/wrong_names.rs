@@ -111,7 +111,7 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
     assert_eq!(agent.count("two nodes have", ""), 1, "{}", agent.output());
 
     let told = wait::until("the hook's recovery", PATIENCE, || {
-        let told = std::fs::read_to_string(&hooked).ok()?;
+        let told = wait::seen(std::fs::read_to_string(&hooked)).ok()?;
         told.contains("alarm over (duplicate_name)").then_some(told)
     });
     let alarm = format!(r#""text":"alarm (duplicate_name): {TWICE}"#);
@@ -281,13 +281,7 @@ fn other_basename_without_epmd_is_kept_apart_unless_it_is_listed() -> Result<()>
     }
 
     assert_eq!(nodes[1].eval("nodes()")?, "[]");
-    // A known fault: the node with two listings sometimes closes a probe, which draws a warning.
-    let log = agent.output();
-    let is_known = |line: &str| line.contains("(closed)") && line.contains("@10.20.0.3 ·");
-    let warnings = log
-        .lines()
-        .filter(|it| it.contains("WARN") && !is_known(it));
-    assert_eq!(warnings.count(), 1, "{log}");
+    assert_eq!(agent.count("WARN", ""), 1, "{}", agent.output());
     Ok(())
 }
 

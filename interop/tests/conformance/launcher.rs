@@ -66,7 +66,7 @@ pub(crate) fn start(kind: Kind, beams: PathBuf, epmd_port: u16) -> Result<Handle
         kind,
         beams,
         epmd_port,
-        logs: tempfile::tempdir()?,
+        logs: trunkline_interop::folder::new("logs-")?,
         subjects: Mutex::new(Vec::new()),
     });
     let serving = Arc::clone(&launcher);

@@ -34,7 +34,7 @@ fn run_lanes(function: &str, kind: Kind, driver: Release) -> Result<()> {
     let epmd = Epmd::start()?;
     let launcher = launcher::start(kind, beams()?, epmd.port)?;
     let certificates = option_files()?;
-    let dir = tempfile::tempdir()?;
+    let dir = trunkline_interop::folder::new("suite-")?;
     let log = dir.path().join("driver.log");
     let mut command = erl(driver, &beams()?, epmd.port)?;
     command
@@ -103,7 +103,8 @@ fn option_files() -> Result<Certificates> {
 fn beams() -> Result<PathBuf> {
     static BEAMS: OnceLock<TempDir> = OnceLock::new();
     static MADE: OnceLock<Result<(), String>> = OnceLock::new();
-    let dir = BEAMS.get_or_init(|| tempfile::tempdir().expect("a folder for beams"));
+    let dir =
+        BEAMS.get_or_init(|| trunkline_interop::folder::new("suite-").expect("a folder for beams"));
     let made = MADE.get_or_init(|| compile(dir).map_err(|why| format!("{why:#}")));
     made.as_ref().map_err(|why| anyhow::anyhow!("{why}"))?;
     Ok(dir.path().to_owned())

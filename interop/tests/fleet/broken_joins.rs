@@ -93,6 +93,25 @@ fn broken_path_is_named_while_the_application_undoes_each_cut() {
 }
 
 #[test]
+fn wrong_cookie_is_named_when_global_has_cut_no_other_link() {
+    let trial = Trial::new(&Fault {
+        name: "cookie-of-the-only-missing-link",
+        lasts: Duration::ZERO,
+        begin: |mesh| {
+            mesh.set_other_cookie(2, 4)?;
+            mesh.unlink_quietly(2, 4)
+        },
+        end: |mesh| mesh.shut_down(4),
+        ..known("cookie-of-one-pair")
+    });
+    finish(&trial, |mesh| {
+        let names_cookie = |line: &str| line.contains("cookie") && names_pair(line, 2, 4);
+        until("the cookie", mesh, || mesh.log().lines().any(names_cookie));
+        Ok(())
+    });
+}
+
+#[test]
 fn tested_arrivals_join_the_largest_mesh_while_the_first_host_is_out() {
     let outcome = first_host_out(Player::Tested);
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");

@@ -34,7 +34,7 @@ fn leave_drain_and_a_rolling_update_under_load_are_quiet_and_a_kill_is_not() -> 
     let (length, begun) = (Duration::from_secs(seconds), Instant::now());
     let site = Site {
         epmd: Epmd::start()?,
-        dir: tempfile::tempdir()?,
+        dir: trunkline_interop::folder::new("fleet-")?,
     };
     site.list(&[A])?;
     let mut a = site.exec(A, "first")?;

@@ -7,6 +7,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::wait;
 use trunkline_node::epmd::client;
 use trunkline_node::{DownReason, Node, NodeBuilder, NodeEvent, NodeType, Target};
 use trunkline_proto::{Cookie, NodeName};
@@ -286,11 +287,6 @@ async fn listed(otp: &Otp, expected: &str) {
     .await;
 }
 
-async fn until(mut done: impl FnMut() -> bool) {
-    let polled = async {
-        while !done() {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(SOON, polled).await.expect("the condition holds");
+async fn until(done: impl FnMut() -> bool) {
+    wait::until_async("the condition", SOON, done).await;
 }

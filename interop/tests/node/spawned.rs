@@ -302,7 +302,7 @@ fn example_linked_from_erlang_works() -> Result<()> {
     for release in [Release::Otp25, Release::Otp27] {
         let epmd = Epmd::start()?;
         let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", "monster", &[])?;
-        let dir = TempDir::new()?;
+        let dir = trunkline_interop::folder::new("node-")?;
         let mut command = Command::new(workspace::example("linked_from_erlang"));
         command
             .arg(otp.name())

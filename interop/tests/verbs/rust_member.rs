@@ -57,7 +57,7 @@ fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
         beam.eval("ok = global:sync()")?;
     }
     wait::until("a full mesh", PATIENCE, || {
-        (rust.list().len() == 2).then_some(())
+        (wait::seen(rust.list()).len() == 2).then_some(())
     });
     for entry in [A, RUST] {
         top_shows_it_up(&desk, entry)?;

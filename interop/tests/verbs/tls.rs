@@ -176,7 +176,7 @@ fn connect_reaches_the_nodes(lab: &Lab, host: &Host) -> Result<()> {
 
 #[test]
 fn keys_are_private_and_never_overwritten() -> Result<()> {
-    let dir = tempfile::tempdir()?;
+    let dir = trunkline_interop::folder::new("tls-")?;
     let sh = |code, script: &str| exits(dir.path(), code, script);
     sh(2, "trunkline tls add a.example")?;
     issue(dir.path())?;
@@ -232,7 +232,7 @@ fn check_names_each_fault() -> Result<()> {
         ("sed -i s/true/false/ ssl_dist.conf", "not_mutual"),
         (&expired, "certificate_expired"),
     ] {
-        let dir = tempfile::tempdir()?;
+        let dir = trunkline_interop::folder::new("tls-")?;
         issue(dir.path())?;
         let check = "trunkline tls check --optfile ssl_dist.conf --host 127.0.0.1 --strict --json";
         exits(dir.path(), 0, &format!("{check}; {fault}"))?;
@@ -244,7 +244,7 @@ fn check_names_each_fault() -> Result<()> {
 
 #[test]
 fn verbs_find_the_tls_options() -> Result<()> {
-    let dir = tempfile::tempdir()?;
+    let dir = trunkline_interop::folder::new("tls-")?;
     let flags = issue(dir.path())?;
     let arguments: Vec<&str> = flags.split(' ').collect();
     for release in [Release::Otp25, Release::Otp27] {
@@ -316,7 +316,7 @@ fn verbs_find_the_tls_options() -> Result<()> {
 
 #[test]
 fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> {
-    let dir = tempfile::tempdir()?;
+    let dir = trunkline_interop::folder::new("tls-")?;
     issue(dir.path())?;
     let here = dir.path().display();
     let ca = format!("{{cacertfile, \"{here}/ca.pem\"}}");

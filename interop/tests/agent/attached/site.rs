@@ -107,6 +107,9 @@ impl Agent {
             engine,
             ..ClusterConfig::new(built)
         };
+        // These agents run inside the test, so their log is a part of its output.
+        let log = tracing_subscriber::fmt().with_env_filter("trunkline=debug");
+        log.with_test_writer().try_init().ok();
         // The driver reports its first events at once, so it starts after the subscription.
         let (cluster, paused) = Cluster::start_paused(name(i), member, events, config);
         let said = Arc::<Mutex<Vec<String>>>::default();
@@ -131,7 +134,7 @@ impl Agent {
     }
 
     pub(crate) fn said(&self) -> Vec<String> {
-        self.said.lock().unwrap().clone()
+        wait::seen(self.said.lock().unwrap().clone())
     }
 
     pub(crate) fn has_said(&self, words: &str) -> bool {
@@ -145,26 +148,21 @@ impl Agent {
     }
 
     pub(crate) async fn until_said(&self, words: &str) {
-        let end = tokio::time::Instant::now() + SOON;
-        while !self.has_said(words) {
-            assert!(
-                tokio::time::Instant::now() < end,
-                "the agent never logged {words:?}:\n{}",
-                self.said().join("\n")
-            );
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        until(words, || self.has_said(words)).await;
     }
 
     pub(crate) fn state(&self, i: u8) -> Option<PeerState> {
         let status = self.cluster.status().engine;
         let peer = status.peers.into_iter().find(|peer| peer.node == name(i));
-        peer.map(|peer| peer.state)
+        wait::seen(peer).map(|peer| peer.state)
     }
 
     pub(crate) async fn until_connected(&self, peers: usize) {
         let what = format!("{peers} peers are connected");
-        until(what, || self.cluster.status().engine.connected() == peers).await;
+        until(what, || {
+            wait::seen(self.cluster.status().engine).connected() == peers
+        })
+        .await;
     }
 }
 
@@ -185,14 +183,7 @@ pub(crate) async fn until_within(
     what: impl std::fmt::Display,
     holds: impl Fn() -> bool,
 ) {
-    let end = tokio::time::Instant::now() + limit;
-    while !holds() {
-        assert!(
-            tokio::time::Instant::now() < end,
-            "waited in vain for: {what}"
-        );
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait::until_async(what, limit, holds).await;
 }
 
 /// Waits until an expression on the node has the expected value.

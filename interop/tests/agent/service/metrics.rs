@@ -24,7 +24,7 @@ fn metrics_follow_the_cluster_and_pass_promtool() -> Result<()> {
     until_sees(&a, "['b@127.0.0.2']", &agent);
     let until = |series: &str, wanted: f64| {
         wait::until(format!("{series} {wanted}"), PATIENCE, || {
-            let (_, page) = site.get("/metrics").ok()?;
+            let (_, page) = wait::seen(site.get("/metrics")).ok()?;
             (value(&page, series) == Some(wanted)).then_some(page)
         })
     };

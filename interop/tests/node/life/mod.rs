@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use trunkline_interop::otp::{Epmd, Release};
+use trunkline_interop::wait;
 use trunkline_node::{Message, Node, NodeBuilder, Process};
 use trunkline_proto::{Cookie, NodeName};
 
@@ -39,14 +40,8 @@ fn builder(epmd: &Epmd, text: &str) -> NodeBuilder<Cookie> {
         .connect_timeout(SOON)
 }
 
-async fn until(what: &str, mut done: impl FnMut() -> bool) {
-    let polled = async {
-        while !done() {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let came = timeout(SOON, polled).await;
-    came.unwrap_or_else(|_| panic!("timed out waiting for: {what}"));
+async fn until(what: &str, done: impl FnMut() -> bool) {
+    wait::until_async(what, SOON, done).await;
 }
 
 async fn received(mailbox: &mut Process) -> String {

@@ -25,7 +25,7 @@ impl Example {
     pub(crate) fn run(app: &App, mut command: Command) -> Self {
         command.env("RELEASE_COOKIE", COOKIE);
         command.env("ERL_EPMD_PORT", app.epmd.port.to_string());
-        let dir = tempfile::tempdir().unwrap();
+        let dir = trunkline_interop::folder::new("example-").unwrap();
         let process = Process::start(command, dir.path().join("log")).unwrap();
         Self { process, _dir: dir }
     }

@@ -24,7 +24,7 @@ fn check(client: &mut Command, rest: &str) -> Result<()> {
     // The second client has the first one's name, even with `erl_call -r`, which takes it from the
     // clock. libei gives up when a node answers that this name is still connected.
     wait::until("the first client is gone", Duration::from_secs(60), || {
-        server.node.connected().is_empty().then_some(())
+        wait::seen(server.node.connected()).is_empty().then_some(())
     });
     server.export();
     assert_eq!(output()?, format!("1002{rest}"));

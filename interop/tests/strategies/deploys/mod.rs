@@ -4,6 +4,7 @@
 //! Each test has a twin in the long tier, which waits out every delayed warning and then causes a
 //! fault that lasts. The deploy with the strategy `kubernetes` is in `kubernetes/deploy.rs`.
 
+mod boots;
 mod compose;
 mod fly;
 mod headless;
@@ -173,7 +174,7 @@ impl Replica {
     pub(crate) fn status(&self, flags: &[&str]) -> String {
         let mut status = self.host.command(workspace::trunkline());
         let output = status.arg("status").args(flags).output().unwrap();
-        String::from_utf8_lossy(&output.stdout).into_owned()
+        wait::seen(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 }
 

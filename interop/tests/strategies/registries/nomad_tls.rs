@@ -54,7 +54,7 @@ fn nomad_answers_with_a_client_certificate_and_on_the_task_api() -> Result<()> {
     member("nomad", "", &variables).until_lists(&[NODE]);
 
     let of_task = wait::until("the task", PATIENCE, || {
-        fs::read_to_string(format!("{at}/env")).ok()
+        wait::seen(fs::read_to_string(format!("{at}/env"))).ok()
     });
     let of_task = of_task.lines().filter_map(|line| line.split_once('='));
     let of_task: Vec<_> = of_task

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::process::{Process, read_lossy};
+use trunkline_interop::process::Process;
 use trunkline_interop::wait;
 
 use crate::deploys::{Replica, Reports, built};
@@ -112,7 +112,7 @@ fn node_without_channel_name_listens_on_its_cookie_and_never_shows_it() -> Resul
     )?;
     reports.until_shown(&first, "library@10.20.0.9");
 
-    let log = read_lossy(&host.dir().join("app.log"));
+    let log = fs::read_to_string(host.dir().join("app.log"))?;
     assert_eq!(log.matches("channel_name is missing").count(), 1, "{log}");
     for output in [log, first.status(&[]), first.status(&["--json"])] {
         assert!(!output.contains("0123456789_abcdefghij"), "{output}");

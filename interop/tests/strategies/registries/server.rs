@@ -27,7 +27,7 @@ impl Server {
     /// Starts a server that will listen at `port`.
     pub(crate) fn new(port: u16, command: impl Fn(&Path) -> Command + 'static) -> Self {
         let mut server = Self {
-            dir: TempDir::new().expect("a folder"),
+            dir: trunkline_interop::folder::new("server-").expect("a folder"),
             port,
             command: Box::new(command),
             process: None,

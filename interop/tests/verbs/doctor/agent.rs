@@ -85,7 +85,7 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     // `global` decides which end stays out.
     let (lone, event) = wait::until("the lone node's hook runs", PATIENCE, || {
         hosts.iter().zip(&agents).find_map(|lone| {
-            let batches = fs::read_to_string(lone.0.dir().join("events")).ok()?;
+            let batches = wait::seen(fs::read_to_string(lone.0.dir().join("events"))).ok()?;
             let is_alone = |text: &str| text.contains("(kept_out): this node is alone");
             let batch: serde_json::Value = batches.lines().find(|it| is_alone(it))?.parse().ok()?;
             let mut events = batch["events"].as_array()?.iter();
@@ -110,7 +110,7 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     hosts[0].open_firewall()?;
     hosts[2].open_firewall()?;
     let kind = wait::until("the hook runs", PATIENCE, || {
-        let batches = fs::read_to_string(hosts[0].dir().join("events")).ok()?;
+        let batches = wait::seen(fs::read_to_string(hosts[0].dir().join("events"))).ok()?;
         let is_mended = |text: &str| text.contains("can connect again");
         let batch: serde_json::Value =
             batches.lines().find(|line| is_mended(line))?.parse().ok()?;
@@ -118,10 +118,7 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
         Some(events.find(|event| is_mended(&event.to_string()))?["kind"].clone())
     });
     assert_eq!(kind, "recovery");
-    // The last attempt's error shows which check still fails.
-    if wait::within(PATIENCE, || site.fails(&[], &[]).ok()).is_none() {
-        site.fails(&[], &[])?;
-    }
+    wait::until("all checks pass", PATIENCE, || site.fails(&[], &[]).ok());
     Ok(())
 }
 

@@ -131,7 +131,7 @@ fn silent_client_times_out_but_a_registration_stays() -> Result<()> {
     let host = lab.host(1)?;
     let _server = start(&host, "trunkline epmd serve -packet_timeout 1")?;
     let _held = wait::until("registered", PATIENCE, || {
-        register(&host, LOOPBACK, "app").ok()
+        wait::seen(register(&host, LOOPBACK, "app")).ok()
     });
     let silent = send(&host, LOOPBACK, 4369, b"")?;
     // Below the default, so that the flag is what closes it.

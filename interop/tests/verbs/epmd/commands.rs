@@ -31,7 +31,7 @@ fn commands_of_the_manual_work() -> Result<()> {
     assert_exit(&host, blocks[2], 1, "nodes are registered")?;
     drop(held);
     wait::until("the name is free", PATIENCE, || {
-        assert_metric(&host, "names 0").ok()
+        wait::seen(assert_metric(&host, "names 0")).ok()
     });
     sh(&host, blocks[2])?;
     wait::until("it ends", PATIENCE, || sh(&host, "epmd -names").err());
