@@ -164,6 +164,12 @@ pub(crate) const SIGNED_WITH: &str = "its certificate is signed with";
 /// This phrase is in the text of a TLS error when the server accepts nothing of what we offer.
 pub(crate) const NO_HANDSHAKE: &str = "it refuses the handshake (HandshakeFailure)";
 
+pub(crate) const REFUSED: &str = "connection refused";
+pub(crate) const RESET: &str = "the connection was reset";
+
+/// The released variants hold their cause only as text: ours, or that of the system.
+const TRANSIENT: [&str; 4] = [REFUSED, RESET, "connection reset", "(servfail)"];
+
 /// The fix for a TLS error with this text, if algorithms are or may be its cause.
 pub(crate) fn algorithm_cure(text: &str) -> Option<&'static str> {
     if text.contains(NO_HANDSHAKE) {
@@ -250,6 +256,25 @@ impl DiscoverError {
         match self {
             Self::Status { retry_after, .. } => *retry_after,
             _ => None,
+        }
+    }
+
+    /// Whether a server has failed at once in a way that often passes within seconds.
+    pub(crate) fn is_transient(&self) -> bool {
+        match self {
+            Self::Dns { why, .. } => why.is_transient(),
+            Self::Status { status, .. } => {
+                (500..600).contains(status) && self.retry_after().is_none()
+            }
+            Self::Connect { why: text, .. }
+            | Self::Tls { why: text, .. }
+            | Self::BadBody { why: text, .. }
+            | Self::Socket { what: text, .. }
+            | Self::NotReady { what: text, .. } => {
+                let text = text.to_ascii_lowercase();
+                TRANSIENT.iter().any(|phrase| text.contains(phrase))
+            }
+            _ => false,
         }
     }
 

@@ -60,6 +60,8 @@ pub struct PollCx {
 pub(crate) struct Spent {
     pub(crate) quota: Option<Quota>,
     pub(crate) text: Option<Vec<u8>>,
+    /// Whether a boot can do without this answer.
+    pub(crate) is_optional: bool,
 }
 
 impl PollCx {
@@ -111,6 +113,11 @@ impl PollCx {
     /// ([`Polling::shared`](crate::Polling::shared)). It must not depend on the agent that asked.
     pub fn share<T: Serialize>(&self, listing: &T) {
         self.lock().text = serde_json::to_vec(listing).ok();
+    }
+
+    /// Says that no boot should wait for a retry of this poll.
+    pub(crate) fn note_optional(&self) {
+        self.lock().is_optional = true;
     }
 
     pub(crate) fn has_text(&self) -> bool {
@@ -261,6 +268,11 @@ impl SourceCx {
             runs: self.runs.clone(),
             registers: self.registers,
         }
+    }
+
+    /// Whether the source runs as a part of a cluster, and not for a mere look.
+    pub(crate) fn is_in_cluster(&self) -> bool {
+        self.registers
     }
 
     /// Wakes [`poked`](Self::poked).

@@ -163,7 +163,7 @@ async fn take_steps(
         return Ok(found);
     }
 
-    let mut attempt = 0;
+    let (mut attempt, mut was_closed) = (0, false);
     loop {
         let (stream, address) = route.open(&location, deadline, steps).await?;
         found.address = Some(address);
@@ -177,16 +177,18 @@ async fn take_steps(
                 found.greeting = Some(greeting);
                 return Ok(found);
             }
+            Err(why) if left(deadline) <= RETRY_PAUSE => return Err(why),
             // The peer may still be closing the connection of the last probe.
-            Err(Reason::LostRace | Reason::AlreadyConnected)
-                if attempt < RETRIES && left(deadline) > RETRY_PAUSE =>
-            {
-                attempt += 1;
-                steps.forget_from(Step::Port);
-                sleep(RETRY_PAUSE).await;
-            }
+            Err(Reason::LostRace | Reason::AlreadyConnected) if attempt < RETRIES => attempt += 1,
+            // A node whose name sorts before ours closes a greeting when another one with our name
+            // arrives. A node that is listed twice gets two at once.
+            Err(Reason::Closed {
+                step: Step::Greeting,
+            }) if !was_closed => was_closed = true,
             Err(why) => return Err(why),
         }
+        steps.forget_from(Step::Port);
+        sleep(RETRY_PAUSE).await;
     }
 }
 

@@ -161,6 +161,7 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
                 said.line
             ));
         }
+        wrong.extend(world.outdated_paths());
     }
     wrong.extend(world.breaches().iter().cloned());
     Outcome {

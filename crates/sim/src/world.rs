@@ -158,6 +158,20 @@ impl World {
         }
     }
 
+    /// A sentence for each path that an agent reports although its ends are linked.
+    pub(crate) fn outdated_paths(&self) -> Vec<String> {
+        let is_linked = |path: &Path| {
+            let (one, other) = path.ends();
+            let ends = self.shared.number_of(one).zip(self.shared.number_of(other));
+            ends.is_some_and(|(one, other)| self.otp().is_linked(one, other))
+        };
+        let of_agent = |node| {
+            let paths = self.broken(node).into_iter().filter(is_linked);
+            paths.map(move |path| format!("agent {node} reports {path}, whose ends are linked"))
+        };
+        (0..self.players.len()).flat_map(of_agent).collect()
+    }
+
     /// The path between two nodes.
     pub fn path(&self, one: usize, other: usize) -> Path {
         let names = &self.shared.names;

@@ -86,6 +86,8 @@ impl Greeter {
             }
             // The peer greets all the same, and our node may have a cookie of its own for it.
             Err(Reason::CookieMismatch) => Some(Kept::CookieRefused),
+            // The probe waits until the other greeting is over.
+            Err(reason) if may_be_collision(&reason) => None,
             Err(reason) if !is_after_greeting(&reason) => return (Seen::failed(reason), None),
             Ok(None) | Err(_) => None,
         };
@@ -154,6 +156,18 @@ async fn greet(probing: &ProbeConfig, target: &Target) -> Probe {
         ..probing.clone()
     };
     probe(&config, target).await
+}
+
+/// Whether another greeting with our name can cause this. A peer takes only one at a time.
+const fn may_be_collision(reason: &Reason) -> bool {
+    matches!(
+        reason,
+        Reason::LostRace
+            | Reason::AlreadyConnected
+            | Reason::Closed {
+                step: Step::Greeting
+            }
+    )
 }
 
 /// Whether a handshake that failed for this reason had the peer's greeting already.

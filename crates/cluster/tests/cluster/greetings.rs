@@ -108,6 +108,18 @@ async fn refused_cookie_is_not_offered_again_for_the_question() {
     assert_eq!(peer.connections(), 3);
 }
 
+/// OTP closes a greeting when a second one with the same name arrives.
+#[tokio::test]
+async fn greeting_that_the_peer_closes_is_repeated_but_not_for_ever() {
+    let scene = Scene::new().await;
+    for (closes, connects) in [(1, true), (2, true), (3, false)] {
+        let peer = scene.peer(&format!("peer{closes}"), COOKIE).await;
+        peer.closes.store(closes, Ordering::Relaxed);
+        let result = scene.connect(&peer).await.unwrap().result;
+        assert_eq!(result.is_ok(), connects, "{closes}: {result:?}");
+    }
+}
+
 const PROBE: &str = "rem-trunkline-probe-me@127.0.0.1";
 
 /// A visible member that dials its peers directly.
@@ -122,6 +134,8 @@ struct Peer {
     node: Node,
     port: u16,
     accepted: Arc<AtomicUsize>,
+    /// The proxy closes this many connections at first.
+    closes: Arc<AtomicUsize>,
     /// The proxy holds a connection until it gets a permit.
     gate: Arc<Semaphore>,
 }
@@ -177,13 +191,17 @@ impl Peer {
             port: listener.local_addr().unwrap().port(),
             node,
             accepted: Arc::default(),
+            closes: Arc::default(),
             gate: Arc::new(Semaphore::new(0)),
         };
         let (accepted, gate) = (Arc::clone(&peer.accepted), Arc::clone(&peer.gate));
+        let closes = Arc::clone(&peer.closes);
         let port = peer.node.port().unwrap();
         tokio::spawn(async move {
             while let Ok((mut client, _)) = listener.accept().await {
-                accepted.fetch_add(1, Ordering::Relaxed);
+                if accepted.fetch_add(1, Ordering::Relaxed) < closes.load(Ordering::Relaxed) {
+                    continue;
+                }
                 gate.acquire().await.unwrap().forget();
                 let mut server = TcpStream::connect((HERE, port)).await.unwrap();
                 tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });

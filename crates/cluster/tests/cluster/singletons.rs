@@ -298,3 +298,22 @@ async fn node_that_drains_takes_no_singleton_over() {
     }
     assert_eq!(fleet.journal(), ["a starts", "a ends :shutdown"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_whose_source_fails_waits_to_be_dialled_before_it_claims_the_name() {
+    let fleet = Fleet::new();
+    let b = fleet.builder("b").start().await.unwrap();
+    node_of(&fleet.singleton(&b, no_restarts()).await).await;
+
+    let a = fleet.builder("a").start().await.unwrap();
+    let failing = Topology::new("exec").option("command", ["false"]);
+    a.join(failing).await.unwrap();
+    a.wait_for_first_round().await;
+    let mut booting = std::pin::pin!(fleet.singleton(&a, no_restarts()));
+    let early = tokio::time::timeout(Duration::from_millis(300), &mut booting).await;
+    assert!(early.is_err(), "{:?}", fleet.journal());
+
+    b.join(all()).await.unwrap();
+    assert_eq!(node_of(&booting.await).await, "b");
+    assert_eq!(fleet.journal(), ["b starts"]);
+}

@@ -56,6 +56,13 @@ impl DnsFailure {
         verdicts.iter().map(|verdict| &verdict.said)
     }
 
+    /// Whether a server said SERVFAIL or had its port closed, and none was waited for in vain. A
+    /// later server's NXDOMAIN changes nothing, because it may not know a private zone.
+    pub(crate) fn is_transient(&self) -> bool {
+        let passes = |said: &Said| matches!(said, Said::ServerFailure | Said::Closed);
+        self.said().any(passes) && !self.said().any(|said| *said == Said::Timeout)
+    }
+
     /// What to do about the failure, as one clause.
     pub(crate) fn cure(&self) -> &'static str {
         let limit = self.said().find_map(|said| match said {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use super::failure::DnsFailure;
 use super::families::GRACE;
 use super::message::{Found, MAX_ALIASES, Question, Reply};
-use super::race::Race;
+use super::race::{Race, TWO_TURNS};
 use super::servers::SystemConfig;
 use super::verdict::{Flaw, Said, Verdict};
 
@@ -64,8 +64,13 @@ impl Upstream {
             let now = Instant::now();
             let left = until.saturating_duration_since(now);
             // If servers don't answer about one name, half of the remaining time is left for the
-            // others.
-            let until = now + if after_it == 0 { left } else { left / 2 };
+            // others. But the first of several servers keeps its head start.
+            let has_turns = self.config.servers.len() > 1 && left > TWO_TURNS;
+            let until = match after_it {
+                0 => until,
+                _ if has_turns => now + TWO_TURNS.max(left / 2),
+                _ => now + left / 2,
+            };
             let outcome = self.one(name.clone(), kind, until).await;
             if outcome.as_ref().is_ok_and(|found| !found.data.is_empty()) {
                 return outcome;

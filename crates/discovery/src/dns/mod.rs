@@ -125,7 +125,7 @@ impl Resolver {
 
     /// Uses only these name servers, without hosts file and search list. Queries go over UDP, and
     /// over TCP if an answer doesn't fit. The servers are asked in this order. If one fails or is
-    /// silent for a second, the next one is asked. If one says that the name doesn't exist, no later
+    /// silent for 2 s, the next one is asked. If one says that the name doesn't exist, no later
     /// one is asked.
     pub fn with_servers(servers: Vec<SocketAddr>) -> Self {
         Self::new(servers, DEADLINE)

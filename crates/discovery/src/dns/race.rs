@@ -1,4 +1,4 @@
-//! Asks the servers one question. A silent server keeps the next one waiting for a second, and is
+//! Asks the servers one question. A silent server keeps the next one waiting for 2 s, and is
 //! still heard after that.
 
 use std::collections::BTreeMap;
@@ -17,8 +17,10 @@ use super::verdict::{Said, Verdict};
 use super::{exchange, silence};
 use crate::usage;
 
-/// How long a server is asked alone.
-const HEAD_START: Duration = Duration::from_secs(1);
+/// How long a server is asked alone. That covers one lost query, which is repeated after a second.
+const HEAD_START: Duration = Duration::from_secs(2);
+/// The time for one server's head start and the next one's answer.
+pub(super) const TWO_TURNS: Duration = HEAD_START.saturating_add(Duration::from_millis(400));
 /// A server that had less time to answer may only be slow. It gets this long before a warning.
 const PROOF: Duration = Duration::from_secs(4);
 
@@ -160,9 +162,14 @@ impl<'a> Race<'a> {
         }
     }
 
-    /// The next server's share of the remaining time, but at most `timeout`.
+    /// The next server's share of the remaining time, but at most `timeout`. A short lookup leaves
+    /// it its head start, if the next server can still answer after that.
     fn take_share(&mut self) -> Duration {
-        let share = self.until.saturating_duration_since(Instant::now()) / self.left.max(1);
+        let rest = self.until.saturating_duration_since(Instant::now());
+        let mut share = rest / self.left.max(1);
+        if rest > (HEAD_START + TWO_TURNS) / 2 {
+            share = share.max(HEAD_START);
+        }
         self.left = self.left.saturating_sub(1);
         let most = self.config.turns.timeout;
         most.map_or(share, |most| share.min(most))

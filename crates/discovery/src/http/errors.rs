@@ -10,7 +10,7 @@ use trunkline_proto::algorithms::unsupported;
 
 use super::Proxy;
 use crate::DiscoverError;
-use crate::error::{CLIENT_CERTIFICATE, DnsFailure, NO_HANDSHAKE, SIGNED_WITH};
+use crate::error::{CLIENT_CERTIFICATE, DnsFailure, NO_HANDSHAKE, REFUSED, RESET, SIGNED_WITH};
 
 /// Finds the cause of `error`, which reqwest hides in a chain of sources.
 pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) -> DiscoverError {
@@ -99,10 +99,10 @@ pub(crate) fn chain(error: &(dyn Error + 'static)) -> String {
 /// The error without numbers.
 pub(crate) fn io_text(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => "connection refused".into(),
+        io::ErrorKind::ConnectionRefused => REFUSED.into(),
         io::ErrorKind::HostUnreachable => "no route to the host".into(),
         io::ErrorKind::NetworkUnreachable => "the network is unreachable".into(),
-        io::ErrorKind::ConnectionReset => "the connection was reset".into(),
+        io::ErrorKind::ConnectionReset => RESET.into(),
         io::ErrorKind::TimedOut => "no answer".into(),
         io::ErrorKind::NotFound => "there is no such socket".into(),
         io::ErrorKind::PermissionDenied => "permission denied".into(),

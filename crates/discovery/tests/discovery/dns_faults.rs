@@ -361,3 +361,42 @@ async fn server_with_a_host_name_is_dialled_although_one_family_gets_no_answer()
         assert!(timeout(SHARE, listener.accept()).await.is_ok(), "{options}");
     }
 }
+
+#[tokio::test]
+async fn boot_outlasts_a_servfail_and_does_not_wait_for_the_other_family() {
+    let boot = |server: &DnsServer, me| {
+        support::start_announcing(&options(DNS, &[server]), me, &support::cx())
+    };
+    let moment = Duration::from_millis(300);
+    for me in [V4, "app@one.internal"] {
+        let is_up = Arc::new(AtomicBool::new(false));
+        let state = Arc::clone(&is_up);
+        let server = serve(
+            move |asked| match (state.load(Ordering::SeqCst), asked.kind) {
+                (false, _) => SERVFAIL,
+                (true, A) => zone(asked),
+                (true, _) => EMPTY,
+            },
+        )
+        .await;
+        let mut running = boot(&server, me);
+        assert_eq!(reports(&mut running, moment).await, []);
+        is_up.store(true, Ordering::SeqCst);
+        assert_boots(&mut running, V4).await;
+    }
+
+    let address = Answer::Records(vec![[10, 0, 0, 1].into()]);
+    for (me, own) in [(V4, EMPTY), ("app@one.internal", address)] {
+        let server = serve(move |it| if it.kind == A { own.clone() } else { SERVFAIL }).await;
+        let reports = reports(&mut boot(&server, me), Duration::from_secs(1)).await;
+        assert_eq!(reports.len(), 2, "{me}: {reports:?}");
+    }
+}
+
+#[tokio::test]
+async fn first_answers_beside_a_dead_first_server_come_within_three_seconds() {
+    let (down, good) = (serve(|_| Answer::Silence).await, serve(zone).await);
+    let mut running = start(DNS, &[&down, &good], V4);
+    let reports = reports(&mut running, Duration::from_secs(3)).await;
+    assert_eq!(reports.iter().filter(|it| it.answer.is_ok()).count(), 2);
+}

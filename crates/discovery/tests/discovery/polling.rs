@@ -182,3 +182,38 @@ async fn hanging_poll_is_an_error_and_does_not_delay_cancellation() {
     assert!(begin.elapsed() < S(1));
     assert!(reports.recv().await.is_none(), "the task is gone");
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_transient_failure_is_repeated_before_the_first_report() {
+    let status = |status, retry_after| DiscoverError::Status {
+        status,
+        what: "no".into(),
+        cure: "wait".into(),
+        retry_after,
+    };
+    let connect = |why: &str| DiscoverError::Connect {
+        to: "10.0.0.1:443".into(),
+        why: why.into(),
+    };
+    for (error, good, gaps) in [
+        (status(500, None), 0, &[0.5, 1.5][..]),
+        (connect("connection refused"), 0, &[0.5, 1.5]),
+        (connect("the connection was reset"), 0, &[0.5, 1.5]),
+        (connect("no route to the host"), 0, &[]),
+        (status(503, Some(S(1))), 0, &[]),
+        (status(401, None), 0, &[]),
+        (status(500, None), 1, &[]),
+    ] {
+        let mut asked = Asked::new(Err(error.clone()));
+        asked.good = good;
+        let (tx, mut reports) = mpsc::channel(16);
+        let source = Polling::new(asked.clone(), Kind::Authoritative, S(5));
+        let source = BuiltSource::new("web/asked", source);
+        let _handle = source.start_among(tx, watch::channel(None).1, None);
+
+        reports.recv().await.unwrap();
+        assert_eq!(asked.gaps(), gaps, "{error}");
+        assert_eq!(reports.recv().await.unwrap().answer, Err(error));
+        assert_eq!(asked.gaps().len(), gaps.len() + 1);
+    }
+}

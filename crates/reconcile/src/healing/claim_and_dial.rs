@@ -149,11 +149,16 @@ impl Healing {
             is_single && follows(node) && is_waiting && self.findings.refusal(&path).is_none()
         };
 
+        // `global` doesn't always cut a mesh that lacks one link. A leader of both sides then has
+        // links to the members of both.
+        let is_shared = other.has(mine.leader()) || mine.has(other.leader());
+        let is_known = |side: &Side, rest: &Side, it| side.has(it) || is_shared && rest.has(it);
+
         // The test only holds for the members that the meshes had when they were read.
-        let new = Vec::from_iter(theirs.nodes.iter().filter(|it| !other.has(it)));
+        let new = Vec::from_iter(theirs.nodes.iter().filter(|it| !is_known(other, mine, it)));
         let is_same = mine.nodes.is_subset(&ours.nodes)
             && other.nodes.is_subset(&theirs.nodes)
-            && ours.nodes.iter().all(|node| mine.has(node))
+            && ours.nodes.iter().all(|node| is_known(mine, other, node))
             && new.iter().all(|node| is_reached(node));
         if !is_same || self.calm > self.now {
             return None;

@@ -115,9 +115,16 @@ impl Findings {
     }
 
     /// No peer waits. Only paths of the local node can be broken, which other agents tell us.
-    pub(super) fn adopt_own<'a>(&mut self, views: impl Iterator<Item = &'a View>, now: Instant) {
+    /// They publish a path until their next round, also when its link is up by now.
+    pub(super) fn adopt_own<'a>(
+        &mut self,
+        views: impl Iterator<Item = &'a View>,
+        links: &BTreeSet<NodeName>,
+        now: Instant,
+    ) {
         let paths = views.flat_map(|view| &view.mesh.broken);
-        let own: BTreeSet<_> = paths.filter(|it| it.has(&self.me)).cloned().collect();
+        let own = paths.filter(|it| lacks_link(&self.me, it, links));
+        let own: BTreeSet<_> = own.cloned().collect();
         let me = self.me.clone();
         self.forget(|path| path.has(&me) && !own.contains(path));
         self.broken.extend(own.iter().cloned());
@@ -125,7 +132,7 @@ impl Findings {
     }
 
     /// All peers that answer are connected, so no path between other nodes is broken.
-    pub(super) fn all_connected(&mut self) {
+    pub(super) fn all_connected(&mut self, links: &BTreeSet<NodeName>) {
         self.found.clear();
         self.passed.clear();
         let is_unsettled = |path| self.unsettled.contains_key(path);
@@ -134,7 +141,8 @@ impl Findings {
             .iter()
             .filter(|hold| hold.path().is_some_and(is_unsettled));
         self.said = lasting.cloned().collect();
-        self.broken.retain(|path| path.has(&self.me));
+        // No later round would end the report of a path whose link is up.
+        self.broken.retain(|path| lacks_link(&self.me, path, links));
         let over: Vec<_> = self.reported.difference(&self.broken).cloned().collect();
         self.report_repaired(over);
         if self.broken.is_empty() {
@@ -421,4 +429,10 @@ impl Findings {
             self.events.push_back(HealingEvent::Mended(paths));
         }
     }
+}
+
+/// Whether `path` leads from `me` to a node that is not among its `links`.
+fn lacks_link(me: &NodeName, path: &Path, links: &BTreeSet<NodeName>) -> bool {
+    let (one, other) = path.ends();
+    path.has(me) && !links.contains(one) && !links.contains(other)
 }

@@ -112,7 +112,7 @@ impl Healing {
 
     /// All peers that answer are connected.
     fn rest(&mut self) -> Phase {
-        self.findings.all_connected();
+        self.findings.all_connected(&self.links);
         Phase::Idle(self.findings.next_expiry())
     }
 
@@ -196,7 +196,8 @@ impl Healing {
             }
         }
         if self.waiting.is_empty() {
-            self.findings.adopt_own(self.views.values(), self.now);
+            let views = self.views.values();
+            self.findings.adopt_own(views, &self.links, self.now);
             return self.rest();
         }
 

@@ -421,6 +421,38 @@ fn pair_whose_dial_failed_is_dialled_first_and_within_five_seconds_and_is_named(
     cluster.assert_mesh(&[1, 2, 3, 4]);
 }
 
+/// `global` has cut nothing, so the leader and its links belong to both meshes.
+#[test]
+fn wrong_cookie_is_named_when_only_the_link_of_that_pair_is_missing() {
+    for me in [2, 4] {
+        let mut cluster = Cluster::new(me, &[&[1, 2, 3], &[1, 3, 4]]);
+        cluster.mismatched.insert(path(2, 4));
+        cluster.run(20_000);
+        let event = HealingEvent::HeldBack(Hold::Refused(path(2, 4), Refusal::Cookie));
+        assert!(cluster.events.contains(&event), "{:?}", cluster.events);
+        cluster.mismatched.clear();
+        cluster.run(5_000);
+        cluster.assert_mesh(&[1, 2, 3, 4]);
+    }
+}
+
+/// The other agents publish a path until their next round.
+#[test]
+fn path_whose_link_comes_up_during_a_look_is_not_reported() {
+    let mut cluster = Cluster::new(3, &[&[1, 2], &[2, 3]]);
+    cluster.broken.insert(path(1, 3));
+    cluster.found_here.insert(path(1, 3));
+    cluster.run(10);
+    cluster.healing.unanswered(cluster.now);
+    cluster.broken.clear();
+    cluster.link(path(1, 3));
+
+    cluster.run(10);
+    assert_eq!(cluster.count(|it| matches!(it, Ask::Look { .. })), 1);
+    assert_eq!(cluster.healing.broken(), &BTreeSet::new());
+    assert_eq!(cluster.events, []);
+}
+
 /// The new leader's queue would lack the claim of the other newcomer, and let a third one in.
 #[test]
 fn newcomers_join_side_by_side_unless_one_of_them_will_lead() {

@@ -70,7 +70,10 @@ impl Site {
     }
 
     fn boot(&mut self, meanwhile: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
-        let variables = [("DNS_CLUSTER_QUERY", QUERY), ("POD_IP", "10.20.0.2")];
+        let variables = [
+            ("DNS_CLUSTER_QUERY", QUERY),
+            ("RELEASE_NODE", "app@10.20.0.2"),
+        ];
         let variables = variables.map(|(name, value)| (name, value.to_owned()));
         let (built, mut reports) = (built()?, Reports::default());
         let _turn = Turn::of(1)?;

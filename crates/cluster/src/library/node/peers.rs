@@ -77,6 +77,34 @@ impl Node {
         waited.cancel();
     }
 
+    /// Waits for a link while no source has answered. The peers' sources may work, and then they
+    /// dial this node at their next poll. Only one call uses up its time.
+    pub(super) async fn wait_while_alone(&self, deadline: Instant) {
+        let Some(cluster) = self.cluster() else {
+            return;
+        };
+        let has_answer = || {
+            let topologies = cluster.status().engine.topologies;
+            let mut sources = topologies.iter().flat_map(|it| &it.sources);
+            sources.any(|source| source.age.is_some())
+        };
+
+        let probing = &self.shared.probing;
+        let met = async {
+            while self.list().is_empty() {
+                if has_answer() {
+                    let port = probing.peer_port.unwrap_or(probing.epmd_port);
+                    return cluster.first_round(port, &*probing.resolver).await;
+                }
+                tokio::time::sleep(Duration::from_millis(25)).await;
+            }
+        };
+        if !has_answer() {
+            let deadline = *self.shared.alone_until.get_or_init(|| deadline);
+            timeout_at(deadline, met).await.ok();
+        }
+    }
+
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
     // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
     #[doc(hidden)]

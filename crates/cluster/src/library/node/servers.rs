@@ -11,6 +11,9 @@ use crate::library::convert;
 use crate::library::server::Restarts;
 use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
+/// A node that has waited alone until the limit needs a moment to take the name.
+const CLAIM: Duration = Duration::from_millis(100);
+
 impl Node {
     /// Starts a server under a name, as `GenServer.start/3`. It is not restarted. Returns when the
     /// name is registered and [`GenServer::init`] has run.
@@ -60,7 +63,7 @@ impl Node {
     /// | it exits, or its `init` fails | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart |
-    /// | a node's source fails at its boot, and no peer has dialled it | also starts on that node, as in a split |
+    /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
     ///
     /// While it moves, calls fail or time out.
     ///
@@ -86,6 +89,7 @@ impl Node {
 
         let deadline = Instant::now() + FIRST_ROUND_LIMIT;
         self.wait_for_first_round().await;
+        self.wait_while_alone(deadline).await;
 
         let node = Arc::downgrade(&self.shared);
         let new_process = move || Some(node.upgrade()?.core.process());
@@ -96,7 +100,9 @@ impl Node {
         // A dead member can block `global` for a minute, and must not block the program's start.
         let (global, name) = (self.global(), Term::from(name));
         let owned = global.wait_for_owner(&name, |owner| owner.is_some());
-        timeout_at(deadline, owned).await.ok();
+        timeout_at(deadline.max(Instant::now() + CLAIM), owned)
+            .await
+            .ok();
         Ok(self.server(To::global(name)))
     }
 

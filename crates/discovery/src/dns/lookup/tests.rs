@@ -12,6 +12,8 @@ use super::*;
 /// The scripted server's answer for a name and type.
 enum Say {
     Here(&'static str),
+    /// The same after 1.3 s.
+    Late(&'static str),
     /// The name exists, without such records.
     Empty,
     Code(ResponseCode),
@@ -36,8 +38,12 @@ async fn server(
             let kind = message.queries[0].query_type();
             log.lock().unwrap().push(format!("{kind} {name}"));
 
-            match script(&name.to_string(), kind) {
-                Say::Here(ip) => {
+            let say = script(&name.to_string(), kind);
+            if let Say::Late(_) = say {
+                tokio::time::sleep(Duration::from_millis(1300)).await;
+            }
+            match say {
+                Say::Here(ip) | Say::Late(ip) => {
                     let data = match ip.parse().unwrap() {
                         IpAddr::V4(ip) => RData::A(ip.into()),
                         IpAddr::V6(ip) => RData::AAAA(ip.into()),
@@ -243,6 +249,32 @@ async fn ask(upstream: &Upstream) -> Result<Found, DnsFailure> {
     let name = Name::from_str_relaxed("app.internal.").unwrap();
     let until = Instant::now() + Duration::from_secs(60);
     upstream.resolve(&name, RecordType::A, until).await
+}
+
+/// A poll has 10 s, and the lookup for the node's name has 2.5 s.
+#[tokio::test]
+async fn private_server_that_is_slow_or_loses_a_query_outranks_a_public_wildcard() {
+    let case = async |(limit, conf, is_slow): (u64, &str, bool)| {
+        let queries = AtomicUsize::new(0);
+        let script = move |_: &str, _| match queries.fetch_add(1, Ordering::Relaxed) {
+            _ if is_slow => Say::Late("10.0.0.1"),
+            0 => Say::Silence,
+            _ => Say::Here("10.0.0.1"),
+        };
+        let (private, _) = server(script).await;
+        let (public, _) = server(|_, _| Say::Here("192.0.2.9")).await;
+        let upstream = read(&format!("edns0\n{conf}"), &[private, public]);
+
+        let name = Name::from_str_relaxed("app.example.com").unwrap();
+        let until = Instant::now() + Duration::from_millis(limit);
+        let found = upstream.resolve(&name, RecordType::A, until).await.unwrap();
+        let found = found.data[0].to_string();
+        assert_eq!(found, "10.0.0.1", "{limit} ms, {conf:?}, slow: {is_slow}");
+    };
+    let lookups = [10_000, 2_500].map(|limit| [(limit, ""), (limit, "search corp.example")]);
+    let cases = lookups.concat().into_iter();
+    let cases = cases.flat_map(|(limit, conf)| [(limit, conf, true), (limit, conf, false)]);
+    join_all(cases.map(case)).await;
 }
 
 #[tokio::test]

@@ -55,7 +55,8 @@ impl Addresses {
     async fn ask(&self, cx: &PollCx) -> Result<Answer, DiscoverError> {
         let rule = self.names.rule(cx)?;
         let found = match own_family(cx) {
-            Some(own) if own != self.family && self.has_both => self.spare(own).await,
+            Some(own) if own != self.family && self.has_both => self.spare(own, cx).await,
+            None if self.has_both => self.either(cx).await,
             _ => self.lookup(self.family).await,
         };
         let found = found.map_err(|why| DiscoverError::Dns {
@@ -99,15 +100,30 @@ impl Addresses {
         self.resolver.fresh().lookup(&self.query, family).await
     }
 
+    /// The addresses for a local node with a host name, which doesn't show its family. The family
+    /// that has addresses is taken for it.
+    async fn either(&self, cx: &PollCx) -> Result<Vec<IpAddr>, DnsFailure> {
+        let found = self.lookup(self.family).await;
+        let other = self.resolver.lookup(&self.query, self.family.other());
+        if found.as_ref().is_err_and(DnsFailure::is_transient)
+            && matches!(timeout(GRACE, other).await, Ok(Ok(other)) if !other.is_empty())
+        {
+            cx.note_optional();
+        }
+        found
+    }
+
     /// The addresses of the family that the local node can't dial. They only matter if the name has
     /// none of the `own` family. If it has some, a failure is no error and the last answer stands.
-    async fn spare(&self, own: Family) -> Result<Vec<IpAddr>, DnsFailure> {
+    async fn spare(&self, own: Family, cx: &PollCx) -> Result<Vec<IpAddr>, DnsFailure> {
         let mut lookup = pin!(self.lookup(self.family));
         // Not polled when the answer comes at once, so a healthy server gets no further query.
-        let mut has_own = pin!(
-            self.lookup(own)
-                .map(|it| it.is_ok_and(|it| it.iter().any(is_host)))
-        );
+        let mut has_own = pin!(self.lookup(own).map(|found| {
+            if !found.as_ref().is_err_and(DnsFailure::is_transient) {
+                cx.note_optional();
+            }
+            found.is_ok_and(|it| it.iter().any(is_host))
+        }));
         let is_first = self.last().is_none();
 
         let found = match timeout(GRACE, &mut lookup).await {

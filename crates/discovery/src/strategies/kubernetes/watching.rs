@@ -17,6 +17,7 @@ use super::siblings;
 use super::view::View;
 use super::watch::{News, Watch};
 use crate::DiscoverError;
+use crate::polling::first_answer::FirstAnswer;
 use crate::polling::pace::Pace;
 use crate::source::{Source, SourceCx};
 
@@ -109,6 +110,7 @@ impl Source for Watching {
 impl Watching {
     async fn repeat(&self, cx: SourceCx) {
         let mut pace = Pace::new(self.interval);
+        let mut first = FirstAnswer::new(&cx);
         let mut learned = Learned::nothing();
         let mut opened: Option<(Server, Instant)> = None;
         loop {
@@ -125,6 +127,9 @@ impl Watching {
                 Ok((server, _)) => self.list(server, &mut learned).await,
                 Err(error) => Err(error.clone()),
             };
+            if first.retry(listed.as_ref().err()).await {
+                continue;
+            }
 
             let mut wait = pace.after(&listed, None, rand::rng().random());
             if listed.as_ref().err().is_some_and(is_refusal) {

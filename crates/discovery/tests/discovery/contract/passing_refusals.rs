@@ -88,3 +88,21 @@ async fn busy_metadata_service_is_asked_again_within_the_poll() {
         }
     }
 }
+
+#[tokio::test]
+async fn one_500_at_the_start_of_an_agent_is_not_reported() {
+    let fails = AtomicBool::new(true);
+    let api = HttpServer::start(move |_| match fails.swap(false, SeqCst) {
+        true => status(500, "{}"),
+        false => ok(fixture("digitalocean/droplets_tagged.json")),
+    })
+    .await;
+    let metadata = HttpServer::start(|_| ok("3164444")).await;
+    let (url, api_url) = (metadata.url(), api.url());
+    let options = format!(
+        "strategy = 'digitalocean'\ntoken = 'it'\nmetadata_url = '{url}'\napi_url = '{api_url}'"
+    );
+    support::ignore_stalls();
+    let mut running = support::start_announcing(&options, "app@10.0.0.9", &support::cx());
+    running.next().await.answer.unwrap();
+}
