@@ -32,6 +32,7 @@ pub mod podman;
 pub mod process;
 pub mod pty;
 pub mod ra;
+mod regions;
 pub mod release;
 pub mod reliability;
 pub mod scripted;

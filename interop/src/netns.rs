@@ -27,8 +27,10 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tempfile::TempDir;
+use tun_tap::{Iface, Mode};
 
 use crate::process::{Process, run};
+use crate::regions::Regions;
 use crate::{folder, wait};
 
 /// The host number of the stand-in API, which `/etc/hosts` of every host calls
@@ -42,6 +44,7 @@ const PREFIX: &str = "tl";
 /// A network of hosts. Dropping it ends every process on every host and removes all that it made.
 #[derive(Debug)]
 pub struct Lab {
+    regions: Option<Regions>,
     switch: Arc<Namespace>,
     dir: Arc<TempDir>,
     id: String,
@@ -65,6 +68,7 @@ impl Lab {
         switch.ip("link add br0 type bridge mcast_snooping 0\nlink set br0 up\n")?;
         let dir = folder::new("lab-")?;
         Ok(Self {
+            regions: None,
             switch: Arc::new(switch),
             dir: Arc::new(dir),
             id,
@@ -97,6 +101,28 @@ impl Lab {
             host.fly6()
         ))?;
         Ok(host)
+    }
+
+    /// From now on host `n` has this round trip to all others, or theirs if that is longer.
+    pub fn set_round_trip(&mut self, n: u8, round_trip: Duration) -> Result<()> {
+        let switch = &self.switch;
+        let tap = |n: u8| {
+            let tap =
+                switch.inside(|| Iface::without_packet_info(&format!("tap{n}"), Mode::Tap))?;
+            let tap = tap.context("open /dev/net/tun")?;
+            switch.ip(&format!("link set tap{n} master br{n} up\n"))?;
+            Ok(tap)
+        };
+
+        let regions = self.regions.take().map_or_else(Regions::new, Ok)?;
+        let regions = self.regions.insert(regions);
+        regions.set(0, Duration::ZERO, || tap(0))?;
+        regions.set(n, round_trip, || {
+            switch.ip(&format!(
+                "link add br{n} up type bridge mcast_snooping 0\nlink set port{n} master br{n}\n"
+            ))?;
+            tap(n)
+        })
     }
 
     /// Where the hosts' files are.
@@ -225,17 +251,7 @@ impl Host {
 
     /// Runs `work` on a thread that is on this host: sockets that it opens belong there.
     pub fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
-        let file = fs::File::open(Path::new("/run/netns").join(&self.namespace.name))?;
-        std::thread::scope(|scope| {
-            let thread = scope.spawn(|| {
-                move_into_link_name_space(
-                    std::os::fd::AsFd::as_fd(&file),
-                    Some(LinkNameSpaceType::Network),
-                )?;
-                anyhow::Ok(work())
-            });
-            thread.join().expect("the work does not panic")
-        })
+        self.namespace.inside(work)
     }
 
     /// Ids of all processes on this host.
@@ -310,6 +326,20 @@ impl Namespace {
             Command::new("ip").args(["-n", &self.name, "-batch", "-"]),
             lines,
         )
+    }
+
+    fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
+        let file = fs::File::open(Path::new("/run/netns").join(&self.name))?;
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(|| {
+                move_into_link_name_space(
+                    std::os::fd::AsFd::as_fd(&file),
+                    Some(LinkNameSpaceType::Network),
+                )?;
+                anyhow::Ok(work())
+            });
+            thread.join().expect("the work does not panic")
+        })
     }
 
     fn pids(&self) -> Vec<i32> {

@@ -38,24 +38,24 @@ pub fn trunkline() -> &'static Path {
     })
 }
 
-/// The `trunkline` binary of the first release: the one that `TRUNKLINE_OLD_BINARY` names, else a
-/// debug build from git's history. The build takes minutes, so only the long tier asks for it.
+/// The `trunkline` binary of a released commit: the file of that name in the folder
+/// `TRUNKLINE_OLD_BINARIES`, else a debug build from git's history. The build takes minutes, so only
+/// the long tier asks for it.
 ///
 /// # Errors
 /// When the clone lacks that commit, or it does not build.
-pub fn old_trunkline() -> Result<PathBuf> {
-    const COMMIT: &str = "64b974ff244af600002767162397ee39a3b1770c";
-    if let Some(ready) = std::env::var_os("TRUNKLINE_OLD_BINARY") {
-        return Ok(std::path::absolute(ready)?);
+pub fn old_trunkline(commit: &str) -> Result<PathBuf> {
+    if let Some(ready) = std::env::var_os("TRUNKLINE_OLD_BINARIES") {
+        return Ok(std::path::absolute(ready)?.join(commit));
     }
 
-    let folder = target().join("interop/old-trunkline");
-    once(&folder.join("commit"), COMMIT, || {
+    let folder = target().join("interop/old-trunkline").join(commit);
+    once(&folder.join("commit"), commit, || {
         let mut archive = Command::new("git");
         archive.args(["archive", "--prefix=source/", "--output"]);
-        archive.arg(folder.join("source.tar")).arg(COMMIT);
+        archive.arg(folder.join("source.tar")).arg(commit);
         run(archive.current_dir(root()))
-            .context("run `git fetch --unshallow`, or set TRUNKLINE_OLD_BINARY")?;
+            .context("run `git fetch --unshallow`, or set TRUNKLINE_OLD_BINARIES")?;
         run(Command::new("tar")
             .args(["-xf", "source.tar"])
             .current_dir(&folder))?;

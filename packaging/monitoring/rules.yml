@@ -70,6 +70,12 @@ groups:
         annotations:
           summary: Two peers of the node at {{ $labels.instance }} have one name
           description: They take the links from each other. Run trunkline status on that host for their addresses.
+      - alert: TrunklineGlobalDisagrees
+        expr: trunkline_alarms{code="global_disagrees"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The node at {{ $labels.instance }} and a peer disagree about global names
+          description: A singleton may run twice. Run trunkline doctor on that host for the repair.
       - alert: TrunklineMnesiaPartitioned
         expr: trunkline_alarms{code="mnesia_partitioned"} > 0
         for: 1m

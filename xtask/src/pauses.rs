@@ -19,12 +19,13 @@ const FILE: &str = "pauses";
 
 /// The longest pause, and the longest time between two.
 const LONGEST_MS: u64 = 2000;
+const BETWEEN_MS: u64 = 500;
 
 /// Pauses some of the agents that `test` has started, again and again, until it ends.
 pub(crate) fn until_end(test: &mut Child, folder: &Path) -> Result<()> {
     fs::write(folder.join(FILE), "")?;
     while test.try_wait()?.is_none() {
-        thread::sleep(Duration::from_millis(below(LONGEST_MS)));
+        thread::sleep(Duration::from_millis(below(BETWEEN_MS)));
         if have_ended(folder) {
             continue;
         }

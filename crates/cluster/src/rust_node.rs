@@ -118,6 +118,7 @@ impl RustNode {
                 programs: Arc::new(Programs::new()),
                 two_cookies: None,
                 unresolved: Arc::default(),
+                rust_peers: Arc::default(),
             };
             match JoinTask::new(steps, board, requests, events).run().await {}
         }));

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use trunkline_reconcile::OnRemoved;
+
 use crate::fault::{Cluster, Fault, TimedFault};
 use crate::otp::{Loss, Otp};
 use crate::scenario::Scenario;
@@ -123,6 +125,7 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
     );
     world.set_dead_after(scenario.dead_after);
     world.set_late_knocks(scenario.has_late_knocks);
+    world.set_cannot_knock(scenario.cannot_knock);
     let mut wrong = Vec::new();
     if world.run_until_whole(START).is_none() {
         wrong.push(format!("a cold start took longer than {START:?}"));
@@ -162,6 +165,13 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
             ));
         }
         wrong.extend(world.outdated_paths());
+        if let Some(deletion) = scenario
+            .deletion
+            .as_ref()
+            .filter(|_| drops(scenario, &world))
+        {
+            wrong.extend(deletion.play(&mut world));
+        }
     }
     wrong.extend(world.breaches().iter().cloned());
     Outcome {
@@ -172,6 +182,14 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
         whole_after,
         history: history.collect(),
     }
+}
+
+/// Whether the agents must drop a deleted host. The omissions of a partial list prove nothing.
+fn drops(scenario: &Scenario, world: &World) -> bool {
+    scenario.rule.mode().is_some()
+        && world.otp().keeps_whole()
+        && scenario.config.on_removed != OnRemoved::KeepAll
+        && scenario.source != Source::Samples
 }
 
 /// How long it takes until the mesh is complete and stays so.

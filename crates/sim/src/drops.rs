@@ -5,18 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::Instant;
+use trunkline_reconcile::healing::joiner::watch::times::{KNOCK, TRIES, WITNESSED_STEP_LIMIT};
 
 use crate::otp::{Report, What, Why};
 use crate::shared::Shared;
 
-/// A drop follows the begin of its last knocks within this time.
-const VERDICT: Duration = Duration::from_millis(1500);
-
 /// A departed node is dropped after this many steps at the earliest.
 const MISSES: u32 = 2;
-
-/// The time that a knock waits.
-const KNOCK: Duration = Duration::from_secs(1);
 
 /// What a peer has said of its links may be this old when a node leaves.
 const ANSWER: Duration = Duration::from_millis(3500);
@@ -43,8 +38,9 @@ struct Step {
     witnessed: BTreeSet<usize>,
     /// The nodes that a witness has knocked at.
     tried: BTreeSet<usize>,
-    /// For each node, the steps since a knock of this agent last reached it.
-    misses: BTreeMap<usize, u32>,
+    /// For each node, the steps since a knock of this agent last reached it, and when the first
+    /// of them began.
+    misses: BTreeMap<usize, (u32, Instant)>,
 }
 
 impl Drops {
@@ -101,9 +97,12 @@ impl Shared {
     ) {
         let step = &mut self.truth.drops.steps[node];
         // What TCP has acknowledged in an early try may be older than the knock.
-        let is_last = self.now.saturating_since(step.began) >= KNOCK * 3 / 4;
+        let age = self.now.saturating_since(step.began);
+        let is_last = TRIES.last().is_some_and(|last| age >= *last);
         let otp = &self.otp;
-        let reaches = |at| otp.calls(at, peer) || is_last && otp.finds_host(at, peer);
+        let is_in_time = |at| age + otp.round_trip(at, peer) < KNOCK;
+        let finds = |at| otp.finds_host(at, peer) && (otp.acknowledges(at, peer) || is_in_time(at));
+        let reaches = |at| otp.calls(at, peer) && is_in_time(at) || is_last && finds(at);
         for at in witnesses {
             step.tried.insert(peer);
             step.witnessed.extend(reaches(at).then_some(peer));
@@ -116,7 +115,7 @@ impl Shared {
         if is_answering || step.witnessed.contains(&peer) {
             step.misses.remove(&peer);
         } else if is_last {
-            *step.misses.entry(peer).or_default() += 1;
+            step.misses.entry(peer).or_insert((0, step.began)).0 += 1;
         }
     }
 
@@ -132,8 +131,8 @@ impl Shared {
     fn guard_against_drop(&self, node: usize, peer: usize, dead: &[usize]) -> Option<&'static str> {
         let departures = &self.truth.departures[node];
         let step = &self.truth.drops.steps[node];
-        let misses = step.misses.get(&peer).copied().unwrap_or_default();
-        let is_over = self.dead_after.is_some_and(|it| KNOCK * misses >= it);
+        let (misses, since) = step.misses.get(&peer).copied().unwrap_or((0, self.now));
+        let is_over = self.dead_after.is_some_and(|it| since + it <= self.now);
         let is_old = |it: &usize| self.truth.link_changed(node, *it) < Some(step.began);
         let stays = |it: &usize| !dead.contains(it) && is_old(it);
         let staying = Vec::from_iter(self.otp.links(node).filter(stays));
@@ -154,7 +153,7 @@ impl Shared {
                 "a witness reaches that node",
             ),
             (
-                misses < MISSES || self.now.saturating_since(step.began) > VERDICT,
+                misses < MISSES || self.now.saturating_since(step.began) > WITNESSED_STEP_LIMIT,
                 "it has not just missed that node twice",
             ),
             (

@@ -19,6 +19,7 @@
 mod agent;
 mod chance;
 mod check;
+mod deletion;
 mod departures;
 mod drops;
 mod fault;
@@ -39,6 +40,7 @@ mod world;
 mod yardstick;
 
 pub use check::{Excess, Outcome, WHOLE, check, trace};
+pub use deletion::Deletion;
 pub use fault::{Cluster, Fault, TimedFault};
 pub use known::{KNOWN, Known, Subject, Verdict};
 pub use meter::Figures;

@@ -1,6 +1,7 @@
 //! The I/O around the real [`Joiner`], as `crates/cluster` has it in `joining/`.
 
 mod invariants;
+mod knock;
 mod programs;
 mod watch;
 
@@ -16,8 +17,8 @@ use crate::otp::Ticket;
 use crate::shared::Shared;
 use crate::world::Line;
 use invariants::Waits;
+use knock::Knocks;
 use programs::{DIAL_LIMIT, Progress, QUICK, relay};
-use watch::Knocks;
 
 pub(crate) use programs::Claim;
 

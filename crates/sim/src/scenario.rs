@@ -5,6 +5,7 @@ use std::time::Duration;
 use trunkline_reconcile::{Config, OnRemoved};
 
 use crate::chance::Generator;
+use crate::deletion::Deletion;
 use crate::fault::{Fault, TimedFault};
 use crate::otp::OtpConfig;
 use crate::source::{Answers, Source};
@@ -29,6 +30,10 @@ pub struct Scenario {
     pub source: Source,
     /// The faults, once the mesh is complete.
     pub faults: Vec<TimedFault>,
+    /// This node can't knock as a witness during the faults.
+    pub cannot_knock: Option<usize>,
+    /// What follows when the faults are over.
+    pub deletion: Option<Deletion>,
 }
 
 impl Scenario {
@@ -59,6 +64,8 @@ impl Scenario {
             dead_after: None,
             has_late_knocks: random.once_in(2),
             faults,
+            cannot_knock: None,
+            deletion: Some(Deletion::random(nodes, &mut random)),
         }
     }
 
@@ -79,6 +86,8 @@ impl Scenario {
             dead_after: (!random.once_in(3)).then_some(dead_after),
             has_late_knocks: random.once_in(2),
             faults: random.outage(nodes),
+            cannot_knock: random.once_in(4).then(|| random.from(0, nodes - 1)),
+            deletion: None,
         }
     }
 
@@ -101,6 +110,8 @@ impl Scenario {
             source: Source::Api,
             dead_after: None,
             has_late_knocks: false,
+            cannot_knock: None,
+            deletion: None,
             faults: vec![TimedFault {
                 begins,
                 lasts,
@@ -182,7 +193,19 @@ impl Generator {
             let begins = begins + self.seconds(0, lasts.as_secs() as usize);
             faults.push(timed(begins, self.seconds(1, 15), fault));
         }
+
+        if self.once_in(3) {
+            let far = self.far_hosts(nodes).into_iter();
+            faults.extend(far.map(|it| timed(Duration::ZERO, Duration::from_secs(90), it)));
+        }
         faults
+    }
+
+    /// Some hosts have a round trip of up to 400 ms to all others.
+    pub(crate) fn far_hosts(&mut self, nodes: usize) -> Vec<Fault> {
+        let one_way = Duration::from_millis(self.from(0, 200) as u64);
+        let hosts = self.some(nodes).into_iter();
+        hosts.map(|host| Fault::Delay(host, one_way)).collect()
     }
 
     fn fault(&mut self, nodes: usize) -> Fault {

@@ -33,6 +33,8 @@ pub(crate) struct Shared {
     pub(crate) dead_after: Option<Duration>,
     /// Some results of the watch reach their agent late.
     pub(crate) is_late: bool,
+    /// This node can't knock for others, like a Rust node that relays no calls.
+    pub(crate) cannot_knock: Option<usize>,
     /// Whether a correct source lists each node.
     pub(crate) listed: Vec<bool>,
     pub(crate) has_agent: Vec<bool>,
@@ -74,6 +76,7 @@ impl Shared {
             rule,
             dead_after: None,
             is_late: false,
+            cannot_knock: None,
             listed: (0..otp.len()).map(|node| otp.is_alive(node)).collect(),
             has_agent: vec![false; otp.len()],
             said: Vec::new(),

@@ -144,6 +144,17 @@ impl World {
         self.shared.is_late = is_late;
     }
 
+    /// Sets the node that can't knock as a witness.
+    pub(crate) fn set_cannot_knock(&mut self, node: Option<usize>) {
+        self.shared.cannot_knock = node;
+    }
+
+    /// Ends the agent of this node for good.
+    pub(crate) fn end_agent(&mut self, node: usize) {
+        self.shared.has_agent[node] = false;
+        self.players[node] = Player::None;
+    }
+
     /// Changes each input of the joiners from now on, to show that the checks notice a faulty
     /// agent.
     pub fn falsify_inputs(&mut self, falsify: fn(Input) -> Input) {
@@ -365,8 +376,7 @@ impl Cluster for World {
             Fault::PowerLoss(node) | Fault::Retirement(node) => {
                 self.node_ended(node);
                 self.shared.listed[node] = false;
-                self.shared.has_agent[node] = false;
-                self.players[node] = Player::None;
+                self.end_agent(node);
             }
             _ => {}
         }

@@ -69,6 +69,13 @@ pub const APPLICATION: &[Fault] = &[
         ..APP
     },
     Fault {
+        name: "app-far-host-deleted",
+        what: "The same, with a round trip of 250 ms between the hosts, and to the name server.",
+        far: &[(1, 250), (2, 250), (3, 250)],
+        begin: |mesh| mesh.lose_host(SINGLETON),
+        ..APP
+    },
+    Fault {
         name: "app-power-loss",
         what: "The singleton's host loses its power and stays listed.",
         begin: |mesh| mesh.crash_host(SINGLETON),

@@ -97,7 +97,7 @@ impl Mesh {
     pub fn restart_node(&mut self, n: u8) -> Result<()> {
         self.start_hosts(&[n])?;
         // With `connect_all false` the nodes share no names.
-        if self.setup.connect_all {
+        if self.setup.connect_all && self.setup.rust_member != Some(n) {
             self.note(n, Kind::Waits);
             self.machine(n).eval("recorder:await_name()")?;
         }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::Result;
 
@@ -92,6 +93,14 @@ impl Mesh {
         let source = self.source(from);
         let rule = format!("{source} tcp flags & (syn|ack) == syn drop");
         self.machine(to).host.firewall(&[&rule])
+    }
+
+    /// From now on this host has this round trip to all others.
+    ///
+    /// # Errors
+    /// When the kernel has no TAP devices.
+    pub fn set_round_trip(&mut self, n: u8, round_trip: Duration) -> Result<()> {
+        self.lab.set_round_trip(n, round_trip)
     }
 
     /// Opens every firewall.

@@ -35,6 +35,8 @@ pub struct Fault {
     pub source: Source,
     /// From the start, the list of each first host lacks the second host.
     pub omitted: &'static [(u8, u8)],
+    /// These hosts have a round trip of this many milliseconds to all others.
+    pub far: &'static [(u8, u64)],
     /// Lines of `[engine]` that it needs.
     pub engine: &'static str,
     /// How much slower than a library the agents may be.
@@ -85,6 +87,7 @@ const NODES: Fault = Fault {
     rust_member: None,
     source: Source::Fixed,
     omitted: &[],
+    far: &[],
     engine: "",
     lasts: Duration::from_secs(25),
     margin: Margin::Path,

@@ -5,8 +5,31 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::mesh::{FIRST_ADMIN_PORT, Mesh};
+use crate::netns::Host;
+use crate::verb::Said;
 
 impl Mesh {
+    /// The host with this number.
+    pub fn host(&self, n: u8) -> &Host {
+        &self.machine(n).host
+    }
+
+    /// The value of an Erlang expression on this host's node.
+    ///
+    /// # Errors
+    /// When it raises, or the node does not answer.
+    pub fn eval(&self, n: u8, expression: &str) -> Result<String> {
+        self.machine(n).eval(expression)
+    }
+
+    /// Runs `trunkline` on this host.
+    ///
+    /// # Errors
+    /// When the command can't be started.
+    pub fn say(&self, n: u8, args: &[&str]) -> Result<Said> {
+        self.machine(n).place().say(args)
+    }
+
     /// What `trunkline doctor` prints on this host.
     ///
     /// # Errors

@@ -21,6 +21,7 @@ pub(super) const JOIN: Fault = Fault {
     rust_member: None,
     source: Source::File,
     omitted: &[],
+    far: &[],
     engine: "",
     margin: Margin::Arrival,
     awaited: Awaited::Name,

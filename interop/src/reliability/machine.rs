@@ -138,7 +138,7 @@ impl Machine {
             dir,
             role,
             listed: false,
-            flags: &[],
+            flags: setup.flags,
             transport: Vec::new(),
             rust_member: None,
             node: None,

@@ -227,6 +227,9 @@ impl Mesh {
             Some(first) if self.setup.one_host => first.host.clone(),
             _ => self.lab.host(n)?,
         };
+        if let Some((_, millis)) = self.setup.far.iter().find(|it| it.0 == n) {
+            self.set_round_trip(n, Duration::from_millis(*millis))?;
+        }
         if let Some(server) = self.name_server.as_ref().filter(|_| self.setup.application) {
             host.resolve_with(&[server.host().private().into()], &[])?;
         }

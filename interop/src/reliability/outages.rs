@@ -157,6 +157,15 @@ pub const OUTAGES: &[Fault] = &[
         ..DEAD
     },
     Fault {
+        name: "dead-far-host",
+        what: "Three hosts under DNS are 250 ms apart, and as far from their name server. One is deleted.",
+        nodes: 3,
+        source: Source::Dns,
+        far: &[(1, 250), (2, 250), (3, 250)],
+        begin: |mesh| mesh.lose_host(2),
+        ..DEAD
+    },
+    Fault {
         name: "dead-zone",
         what: "The same under `digitalocean`. One of the two had the agent that asks the API for all.",
         source: Source::Api,

@@ -93,6 +93,8 @@ pub struct Setup {
     pub source: Source,
     /// The list of each first host lacks the second host.
     pub omitted: Vec<(u8, u8)>,
+    /// These hosts have a round trip of this many milliseconds to all others, and to the source.
+    pub far: Vec<(u8, u64)>,
     /// `net_ticktime` in seconds.
     pub tick: u32,
     /// Lines of `[engine]`.
@@ -101,6 +103,8 @@ pub struct Setup {
     pub topology: String,
     /// How the nodes reach each other.
     pub transport: Transport,
+    /// Further flags of each BEAM.
+    pub flags: &'static [&'static str],
     /// The agent, in place of the binary under test.
     pub agent: Option<PathBuf>,
     /// Another build of the agent, for the hosts with even numbers.

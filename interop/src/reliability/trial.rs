@@ -82,6 +82,8 @@ impl Trial {
                 libraries: None,
                 source: fault.source,
                 omitted: fault.omitted.to_vec(),
+                far: fault.far.to_vec(),
+                flags: &[],
                 tick: fault.tick,
                 engine: fault.engine.to_owned(),
                 topology: String::new(),
@@ -115,7 +117,7 @@ impl Trial {
     pub fn run_and_look<T>(&self, look: impl FnOnce(&Mesh) -> Result<T>) -> Result<(Outcome, T)> {
         let mut mesh = Mesh::start(self.setup.clone())?;
         mesh.register_name(NAME_HOLDER.min(mesh.size()))?;
-        sleep_until_between_polls(&mesh.events());
+        mesh.sleep_until_between_polls();
         let (lines, requests, begun) = (mesh.log().lines().count(), mesh.api.count(), now());
         (self.fault.begin)(&mut mesh)?;
         thread::sleep(self.fault.lasts);
@@ -183,12 +185,14 @@ impl fmt::Display for Trial {
     }
 }
 
-/// A fault begins halfway between two polls, so that the time that a fleet took to form favours no
-/// player.
-fn sleep_until_between_polls(events: &[Event]) {
-    let interval = POLLING_INTERVAL.as_millis() as u64;
-    let phase = now().saturating_sub(last_return(events)) % interval;
-    thread::sleep(Duration::from_millis((interval * 3 / 2 - phase) % interval));
+impl Mesh {
+    /// A fault begins halfway between two polls, so that the time that a fleet took to form favours
+    /// no player.
+    pub fn sleep_until_between_polls(&self) {
+        let interval = POLLING_INTERVAL.as_millis() as u64;
+        let phase = now().saturating_sub(last_return(&self.events())) % interval;
+        thread::sleep(Duration::from_millis((interval * 3 / 2 - phase) % interval));
+    }
 }
 
 /// When a node last began to respond.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
+use trunkline_interop::process::read_lossy;
 use trunkline_interop::reliability::{Fault, Player, Setup, Source, Transport, Trial, name};
 use trunkline_interop::{wait, workspace};
 
@@ -22,7 +23,7 @@ const FLAP: Duration = Duration::from_secs(7);
 const DEAD_AFTER: Duration = Duration::from_secs(4);
 
 /// One poll, and twice the misses after which an unlisted node is dropped.
-const UNLISTED_AND_DUE: Duration = Duration::from_secs(9);
+pub(crate) const UNLISTED_AND_DUE: Duration = Duration::from_secs(9);
 
 #[test]
 fn deleted_host_is_dropped_and_every_member_says_why() -> Result<()> {
@@ -38,6 +39,14 @@ fn listed_host_is_dropped_after_dead_after_and_every_member_says_why() -> Result
     assert!(silence >= DEAD_AFTER, "{silence:?}");
     fleet.until_warned(4, Reason::DeadAfter, &[1, 2, 3]);
     fleet.until_told_once(2, 4, Reason::DeadAfter, "not back");
+    let file = format!(".local/state/trunkline/events-{}.jsonl", name(2));
+    let keys = format!(
+        r#""dropped":{{"node":"{}","listed":true,"silent_ms":"#,
+        name(4)
+    );
+    wait::until("the keys of the drop", SOON, || {
+        read_lossy(&fleet.mesh.host(2).dir().join(&file)).find(&keys)
+    });
 
     fleet.assert_no_link_lost_among(&[1, 2, 3]);
     Ok(())
@@ -171,7 +180,7 @@ fn watch_keeps_its_rules_without_epmd() -> Result<()> {
 #[ignore = "builds an old agent: cargo xtask test --all repeats"]
 fn fleet_with_agents_of_the_first_release_drops_a_host_and_takes_it_back() -> Result<()> {
     let mut fleet = Watched::start(Setup {
-        other_agent: Some(workspace::old_trunkline()?),
+        other_agent: Some(workspace::old_trunkline("64b974ff")?),
         ..hosts(5)
     })?;
 
@@ -188,6 +197,35 @@ fn fleet_with_agents_of_the_first_release_drops_a_host_and_takes_it_back() -> Re
     fleet.until_dropped(4, Reason::Unlisted, &[1, 3, 5]);
     fleet.until_lost(4, &[2]);
     fleet.assert_no_link_lost_among(&[1, 2, 3]);
+    Ok(())
+}
+
+/// Hosts 2 and 4 have the old agent. Each kind judges once, with the Rust member as a witness.
+#[test]
+#[ignore = "builds an old agent: cargo xtask test --all repeats"]
+fn fleet_with_agents_of_80059234_drops_a_host_and_takes_it_back() -> Result<()> {
+    let mut fleet = Watched::start(Setup {
+        other_agent: Some(workspace::old_trunkline("80059234")?),
+        rust_member: Some(3),
+        ..hosts(5)
+    })?;
+
+    fleet.cut_off(4)?;
+    fleet.mesh.omit(&[(1, 4)])?;
+    fleet.until_dropped(4, Reason::Unlisted, &[1, 2, 3, 5]);
+    fleet.mesh.omit(&[])?;
+    fleet.take_back(4)?;
+    for on in [1, 2] {
+        fleet.until_told_once(on, 4, Reason::Unlisted, "back after");
+    }
+    fleet.assert_no_link_lost_among(&[1, 2, 3, 5]);
+
+    fleet.mesh.shut_down(1)?;
+    fleet.mesh.shut_down(4)?;
+    fleet.mesh.crash_host(5)?;
+    fleet.mesh.omit(&[(2, 5)])?;
+    fleet.until_dropped(5, Reason::Unlisted, &[2, 3]);
+    fleet.assert_no_link_lost_among(&[2, 3]);
     Ok(())
 }
 
@@ -212,6 +250,20 @@ fn ten_of_thirty_nodes_stay_while_they_drain_and_are_dropped_when_they_vanish() 
         fleet.until_dropped(*n, Reason::Unlisted, staying);
     }
     fleet.assert_no_link_lost_among(staying);
+    Ok(())
+}
+
+#[test]
+#[ignore = "a large fleet: cargo xtask test --all repeats"]
+fn cold_starts_of_64_lose_no_link_with_and_without_dead_after() -> Result<()> {
+    let mut trial = trial("cold-start-64", Otp25);
+    trial.setup.agent = Some(workspace::optimized());
+    for player in [Player::Agents, Player::DeadAfter].repeat(5) {
+        trial.setup.player = player;
+        let outcome = trial.run()?;
+        println!("{trial}: {outcome:?}");
+        assert!(outcome.wrongful == 0 && outcome.whole.is_some());
+    }
     Ok(())
 }
 
@@ -308,7 +360,7 @@ fn dropped_host_returns(setup: Setup) -> Result<()> {
 }
 
 /// Host 4 admits no new connection, so only the acknowledgements on its links show that it lives.
-fn frozen_unlisted_nodes_stay(setup: Setup) -> Result<()> {
+pub(crate) fn frozen_unlisted_nodes_stay(setup: Setup) -> Result<()> {
     let mut fleet = Watched::start(setup)?;
 
     (1..=3).try_for_each(|from| fleet.mesh.refuse_dials(from, 4))?;
@@ -335,14 +387,14 @@ fn drop_beside_a_frozen_member() -> Result<Watched> {
 }
 
 /// Agents with their defaults, at OTP's default tick time, with a file as their source.
-fn hosts(nodes: u8) -> Setup {
+pub(crate) fn hosts(nodes: u8) -> Setup {
     Setup {
         nodes,
         ..trial("dead-hosts", Otp25).setup
     }
 }
 
-fn with_dead_after(setup: Setup, dead_after: Duration) -> Setup {
+pub(crate) fn with_dead_after(setup: Setup, dead_after: Duration) -> Setup {
     Setup {
         player: Player::DeadAfter,
         dead_after,

@@ -45,11 +45,16 @@ impl Watched {
     /// Repairs the paths, and waits until this host has learned of its drop and has joined again.
     pub(crate) fn take_back(&mut self, n: u8) -> Result<()> {
         self.mesh.repair()?;
+        self.until_has_left(n);
+        self.until_whole();
+        Ok(())
+    }
+
+    /// Waits until this host has learned of its drop.
+    pub(crate) fn until_has_left(&self, n: u8) {
         self.until("the dropped node says so", || {
             self.mesh.log_of(n).find("the others had dropped this node")
         });
-        self.until_whole();
-        Ok(())
     }
 
     /// Waits until each of `members` has lost its link to `dead` and has logged why. Returns the
@@ -80,6 +85,13 @@ impl Watched {
             });
             let by_tick = Kind::Down(dead, "net_tick_timeout".to_owned());
             assert_ne!(lost.kind, by_tick, "{}", self.report());
+            let died = self
+                .events()
+                .find(|it| it.on == dead && it.kind == Kind::Responds(false));
+            if let Some(died) = died {
+                let after = lost.at.saturating_sub(died.at);
+                println!("host {n} lost host {dead} after {after} ms");
+            }
         }
     }
 
@@ -134,7 +146,7 @@ impl Watched {
         seconds.min().unwrap()
     }
 
-    fn until_whole(&self) {
+    pub(crate) fn until_whole(&self) {
         let whole = self.mesh.until_whole(PATIENCE);
         assert!(whole.is_some(), "no whole mesh:\n{}", self.report());
     }
@@ -149,7 +161,7 @@ impl Watched {
         self.mesh.events().into_iter().skip(self.formed)
     }
 
-    fn until<T>(&self, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    pub(crate) fn until<T>(&self, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         let found = wait::within(PATIENCE, || {
             look().or_else(|| {
                 thread::sleep(STEP);

@@ -6,7 +6,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
 use tokio::time::timeout;
 use trunkline_etf::{Pid, Term, atom, term};
 use trunkline_interop::otp::{Epmd, Otp, Release};

@@ -102,6 +102,18 @@ pub(super) struct Record {
     /// Whether the link was stalled in that reading.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) stalled: bool,
+    /// The facts of a drop. Older agents would misread `peer` and `listed` in a note.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) dropped: Option<Box<Dropped>>,
+}
+
+/// A dead member whose link the node ends.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Dropped {
+    pub(super) node: Box<str>,
+    /// It was still listed, so `dead_after` is the cause.
+    pub(super) listed: bool,
+    pub(super) silent_ms: u64,
 }
 
 fn is_unset<T: Default + PartialEq>(value: &T) -> bool {
@@ -119,7 +131,8 @@ impl Record {
 
     /// About its bytes in memory. Its JSON is shorter.
     pub(super) fn size(&self) -> usize {
-        160 + self.peer.len() + self.text.len() + self.code.len()
+        let dropped = self.dropped.as_ref().map_or(0, |it| 64 + it.node.len());
+        160 + self.peer.len() + self.text.len() + self.code.len() + dropped
     }
 
     /// Whether a source lists the peer, or did so during this link.

@@ -301,6 +301,7 @@ impl Records {
     fn link(&mut self, mut record: Record, peer: NodeName, why: &str) {
         record.peer = peer.as_str().into();
         if record.event != Kind::LinkDown {
+            self.health.returns.link_up(&peer);
             // The engine finds only the links of listed peers.
             *self.linked.entry(peer).or_default() |=
                 record.is_about_member() || record.event == Kind::LinkFound;
@@ -327,7 +328,7 @@ impl Records {
                 let own = self.live.node.parse::<NodeName>().ok();
                 let own = own.filter(|me| is_planned(me.clone()));
                 let end = self.live.cluster.planned_end(own.as_ref().unwrap_or(&peer));
-                record.planned = is_planned(peer);
+                record.planned = is_planned(peer.clone());
                 (record.code, record.ms) = match end {
                     Some(End::Left) => (record::LEFT.into(), 0),
                     Some(End::Stopped) => (record::STOPPED.into(), 0),
@@ -340,6 +341,7 @@ impl Records {
                 };
                 record.leaving = own.is_some();
             }
+            self.health.returns.link_down(&peer, record.planned);
         }
 
         self.push(record, Readers::SHARED);
@@ -393,7 +395,16 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
             (record.event, record.peer) = (Kind::PeerExited, peer.as_str().into());
             record.warning = !exit.is_success();
         }
-        ClusterEvent::Note(_) => record.event = Kind::Note,
+        ClusterEvent::Note(_) => {
+            record.event = Kind::Note;
+            record.dropped = cluster.drop_of(event).map(|it| {
+                Box::new(record::Dropped {
+                    node: it.peer.as_str().into(),
+                    listed: it.verdict.is_listed,
+                    silent_ms: millis(it.verdict.silent_for),
+                })
+            });
+        }
         _ if timeline_kind(event) == "source" => record.code = "source".into(),
         _ => {}
     }

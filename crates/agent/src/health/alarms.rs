@@ -19,11 +19,12 @@ pub(super) const LINK_STALLED: &str = "link_stalled";
 pub(super) const LINK_SATURATED: &str = "link_saturated";
 
 /// Every code, the most urgent first.
-pub(crate) const CODES: [&str; 8] = [
+pub(crate) const CODES: [&str; 9] = [
     ADDRESS_GONE,
     NODE_SILENT,
     DUPLICATE_NAME,
     "mnesia_partitioned",
+    super::global_names::CODE,
     NODE_OVERLOADED,
     LINK_STALLED,
     LINK_SATURATED,

@@ -10,6 +10,7 @@ mod bad_links;
 pub mod certificates;
 mod duplicate_names;
 pub mod figures;
+pub mod global_names;
 mod link_ages;
 pub mod mnesia;
 mod overload;
@@ -47,6 +48,7 @@ pub(crate) struct LiveHealth {
     cluster: Cluster,
     node: String,
     pub(crate) alarms: Alarms,
+    pub(crate) returns: global_names::Returns,
     silence: Silence,
     latest_links: LatestLinks,
     pub(crate) certificates: watch::Sender<Option<CertificateEnds>>,
@@ -58,6 +60,7 @@ impl LiveHealth {
             alarms: Alarms::new(node.clone(), cluster.clone()),
             cluster,
             node,
+            returns: global_names::Returns::default(),
             silence: Silence::default(),
             latest_links: LatestLinks::default(),
             certificates: watch::Sender::new(None),
@@ -91,6 +94,7 @@ pub(crate) fn start(
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(drop));
     };
     spawn(readings::watch(Arc::clone(health), node.sampler()).boxed());
+    spawn(global_names::watch(Arc::clone(health), node.sampler(), name.clone()).boxed());
     if let Some(address) = name.ip() {
         spawn(address::watch(Arc::clone(health), address.to_canonical()).boxed());
     }

@@ -64,7 +64,7 @@ pub struct CertificateEnds {
 #[serde(default)]
 pub struct ActiveAlarm {
     /// `node_silent`, `node_overloaded`, `address_gone`, `duplicate_name`, `link_saturated`,
-    /// `link_stalled`, `mnesia_partitioned` or `certificate_expires`.
+    /// `link_stalled`, `mnesia_partitioned`, `global_disagrees` or `certificate_expires`.
     pub code: String,
     /// The peer that it is about, if any.
     pub peer: Option<String>,

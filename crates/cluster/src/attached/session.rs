@@ -356,6 +356,7 @@ impl Keeper {
             programs: Arc::new(programs),
             two_cookies: Some(Arc::clone(two_cookies)),
             unresolved: Arc::default(),
+            rust_peers: Arc::default(),
         };
         if !steps.is_whole().await? {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! What the agent asks and tells a [`Cluster`] about plans.
+//! What the agent asks and tells a [`Cluster`] about plans and drops.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use trunkline_reconcile::Event;
 use super::event::ClusterEvent;
 use super::handle::Cluster;
 use super::planned::End;
+use crate::member::dropped::Dropped;
 use crate::member::exit::Exit;
 
 impl Cluster {
@@ -36,6 +37,12 @@ impl Cluster {
     #[doc(hidden)]
     pub fn planned_end(&self, node: &NodeName) -> Option<End> {
         self.shared.plans().end_of_link(node)
+    }
+
+    /// The facts of an event that was just received, if it reports the drop of a dead peer.
+    #[doc(hidden)]
+    pub fn drop_of(&self, event: &ClusterEvent) -> Option<Dropped> {
+        self.shared.drop_of(event)
     }
 
     /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it

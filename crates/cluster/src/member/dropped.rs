@@ -21,8 +21,8 @@ use crate::remote::eval::{millis, node_atom};
 
 const TAG: &str = "trunkline_dropped";
 
-/// A dead peer. `Display` is the reason in the log, which `trunkline events` finds by its words,
-/// also in the records of other agents.
+/// A dead peer. `Display` is the reason in the log, whose words must stay: an older
+/// `trunkline events` finds a drop by them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dropped {
     /// The peer.

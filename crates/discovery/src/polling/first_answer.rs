@@ -28,7 +28,9 @@ impl FirstAnswer {
 
     /// Returns `true` when it is time to ask again, and `false` if the result must be reported.
     pub(crate) async fn retry(&mut self, error: Option<&DiscoverError>) -> bool {
-        let error = error.filter(|error| error.is_transient());
+        // A source that fails slowly has used up the time.
+        let has_time = self.failed.is_none_or(|at| at.elapsed() < AFTER[1]);
+        let error = error.filter(|error| has_time && error.is_transient());
         let (Some(error), [after, rest @ ..]) = (error, self.retries) else {
             self.retries = &[];
             return false;

@@ -159,6 +159,20 @@ impl Global {
         }
     }
 
+    /// Each name with its owner, and whether no sync is pending. `None` with more than `limit`
+    /// names. For the crate `trunkline`, and no part of the stable API.
+    #[doc(hidden)]
+    pub fn owners(&self, limit: u64) -> Option<(Vec<(Term, Pid)>, bool)> {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let read = |state: &mut State| {
+            let owners = state.table.entries();
+            let owners = owners.map(|it| (it.name.clone(), it.pid.clone()));
+            let fits = state.table.entries().nth(limit).is_none();
+            fits.then(|| (owners.collect(), state.unsynced().is_empty()))
+        };
+        self.server().and_then(|it| it.read(read)).ok()?
+    }
+
     /// All names, sorted: `global:registered_names/0`.
     pub fn names(&self) -> Vec<Term> {
         let all = |state: &mut State| state.table.entries().map(|it| it.name.clone()).collect();

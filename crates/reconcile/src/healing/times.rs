@@ -18,14 +18,6 @@ pub(super) const DEADLINE: Duration = ms(2000);
 pub(super) const DEADLINE_TESTING: Duration = ms(5000);
 /// A failed test or dial holds a peer back for this time after a round has seen it.
 pub(super) const EVIDENCE: Duration = ms(10_000);
-/// The time between the steps of the watch, and the time that a knock waits.
-pub(super) const STEP: Duration = ms(1000);
-/// A step that begins or ends later than planned by more than this counts no miss.
-pub(super) const STEP_LATE: Duration = ms(350);
-/// A step that is overdue by this shows that the agent was paused for long enough to be dropped.
-pub(super) const PAUSED: Duration = ms(1000);
-/// A mesh has formed when no link has come up for this time.
-pub(super) const FORMING: Duration = ms(5000);
 
 /// The leader of the smaller mesh has this time alone. Then it is every agent's turn.
 pub(super) const TURN: Duration = ms(500);

@@ -1,151 +1,29 @@
 //! What the jobs of `crates/cluster/src/joining/watch.rs` do on nodes, and how long they take.
 //!
-//! No node has a database. A knock doesn't move TCP's retransmissions on a silent link.
+//! No node has a database.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::joiner::{Knock, Outcome, Verdict};
+use trunkline_reconcile::healing::joiner::watch::times::{
+    CALL_LIMIT, DATABASES_LIMIT, FROZEN_LIMIT, KNOCK,
+};
+use trunkline_reconcile::healing::joiner::{Outcome, Verdict};
 
 use super::programs::{Progress, QUICK, relay};
 use crate::agent::{Seen, probe};
 use crate::shared::Shared;
 
-/// A knock waits this long for an answer, and the agent this long for its report.
-const KNOCK: Duration = Duration::from_secs(1);
-const KNOCK_LIMIT: Duration = Duration::from_millis(1200);
-
-/// While the link is silent, the host is tried at this interval.
+/// How often a drop looks whether a frozen node has woken.
 const TRY: Duration = Duration::from_millis(250);
-
-/// The time limits of the question for databases, and of the calls that no step waits for.
-const DATABASES_LIMIT: Duration = Duration::from_millis(900);
-const CALL_LIMIT: Duration = Duration::from_secs(5);
-
-/// The agent waits this long for a node that has to drop another one.
-const DROP_LIMIT: Duration = Duration::from_secs(75);
-
-/// The knocks of one step, while they run.
-#[derive(Clone, Debug)]
-pub(crate) struct Knocks {
-    began: Instant,
-    /// The nodes that our own has no answer from yet.
-    open: Vec<Target>,
-    /// The witnesses that have answered at each try.
-    witnesses: Vec<usize>,
-    /// The same for our own node.
-    is_listening: bool,
-    answers: BTreeMap<NodeName, Knock>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Target {
-    node: usize,
-    /// The witnesses knock at it too.
-    is_missed: bool,
-    /// One of them has had an answer.
-    is_witnessed: bool,
-}
-
-impl Knocks {
-    pub(super) fn new(
-        nodes: &[NodeName],
-        missed: &BTreeSet<NodeName>,
-        witnesses: &[NodeName],
-        shared: &Shared,
-    ) -> Self {
-        let target = |name| {
-            Some(Target {
-                node: shared.number_of(name)?,
-                is_missed: missed.contains(name),
-                is_witnessed: false,
-            })
-        };
-        let witnesses = witnesses.iter().filter_map(|it| shared.number_of(it));
-        Self {
-            began: shared.now,
-            open: nodes.iter().filter_map(target).collect(),
-            witnesses: witnesses.collect(),
-            is_listening: true,
-            answers: BTreeMap::new(),
-        }
-    }
-
-    /// Makes the next try. An agent that was frozen meanwhile finds its time over, and misses.
-    pub(super) fn go_on(&mut self, node: usize, shared: &mut Shared) -> Progress {
-        let age = shared.now.saturating_since(self.began);
-        self.is_listening &= shared.otp.responds(node);
-        self.witnesses
-            .retain(|at| self.is_listening && shared.otp.calls(node, *at));
-        if age.is_zero() {
-            shared.knocks_begin(node);
-        }
-
-        if age < KNOCK {
-            self.open.retain_mut(|target| {
-                let peer = target.node;
-                let theirs = self.witnesses.iter().filter(|_| target.is_missed);
-                shared.knocks_at(node, peer, theirs.clone().copied());
-                target.is_witnessed |= theirs.into_iter().any(|at| {
-                    let lag = shared.load[node] + shared.load[*at];
-                    knock(*at, peer, age, lag, shared).is_some()
-                });
-
-                let answer = knock(node, peer, age, shared.load[node], shared);
-                let name = shared.names.of(peer);
-                self.answers.extend(answer.map(|it| (name.clone(), it)));
-                answer.is_none()
-            });
-            if !self.open.is_empty() {
-                return Progress::Again(TRY);
-            }
-        }
-
-        // An overloaded node reports its miss too late.
-        let is_punctual = |at: usize| KNOCK + shared.load[node] + shared.load[at] < KNOCK_LIMIT;
-        let misses = self.is_listening && is_punctual(node);
-        let has_witness = self.witnesses.iter().copied().any(is_punctual);
-        for target in &self.open {
-            let is_confirmed = target.is_missed && has_witness;
-            let knock = match target.is_witnessed {
-                true => Some(Knock::Witness),
-                false => misses.then_some(Knock::Missed { is_confirmed }),
-            };
-            let name = shared.names.of(target.node);
-            self.answers.extend(knock.map(|it| (name.clone(), it)));
-        }
-        let took = match self.open.is_empty() || misses {
-            true => QUICK + shared.load[node],
-            false => KNOCK_LIMIT.saturating_sub(age),
-        };
-        Progress::Done(took, Outcome::Knocked(std::mem::take(&mut self.answers)))
-    }
-}
-
-/// What answers a try of `at` at `peer`. The agent's calls to `at` take `lag`.
-fn knock(at: usize, peer: usize, age: Duration, lag: Duration, shared: &Shared) -> Option<Knock> {
-    let otp = &shared.otp;
-    if !otp.responds(at) || !otp.is_linked(at, peer) {
-        return None;
-    }
-    if otp.calls(at, peer) && age + lag + shared.load[peer] < KNOCK {
-        return Some(Knock::Link);
-    }
-
-    // `TCP_INFO` counts only at the last try, and no connection is opened while it shows nothing.
-    let answers = match otp.acknowledges(at, peer) {
-        true => age + TRY >= KNOCK,
-        false => !age.is_zero() && otp.can_open(at, peer),
-    };
-    (answers && age + lag < KNOCK_LIMIT).then_some(Knock::Host)
-}
 
 pub(super) fn databases(node: usize, others: &[NodeName], shared: &Shared) -> (Duration, Outcome) {
     let otp = &shared.otp;
     let mut others = others.iter().filter_map(|it| shared.number_of(it));
+    let farthest = others.clone().map(|it| otp.round_trip(node, it)).max();
     let took = match otp.responds(node) && others.all(|it| otp.calls(node, it)) {
-        true => QUICK + shared.load[node],
+        true => QUICK + shared.load[node] + farthest.unwrap_or_default(),
         false => DATABASES_LIMIT,
     };
     let members = otp.responds(node).then(BTreeSet::new);
@@ -183,7 +61,7 @@ pub(super) fn disconnect(
             }
         }
     }
-    match waits && age < DROP_LIMIT {
+    match waits && age < FROZEN_LIMIT {
         true => Progress::Again(TRY),
         false => Progress::Done(QUICK, Outcome::Nothing),
     }
@@ -221,6 +99,7 @@ pub(super) fn peer_links(
         }
         _ => None,
     };
+    let route = route.map(|(peer, took)| (peer, took + shared.otp.round_trip(node, peer)));
     let Some((peer, took)) = route.filter(|(_, took)| *took < KNOCK) else {
         return (KNOCK, Outcome::PeerLinks(None));
     };

@@ -238,6 +238,11 @@ impl Otp {
         &self.losses
     }
 
+    /// How long a packet takes to the other host, and its answer back.
+    pub fn round_trip(&self, one: usize, other: usize) -> Duration {
+        self.network.round_trip(one, other)
+    }
+
     /// Whether packets pass between the two hosts in both directions.
     pub fn reaches(&self, one: usize, other: usize) -> bool {
         self.network.carries(one, other) && self.network.carries(other, one)

@@ -16,6 +16,7 @@ fn each_alarm_of_the_agent_fires_one_rule() -> Result<()> {
         ("node_silent", "TrunklineNodeSilent"),
         ("address_gone", "TrunklineAddressGone"),
         ("duplicate_name", "TrunklineDuplicateName"),
+        ("global_disagrees", "TrunklineGlobalDisagrees"),
         ("mnesia_partitioned", "TrunklineMnesiaPartitioned"),
         ("node_overloaded", "TrunklineNodeOverloaded"),
         ("link_stalled", "TrunklineLinkStalled"),

@@ -4,6 +4,7 @@ mod agent;
 mod agents_way;
 mod cluster;
 mod first_cause;
+mod global_names;
 mod healthy;
 mod hidden;
 mod incidents;

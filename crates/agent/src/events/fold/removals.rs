@@ -55,8 +55,14 @@ pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a
 }
 
 impl<'a> Removal<'a> {
-    /// The words are those of every released agent, so its records need no key for this.
+    /// An older agent's record of a drop has only its sentence.
     fn of(line: Seen<'a>) -> Option<Self> {
+        if let Some(dropped) = &line.record.dropped {
+            let (node, is_listed) = (&*dropped.node, dropped.listed);
+            let act = Act::Dropped { is_listed };
+            return Some(Self { line, node, act });
+        }
+
         let (what, place) = line.record.text.split_once(" · ")?;
         let (act, node) = match (line.record.event, what) {
             (Kind::Log, "unlisted, disconnected as configured (on_removed)") => {
@@ -172,6 +178,10 @@ impl<'a> Removal<'a> {
 
     /// For how many milliseconds the host had been silent. Older agents don't say.
     fn silence(self) -> Option<u64> {
+        if let Some(dropped) = &self.line.record.dropped {
+            // The log has whole seconds too.
+            return Some(dropped.silent_ms / 1000 * 1000);
+        }
         let (_, rest) = self.line.record.text.split_once("has been silent for ")?;
         let seconds: u32 = rest.split_once(" s")?.0.parse().ok()?;
         Some(u64::from(seconds) * 1000)

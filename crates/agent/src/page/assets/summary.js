@@ -46,6 +46,7 @@ function headline({ status, nodes, own, isBlind }) {
   const [silent, draining] = [among((it) => it.state === "no answer"), among((it) => it.isPlanned)];
   return [
     `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`,
+    status.health?.alarms?.some((it) => it.code === "global_disagrees") && "they disagree about global names",
     silent && `${silent} not answering`,
     draining && `${draining} draining`,
   ];

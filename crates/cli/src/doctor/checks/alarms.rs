@@ -10,7 +10,7 @@ use crate::doctor::report::{Report, Subject};
 const ALARM: Check = Check("alarm");
 
 /// An alarm's code, and the checks and codes that say the same.
-const KNOWN: [(&str, &[(&str, &str)]); 8] = [
+const KNOWN: [(&str, &[(&str, &str)]); 9] = [
     ("address_gone", &[]),
     (
         "duplicate_name",
@@ -24,6 +24,7 @@ const KNOWN: [(&str, &[(&str, &str)]); 8] = [
     ("link_saturated", LINK),
     ("link_stalled", LINK),
     ("mnesia_partitioned", &[("mnesia", "")]),
+    ("global_disagrees", &[("global", "global_disagrees")]),
     ("certificate_expires", &[("tls", "certificate_expire")]),
 ];
 
@@ -80,7 +81,8 @@ fn is_reported(
             finding.status != Status::Ok
                 && finding.code != Some("not_checked")
                 && same.iter().any(is_same)
-                && names(about)
+                // That finding is about the whole mesh, and lists only some of a large one.
+                && (names(about) || finding.check.0 == "global")
                 && (finding.check.0 != "links" || names(own.as_str()))
         })
     })

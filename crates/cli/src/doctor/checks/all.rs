@@ -5,9 +5,9 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use trunkline_proto::NodeName;
 
 use super::{
-    alarms, broken_paths, certificates, clock, exposure, family, global, links, mailboxes,
-    member_cookies, members, mnesia, name, paths, peers, platform, release, settings, silent_host,
-    sources,
+    alarms, broken_paths, certificates, clock, exposure, family, global, global_names, links,
+    mailboxes, member_cookies, members, mnesia, name, paths, peers, platform, release, settings,
+    silent_host, sources,
 };
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
@@ -25,6 +25,7 @@ const CHECKS: &[Row] = &[
     Row::Beam(name::without_dot),
     Row::Beam(family::of_members),
     Row::Beam(global::check),
+    Row::Ask(|exam| global_names::check(exam).boxed_local()),
     Row::Beam(mailboxes::check),
     Row::Beam(clock::check),
     Row::Cluster(paths::check),

@@ -11,7 +11,7 @@ use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 
-const GLOBAL: Check = Check("global");
+pub(super) const GLOBAL: Check = Check("global");
 
 /// The resource that `global` locks for each registration and each sync.
 const OWN_LOCK: &str = "global";

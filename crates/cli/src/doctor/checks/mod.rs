@@ -13,6 +13,7 @@ pub(super) mod epmd;
 mod exposure;
 pub(super) mod family;
 mod global;
+mod global_names;
 pub(super) mod handshake;
 mod links;
 mod mailboxes;

@@ -150,6 +150,9 @@ fn peers_connected(
         let name = syntax.node(alarm.peer.as_deref().unwrap_or_default());
         return format!("{count}, but two nodes have the name {name}");
     }
+    if health.alarms.iter().any(|it| it.code == "global_disagrees") {
+        return format!("{count}, but the nodes disagree about global names");
+    }
 
     let stalled = Vec::from_iter(connected().filter(|peer| {
         let link = health.links.get(&peer.node);

@@ -61,12 +61,12 @@ impl Driver {
         self.say(Event::CannotConnect { peer, reason });
     }
 
-    /// Reports that the member drops a dead peer. `trunkline events` finds the note by its words.
+    /// Reports that the member drops a dead peer. Older agents find the note by its words.
     pub(super) fn dropped(&mut self, dropped: Dropped) {
         let me = self.shared.engine().me().clone();
         let note = format!("disconnected {}: {dropped} · {me}", dropped.peer);
-        if self.link_lines.note_drop(dropped) {
-            self.shared.say(&ClusterEvent::Note(note));
+        if self.link_lines.note_drop(dropped.clone()) {
+            self.shared.say_drop(&ClusterEvent::Note(note), dropped);
         }
     }
 

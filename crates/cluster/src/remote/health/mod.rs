@@ -14,6 +14,6 @@ mod traffic;
 pub use self::ages::note_ages;
 pub use self::overload::Overload;
 pub use self::reading::Reading;
-pub(crate) use self::tcp_info::repeats_nothing;
+pub(crate) use self::tcp_info::acknowledges;
 pub use self::traffic::{Packets, Traffic};
 pub use super::link::{LinkHealth, LinkState, Links};

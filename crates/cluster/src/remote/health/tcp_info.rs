@@ -1,5 +1,9 @@
 //! Linux's `struct tcp_info`, from `include/uapi/linux/tcp.h`.
 
+use std::time::Duration;
+
+use trunkline_reconcile::healing::joiner::watch::times::KNOCK;
+
 use super::Packets;
 
 /// The fields that we use. The struct grows with the kernel, so later fields are options.
@@ -11,6 +15,8 @@ pub(super) struct TcpInfo {
     pub(super) probes: u8,
     /// How many of the `probes` the peer has not answered.
     pub(super) unanswered: u8,
+    /// How long TCP waits for an acknowledgement before it repeats a segment.
+    pub(super) rto_us: u32,
     /// Segments in flight.
     pub(super) unacked: u32,
     /// The congestion window, in segments.
@@ -66,6 +72,7 @@ impl TcpInfo {
             // An answer to a probe resets `probes`, but not `backoff`.
             probes: probes.max(backoff),
             unanswered: probes,
+            rto_us: word(8)?,
             unacked: word(24)?,
             last_data_ms: word(52)?,
             last_ack_ms: word(56)?,
@@ -86,10 +93,16 @@ impl TcpInfo {
     }
 }
 
-/// Whether these bytes of `TCP_INFO` show that the peer's kernel has answered all that was sent.
-/// `knock.erl` has the same rule.
-pub(crate) fn repeats_nothing(bytes: &[u8]) -> bool {
-    TcpInfo::parse(bytes).is_some_and(|it| it.timeouts == 0 && it.unanswered == 0)
+/// Whether these bytes of `TCP_INFO` show that the peer's kernel answers, in a knock of this `age`.
+/// `knock.erl` has the same rule, and its reasons.
+pub(crate) fn acknowledges(bytes: &[u8], age: Duration) -> bool {
+    TcpInfo::parse(bytes).is_some_and(|it| {
+        let is_overdue = it.unacked > 0
+            && Duration::from_millis(it.last_ack_ms.into()) >= age
+            && age >= KNOCK / 2
+            && Duration::from_micros(it.rto_us.into()) <= KNOCK;
+        it.timeouts == 0 && it.unanswered == 0 && !is_overdue
+    })
 }
 
 #[cfg(test)]
@@ -127,7 +140,24 @@ mod tests {
         let mut bytes = bytes(u32::to_le_bytes);
         bytes[16..20].fill(0);
         assert_eq!(TcpInfo::parse(&bytes), None);
-        assert!(!repeats_nothing(&bytes));
+        assert!(!acknowledges(&bytes, KNOCK));
+    }
+
+    #[test]
+    fn segments_in_flight_need_an_acknowledgement_unless_the_path_is_slow() {
+        for (in_flight, last_ack_ms, rto_ms, age_ms, answers) in [
+            (5, 900, 300, 750, false),
+            (0, 900, 300, 750, true),
+            (5, 700, 300, 750, true),
+            (5, 900, 300, 250, true),
+            (5, 900, 3000, 750, true),
+        ] {
+            let mut bytes = bytes(u32::to_le_bytes);
+            for (at, value) in [(24, in_flight), (56, last_ack_ms), (8, rto_ms * 1000)] {
+                bytes[at..at + 4].copy_from_slice(&u32::to_le_bytes(value));
+            }
+            assert_eq!(acknowledges(&bytes, Duration::from_millis(age_ms)), answers);
+        }
     }
 
     #[test]
@@ -135,7 +165,7 @@ mod tests {
         let with = |at: usize| {
             let mut bytes = bytes(u32::to_le_bytes);
             bytes[at] = 1;
-            repeats_nothing(&bytes)
+            acknowledges(&bytes, KNOCK)
         };
         // The last is the backoff of a frozen node's closed window.
         assert_eq!([2, 3, 4].map(with), [false, false, true]);

@@ -337,7 +337,7 @@ fn answer_counts_only_for_the_link_that_it_was_about() {
 
 #[test]
 fn miss_that_is_reported_late_does_not_count() {
-    for (took, drops) in [(1300, true), (1400, false), (60_000, false)] {
+    for (took, drops) in [(1700, true), (1800, false), (60_000, false)] {
         let mut agent = Agent::watching(ALL);
         agent.departed(&[1]);
         agent.steps(1, hosts(&[1], DEAD));
@@ -441,4 +441,61 @@ fn departure_ends_the_rest_of_the_watch() {
     agent.list_many(&[11]);
     agent.run(1000);
     assert_eq!(agent.first_step(), Some(1));
+}
+
+#[test]
+fn dead_after_holds_while_a_large_mesh_forms_and_lateness_is_no_pause() {
+    let mut agent = Agent::watching(&[]);
+    agent.dead_after(5);
+    agent.list_many(&[]);
+    for peer in 10..14 {
+        agent.millis += 3000;
+        agent.tell(Input::Up(node(peer)));
+    }
+    assert!(agent.knocked().iter().all(|it| *it == nodes(&[10])));
+
+    for peer in 14..19 {
+        agent.tell(Input::Up(node(peer)));
+        agent.steps(1, hosts(&[10], DEAD));
+    }
+    assert_eq!(agent.dropped(), Some((17, nodes(&[10]))));
+}
+
+/// The first missed step takes a second, and the others as long as the case says.
+#[test]
+fn silence_is_the_time_of_the_punctual_steps() {
+    let far = [1400; 7];
+    // Its step counts for nothing, and the one before it only for its knock.
+    let one_is_late = [1400, 1900, 1400, 1400, 1400, 1400, 1400, 1400];
+    for (drains, steps) in [(false, &far[..]), (true, &far), (false, &one_is_late)] {
+        let mut agent = Agent::watching(ALL);
+        match drains {
+            true => agent.departed(&[6]),
+            false => agent.dead_after(10),
+        }
+        agent.steps(1, hosts(&[], DEAD));
+        agent.steps(1, hosts(&[6], DEAD));
+        agent.open_step(|| hosts(&[6], DEAD));
+        agent.answer = Box::new(|_| None);
+
+        for took in steps {
+            assert_eq!(agent.dropped(), None, "{steps:?}");
+            let knock = agent.jobs().rfind(|it| matches!(it.1, Job::Knock { .. }));
+            let (number, job) = knock.unwrap();
+            let done = Input::Done(number, hosts(&[6], DEAD)(job).unwrap());
+            agent.millis += took;
+            agent.tell(done);
+        }
+        assert!(agent.dropped().is_some(), "{steps:?}");
+    }
+}
+
+/// The second miss causes another question, which the node with the database doesn't answer.
+#[test]
+fn member_of_a_database_stays_although_a_later_answer_lacks_it() {
+    let mut agent = Agent::watching(ALL);
+    agent.departed(&[1, 2]);
+    agent.steps(3, with_database(hosts(&[1], DEAD), Some(&[1])));
+    agent.steps(60, hosts(&[1, 2], DEAD));
+    assert_eq!(agent.dropped(), None);
 }

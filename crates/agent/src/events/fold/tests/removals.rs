@@ -66,6 +66,19 @@ fn timed(at: u64, by: &str, node: &str, cause: &str) -> String {
 }
 
 #[test]
+fn keys_of_a_drop_take_precedence_over_its_sentence() {
+    let text = format!(
+        "{}; {CUTS}",
+        timed(10_000, "a", "b", "it has left the list")
+    );
+    let mut records = parse(&text);
+    let keys = r#"{"node":"c","listed":true,"silent_ms":7900}"#;
+    records[0].1.dropped = serde_json::from_str(keys).unwrap();
+    let incident = format!("{LISTED}; its host had been silent for 7 s; not back");
+    assert_eq!(texts(&records), [incident]);
+}
+
+#[test]
 fn incident_says_how_long_the_host_was_silent_and_why_it_was_dropped() {
     let silence = "its host had been silent for 5 s; not back";
     let unlisted = timed(10_000, "a", "c", "it has left the list");

@@ -13,8 +13,7 @@ use alloc::vec::Vec;
 
 use trunkline_proto::{Creation, NodeName};
 
-use super::watch::Episode;
-use super::{Job, Joiner, Knock, Output};
+use super::{Episode, Job, Knock, Scene, Watch};
 
 /// This many missed members are asked at once. Two must agree, and one may be frozen.
 const ASKED: usize = 3;
@@ -22,80 +21,86 @@ const ASKED: usize = 3;
 /// Each step asks at most this many members for their incarnation.
 const CREATIONS: usize = 4;
 
-impl Joiner {
+impl Watch {
     /// Asks some members whose incarnation is unknown. A cut-off node can't ask any more.
-    pub(super) fn read_creations(&mut self) {
-        let is_unknown = |node: &&NodeName| !self.watch.creations.contains_key(*node);
-        let unknown = self.members().filter(is_unknown).cloned().collect();
-        for node in self.watch.in_turn(unknown, CREATIONS) {
-            self.watch.creations.insert(node.clone(), None);
-            self.jobs.add(Job::Creation(node));
+    pub(super) fn read_creations(&mut self, scene: Scene<'_>) {
+        let is_unknown = |node: &&NodeName| !self.creations.contains_key(*node);
+        let unknown = scene.members().filter(is_unknown).cloned().collect();
+        for node in self.in_turn(unknown, CREATIONS) {
+            self.creations.insert(node.clone(), None);
+            self.jobs.push(Job::Creation(node));
         }
     }
 
     /// A member that has not answered is asked again.
     pub(super) fn creation_read(&mut self, peer: NodeName, creation: Option<Creation>) {
         match creation {
-            Some(_) => self.watch.creations.insert(peer, creation),
-            None => self.watch.creations.remove(&peer),
+            Some(_) => self.creations.insert(peer, creation),
+            None => self.creations.remove(&peer),
         };
     }
 
     /// The host of a missed member answers, and its link doesn't. Asks that node for its links.
-    pub(super) fn ask_if_dropped(&mut self, knocks: &BTreeMap<NodeName, Knock>) {
-        let mut back = self.worth_asking();
+    pub(super) fn ask_if_dropped(&mut self, scene: Scene<'_>, knocks: &BTreeMap<NodeName, Knock>) {
+        let mut back = self.worth_asking(scene);
         back.retain(|node| knocks.get(node) == Some(&Knock::Host));
-        for node in self.watch.in_turn(back, 1) {
-            self.ask_for_links(node);
+        for node in self.in_turn(back, 1) {
+            self.ask_for_links(scene, node);
         }
     }
 
     /// A link ends. The first sign of a return may be that a peer resets it.
-    pub(super) fn note_reset(&mut self, peer: &NodeName) {
-        if self.cut_off().is_some_and(|it| it.lost.contains_key(peer)) {
-            self.ask_for_links(peer.clone());
+    pub(super) fn note_reset(&mut self, scene: Scene<'_>, peer: &NodeName) {
+        if self
+            .cut_off(scene)
+            .is_some_and(|it| it.lost.contains_key(peer))
+        {
+            self.ask_for_links(scene, peer.clone());
         }
     }
 
     /// A link has come up. `global` now needs only milliseconds for its reports, so the question
     /// goes over that link.
-    pub(super) fn note_return(&mut self, peer: &NodeName) {
-        if !self.watches() || !self.healing.links.contains(peer) {
+    pub(super) fn note_return(&mut self, scene: Scene<'_>, peer: &NodeName) {
+        if !scene.is_on || !scene.links.contains(peer) {
             return;
         }
-        for node in self.watch.in_turn(self.worth_asking(), ASKED) {
+        for node in self.in_turn(self.worth_asking(scene), ASKED) {
             let via = Some(peer.clone());
-            self.jobs.add(Job::PeerLinks { node, via });
+            self.jobs.push(Job::PeerLinks { node, via });
         }
     }
 
     /// The missed members whose word would count, because their incarnation is known.
-    fn worth_asking(&self) -> Vec<NodeName> {
-        let missed = self.cut_off().into_iter().flat_map(|it| it.missed.keys());
-        let is_known = |node: &&NodeName| matches!(self.watch.creations.get(*node), Some(Some(_)));
+    fn worth_asking(&self, scene: Scene<'_>) -> Vec<NodeName> {
+        let missed = self
+            .cut_off(scene)
+            .into_iter()
+            .flat_map(|it| it.missed.keys());
+        let is_known = |node: &&NodeName| matches!(self.creations.get(*node), Some(Some(_)));
         missed.filter(is_known).cloned().collect()
     }
 
     /// Asks `first`, and other missed members with it.
-    fn ask_for_links(&mut self, first: NodeName) {
-        let mut others = self.worth_asking();
+    fn ask_for_links(&mut self, scene: Scene<'_>, first: NodeName) {
+        let mut others = self.worth_asking(scene);
         others.retain(|it| *it != first);
-        let others = self.watch.in_turn(others, ASKED);
+        let others = self.in_turn(others, ASKED);
         for node in [first].into_iter().chain(others).take(ASKED) {
-            self.called.insert(node.clone());
-            self.jobs.add(Job::PeerLinks { node, via: None });
+            self.jobs.push(Job::PeerLinks { node, via: None });
         }
     }
 
     /// This incarnation of `peer` has these links.
     pub(super) fn peer_links_read(
         &mut self,
+        scene: Scene<'_>,
         peer: &NodeName,
         creation: Creation,
         links: &BTreeSet<NodeName>,
     ) {
-        let counts = !links.contains(&self.healing.me) && self.was_missed(peer, creation);
-        let Some(episode) = self.watch.episode.as_mut().filter(|_| counts) else {
+        let counts = !links.contains(scene.me) && self.was_missed(scene, peer, creation);
+        let Some(episode) = self.episode.as_mut().filter(|_| counts) else {
             return;
         };
         // A node that has left, or that `global` has cut off, has no link to the other side either.
@@ -112,26 +117,27 @@ impl Joiner {
     }
 
     /// Whether our node is cut off, and has missed this incarnation of `peer`.
-    fn was_missed(&self, peer: &NodeName, creation: Creation) -> bool {
-        self.cut_off().is_some_and(|it| match it.lost.get(peer) {
-            Some(lost) => *lost == Some(creation),
-            None => {
-                it.missed.contains_key(peer)
-                    && self.watch.creations.get(peer) == Some(&Some(creation))
-            }
-        })
+    fn was_missed(&self, scene: Scene<'_>, peer: &NodeName, creation: Creation) -> bool {
+        self.cut_off(scene)
+            .is_some_and(|it| match it.lost.get(peer) {
+                Some(lost) => *lost == Some(creation),
+                None => {
+                    it.missed.contains_key(peer)
+                        && self.creations.get(peer) == Some(&Some(creation))
+                }
+            })
     }
 
     /// The episode, if our node has missed more than half of the cluster and still has an old link.
     /// Only such a side leaves. Otherwise one host that reboots would make all others leave.
     /// A side with a database stays: leaving would be a partition (ADR 3).
-    fn cut_off(&self) -> Option<&Episode> {
-        let episode = self.watch.episode.as_ref()?;
+    fn cut_off(&self, scene: Scene<'_>) -> Option<&Episode> {
+        let episode = self.episode.as_ref()?;
         let missed = episode.missed.len().saturating_add(episode.lost.len());
         let is_heard = |node: &&NodeName| {
             !episode.missed.contains_key(*node) && !episode.lost.contains_key(*node)
         };
-        let rest = self.healing.links.iter().filter(is_heard).count();
+        let rest = scene.links.iter().filter(is_heard).count();
         let rest = rest.saturating_add(1);
         let may_leave = !episode.missed.is_empty() && episode.has_database == Some(false);
         (missed > rest && may_leave).then_some(episode)
@@ -139,10 +145,9 @@ impl Joiner {
 
     /// `theirs` are on the other side, although they answer.
     fn leave(&mut self, theirs: &BTreeSet<NodeName>) {
-        let episode = self.watch.episode.take().unwrap_or_default();
-        self.watch.start_over(None);
+        let episode = self.episode.take().unwrap_or_default();
+        self.start_over(None);
         let side = episode.side.difference(theirs).cloned().collect();
-        self.jobs.add(Job::Leave(side));
-        self.outputs.push_back(Output::Left);
+        self.jobs.push(Job::Leave(side));
     }
 }

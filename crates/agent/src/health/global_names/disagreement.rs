@@ -1,0 +1,181 @@
+//! The names about which the nodes of one mesh disagree, and how to say and repair that.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use trunkline::{Pid, Term};
+use trunkline_proto::NodeName;
+use trunkline_proto::control_chars::escape;
+
+use super::Mesh;
+use crate::health::questions::some_of;
+
+/// A text shows this many names, and this many characters of each.
+const SHOWN: usize = 3;
+const MAX_CHARS: usize = 80;
+
+/// Names whose owner depends on the node that is asked.
+#[derive(Debug)]
+pub struct Disagreement {
+    nodes: Vec<NodeName>,
+    /// The owner of each name for each of `nodes`.
+    names: BTreeMap<Term, Vec<Option<Pid>>>,
+}
+
+impl Disagreement {
+    /// `None` if all agree. A node drops a name without a link to its owner, so a name counts only
+    /// if all nodes share names with the nodes of its owners.
+    pub(super) fn of(mesh: &Mesh<'_>) -> Option<Self> {
+        let (_, first) = mesh.first()?;
+        let mut differing = BTreeSet::new();
+        for (_, table) in mesh.iter().filter(|(_, it)| it.owners != first.owners) {
+            let names = table.owners.keys().chain(first.owners.keys());
+            differing.extend(names.filter(|it| table.owners.get(it) != first.owners.get(it)));
+        }
+
+        let hosts = mesh.iter().map(|(node, _)| *node).chain(&first.peers);
+        let is_shared = |host: &&NodeName| {
+            mesh.iter()
+                .all(|(node, it)| node == host || it.peers.contains(*host))
+        };
+        let shared = BTreeSet::from_iter(hosts.filter(is_shared).map(NodeName::as_str));
+        let names = differing.into_iter().filter_map(|name| {
+            let owners = Vec::from_iter(mesh.iter().map(|(_, it)| it.owners.get(name).cloned()));
+            let counts = owners
+                .iter()
+                .flatten()
+                .all(|it| shared.contains(it.node.as_str()));
+            counts.then(|| (name.clone(), owners))
+        });
+
+        let names = BTreeMap::from_iter(names);
+        let nodes = mesh.iter().map(|(node, _)| (*node).clone()).collect();
+        (!names.is_empty()).then_some(Self { nodes, names })
+    }
+
+    /// Keeps up to `limit` names about which each node has said the same `before`. A node that has
+    /// come since then is left out. Returns whether a name has differed both times, in two ways.
+    pub(super) fn keep_lasting(&mut self, before: &[Self], limit: usize) -> bool {
+        let overlap = |it: &&Self| it.nodes.iter().filter(|it| self.nodes.contains(it)).count();
+        let Some(before) = before.iter().max_by_key(overlap) else {
+            self.names.clear();
+            return false;
+        };
+        let place = |node| before.nodes.iter().position(|it| it == node);
+        let places = Vec::from_iter(self.nodes.iter().map(place));
+        self.nodes.retain(|node| before.nodes.contains(node));
+
+        let mut has_changed = false;
+        for (name, now) in std::mem::take(&mut self.names) {
+            let Some(then) = before.names.get(&name) else {
+                continue;
+            };
+            let pairs = now.into_iter().zip(&places);
+            let pairs = pairs.filter_map(|(now, at)| Some((now, then.get((*at)?)?.clone())));
+            let (now, then): (Vec<_>, Vec<_>) = pairs.unzip();
+
+            has_changed |= now != then;
+            let differs = now.iter().any(|it| Some(it) != now.first());
+            if differs && now == then && self.names.len() < limit {
+                self.names.insert(name, now);
+            }
+        }
+        has_changed
+    }
+
+    /// Each process that a node takes for an owner, with the node that it runs on.
+    pub(super) fn owners(&self) -> BTreeSet<(NodeName, Pid)> {
+        let owners = self.names.values().flatten().flatten();
+        owners
+            .filter_map(|pid| Some((pid.node.as_str().parse().ok()?, pid.clone())))
+            .collect()
+    }
+
+    /// Keeps the names whose owners are all among the `living`. `None` if there is none.
+    pub(super) fn among(mut self, living: &BTreeSet<&Pid>) -> Option<Self> {
+        self.names
+            .retain(|_, owners| owners.iter().flatten().all(|it| living.contains(it)));
+        (!self.names.is_empty()).then_some(self)
+    }
+
+    /// The first names, each of their owners, and the nodes that believe in it.
+    pub fn text(&self) -> String {
+        let shown = self.names.iter().take(SHOWN).map(|(name, owners)| {
+            let mut believers = BTreeMap::<_, BTreeSet<_>>::new();
+            for (node, owner) in self.nodes.iter().zip(owners) {
+                believers
+                    .entry((owner.is_none(), owner))
+                    .or_default()
+                    .insert(node);
+            }
+            let beliefs = believers
+                .into_iter()
+                .map(|((_, owner), nodes)| match owner {
+                    Some(Pid {
+                        node, id, serial, ..
+                    }) => {
+                        format!(
+                            "<0.{id}.{serial}> on {} for {}",
+                            node.as_str(),
+                            some_of(nodes)
+                        )
+                    }
+                    None => format!("unknown to {}", some_of(nodes)),
+                });
+            format!(
+                "{} is {}",
+                clipped(name),
+                Vec::from_iter(beliefs).join(", but ")
+            )
+        });
+
+        let mut parts = Vec::from_iter(shown);
+        parts.extend((self.names.len() > SHOWN).then(|| "more names differ".to_owned()));
+        escape(&format!(
+            "the nodes disagree about global names: {}",
+            parts.join("; ")
+        ))
+    }
+
+    /// How to repair it, if all nodes of the mesh were compared.
+    pub fn cure(&self) -> String {
+        let nodes = Vec::from_iter(self.outsiders().into_iter().map(NodeName::as_str));
+        let steps = match nodes[..] {
+            [node] => format!("run trunkline leave {node}, and then trunkline join {node}"),
+            _ => format!(
+                "run trunkline leave NODE for each of {}, and only then trunkline join NODE for each",
+                nodes.join(", ")
+            ),
+        };
+        format!(
+            "{steps}. If a name has two processes, one of them ends. If leave refuses, restart that node"
+        )
+    }
+
+    /// The nodes outside the largest group that agrees. Of equal groups, that stays which knows the
+    /// most owners.
+    fn outsiders(&self) -> BTreeSet<&NodeName> {
+        let mut groups = BTreeMap::<Vec<_>, Vec<_>>::new();
+        for (at, node) in self.nodes.iter().enumerate() {
+            let beliefs = self.names.values().map(|owners| owners.get(at)?.as_ref());
+            groups.entry(beliefs.collect()).or_default().push(node);
+        }
+        let mut groups = Vec::from_iter(groups);
+        groups.sort_by_key(|(beliefs, nodes)| {
+            Reverse((nodes.len(), beliefs.iter().flatten().count()))
+        });
+        groups
+            .into_iter()
+            .skip(1)
+            .flat_map(|(_, nodes)| nodes)
+            .collect()
+    }
+}
+
+fn clipped(name: &Term) -> String {
+    let text = name.to_string();
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}

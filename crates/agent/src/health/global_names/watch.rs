@@ -1,0 +1,210 @@
+//! Compares the local node with one peer after a lost link has come back, and raises the alarm
+//! while they disagree. At other times it asks nothing.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use tokio::sync::watch::Sender;
+use tokio::time::{Instant, sleep_until};
+use trunkline::attached::Sampler;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::is_helper;
+
+use super::{CODE, Comparison, Tables, Unread, compare, is_alive, read};
+use crate::health::questions::{AT_ONCE, Answer, Questions};
+use crate::health::{ActiveAlarm, LiveHealth};
+
+/// `global` has finished its work when no link has changed for this time.
+const CALM: Duration = Duration::from_secs(10);
+
+/// A difference, or a comparison without a result, is checked again after this time.
+const AGAIN: Duration = Duration::from_secs(30);
+
+/// At most this many lost peers are remembered.
+const MAX_LOST: usize = 1024;
+
+const CURE: &str =
+    "run trunkline doctor: it compares all nodes, and names those that must leave and join again";
+
+/// The changes of links that call for a comparison.
+#[derive(Debug, Default)]
+pub(crate) struct Returns(Sender<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The peers that were lost without a planned stop and are not back, the latest first.
+    lost: VecDeque<NodeName>,
+    /// When to compare, and with which peer first.
+    due: Option<(Instant, NodeName)>,
+    /// The disagreement with that peer, as long as its link lasts.
+    text: Option<String>,
+}
+
+impl Returns {
+    pub(crate) fn link_up(&self, peer: &NodeName) {
+        self.change(peer, |state| {
+            if state.lost.contains(peer) && state.text.is_none() {
+                state.due = Some((Instant::now(), peer.clone()));
+            }
+            state.lost.retain(|it| it != peer);
+        });
+    }
+
+    pub(crate) fn link_down(&self, peer: &NodeName, is_planned: bool) {
+        self.change(peer, |state| {
+            // A leave is planned, but the join after it must show whether it has helped.
+            let is_compared = state.due.as_ref().is_some_and(|(_, it)| it == peer);
+            let disagreed = state.text.take_if(|_| is_compared).is_some();
+            if !is_planned || disagreed {
+                state.lost.push_front(peer.clone());
+                state.lost.truncate(MAX_LOST);
+            }
+        });
+    }
+
+    fn change(&self, peer: &NodeName, change: impl FnOnce(&mut State)) {
+        if is_helper(peer) {
+            return;
+        }
+        self.0.send_if_modified(|state| {
+            change(state);
+            // Another link that flaps must not keep an alarm from its next check.
+            let waits_for_calm = state.text.is_none();
+            if let Some((at, _)) = state.due.as_mut().filter(|_| waits_for_calm) {
+                *at = Instant::now() + CALM;
+            }
+            waits_for_calm
+        });
+    }
+}
+
+/// What a comparison has shown.
+enum Found {
+    /// The nodes agree, or there is nothing to compare.
+    Nothing,
+    Undecided,
+    /// The local node may have ended, or may come back with the same table.
+    Detached,
+    Disagreement(NodeName, String),
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeName) {
+    let mut changes = health.returns.0.subscribe();
+    loop {
+        let (due, text) = {
+            let state = changes.borrow_and_update();
+            (state.due.clone(), state.text.clone())
+        };
+        let alarm = text.map(|text| ActiveAlarm {
+            text,
+            cure: CURE.to_owned(),
+            ..ActiveAlarm::default()
+        });
+        health.alarms.set(CODE, Vec::from_iter(alarm));
+
+        let comparison = async {
+            let (at, peer) = due?;
+            sleep_until(at).await;
+            Some((look(&health, &sampler, &own, &peer).await, peer))
+        };
+        let (found, peer) = tokio::select! {
+            biased;
+            _ = changes.changed() => continue,
+            Some(found) = comparison => found,
+        };
+
+        let again = Instant::now() + AGAIN;
+        health.returns.0.send_modify(|state| match found {
+            Found::Nothing => (state.due, state.text) = (None, None),
+            Found::Detached => (state.due, state.text) = (Some((again, peer)), None),
+            Found::Undecided => state.due = Some((again, peer)),
+            Found::Disagreement(peer, text) => {
+                (state.due, state.text) = (Some((again, peer)), Some(text))
+            }
+        });
+    }
+}
+
+/// Compares with `first`. Another peer takes its place if it is gone, can't tell, or shares no names.
+async fn look(health: &LiveHealth, sampler: &Sampler, own: &NodeName, first: &NodeName) -> Found {
+    if sampler.with_route(&[], AGAIN, async |_| ()).await.is_none() {
+        return Found::Detached;
+    }
+
+    let questions = Questions::new(health, sampler);
+    let others = questions.links().map(|(peer, _)| peer);
+    let mut peers = vec![first.clone()];
+    peers.extend(others.filter(|it| it != first).take(AT_ONCE));
+    peers.retain(|peer| !health.cluster.is_planned(peer));
+
+    for peer in peers {
+        if !questions.may_ask(&peer) {
+            return Found::Undecided;
+        }
+        let found = compare_pair(&questions, own, &peer).await;
+        let unread = |node| found.tables.get(node)?.as_ref().err().copied();
+        tracing::debug!("compared the global names with those of {peer}");
+
+        match (found.disagreements.first(), unread(own), unread(&peer)) {
+            (Some(disagreement), ..) => return Found::Disagreement(peer, disagreement.text()),
+            (_, Some(Unread::Silent), _) | (.., Some(Unread::Silent)) => return Found::Undecided,
+            _ if found.is_undecided => return Found::Undecided,
+            (_, None, _) if found.nodes().is_empty() => {}
+            _ => break,
+        }
+    }
+    Found::Nothing
+}
+
+async fn compare_pair(questions: &Questions<'_>, own: &NodeName, peer: &NodeName) -> Comparison {
+    let table = |node: NodeName| async move {
+        let table = match questions.ask(&node, |route| read(route).boxed()).await {
+            Answer::Given(table) => table,
+            Answer::Silence => Err(Unread::Silent),
+            Answer::Unable | Answer::NotConnected => Err(Unread::Unable),
+        };
+        (node, table)
+    };
+    let look = || async move {
+        let (own, theirs) = tokio::join!(table(own.clone()), table(peer.clone()));
+        Tables::from([own, theirs])
+    };
+    let lives = |node: NodeName, pid| async move {
+        questions.may_ask(&node).then_some(())?;
+        match questions
+            .ask(&node, |route| is_alive(route, pid).boxed())
+            .await
+        {
+            Answer::Given(lives) => Some(lives),
+            _ => None,
+        }
+    };
+    compare(look, lives).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_return_of_a_link_that_was_lost_unplanned_calls_for_a_comparison() {
+        let [a, b, shell] = ["a@h", "b@h", "rem-1-a@h"].map(|it| it.parse().unwrap());
+        let returns = Returns::default();
+        let due = || returns.0.borrow().due.clone();
+        for (peer, is_planned) in [(&a, true), (&shell, false)] {
+            returns.link_down(peer, is_planned);
+            returns.link_up(peer);
+        }
+        returns.link_down(&a, false);
+        returns.link_up(&b);
+        assert_eq!(due(), None);
+
+        returns.link_up(&a);
+        tokio::time::advance(CALM / 2).await;
+        returns.link_down(&b, true);
+        assert_eq!(due(), Some((Instant::now() + CALM, a)));
+    }
+}

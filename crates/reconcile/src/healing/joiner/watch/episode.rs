@@ -1,0 +1,78 @@
+//! What the watch has found out since a miss or a pause.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
+
+use trunkline_proto::{Creation, Instant, NodeName};
+
+use super::Knock;
+use super::times::KNOCK;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Episode {
+    pub(super) steps_left: u8,
+    /// The members that our node has missed, and whose link has not answered since.
+    pub(super) missed: BTreeMap<NodeName, Missed>,
+    /// The missed members whose link has ended, and their incarnations.
+    pub(super) lost: BTreeMap<NodeName, Option<Creation>>,
+    /// The members whose link has answered each knock.
+    pub(super) side: BTreeSet<NodeName>,
+    /// Whether our node, or one that answers it, shares a database. `None` until they have said.
+    pub(super) has_database: Option<bool>,
+    /// The missed members that have said that they have links, but none to our node.
+    pub(super) unlinked: BTreeSet<NodeName>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Missed {
+    /// The steps in a row in which no node reached it.
+    pub(super) count: u32,
+    /// The time from the start of the first of them to the end of the last one's knock, without the
+    /// steps between them that proved nothing.
+    pub(super) silence: Duration,
+    /// When the last step began, if it was one of them.
+    last: Option<Instant>,
+    /// When the first of these steps began. A restart of the counts doesn't move it.
+    pub(super) since: Option<Instant>,
+    /// Whether it is a member of a database. `None` until the members have said so.
+    pub(super) is_needed: Option<bool>,
+}
+
+impl Episode {
+    pub(super) fn lacks_databases(&self) -> bool {
+        let is_unknown = |it: &Missed| it.count > 0 && it.is_needed.is_none();
+        self.has_database.is_none() || self.missed.values().any(is_unknown)
+    }
+
+    pub(super) fn count_again(&mut self) {
+        for missed in self.missed.values_mut() {
+            (missed.count, missed.silence, missed.last) = (0, Duration::ZERO, None);
+        }
+    }
+
+    pub(super) fn count(&mut self, node: &NodeName, knock: Option<Knock>, began: Instant) {
+        if self.lost.remove(node).is_some() || knock == Some(Knock::Link) {
+            self.unlinked.remove(node);
+        }
+        if knock != Some(Knock::Link) {
+            self.side.remove(node);
+        }
+
+        match (knock, self.missed.get_mut(node)) {
+            (Some(Knock::Link), _) => {
+                self.missed.remove(node);
+            }
+            (Some(Knock::Missed { .. }), _) => {
+                let missed = self.missed.entry(node.clone()).or_default();
+                missed.count = missed.count.saturating_add(1);
+                let last = missed.last.replace(began);
+                let more = last.map_or(KNOCK, |last| began.saturating_since(last));
+                missed.silence = missed.silence.saturating_add(more);
+                missed.since.get_or_insert(began);
+            }
+            (Some(Knock::Host | Knock::Witness), Some(missed)) => missed.since = None,
+            (None, Some(missed)) => missed.last = None,
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! What a knock means. The I/O and the simulator only report what they saw.
+
+use core::time::Duration;
+
+use super::times::{OVERRUN, TRIES, knock_limit};
+
+/// What answered a knock at a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Knock {
+    /// The member, over its link.
+    Link,
+    /// Only its host.
+    Host,
+    /// Nothing, but a witness reaches it.
+    Witness,
+    /// Nothing.
+    Missed {
+        /// A witness has missed it too.
+        is_confirmed: bool,
+    },
+}
+
+/// What one node has reported of its knock. `None` is a report that has not come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// The round trip to that node. It is zero for our own node, and for a silent one.
+    pub round_trip: Duration,
+    /// The call over the link.
+    pub call: Option<Seen>,
+    /// The looks at the host, at the times of [`TRIES`].
+    pub tries: [Option<Seen>; TRIES.len()],
+}
+
+/// A sign, and the time from the start of the knock until the agent had it.
+pub type Seen = (Sign, Duration);
+
+/// The result of a call or a try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// The member has replied, if only with an error.
+    Reply,
+    /// The link's statistics show that the host acknowledges what is sent.
+    Acknowledged,
+    /// The host has accepted or refused a connection, or has acknowledged during that attempt.
+    Connection,
+    /// Nothing has answered.
+    Silence {
+        /// How much longer than planned the node took, by its own clock. From the agent an
+        /// overloaded witness looks like a far one.
+        overrun: Duration,
+    },
+    /// The node lacks the function, as some Rust nodes do.
+    CannotAsk,
+}
+
+impl Knock {
+    /// The meaning of the reports about one member. `None` if they prove nothing.
+    pub fn of(own: &Report, witnesses: &[Report]) -> Option<Self> {
+        if let Some(answer) = own.answer() {
+            return Some(answer);
+        }
+        if witnesses.iter().any(|it| it.answer().is_some()) {
+            return Some(Self::Witness);
+        }
+
+        let is_confirmed = witnesses.iter().any(|it| it.is_miss(true));
+        own.is_miss(false).then_some(Self::Missed { is_confirmed })
+    }
+}
+
+impl Report {
+    /// Whether the member or its host has answered, so that the node need not go on.
+    pub fn has_answer(&self) -> bool {
+        self.answer().is_some()
+    }
+
+    /// An answer is evidence whenever it comes.
+    fn answer(&self) -> Option<Knock> {
+        if matches!(self.call, Some((Sign::Reply, _))) {
+            return Some(Knock::Link);
+        }
+        // TCP may need until the last try to repeat a packet.
+        let acknowledges = matches!(self.tries, [.., Some((Sign::Acknowledged, _))]);
+        let mut tries = self.tries.iter().flatten();
+        let connects = tries.any(|(sign, _)| *sign == Sign::Connection);
+        (acknowledges || connects).then_some(Knock::Host)
+    }
+
+    /// Silence is evidence only if the node was listening. The tries run at normal priority, so
+    /// their punctual end shows that. The call needs no report: a full link suspends it.
+    pub fn is_miss(&self, is_witness: bool) -> bool {
+        let limit = knock_limit(self.round_trip);
+        let sign = |seen: Option<Seen>| Some(seen.filter(|(_, took)| *took <= limit)?.0);
+        let call = sign(self.call);
+
+        let is_silent = |seen| match sign(seen) {
+            Some(Sign::Silence { overrun }) => overrun <= OVERRUN,
+            Some(Sign::Acknowledged) => true,
+            // An older Rust node can't try the host, so its call alone decides.
+            Some(Sign::CannotAsk) => is_witness && matches!(call, Some(Sign::Silence { .. })),
+            _ => false,
+        };
+        !self.has_answer() && call != Some(Sign::CannotAsk) && self.tries.into_iter().all(is_silent)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+
+    /// The call and the three tries as letters, when they came, and the round trip.
+    fn report(text: &str) -> Report {
+        let words = Vec::from_iter(text.split(' '));
+        let ms =
+            |at: usize| Duration::from_millis(words.get(at).map_or(0, |it| it.parse().unwrap()));
+        let silence = |ms| Sign::Silence {
+            overrun: Duration::from_millis(ms),
+        };
+        let seen = |at: usize| {
+            let sign = match words[0].as_bytes()[at] {
+                b'R' => Sign::Reply,
+                b'A' => Sign::Acknowledged,
+                b'C' => Sign::Connection,
+                b'S' => silence(200),
+                b'O' => silence(201),
+                b'?' => Sign::CannotAsk,
+                _ => return None,
+            };
+            Some((sign, ms(1)))
+        };
+        Report {
+            round_trip: ms(2),
+            call: seen(0),
+            tries: [1, 2, 3].map(seen),
+        }
+    }
+
+    #[test]
+    fn meaning_of_each_kind_of_report() {
+        const SILENT: &str = "SSSS 1000";
+        let [link, host, witness] = [Knock::Link, Knock::Host, Knock::Witness].map(Some);
+        let [missed, dead] = [false, true].map(|is_confirmed| Some(Knock::Missed { is_confirmed }));
+        #[rustfmt::skip]
+        let table: &[(&str, &str, &[&str], _)] = &[
+            ("a healthy member", "R--- 1", &[SILENT], link),
+            ("a frozen member", "-AAA 750", &[SILENT], host),
+            ("a host that is back before TCP knows", "--C- 500", &[], host),
+            ("a late answer", "SSSC 5000", &[], host),
+            ("TCP repeats late", "SAAS 1000", &[], missed),
+            ("a full link suspends the call", "-SSS 1000", &[], missed),
+            ("our node is overloaded", "SSOS 1000", &[SILENT], None),
+            ("our node reports late", "SSSS 1201", &[SILENT], None),
+            ("our node omits a try", "SS-S 1000", &[SILENT], None),
+            ("our node can't try the host", "S??? 1000", &[SILENT], None),
+            ("a dead host", SILENT, &[SILENT], dead),
+            ("a broken path", SILENT, &[SILENT, "R--- 5"], witness),
+            ("the same, to a frozen member", "----", &["-AAA 750"], witness),
+            ("a frozen witness", SILENT, &["----"], missed),
+            ("a far witness", SILENT, &["-SSS 1450 250"], dead),
+            ("the farthest witness", SILENT, &["-SSS 1600 400"], dead),
+            ("a witness beyond that", SILENT, &["-SSS 1601 600"], missed),
+            ("a near witness that is late", SILENT, &["SSSS 1250 1"], missed),
+            ("an overloaded witness", SILENT, &["-SSO 1400 400"], missed),
+            ("a witness that relays no calls", SILENT, &["???? 5"], missed),
+            ("the same beside another", SILENT, &["???? 5", SILENT], dead),
+            ("the same far away", SILENT, &["-??? 1150 400"], missed),
+            ("an older Rust witness", SILENT, &["S??? 1000"], dead),
+        ];
+        for (case, own, witnesses, meaning) in table {
+            let witnesses = Vec::from_iter(witnesses.iter().copied().map(report));
+            assert_eq!(Knock::of(&report(own), &witnesses), *meaning, "{case}");
+        }
+    }
+}

@@ -1,0 +1,380 @@
+//! Invariant B: the agent drops only a member that no node reaches, and that has departed or has
+//! been silent for `dead_after`.
+//!
+//! Until OTP ends the link to a dead host, `global` grants no lock and shows a newcomer no names.
+//! So in each *step* our node knocks at the next listed member and at all departed ones. A miss
+//! begins an *episode*: it knocks at all members, and two witnesses knock at the missed ones.
+//!
+//! A miss counts only for the link that it was about.
+//!
+//! | file | what it decides |
+//! |---|---|
+//! | `knock` | what the reports of one knock mean |
+//! | `episode` | how long a member has been silent |
+//! | `stale_links` | whether our side was dropped, and must leave before it joins again |
+//! | `times` | each time and limit, and their order |
+//!
+//! The I/O is in `crates/cluster/src/joining/`, and its model in `crates/sim/src/modelled_io/`.
+
+mod episode;
+mod knock;
+mod stale_links;
+pub mod times;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use trunkline_proto::{Creation, Instant, NodeName};
+
+use super::{Job, Outcome, Verdict};
+use crate::healing::Listing;
+use crate::healing::times::later;
+use episode::{Episode, Missed};
+pub use knock::{Knock, Report, Seen, Sign};
+use times::{DRAINING, FORMING, KNOCK, PAUSED, STEP_LATE, STEP_LIMIT, WITNESSED_STEP_LIMIT};
+
+/// A departed member is due after this many misses in a row. The first one has no witnesses.
+const MISSES: u32 = 2;
+
+/// An episode ends after this many steps without a miss.
+const WARY: u8 = 3;
+
+const WITNESSES: usize = 2;
+
+/// A mesh begins to form when a link comes up while this many listed peers have none.
+const MANY_PEERS: usize = 8;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Watch {
+    pub(super) dead_after: Option<Duration>,
+    /// When the next step begins. `None` without members.
+    due: Option<Instant>,
+    step: Option<Step>,
+    /// The number of steps so far. Members take turns by it, so that a frozen one blocks nothing.
+    turn: usize,
+    /// The next listed member of the last step.
+    followed: Option<NodeName>,
+    episode: Option<Episode>,
+    /// The departed members that have answered a knock since they departed.
+    draining: BTreeSet<NodeName>,
+    /// The incarnation at the other end of each link. `None` while the question runs.
+    creations: BTreeMap<NodeName, Option<Creation>>,
+    /// The mesh counts as forming before this.
+    formed: Instant,
+    jobs: Vec<Job>,
+}
+
+/// What the watch sees of the cluster.
+#[derive(Clone, Copy)]
+pub(super) struct Scene<'a> {
+    pub(super) now: Instant,
+    pub(super) me: &'a NodeName,
+    pub(super) links: &'a BTreeSet<NodeName>,
+    pub(super) listing: &'a Listing,
+    /// Whether any node may be dropped.
+    pub(super) is_on: bool,
+}
+
+/// The step whose knocks run.
+#[derive(Clone, Debug)]
+struct Step {
+    /// The members that it knocks at. One whose link has ended since is no longer here.
+    nodes: BTreeSet<NodeName>,
+    began: Instant,
+    /// A later result says more about our own load than about a peer. `None` if it began late.
+    counts_until: Option<Instant>,
+    /// It knocks at all members.
+    is_wary: bool,
+}
+
+impl Watch {
+    pub(super) fn next(&self) -> Option<Instant> {
+        self.due.filter(|_| self.step.is_none())
+    }
+
+    /// The jobs that it has asked for since the last call.
+    pub(super) fn take_jobs(&mut self) -> Vec<Job> {
+        core::mem::take(&mut self.jobs)
+    }
+
+    /// Takes the outcome of a job, if that is one of its own.
+    pub(super) fn done(&mut self, scene: Scene<'_>, job: Job, outcome: Outcome) {
+        match (job, outcome) {
+            (Job::Knock { .. }, Outcome::Knocked(knocks)) => self.knocked(scene, knocks),
+            (Job::Databases(_), Outcome::Reached(Some(needed))) => self.databases_read(&needed),
+            (Job::Creation(peer), Outcome::Creation(read)) => self.creation_read(peer, read),
+            (Job::PeerLinks { node, .. }, Outcome::PeerLinks(Some((creation, links)))) => {
+                self.peer_links_read(scene, &node, creation, &links);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn link_up(&mut self, scene: Scene<'_>, peer: &NodeName) {
+        self.note_forming(scene, peer);
+        self.note_return(scene, peer);
+    }
+
+    pub(super) fn link_down(&mut self, scene: Scene<'_>, peer: &NodeName) {
+        let creation = self.creations.remove(peer).flatten();
+        self.draining.remove(peer);
+        if let Some(step) = &mut self.step {
+            step.nodes.remove(peer);
+        }
+        if let Some(episode) = &mut self.episode {
+            episode.side.remove(peer);
+            if episode.missed.remove(peer).is_some() {
+                episode.lost.insert(peer.clone(), creation);
+            }
+        }
+        self.note_reset(scene, peer);
+    }
+
+    /// Replaces all that is known, the running knocks included.
+    fn start_over(&mut self, episode: Option<Episode>) {
+        self.episode = episode;
+        if let Some(step) = &mut self.step {
+            step.nodes.clear();
+        }
+    }
+
+    /// Up to `count` of `nodes`, other ones in each step.
+    fn in_turn(&self, nodes: Vec<NodeName>, count: usize) -> Vec<NodeName> {
+        let first = self.turn.checked_rem(nodes.len()).unwrap_or(0);
+        let count = count.min(nodes.len());
+        nodes.into_iter().cycle().skip(first).take(count).collect()
+    }
+
+    /// After a pause the others may have dropped our node. Call it before any input is used.
+    pub(super) fn note_pause(&mut self, scene: Scene<'_>, is_reported: bool) {
+        let now = scene.now;
+        let is_forming = self.forms_until(scene).is_some();
+        let is_overdue = |due| is_reported || !is_forming && now > later(due, PAUSED);
+        if self.due.is_some_and(is_overdue) {
+            let missed = scene.members().map(|it| (it.clone(), Missed::default()));
+            self.start_over(Some(Episode {
+                steps_left: WARY,
+                missed: missed.collect(),
+                ..Episode::default()
+            }));
+            self.due = Some(now);
+        }
+    }
+
+    /// Begins a step if it is due.
+    pub(super) fn knock(&mut self, scene: Scene<'_>) {
+        let now = scene.now;
+        if scene.members().next().is_none() {
+            self.due = None;
+            return self.start_over(None);
+        }
+        if let (Some(until), None) = (self.forms_until(scene), self.dead_after) {
+            self.due = Some(until);
+            return;
+        }
+        // A rest may end early.
+        let latest = later(now, KNOCK);
+        let due = self.due.map_or(latest, |due| due.min(latest));
+        self.due = Some(due);
+        if self.step.is_some() || now < due {
+            return;
+        }
+
+        let nodes = self.watched(scene);
+        self.followed = scene.next_member().cloned();
+        let episode = self.episode.as_ref();
+        let missed = episode.into_iter().flat_map(|it| it.missed.keys());
+        let missed: BTreeSet<_> = missed.cloned().collect();
+        let others = Vec::from_iter(nodes.difference(&missed).cloned());
+        if episode.is_some_and(Episode::lacks_databases) {
+            self.jobs.push(Job::Databases(others.clone()));
+        }
+        let limit = match missed.is_empty() || others.is_empty() {
+            true => STEP_LIMIT,
+            false => WITNESSED_STEP_LIMIT,
+        };
+        self.jobs.push(Job::Knock {
+            nodes: nodes.iter().cloned().collect(),
+            missed,
+            witnesses: self.in_turn(others, WITNESSES),
+        });
+
+        self.read_creations(scene);
+
+        self.step = Some(Step {
+            nodes,
+            began: now,
+            counts_until: (now <= later(due, STEP_LATE)).then(|| later(now, limit)),
+            is_wary: self.episode.is_some(),
+        });
+        self.due = Some(later(now, KNOCK));
+        self.turn = self.turn.wrapping_add(1);
+    }
+
+    /// The watch rests while the mesh forms. Agents that share a host's cores are late then, which
+    /// looks like a pause, and the episodes of all of them would starve the handshakes.
+    ///
+    /// It doesn't rest in a deploy, where links keep coming up while hosts go. Nor does it in an
+    /// episode: a node that returns lacks many links too, and may have to leave. With `dead_after`
+    /// the knock at the next member goes on, and only a late step is not taken for a pause.
+    fn forms_until(&self, scene: Scene<'_>) -> Option<Instant> {
+        let is_calm = scene.listing.departed.is_empty() && self.episode.is_none();
+        Some(self.formed).filter(|until| is_calm && scene.now < *until)
+    }
+
+    /// A link has come up. A mesh that has begun to form does so for as long as links follow.
+    fn note_forming(&mut self, scene: Scene<'_>, peer: &NodeName) {
+        let unlinked = scene.listing.listed.difference(scene.links);
+        let is_forming = scene.now < self.formed || unlinked.count() >= MANY_PEERS;
+        // Shells and other tools are not among the links.
+        if is_forming && scene.links.contains(peer) {
+            self.formed = later(scene.now, FORMING);
+        }
+    }
+
+    /// The nodes to knock at. An episode includes the visible nodes that no source lists: `global`
+    /// waits for a silent one too, so a drop would gain nothing.
+    fn watched(&self, scene: Scene<'_>) -> BTreeSet<NodeName> {
+        if self.episode.is_some() {
+            return scene.links.clone();
+        }
+
+        // A newcomer that has taken the place of the next member never links to it if it is dead.
+        let ring = [scene.next_member(), self.followed.as_ref()];
+        let is_watched = |node: &&NodeName| {
+            ring.contains(&Some(*node)) || scene.listing.departed.contains(*node)
+        };
+        scene.members().filter(is_watched).cloned().collect()
+    }
+
+    fn knocked(&mut self, scene: Scene<'_>, mut knocks: BTreeMap<NodeName, Knock>) {
+        let now = scene.now;
+        let Some(step) = self.step.take() else {
+            return;
+        };
+        self.due = self.due.map(|due| due.max(now));
+
+        // An answer is evidence whenever it comes. Silence is evidence only if we were listening.
+        let is_punctual = step.counts_until.is_some_and(|until| now <= until);
+        knocks.retain(|node, knock| {
+            step.nodes.contains(node) && (is_punctual || !matches!(knock, Knock::Missed { .. }))
+        });
+        let is_miss = |knock: &Knock| !matches!(knock, Knock::Link | Knock::Host);
+        let has_miss = knocks.values().any(is_miss);
+
+        let answered = knocks.iter().filter(|(_, knock)| !is_miss(knock));
+        let draining = &mut self.draining;
+        draining.extend(answered.map(|(node, _)| node.clone()));
+        draining.retain(|node| scene.listing.departed.contains(node));
+
+        if has_miss && self.episode.is_none() {
+            self.episode = Some(Episode {
+                side: scene.members().cloned().collect(),
+                ..Episode::default()
+            });
+        }
+        let Some(episode) = &mut self.episode else {
+            return;
+        };
+
+        // A network that comes back reaches one host after the other.
+        let is_back = |(node, knock): (&NodeName, &Knock)| {
+            let missed = episode.missed.get(node);
+            !matches!(knock, Knock::Missed { .. }) && missed.is_some_and(|it| it.count > 0)
+        };
+        let is_ending = knocks.iter().any(is_back);
+        for node in &step.nodes {
+            episode.count(node, knocks.get(node).copied(), step.began);
+        }
+        if is_ending {
+            episode.count_again();
+        }
+        episode.steps_left = match has_miss {
+            true => WARY,
+            false => episode.steps_left.saturating_sub(1),
+        };
+        if episode.steps_left == 0 {
+            self.episode = None;
+        }
+
+        self.ask_if_dropped(scene, &knocks);
+        if has_miss && step.is_wary && knocks.len() == step.nodes.len() {
+            knocks.retain(|_, knock| is_miss(knock));
+            self.judge(scene, knocks);
+        }
+    }
+
+    /// `needed` are the members of all databases. A later answer takes none back, because it may
+    /// lack the node that knew.
+    fn databases_read(&mut self, needed: &BTreeSet<NodeName>) {
+        if let Some(episode) = &mut self.episode {
+            episode.has_database = episode.has_database.max(Some(!needed.is_empty()));
+            for (node, missed) in &mut episode.missed {
+                missed.is_needed = missed.is_needed.max(Some(needed.contains(node)));
+            }
+        }
+    }
+
+    /// Drops all of `silent`, or none. So hosts that were cut off together keep their own links,
+    /// and an agent that is cut off drops no node, because the listed members are not due.
+    fn judge(&mut self, scene: Scene<'_>, silent: BTreeMap<NodeName, Knock>) {
+        let members = BTreeSet::from_iter(scene.members().cloned());
+        // Two halves reach their verdicts at different times, and neither may leave.
+        let are_few = silent.len().saturating_mul(2) <= members.len() || members.len() == 1;
+        let dead_after = self.dead_after.filter(|_| are_few);
+        let draining = &self.draining;
+        let Some(episode) = &mut self.episode else {
+            return;
+        };
+
+        let verdict = |(node, knock): (&NodeName, &Knock)| {
+            let missed = episode
+                .missed
+                .get(node)
+                .filter(|_| members.contains(node))?;
+            let is_listed = !scene.listing.departed.contains(node);
+            // Without a witness a broken path looks like a dead host.
+            let is_sure = *knock == Knock::Missed { is_confirmed: true }
+                || silent.len() == scene.links.len() && *knock != Knock::Witness;
+            let is_gone = !draining.contains(node) || missed.silence >= DRAINING;
+            let is_over = dead_after.is_some_and(|it| missed.silence >= it);
+            let is_due = missed.count >= MISSES && (is_over || !is_listed && is_gone);
+            // To a database a dropped member is a partition, which may need an operator (ADR 3).
+            let is_free = missed.is_needed == Some(false);
+
+            let verdict = Verdict {
+                is_listed,
+                silent_for: scene.now.saturating_since(missed.since?),
+            };
+            (is_sure && is_due && is_free).then(|| (node.clone(), verdict))
+        };
+        let Some(dead) = silent.iter().map(verdict).collect() else {
+            return;
+        };
+
+        episode.count_again();
+        // The others may not watch these hosts, and `global` waits for the last link to them.
+        let others = scene.links.iter().filter(|it| !silent.contains_key(*it));
+        let others = others.cloned().collect();
+        self.jobs.push(Job::Disconnect { dead, others });
+    }
+}
+
+impl<'a> Scene<'a> {
+    /// The linked nodes that a source lists or has listed. None while the watch is off.
+    fn members(self) -> impl Iterator<Item = &'a NodeName> {
+        let Self { listing, is_on, .. } = self;
+        let lists = [&listing.listed, &listing.missing, &listing.departed];
+        let is_member = move |node: &&NodeName| is_on && lists.iter().any(|it| it.contains(*node));
+        self.links.iter().filter(is_member)
+    }
+
+    /// The listed member whose name follows ours, in a ring.
+    fn next_member(self) -> Option<&'a NodeName> {
+        let departed = &self.listing.departed;
+        let listed = || self.members().filter(|it| !departed.contains(*it));
+        let next = listed().find(|it| *it > self.me);
+        next.or_else(|| listed().next())
+    }
+}

@@ -1,0 +1,139 @@
+//! A whole mesh whose `global` tables differ: the alarm, `doctor`, and the repair that it advises.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use trunkline_interop::reliability::{Mesh, Setup, name};
+
+use crate::dead_hosts::{hosts, with_dead_after};
+use crate::drops::Watched;
+
+const ALARM: &str = "WARN alarm (global_disagrees): the nodes disagree about global names: ";
+const OWNER: &str = "case global:whereis_name(singleton) of undefined -> none; P -> {node(P), erpc:call(node(P), erlang, pid_to_list, [P])} end";
+
+#[test]
+fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it() -> Result<()> {
+    let mut fleet = Watched::start(Setup {
+        rust_member: Some(2),
+        ..hosts(4)
+    })?;
+    let process = "P = spawn(timer, sleep, [infinity]), register(singleton, P)";
+    fleet.mesh.eval(
+        1,
+        &format!("{process}, yes = global:register_name(singleton, P)"),
+    )?;
+    fleet.mesh.kill_node(4);
+    fleet.mesh.restart_node(4)?;
+    let mesh = &fleet.mesh;
+    let agrees = || (mesh.eval(4, OWNER).ok()? == mesh.eval(1, OWNER).ok()?).then_some(());
+    fleet.until("the name", agrees);
+    mesh.eval(4, "global:sync()")?;
+    assert!(!has_compared(mesh, 1));
+
+    // These are the requests that `global` sends to each node under its lock.
+    let forget = "gen_server:call(global_name_server, {unregister, singleton})";
+    let take = "gen_server:call(global_name_server, {register, singleton, P, fun global:random_exit_name/3})";
+    mesh.eval(3, forget)?;
+    mesh.eval(4, &format!("{forget}, {process}, {take}"))?;
+    for n in [1, 3] {
+        fleet.until("the alarm", || mesh.log_of(n).find(ALARM));
+    }
+    assert!(has_compared(mesh, 1));
+    let status = mesh.status(1)?;
+    let headline = "3 of 3 peers connected, but the nodes disagree about global names\n";
+    assert!(status.contains(headline), "{status}");
+
+    let finding = mesh.first_finding(1)?;
+    let [one, two, three, four] = [1, 2, 3, 4].map(name);
+    for part in [
+        "✗ global the nodes disagree about global names: singleton is <0.".to_owned(),
+        format!("> on {one} for {one}, {two}, but <0."),
+        format!("> on {four} for {four}, but unknown to {three} fix:"),
+    ] {
+        assert!(finding.contains(&part), "{part}: {finding}");
+    }
+    assert_eq!(follow_advice(&fleet)?, [3, 4]);
+
+    let lives = |n| mesh.eval(n, "is_pid(whereis(singleton))");
+    assert_ne!(lives(1)?, lives(4)?);
+    assert!(mesh.log_of(1).contains("alarm over (global_disagrees)"));
+    assert_eq!(mesh.eval(1, "recorder:disconnects()")?, "0");
+    fleet.assert_no_link_lost_among(&[1, 2]);
+    Ok(())
+}
+
+/// About a third of such returns leave different tables.
+#[test]
+#[ignore = "a slow fault: cargo xtask test --all repeats"]
+fn return_of_a_far_host_ends_in_agreement_or_in_an_alarm_whose_advice_helps() -> Result<()> {
+    let setup = Setup {
+        far: vec![(5, 250)],
+        ..hosts(5)
+    };
+    let mut fleet = Watched::start(with_dead_after(setup, Duration::from_secs(5)))?;
+    let singleton = "spawn(fun Run() -> {_, M} = spawn_monitor(fun() -> case global:register_name(singleton, self()) of
+        yes -> timer:sleep(infinity);
+        no -> monitor(process, global:whereis_name(singleton)), receive _ -> ok end end end),
+        receive {_, M, _, _, _} -> Run() end end)";
+    for n in (1..=5).rev() {
+        fleet.mesh.eval(n, singleton)?;
+        fleet.until("the singleton", || {
+            fleet.mesh.eval(n, OWNER).ok()?.find('@')
+        });
+    }
+    fleet.mesh.applications_dial_every(200)?;
+
+    fleet.cut_off(5)?;
+    fleet.until_lost(5, &[1, 2, 3, 4]);
+    fleet.until("a second singleton", || {
+        fleet.mesh.eval(1, OWNER).ok()?.find('@')
+    });
+    // TCP's pauses grow, so the old links outlast the first new one.
+    std::thread::sleep(Duration::from_secs(9));
+    fleet.mesh.repair()?;
+    fleet.until_whole();
+    let mesh = &fleet.mesh;
+    let agree = || (2..=5).all(|n| mesh.eval(n, OWNER).ok() == mesh.eval(1, OWNER).ok());
+    fleet.until("the comparisons", || {
+        (1..=5).all(|n| has_compared(mesh, n)).then_some(())
+    });
+
+    if agree() {
+        assert!(!mesh.log().contains(ALARM), "{}", mesh.log());
+    } else {
+        fleet.until("the alarm", || mesh.log().find(ALARM));
+        println!("these hosts left: {:?}", follow_advice(&fleet)?);
+        assert!(agree());
+    }
+    Ok(())
+}
+
+/// Runs the commands that `doctor` names, and waits until it passes. Returns the hosts that left.
+fn follow_advice(fleet: &Watched) -> Result<Vec<u8>> {
+    let mesh = &fleet.mesh;
+    let doctor = || mesh.say(1, &["doctor", "--json", "--timeout=10s"]);
+    let report: serde_json::Value = doctor()?.out.parse()?;
+    let checks = report["checks"].as_array().into_iter().flatten();
+    let found = Vec::from_iter(checks.filter(|it| it["code"] == "global_disagrees"));
+    ensure!(found.len() == 1 && report["ok"] == false, "{report}");
+    println!("{}", found[0]);
+
+    let is_named = |n: &u8| found[0]["cure"].to_string().contains(&name(*n));
+    let hosts = Vec::from_iter((1..=mesh.size()).filter(is_named));
+    for verb in ["leave", "join"] {
+        for n in &hosts {
+            let said = mesh.say(1, &[verb, &name(*n)])?;
+            ensure!(said.code == 0, "{said:?}");
+        }
+    }
+    fleet.until_whole();
+    fleet.until("doctor passes", || doctor().ok().filter(|it| it.code == 0));
+    Ok(hosts)
+}
+
+/// The agent says so only at `debug`.
+fn has_compared(mesh: &Mesh, n: u8) -> bool {
+    let log = fs::read_to_string(mesh.host(n).dir().join(format!("node-{n}/agent.log")));
+    log.unwrap().contains("compared the global names")
+}
