@@ -225,7 +225,11 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             let is_near = at <= it.at + DEPLOY && it.at <= last + DEPLOY;
             !away.is_empty() && it.cause == "join" && is_near && !new(it).is_empty()
         };
-        if nodes.len() < 2 || away == nodes && !others.iter().any(replaces) {
+        // A node that was found before the first stop may only be the survivor of a scale-down.
+        let found = found(&nodes, at.saturating_sub(DEPLOY)..=last, all);
+        let is_replaced = others.iter().any(replaces)
+            || !away.is_empty() && found.iter().any(|(_, started)| *started > at);
+        if nodes.len() < 2 || away == nodes && !is_replaced {
             others.extend(stops);
             continue;
         }
@@ -234,11 +238,11 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
         let joined = joins.iter().rev();
         let joined = joined.flat_map(|it| new(it).into_iter().map(|node| (node, it.at)));
         let mut joined = BTreeMap::from_iter(joined);
-        if !joins.is_empty() {
-            joined.extend(found(&nodes, at.saturating_sub(DEPLOY)..=last, all));
+        if is_replaced {
+            joined.extend(found);
         }
 
-        let outcome = match (away.len(), joins.is_empty()) {
+        let outcome = match (away.len(), joined.is_empty()) {
             (0, _) => "all are back".to_owned(),
             (_, false) => format!("{} joined", words::nodes(joined.keys().copied())),
             (1, true) => format!("{} is not back", words::nodes(away)),

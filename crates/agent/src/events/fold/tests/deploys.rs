@@ -111,6 +111,14 @@ fn node_that_was_dialled_before_its_agent_attached_is_new_unless_it_is_known() {
 }
 
 #[test]
+fn deploy_is_one_entry_also_if_each_new_node_was_dialled_before_its_agent_attached() {
+    let records = "1000 c agent_started; 1200 c link_found b; 1300 c link_up a; 2000 c node; 2400 c closed a planned
+        6000 d agent_started; 6500 d link_found b; 6700 d link_up c; 6700 c link_up d; 7100 d node
+        7800 c closed b planned; 7800 d closed b planned";
+    assert_one_calm_entry(&texts(&parse(records)), "; c and d joined");
+}
+
+#[test]
 fn later_links_of_a_new_node_are_part_of_the_deploy() {
     let rest =
         "18000 c closed a planned; 22000 d agent_started; 23000 c link_up d; 23000 d link_up b
