@@ -126,6 +126,8 @@ impl<'a> Race<'a> {
                         Ok(Reply::Records(found)) if found.data.is_empty() => {}
                         Err(Said::NoSuchName) => {}
                         Ok(_) => return Some((turn, answer)),
+                        // A later server keeps the rest of its head start.
+                        Err(_) if pending.range(turn..).next().is_some() => continue,
                         Err(_) => {
                             next_at = Instant::now();
                             continue;
