@@ -7,24 +7,14 @@ use crate::trouble::Trouble;
 use crate::world::Rule;
 
 /// Each of these is too rare or too cheap to deserve another rule in the agent.
-pub const KNOWN: &[Known] = &[
-    Known {
-        subject: Subject::Seed(8238),
-        rules: &[Rule::Auto],
-        miss: "peers out",
-        ceiling: Some(4.0),
-        reason: "After five paths broke, one agent keeps up to four peers out. On real nodes these \
-                 faults cost about as much with libcluster.",
-    },
-    Known {
-        subject: Subject::Row(Trouble::Laptop, Source::Samples),
-        rules: &[Rule::Auto],
-        miss: "nodedowns",
-        ceiling: None,
-        reason: "The laptop makes `global` cut links again after each repair, with or without \
-                 agents. Agents have 2 % more nodedowns.",
-    },
-];
+pub const KNOWN: &[Known] = &[Known {
+    subject: Subject::Row(Trouble::Laptop, Source::Samples),
+    rules: &[Rule::Auto],
+    miss: "nodedowns",
+    ceiling: None,
+    reason: "The laptop makes `global` cut links again after each repair, with or without \
+             agents. Agents have 2 % more nodedowns.",
+}];
 
 /// A miss that is accepted.
 #[derive(Clone, Copy, Debug)]
