@@ -34,7 +34,8 @@ fn application_starts_when_the_running_peers_are_connected() -> Result<()> {
         (&c, "[app@10.20.0.1 app@10.20.0.2]"),
     ] {
         app.configure(&format!("[engine]\nconnect_timeout = '5m'\n{}", list(4)))?;
-        let node = app.start(&[NO_LIMIT])?;
+        // At the default levels, the step prints nothing before the application starts.
+        let node = app.start(&[NO_LIMIT, ("TRUNKLINE_LOG", "")])?;
         let seen = format!("init: peers {peers}, singleton on app@10.20.0.1");
         assert_eq!(line(&node, "init: "), seen, "{}", node.output());
         running.push(node);
