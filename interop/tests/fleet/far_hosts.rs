@@ -77,25 +77,26 @@ fn far_rust_member_is_a_witness() -> Result<()> {
     Ok(())
 }
 
-/// Only host 4 gets its paths back, so the Rust member can learn of the drop from no other node.
+/// Only host 5, which watches host 1, gets its paths back. So the Rust member can learn of the drop
+/// from no other node.
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn far_rust_member_leaves_with_its_side() -> Result<()> {
     let setup = Setup {
-        rust_member: Some(5),
-        ..far(5, &[5], 250)
+        rust_member: Some(4),
+        ..far(5, &[4], 250)
     };
     let mut fleet = Watched::start(with_dead_after(setup, DEAD_AFTER))?;
-    fleet.mesh.cut(&[(1, 5), (2, 5), (3, 5)])?;
-    let fourth = fleet.mesh.host(4);
-    fourth.firewall(&["ip saddr 10.20.0.1-10.20.0.3 drop"])?;
+    fleet.mesh.cut(&[(1, 4), (2, 4), (3, 4)])?;
+    let fifth = fleet.mesh.host(5);
+    fifth.firewall(&["ip saddr 10.20.0.1-10.20.0.3 drop"])?;
     fleet.until_lost(4, &[1, 2, 3]);
     fleet.until_lost(5, &[1, 2, 3]);
 
-    keep_old_links_silent(&fleet)?;
-    fourth.open_firewall()?;
-    fleet.until_has_left(5);
-    fleet.take_back(4)?;
+    keep_old_links_silent(&fleet, 5)?;
+    fifth.open_firewall()?;
+    fleet.until_has_left(4);
+    fleet.take_back(5)?;
     fleet.assert_no_link_lost_among(&[1, 2, 3]);
     Ok(())
 }
@@ -181,7 +182,7 @@ fn dropped_host_with_full_tls_links_returns() -> Result<()> {
     (1..=3).try_for_each(|to| fill_link(&fleet, 4, to))?;
     fleet.until_dropped(4, Reason::DeadAfter, &[1, 2, 3]);
 
-    keep_old_links_silent(&fleet)?;
+    keep_old_links_silent(&fleet, 4)?;
     fleet.take_back(4)?;
     fleet.assert_no_link_lost_among(&[1, 2, 3]);
     Ok(())
@@ -214,16 +215,16 @@ fn deleted_host_is_dropped(mut fleet: Watched) -> Result<()> {
     Ok(())
 }
 
-/// Host 4 gets no packet on its present links to the hosts 1 to 3, so only a leave can end them.
-fn keep_old_links_silent(fleet: &Watched) -> Result<()> {
+/// Host `n` gets no packet on its present links to the hosts 1 to 3, so only a leave can end them.
+fn keep_old_links_silent(fleet: &Watched, n: u8) -> Result<()> {
     let ports = r#"lists:flatten([io_lib:format("~b . ~b, ", [From, To]) || S <- erlang:ports(),
         {ok, {{10, _, _, N}, From}} <- [catch inet:peername(S)], N < 4, {ok, {_, To}} <- [inet:sockname(S)]])"#;
-    let ports = fleet.mesh.eval(4, ports)?.replace('"', "");
+    let ports = fleet.mesh.eval(n, ports)?.replace('"', "");
     let rule = format!(
         "add table inet old; add chain inet old input {{ type filter hook input priority 0; }}; \
          add rule inet old input tcp sport . tcp dport {{ {ports} }} drop"
     );
-    fleet.mesh.host(4).run("nft", &[&rule]).map(drop)
+    fleet.mesh.host(n).run("nft", &[&rule]).map(drop)
 }
 
 fn fill_link(fleet: &Watched, from: u8, to: u8) -> Result<()> {
