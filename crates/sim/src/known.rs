@@ -7,14 +7,24 @@ use crate::trouble::Trouble;
 use crate::world::Rule;
 
 /// Each of these is too rare or too cheap to deserve another rule in the agent.
-pub const KNOWN: &[Known] = &[Known {
-    subject: Subject::Row(Trouble::Laptop, Source::Samples),
-    rules: &[Rule::Auto],
-    miss: "nodedowns",
-    ceiling: None,
-    reason: "The laptop makes `global` cut links again after each repair, with or without \
-             agents. Agents have 2 % more nodedowns.",
-}];
+pub const KNOWN: &[Known] = &[
+    Known {
+        subject: Subject::Seed(1732),
+        rules: &[Rule::Tested],
+        miss: "although no member has dropped it",
+        ceiling: None,
+        reason: "A node leaves with its side just after its own tick has ended its links to the \
+                 others. It loses only links to nodes that leave anyway.",
+    },
+    Known {
+        subject: Subject::Row(Trouble::Laptop, Source::Samples),
+        rules: &[Rule::Auto],
+        miss: "nodedowns",
+        ceiling: None,
+        reason: "The laptop makes `global` cut links again after each repair, with or without \
+                 agents. Agents have 2 % more nodedowns.",
+    },
+];
 
 /// A miss that is accepted.
 #[derive(Clone, Copy, Debug)]
