@@ -16,6 +16,9 @@ const fn ms(millis: u64) -> Duration {
 pub(super) const DEADLINE: Duration = ms(2000);
 /// The same once our agent has begun a test.
 pub(super) const DEADLINE_TESTING: Duration = ms(5000);
+/// The same for a lost peer, if a test still runs then. After a cut both ends of a broken path are
+/// out, and the test of the second one starts over when the first one is back.
+pub(super) const DEADLINE_RETESTING: Duration = ms(7000);
 /// A failed test or dial holds a peer back for this time after a round has seen it.
 pub(super) const EVIDENCE: Duration = ms(10_000);
 

@@ -13,6 +13,9 @@ use crate::world::Rule;
 /// The deadlines of a dial, without and with a test of the agent.
 const DEADLINES: [Duration; 2] = [Duration::from_millis(2001), Duration::from_millis(5001)];
 
+/// A test that still runs at the second deadline has this much longer.
+const RETEST: Duration = Duration::from_secs(2);
+
 /// How long a failed test holds a peer back.
 const EVIDENCE: Duration = Duration::from_secs(10);
 
@@ -86,7 +89,13 @@ impl JoinTask {
         greeted: Instant,
         shared: &Shared,
     ) -> Result<Duration, String> {
-        let left = |greeted: Instant| (greeted + DEADLINES[1]).saturating_since(shared.now);
+        let left = |greeted: Instant| {
+            let deadline = greeted + DEADLINES[1];
+            match self.waits.tested + Duration::from_millis(1) >= deadline {
+                true => (deadline + RETEST).saturating_since(shared.now),
+                false => deadline.saturating_since(shared.now),
+            }
+        };
         let is_overdue = left(greeted).is_zero();
         let is_tested = self.waits.tested >= greeted && !is_overdue;
         let number = shared.number_of(peer);

@@ -15,7 +15,7 @@ use trunkline_proto::{Instant, NodeName, Reason};
 
 use super::{Answer, CLOSED, Joiner, Mode, Output};
 use crate::healing::round::CROWD;
-use crate::healing::times::{DEADLINE, DEADLINE_TESTING, REMEMBERED, later};
+use crate::healing::times::{DEADLINE, DEADLINE_RETESTING, DEADLINE_TESTING, REMEMBERED, later};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dials {
@@ -166,6 +166,10 @@ impl Joiner {
             // the first deadline.
             if is_testing {
                 *due = later(*greeted, DEADLINE_TESTING).max(*due);
+            }
+            let was_lost = dials.lost.get(peer).is_some_and(|it| *it > healing.now);
+            if was_lost && healing.is_testing() && *due <= healing.now {
+                *due = later(*greeted, DEADLINE_RETESTING);
             }
             // No round joins a peer that it doesn't wait for.
             *due = match healing.waiting.get(peer) {

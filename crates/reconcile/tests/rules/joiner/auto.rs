@@ -54,6 +54,24 @@ fn first_dial_is_not_tested() {
 }
 
 #[test]
+fn lost_peer_waits_two_more_seconds_for_a_test_that_still_runs() {
+    for (ends, dials) in [(true, vec![]), (false, vec![7000])] {
+        let mut agent = Agent::auto(&[1], |job| look(job, &[1, 2]));
+        agent.tell(Input::Down(node(1)));
+        agent.greet(&[1]);
+        agent.run(5500);
+
+        let results = agent.jobs().filter(|_| ends);
+        let results = results.filter_map(|(number, job)| Some(Input::Done(number, test(job, 2)?)));
+        for result in Vec::from_iter(results) {
+            agent.tell(result);
+        }
+        agent.run(4000);
+        assert_eq!(agent.dials(1), dials);
+    }
+}
+
+#[test]
 fn peer_is_tested_for_a_minute_after_its_link_has_ended() {
     for (wait, dials) in [(59_000, 0), (60_000, 1)] {
         let mut agent = Agent::auto(&[1, 6], beside_6(&[1]));
