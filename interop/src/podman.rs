@@ -88,7 +88,11 @@ impl Podman {
             "--ulimit",
             "nproc=1000:1000",
         ];
-        self.run(&[&["run", "--detach"], &limits[..], args].concat())?;
+        let logs = [
+            "--env=TRUNKLINE_LOG=debug",
+            "--env=INTEROP_LINKS=/dev/stderr",
+        ];
+        self.run(&[&["run", "--detach"], &limits[..], &logs, args].concat())?;
         Ok(())
     }
 
@@ -129,6 +133,14 @@ impl Podman {
 
 impl Drop for Podman {
     fn drop(&mut self) {
+        let names = self.run(&["ps", "--all", "--format", "{{.Names}}"]);
+        for name in names.unwrap_or_default().lines() {
+            if let Ok(log) = self.command(&["logs", name]).output() {
+                let file = self.host.dir().join(format!("container-{name}.log"));
+                std::fs::write(file, [log.stdout, log.stderr].concat()).ok();
+            }
+        }
+
         // Containers end with the namespaces, but only this removes their control groups. Failures
         // don't matter to the test.
         self.run(&["rm", "--all", "--force", "--time", "0"]).ok();

@@ -21,7 +21,7 @@ pub struct Systemd {
     // Dropped in this order: processes, their control groups, their files.
     _keeper: Process,
     _group: Group,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 const PACKAGES: &str = "systemd,base-files,procps,dash,coreutils,sed,grep";
@@ -47,6 +47,7 @@ mkdir dev/pts dev/shm
 mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 : >etc/machine-id
+printf '[Manager]\nDefaultEnvironment=TRUNKLINE_LOG=debug\n' >etc/systemd/system.conf
 if [ "$3" ]; then
     touch usr/bin/trunkline
     mount --bind "$3" usr/bin/trunkline
@@ -117,7 +118,7 @@ impl Systemd {
             first,
             _keeper: keeper,
             _group: group,
-            _dir: dir,
+            dir,
         };
         wait::until("systemd to be up", PATIENCE, || {
             let said = system.sh("systemctl is-system-running").ok()?;
@@ -172,6 +173,15 @@ impl Systemd {
     pub fn property(&self, unit: &str, name: &str) -> Option<String> {
         let said = self.sh(&format!("systemctl show --value --property={name} {unit}"));
         Some(said.ok()?.out.trim().to_owned())
+    }
+}
+
+impl Drop for Systemd {
+    /// The journal ends with the system, and a failed test needs it.
+    fn drop(&mut self) {
+        if let Ok(journal) = self.sh("journalctl --output short-iso-precise") {
+            fs::write(self.dir.path().join("journal.log"), journal.out).ok();
+        }
     }
 }
 
