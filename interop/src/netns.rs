@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -105,6 +106,47 @@ impl Lab {
 
     /// From now on host `n` has this round trip to all others, or theirs if that is longer.
     pub fn set_round_trip(&mut self, n: u8, round_trip: Duration) -> Result<()> {
+        self.set_region(n, round_trip, &[])?;
+        self.move_host(n, n)
+    }
+
+    /// Makes a region for several hosts, with these round trips to earlier regions. It is near the
+    /// hosts that are in none. Its number must not be that of a far host.
+    pub fn add_region(&mut self, region: u8, lines: &[(u8, Duration)]) -> Result<()> {
+        self.set_region(region, Duration::ZERO, lines)
+    }
+
+    /// Puts host `n` into a region.
+    pub fn move_host(&self, n: u8, region: u8) -> Result<()> {
+        self.switch.ip(&format!(
+            "link set port{n} master br{region}
+"
+        ))
+    }
+
+    /// The switch drops all frames of host `n` for this time, which a thread waits out.
+    pub fn blip(&self, n: u8, lasts: Duration) -> JoinHandle<Result<()>> {
+        let switch = Arc::clone(&self.switch);
+        std::thread::spawn(move || {
+            let set = |state| {
+                let mut bridge = Command::new("bridge");
+                bridge.args([
+                    "-n",
+                    &switch.name,
+                    "link",
+                    "set",
+                    "dev",
+                    &format!("port{n}"),
+                ]);
+                run(bridge.args(["state", state])).map(drop)
+            };
+            set("disabled")?;
+            std::thread::sleep(lasts);
+            set("forwarding")
+        })
+    }
+
+    fn set_region(&mut self, n: u8, round_trip: Duration, lines: &[(u8, Duration)]) -> Result<()> {
         let switch = &self.switch;
         let tap = |n: u8| {
             let tap =
@@ -116,11 +158,9 @@ impl Lab {
 
         let regions = self.regions.take().map_or_else(Regions::new, Ok)?;
         let regions = self.regions.insert(regions);
-        regions.set(0, Duration::ZERO, || tap(0))?;
-        regions.set(n, round_trip, || {
-            switch.ip(&format!(
-                "link add br{n} up type bridge mcast_snooping 0\nlink set port{n} master br{n}\n"
-            ))?;
+        regions.set(0, Duration::ZERO, &[], || tap(0))?;
+        regions.set(n, round_trip, lines, || {
+            switch.ip(&format!("link add br{n} up type bridge mcast_snooping 0\n"))?;
             tap(n)
         })
     }
@@ -372,7 +412,7 @@ impl Drop for Namespace {
 }
 
 /// A zombie waits for its parent (perhaps this test) and holds nothing.
-fn is_zombie(pid: i32) -> bool {
+pub(crate) fn is_zombie(pid: i32) -> bool {
     fs::read_to_string(format!("/proc/{pid}/stat")).map_or(true, |stat| stat.contains(") Z "))
 }
 

@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-use crate::netns::Host;
+use crate::netns::{Host, is_zombie};
 use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{Process, run};
 use crate::turn::Turn;
@@ -323,6 +323,11 @@ impl Otp {
     /// Everything that it has printed, error reports included.
     pub fn output(&self) -> String {
         self.process.output()
+    }
+
+    /// Whether its process has ended.
+    pub(crate) fn has_ended(&self) -> bool {
+        is_zombie(self.process.id().cast_signed())
     }
 
     /// Sends it a signal: STOP and CONT to make it silent, KILL to end it at once.

@@ -30,7 +30,7 @@ pub(crate) struct Regions {
 struct Region {
     tap: AsyncFd<Iface>,
     sent: broadcast::Sender<(Instant, Arc<[u8]>)>,
-    /// A line has the longer round trip of its two ends.
+    /// A line has the longer round trip of its two ends, unless it has one of its own.
     round_trip: watch::Sender<Duration>,
 }
 
@@ -44,11 +44,13 @@ impl Regions {
         Ok(Self { all, runtime })
     }
 
-    /// Sets the round trip of region `n`. A new region gets its device from `open`.
+    /// Sets the round trip of region `n`. A new region gets its device from `open`, and its lines to
+    /// the regions in `lines` have round trips of their own.
     pub(crate) fn set(
         &mut self,
         n: u8,
         round_trip: Duration,
+        lines: &[(u8, Duration)],
         open: impl FnOnce() -> Result<Iface>,
     ) -> Result<()> {
         if let Some(region) = self.all.get(&n) {
@@ -70,9 +72,10 @@ impl Regions {
             round_trip: watch::Sender::new(round_trip),
         });
 
-        for other in self.all.values() {
-            tokio::spawn(line(Arc::clone(&region), Arc::clone(other)));
-            tokio::spawn(line(Arc::clone(other), Arc::clone(&region)));
+        for (number, other) in &self.all {
+            let own = lines.iter().find(|it| it.0 == *number).map(|it| it.1);
+            tokio::spawn(line(Arc::clone(&region), Arc::clone(other), own));
+            tokio::spawn(line(Arc::clone(other), Arc::clone(&region), own));
         }
         tokio::spawn(read(Arc::clone(&region)));
         self.all.insert(n, region);
@@ -94,13 +97,13 @@ async fn read(region: Arc<Region>) {
     }
 }
 
-async fn line(from: Arc<Region>, to: Arc<Region>) {
+async fn line(from: Arc<Region>, to: Arc<Region>, own: Option<Duration>) {
     let mut frames = from.sent.subscribe();
     loop {
         // Either error is a lost frame.
         if let Ok((sent, frame)) = frames.recv().await {
             let round_trip = Duration::max(*from.round_trip.borrow(), *to.round_trip.borrow());
-            sleep_until(sent + round_trip / 2).await;
+            sleep_until(sent + own.unwrap_or(round_trip) / 2).await;
             to.tap.get_ref().send(&frame).ok();
         }
     }
@@ -112,6 +115,35 @@ mod tests {
 
     use super::*;
     use crate::netns::Lab;
+
+    #[test]
+    fn line_between_regions_has_its_round_trip_and_a_blip_interrupts_it() -> Result<()> {
+        let mut lab = Lab::new()?;
+        let hosts = [lab.host(1)?, lab.host(2)?];
+        let round_trip = Duration::from_millis(200);
+        lab.add_region(11, &[])?;
+        lab.add_region(12, &[(11, round_trip)])?;
+        lab.move_host(1, 11)?;
+        lab.move_host(2, 12)?;
+
+        let address = (hosts[1].private(), 80);
+        let _listener = hosts[1].listen(address)?;
+        let connect = || {
+            let began = Instant::now();
+            hosts[0].inside(|| TcpStream::connect(address))??;
+            anyhow::Ok(began.elapsed())
+        };
+        connect()?;
+        assert!(connect()? >= round_trip);
+
+        let (blip, mut longest) = (lab.blip(2, Duration::from_secs(3)), Duration::ZERO);
+        while !blip.is_finished() {
+            longest = longest.max(connect()?);
+        }
+        // TCP repeats a lost SYN after a second.
+        assert!(longest >= Duration::from_secs(1));
+        blip.join().expect("it does not panic")
+    }
 
     #[test]
     fn connection_to_a_far_host_takes_its_round_trip() -> Result<()> {

@@ -36,6 +36,14 @@ pub(crate) enum Check {
 }
 
 impl Engine {
+    /// The creation in this peer's last greeting, unless a link has come up since. No part of the
+    /// stable API.
+    #[doc(hidden)]
+    pub fn creation(&self, name: &NodeName) -> Option<Creation> {
+        let peer = self.peers.get(name)?;
+        peer.creation.filter(|_| peer.incarnation.read)
+    }
+
     /// An answer lists this peer, and so the incarnation that greeted us before the answer came.
     pub(crate) fn confirm_incarnation(&mut self, name: &NodeName) {
         self.cancel_note(name);

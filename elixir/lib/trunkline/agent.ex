@@ -20,7 +20,8 @@ defmodule Trunkline.Agent do
   # `line` is the part of a long line that has arrived. `callers` maps each waiting caller to its request.
   # `start` is the answer to `:start`, once it is known. `error` is the agent's last error.
   # `round` is `:connecting`, then `:syncing` while `:global` exchanges names, then `:ended`.
-  defstruct [:launch, :port, :start, :error, line: [], callers: %{}, asked: false, round: :connecting]
+  # `round_trip` is the longest one to a peer during the boot.
+  defstruct [:launch, :port, :start, :error, :round_trip, line: [], callers: %{}, asked: false, round: :connecting]
 
   @spec start_link(Launch.t()) :: GenServer.on_start()
   def start_link(launch), do: GenServer.start_link(__MODULE__, launch, name: __MODULE__)
@@ -30,7 +31,7 @@ defmodule Trunkline.Agent do
   def in?(binary), do: String.contains?(File.read!(binary), @verb)
 
   @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
-  @spec call(:start | :status | :await | :round, timeout()) ::
+  @spec call(:start | :status | :await | :round | :round_trip, timeout()) ::
           :ok | {:ok, map() | atom()} | {:error, :no_agent | :other_system | :timeout | {:refused, String.t()}}
   def call(request, timeout) do
     # Also with a timeout of 0 the server needs a moment to answer.
@@ -56,6 +57,7 @@ defmodule Trunkline.Agent do
   def handle_call(_request, _from, %{port: nil} = state), do: {:reply, {:error, :no_agent}, state}
   def handle_call({:await, _}, _from, %{round: :ended} = state), do: {:reply, :ok, state}
   def handle_call({:round, _}, _from, state), do: {:reply, {:ok, state.round}, state}
+  def handle_call({:round_trip, _}, _from, state), do: {:reply, {:ok, state.round_trip}, state}
 
   def handle_call({request, timeout}, from, state) do
     if timeout != :infinity, do: Process.send_after(self(), {:timeout, from}, timeout)
@@ -198,6 +200,7 @@ defmodule Trunkline.Agent do
   end
 
   defp take(:started, state), do: started(state, :ok)
+  defp take({:round_trip, round_trip}, state), do: %{state | round_trip: round_trip}
 
   defp take(:other_agent, state) do
     Launch.leave_to("another agent")

@@ -5,7 +5,7 @@ defmodule Trunkline.Application do
 
   require Logger
 
-  alias Trunkline.{Launch, Libcluster}
+  alias Trunkline.{Launch, Libcluster, SlowBoot}
 
   @default_await 5_000
 
@@ -70,7 +70,8 @@ defmodule Trunkline.Application do
 
   defp await_first_round(left, limit, binary) do
     if Trunkline.await(left) == {:error, :timeout} do
-      {what, advice} = delay(Trunkline.Agent.call(:round, 0), binary)
+      {what, advice} =
+        SlowBoot.explain(Trunkline.Agent.call(:round, 0), Trunkline.Agent.call(:round_trip, 0), limit, binary)
 
       Logger.warning(
         "trunkline: #{what} after #{limit} ms, the application starts anyway · config :trunkline, await: · #{advice}"
@@ -79,14 +80,6 @@ defmodule Trunkline.Application do
 
     :ok
   end
-
-  defp delay({:ok, :syncing}, binary) do
-    {"global has not exchanged names with the peers",
-     "if a member's host has just died, calls to :global may block for about a minute, or until dead_after has " <>
-       "passed if the nodes have it (config :trunkline, dead_after: 10_000); otherwise run #{binary} doctor"}
-  end
-
-  defp delay(_round, binary), do: {"the first round of connects has not ended", "run #{binary} status for the cause"}
 
   # The upper bound is that of `receive … after`.
   defp limit(limit) when limit in 0..0xFFFFFFFF, do: limit

@@ -1,6 +1,6 @@
 //! An authoritative name server whose zones change and fail on command.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Context, Result};
 
@@ -140,6 +140,27 @@ impl NameServer {
             .nft("add table inet alternate\ndelete table inet alternate\n")
     }
 
+    /// The next answer to `client` for the A records of `name` becomes a SERVFAIL.
+    pub fn fail_once(&self, client: Ipv4Addr, name: &str) -> Result<()> {
+        // The header's fourth byte has the code. A checksum of 0 is not checked (RFC 768).
+        self.once(client, name, "@th,88,8 set 2 udp checksum set 0")
+    }
+
+    /// The same answer is lost.
+    pub fn lose_once(&self, client: Ipv4Addr, name: &str) -> Result<()> {
+        self.once(client, name, "drop")
+    }
+
+    fn once(&self, client: Ipv4Addr, name: &str, action: &str) -> Result<()> {
+        let question = question(name, Kind::A);
+        self.host.nft(&format!(
+            "add table ip once\n\
+             add chain ip once output {{ type filter hook output priority 0; }}\n\
+             add rule ip once output ip daddr {client} udp sport {PORT} {question} \
+             limit rate 1/week burst 1 packets {action}\n"
+        ))
+    }
+
     /// What the daemon wrote, for a failed test.
     pub fn log(&self) -> String {
         self.knot.log()
@@ -189,15 +210,20 @@ impl Kind {
     }
 }
 
-/// Redirects every second matching query of this client to the other daemon. The question follows a
-/// UDP header of 8 bytes and a DNS header of 12. Its name ends in a zero byte, followed by its
-/// type. A name is two bytes longer on the wire than as a string.
+/// The match of `nft` for a question. It follows a UDP header of 8 bytes and a DNS header of 12. Its
+/// name ends in a zero byte, followed by its type. A name is two bytes longer on the wire than as a
+/// string.
+fn question(name: &str, kind: Kind) -> String {
+    let end = (8 + 12 + name.len() + 1) * 8;
+    format!("@th,{end},24 {}", kind.number())
+}
+
+/// Redirects every second matching query of this client to the other daemon.
 fn rule(client: IpAddr, name: &str, kind: Kind) -> String {
     let family = if client.is_ipv4() { "ip" } else { "ip6" };
-    let end = (8 + 12 + name.len() + 1) * 8;
-    let kind = kind.number();
+    let question = question(name, kind);
     format!(
-        "add rule inet alternate input {family} saddr {client} udp dport {PORT} @th,{end},24 {kind} \
+        "add rule inet alternate input {family} saddr {client} udp dport {PORT} {question} \
          redirect to :numgen inc mod 2 map {{ 0 : {PORT}, 1 : {OTHER_PORT} }}\n"
     )
 }

@@ -14,7 +14,7 @@ use super::mesh::Mesh;
 /// The host that runs the singleton when a fault begins.
 pub(super) const SINGLETON: u8 = 1;
 
-const APP: Fault = Fault {
+pub(super) const APP: Fault = Fault {
     application: true,
     awaited: Awaited::Application,
     ..DAY

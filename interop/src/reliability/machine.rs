@@ -27,7 +27,7 @@ pub(super) const COOKIE: &str = "reliability-0123456789-abcdefghij";
 pub(super) const VISITOR: u8 = 200;
 
 /// One scheduler and no busy waiting: eight BEAMs share two cores.
-const SMALL: &[&str] = &[
+pub(super) const SMALL: &[&str] = &[
     "+S",
     "1:1",
     "+SDcpu",
@@ -276,6 +276,11 @@ impl Machine {
 
     pub(super) fn lives(&self) -> bool {
         self.node.is_some() || self.rust_member.is_some()
+    }
+
+    /// Whether no BEAM runs here, also after it has stopped by itself.
+    pub(super) fn has_ended(&self) -> bool {
+        self.node.as_ref().is_none_or(Otp::has_ended)
     }
 
     /// The value of an Erlang expression on the node.

@@ -285,6 +285,13 @@ impl Mesh {
         self.side_by_side(hosts, |it| it.start_player(&setup, &configs[&it.n], token))
     }
 
+    /// Removes the hosts without a node, and keeps their records.
+    pub(super) fn remove_dead_hosts(&mut self) {
+        let dead = self.machines.values().filter(|it| !it.lives());
+        self.notes.extend(dead.flat_map(Machine::events));
+        self.machines.retain(|_, it| it.lives());
+    }
+
     /// Records an action of the laboratory.
     pub(super) fn note(&mut self, on: u8, kind: Kind) {
         let at = now();

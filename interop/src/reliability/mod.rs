@@ -10,7 +10,7 @@
 //! `faults.rs`.
 //!
 //! The faults of [`APPLICATION`] run the real package and the real libraries, and add an
-//! [`Impact`].
+//! [`Impact`]. So does a [`day`], which is a long sequence of ordinary events in one cluster.
 
 mod application;
 mod application_faults;
@@ -19,6 +19,7 @@ mod cell;
 mod cold_starts;
 mod comparison;
 mod damage;
+pub mod day;
 mod days;
 mod faults;
 mod figures;

@@ -75,7 +75,7 @@ fn short_table(page: &str) -> Result<String> {
     Ok(text)
 }
 
-fn head(titles: &[&str]) -> String {
+pub(super) fn head(titles: &[&str]) -> String {
     let rule = "---|".repeat(titles.len());
     format!("| {} |\n|{rule}\n", titles.join(" | "))
 }
@@ -92,7 +92,7 @@ fn stored(rows: &str, table: Table, fault: &Fault) -> Vec<String> {
 }
 
 /// The page before a table, the table, and the page after it.
-fn parts<'a>(page: &'a str, name: &str) -> Result<(&'a str, &'a str, &'a str)> {
+pub(super) fn parts<'a>(page: &'a str, name: &str) -> Result<(&'a str, &'a str, &'a str)> {
     let marker = format!("<!-- {name} -->\n");
     let begin = page
         .find(&marker)

@@ -25,6 +25,8 @@ pub enum Kind {
     Down(u8, String),
     /// Its node sees a `global` name for the first time, gets a lock, or starts its application.
     Name,
+    /// The package or library on its node has ended its wait for the peers.
+    Booted,
     /// The singleton starts or ends on its node.
     Singleton(bool),
     /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start
@@ -89,6 +91,7 @@ fn event(on: u8, line: &str) -> Option<Event> {
     let kind = match words.next()? {
         "start" => Kind::Start,
         "waits" => Kind::Waits,
+        "booted" => Kind::Booted,
         "name" => Kind::Name,
         "singleton" => Kind::Singleton(words.next()?.parse().ok()?),
         "up" => Kind::Up(host(words.next()?)?),

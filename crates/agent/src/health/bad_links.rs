@@ -23,11 +23,23 @@ const WINDOW: usize = 6;
 /// Four readings in a row without its cause end an alarm.
 const CALM: usize = 4;
 
+/// Drained pods that vanish one after the other wait for the last one. Their drop has this time.
+const DROP: Duration = Duration::from_secs(30);
+
 const SATURATED_CURE: &str = "find the sender with trunkline doctor --senders, then send less or give the path more bandwidth";
 const STALLED_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or the path drops packets";
 const SILENT_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or has a longer net_ticktime";
+
+/// Why a link is about to end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The peer or the local node stops or leaves.
+    Planned,
+    /// The peer has left the list, and its host is silent.
+    Vanished,
+}
 
 /// The links that were saturated or stalled in a recent reading.
 #[derive(Default)]
@@ -35,18 +47,27 @@ pub(super) struct BadLinks(BTreeMap<String, Trouble>);
 
 impl BadLinks {
     /// Takes the next reading. A link that has ended, or whose end is planned, has no alarm.
-    pub(super) fn observe(&mut self, links: &Links, is_planned: impl Fn(&str) -> bool) {
+    pub(super) fn observe(&mut self, links: &Links, ending: impl Fn(&str) -> Option<Ending>) {
         let mut before = std::mem::take(&mut self.0);
         for (peer, link) in links {
             let known = before.remove(peer).filter(|_| !is_new(link));
             let trouble = known.or_else(|| is_bad(link.state).then(Trouble::new));
-            if let Some(mut trouble) = trouble.filter(|_| !is_planned(peer)) {
+            if let Some(mut trouble) = trouble.filter(|_| ending(peer) != Some(Ending::Planned)) {
+                let awaits_drop = trouble.code.is_none()
+                    && trouble.since.elapsed() < DROP
+                    && ending(peer) == Some(Ending::Vanished);
                 trouble.observe(link);
+                trouble.code.take_if(|_| awaits_drop);
                 if trouble.in_last(CALM, is_bad) > 0 {
                     self.0.insert(peer.clone(), trouble);
                 }
             }
         }
+    }
+
+    /// The link to this peer has ended.
+    pub(super) fn forget(&mut self, peer: &str) {
+        self.0.remove(peer);
     }
 
     /// The causes for each of the two codes.
@@ -163,7 +184,9 @@ mod tests {
                 ..LinkHealth::default()
             };
             let links = (sign != '-').then(|| ("b@h".to_owned(), link));
-            bad.observe(&Links::from_iter(links), |_| sign == 'p');
+            bad.observe(&Links::from_iter(links), |_| {
+                (sign == 'p').then_some(Ending::Planned)
+            });
             match bad.alarms().map(|(_, causes)| causes.len()) {
                 [0, 0] => '.',
                 [1, 0] => 'x',
@@ -218,7 +241,7 @@ mod tests {
         };
         let mut bad = BadLinks::default();
         for _ in 0..SATURATED {
-            bad.observe(&[("b@h".to_owned(), link.clone())].into(), |_| false);
+            bad.observe(&[("b@h".to_owned(), link.clone())].into(), |_| None);
             tokio::time::advance(INTERVAL).await;
         }
         let [_, (_, causes)] = bad.alarms();
@@ -227,6 +250,25 @@ mod tests {
             "the link to b@h is saturated, so its senders are suspended; 1.5 MiB queued; 120 KiB/s out"
         );
         assert_eq!(causes[0].lasted_ms, 15_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn vanished_peer_has_an_alarm_only_after_thirty_seconds_and_until_its_link_ends() {
+        let link = LinkHealth {
+            state: LinkState::Stalled,
+            sent_bytes_per_s: Some(0),
+            ..LinkHealth::default()
+        };
+        let links = Links::from([("b@h".to_owned(), link)]);
+        let mut bad = BadLinks::default();
+        for seconds in (0..=35).step_by(5) {
+            bad.observe(&links, |_| Some(Ending::Vanished));
+            assert_eq!(bad.alarms()[0].1.is_empty(), seconds < 30, "{seconds}");
+            tokio::time::advance(INTERVAL).await;
+        }
+
+        bad.forget("b@h");
+        assert_eq!(bad.alarms()[0].1, []);
     }
 
     #[test]

@@ -33,6 +33,7 @@ use trunkline_proto::NodeName;
 
 use self::alarms::Alarms;
 pub(crate) use self::alarms::{ADDRESS_GONE, CODES, DUPLICATE_NAME, NODE_SILENT};
+pub(crate) use self::readings::farthest_peer;
 use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;
 use crate::state::LocalNode;

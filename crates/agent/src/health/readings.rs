@@ -14,7 +14,7 @@ use trunkline_reconcile::Event;
 
 use super::LiveHealth;
 use super::UNTIL_ANSWERED;
-use super::bad_links::BadLinks;
+use super::bad_links::{BadLinks, Ending};
 use crate::status::millis;
 
 /// The time between two readings.
@@ -87,9 +87,19 @@ impl LatestLinks {
     }
 
     /// Drops the figures of links that end, because the peer may have a new link before the next
-    /// reading.
-    async fn forget_ended(&self, mut events: UnboundedReceiver<ClusterEvent>) {
+    /// reading. `on_end` gets each such peer.
+    async fn forget_ended(
+        &self,
+        mut events: UnboundedReceiver<ClusterEvent>,
+        on_end: impl Fn(&str),
+    ) {
         while let Some(event) = events.recv().await {
+            // A peer that was removed is forgotten with its link, and is not reported as lost.
+            if let ClusterEvent::Engine(Event::Lost { peer, .. } | Event::Forgotten { peer }) =
+                &event
+            {
+                on_end(peer.as_str());
+            }
             match (event, &mut *self.lock()) {
                 (ClusterEvent::Engine(Event::Lost { peer, .. }), Some((links, read))) => {
                     let link = links.remove(peer.as_str());
@@ -109,13 +119,34 @@ impl LatestLinks {
 
 /// Reads until it is dropped, with at most one request under way.
 pub(super) async fn watch(health: Arc<LiveHealth>, sampler: Sampler) {
-    let ends = health.latest_links.forget_ended(health.cluster.events());
-    tokio::join!(ends, read(&health, &sampler));
+    let bad = Mutex::default();
+    let on_end = |peer: &str| set_alarms(&health, &bad, |bad| bad.forget(peer));
+    let ends = health
+        .latest_links
+        .forget_ended(health.cluster.events(), on_end);
+    tokio::join!(ends, read(&health, &sampler, &bad));
 }
 
-async fn read(health: &LiveHealth, sampler: &Sampler) {
+/// Reads the links now, and returns the one with the longest round trip.
+pub(crate) async fn farthest_peer(sampler: &Sampler) -> Option<(String, Duration)> {
+    let reading = sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
+        Reading::read(route).await
+    });
+    let links = reading.await?.ok()?.links(None);
+    let (peer, link) = links.into_iter().max_by_key(|(_, link)| link.rtt_us)?;
+    Some((peer, Duration::from_micros(link.rtt_us?)))
+}
+
+fn set_alarms(health: &LiveHealth, bad: &Mutex<BadLinks>, change: impl FnOnce(&mut BadLinks)) {
+    let mut bad = bad.lock().unwrap_or_else(PoisonError::into_inner);
+    change(&mut bad);
+    for (code, causes) in bad.alarms() {
+        health.alarms.set(code, causes);
+    }
+}
+
+async fn read(health: &LiveHealth, sampler: &Sampler, bad: &Mutex<BadLinks>) {
     let mut earlier = None;
-    let mut bad = BadLinks::default();
     loop {
         let reading = sampler.with_route(&[], UNTIL_ANSWERED, async |route| {
             Reading::read(route).await
@@ -144,13 +175,12 @@ async fn read(health: &LiveHealth, sampler: &Sampler) {
             }
         };
 
-        bad.observe(&links, |peer| {
-            peer.parse()
-                .is_ok_and(|peer| health.cluster.is_planned(&peer))
-        });
-        for (code, causes) in bad.alarms() {
-            health.alarms.set(code, causes);
-        }
+        let ending = |peer: &str| match peer.parse().ok()? {
+            peer if health.cluster.is_planned(&peer) => Some(Ending::Planned),
+            peer if health.cluster.has_vanished(&peer) => Some(Ending::Vanished),
+            _ => None,
+        };
+        set_alarms(health, bad, |bad| bad.observe(&links, ending));
 
         health.latest_links.set(links);
         sleep(pause).await;
@@ -196,7 +226,10 @@ mod tests {
         let lost = ClusterEvent::Engine(Event::Lost { peer, why });
         sender.send(lost).unwrap();
         drop(sender);
-        latest.forget_ended(events).await;
+        let ended = Mutex::new(String::new());
+        let on_end = |peer: &str| ended.lock().unwrap().push_str(peer);
+        latest.forget_ended(events, on_end).await;
+        assert_eq!(*ended.lock().unwrap(), "b@h");
         assert_eq!(Vec::from_iter(latest.current().into_keys()), ["c@h"]);
     }
 }

@@ -66,6 +66,11 @@ enum Message {
     OtherAgent,
     FirstRoundEnded,
     Status(Box<AgentStatus>),
+    /// The longest round trip to a peer, during the boot.
+    RoundTrip {
+        node: String,
+        ms: u32,
+    },
     Connected {
         node: String,
     },
@@ -107,12 +112,14 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         let mut events = agent.events();
         {
             let mut first_round = pin!(agent.first_round().fuse());
+            let mut round_trips = pin!(report_round_trips(&agent).fuse());
             loop {
                 tokio::select! {
                     biased;
                     _ = terminate.recv() => break,
                     Some(event) = events.recv() => report(event, args, cx),
                     () = &mut first_round => stderr::write_answer(Message::FirstRoundEnded.line()),
+                    () = &mut round_trips => {}
                     request = requests.recv() => match request {
                         Some(()) => stderr::write_answer(Message::Status(agent.status().into()).line()),
                         None => break,
@@ -128,6 +135,22 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         agent.shutdown().await;
         output::done()
     })
+}
+
+/// The package names a slow line when its wait runs out. It can't ask then, because an older agent
+/// would end at an unknown request.
+async fn report_round_trips(agent: &Agent) {
+    let mut links = 0;
+    for _ in 0..BOOT_SECONDS {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let before = std::mem::replace(&mut links, agent.status().links.len());
+        if links != before
+            && let Some((node, round_trip)) = agent.farthest_peer().await
+        {
+            let ms = round_trip.as_millis().try_into().unwrap_or(u32::MAX);
+            stderr::write(Message::RoundTrip { node, ms }.line());
+        }
+    }
 }
 
 /// The environment is the node's own, so it has the cookie, the flags and the path of `vm.args`.
@@ -320,6 +343,9 @@ const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
 
 /// The package sets this variable when a child in the supervision tree has given the topologies.
 const CHILD: &str = "TRUNKLINE_CHILD";
+
+/// A node has its links after this time, even over the slowest line.
+const BOOT_SECONDS: u32 = 20;
 
 /// [`Agent::shutdown`] takes at most two seconds.
 const STOP_LIMIT: Duration = Duration::from_millis(2500);

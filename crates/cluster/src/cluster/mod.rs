@@ -8,6 +8,7 @@ mod event;
 mod first_round;
 mod handle;
 mod images;
+mod new_app;
 mod plan_questions;
 pub(crate) mod planned;
 mod shared;

@@ -8,6 +8,7 @@ use trunkline_reconcile::Event;
 use super::event::ClusterEvent;
 use super::handle::Cluster;
 use super::planned::End;
+use crate::member::Member;
 use crate::member::dropped::Dropped;
 use crate::member::exit::Exit;
 
@@ -43,6 +44,14 @@ impl Cluster {
     #[doc(hidden)]
     pub fn drop_of(&self, event: &ClusterEvent) -> Option<Dropped> {
         self.shared.drop_of(event)
+    }
+
+    /// Whether this linked peer has left the list, and is about to be dropped for its silence.
+    #[doc(hidden)]
+    pub fn has_vanished(&self, peer: &NodeName) -> bool {
+        let member = self.member.upgrade();
+        let board = member.as_deref().and_then(Member::board);
+        board.is_some_and(|it| it.has_vanished(peer))
     }
 
     /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it

@@ -1,7 +1,7 @@
 //! The engine, the plans and the subscribers of a running cluster, behind their locks.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant as Clock;
@@ -26,6 +26,8 @@ pub(crate) struct Shared {
     /// Wakes the driver when the handle changed something.
     pub(crate) woken: Notify,
     pub(crate) stop: CancellationToken,
+    /// On Fly, the DNS name of our own app.
+    pub(crate) own_query: OnceLock<String>,
     detached: Mutex<Option<Reason>>,
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
@@ -44,6 +46,7 @@ impl Shared {
             begun: Clock::now(),
             woken: Notify::new(),
             stop,
+            own_query: OnceLock::new(),
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),

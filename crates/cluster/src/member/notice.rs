@@ -3,6 +3,7 @@
 //! ```erlang
 //! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}]}
 //! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}], Detail}
+//! {trunkline_plan, Node, Word, [{NameAsBinary, MillisecondsLeft}], Detail | undefined, [{NameAsBinary, Creation}]}
 //! ```
 //!
 //! It travels over the link itself, so it arrives before the link's end. A node without an agent
@@ -14,7 +15,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use trunkline_etf::{Atom, Term};
 use trunkline_node::Node;
-use trunkline_proto::NodeName;
+use trunkline_proto::{Creation, NodeName};
 use trunkline_reconcile::Membership;
 
 use super::exit::Exit;
@@ -45,6 +46,9 @@ pub struct Notice {
     pub away: Vec<(NodeName, Duration)>,
     /// More about a stop or an exit. Older agents send none, and ignore it.
     pub detail: Option<Detail>,
+    /// The incarnations that have told it of their stop, and may still have links. Older agents
+    /// send none, and ignore them.
+    pub stopping: Vec<(NodeName, Creation)>,
 }
 
 /// What a [`Notice`] adds to its word.
@@ -142,6 +146,7 @@ impl Notice {
             word,
             away: Vec::new(),
             detail: None,
+            stopping: Vec::new(),
         }
     }
 
@@ -153,17 +158,27 @@ impl Notice {
     }
 
     pub(crate) fn to_term(&self) -> Term {
-        let away = self.away.iter().map(|(node, left)| {
-            let name = Term::binary(node.as_str().as_bytes().to_vec());
-            Term::tuple([name, millis(*left)])
-        });
-        let items = [
+        let away = self
+            .away
+            .iter()
+            .map(|(node, left)| pair(node, millis(*left)));
+        let mut items = vec![
             Term::atom(TAG),
             node_atom(&self.from),
             Term::atom(self.word.as_str()),
             Term::list(away),
         ];
-        Term::tuple(items.into_iter().chain(self.detail.map(Detail::to_term)))
+
+        let detail = self.detail.map(Detail::to_term);
+        if self.stopping.is_empty() {
+            items.extend(detail);
+        } else {
+            let stopping = self.stopping.iter();
+            let stopping = stopping.map(|(node, it)| pair(node, i64::from(it.0).into()));
+            items.push(detail.unwrap_or_else(|| Term::atom("undefined")));
+            items.push(Term::list(stopping));
+        }
+        Term::tuple(items)
     }
 
     /// Reads a notice. Returns `None` for any other message, and for a word of a later version.
@@ -175,13 +190,10 @@ impl Notice {
             return None;
         }
 
-        let away = away.as_list()?.iter().take(MAX_AWAY).filter_map(|item| {
-            let [node, left] = item.as_tuple()? else {
-                return None;
-            };
-            let node = std::str::from_utf8(node.as_binary()?).ok()?.parse().ok()?;
-            Some((node, Duration::from_millis(left.as_u64()?)))
-        });
+        let away = pairs(away.as_list()?).map(|(node, left)| (node, Duration::from_millis(left)));
+        let stopping = pairs(more.get(1).and_then(Term::as_list).unwrap_or_default());
+        let stopping =
+            stopping.filter_map(|(node, it)| Some((node, Creation(it.try_into().ok()?))));
 
         Some(Self {
             from: from.as_atom()?.as_str().parse().ok()?,
@@ -190,8 +202,23 @@ impl Notice {
                 .find(|known| word.is_atom(known.as_str()))?,
             away: away.collect(),
             detail: more.first().and_then(Detail::parse),
+            stopping: stopping.collect(),
         })
     }
+}
+
+fn pair(node: &NodeName, number: Term) -> Term {
+    Term::tuple([Term::binary(node.as_str().as_bytes().to_vec()), number])
+}
+
+fn pairs(items: &[Term]) -> impl Iterator<Item = (NodeName, u64)> {
+    items.iter().take(MAX_AWAY).filter_map(|item| {
+        let [node, number] = item.as_tuple()? else {
+            return None;
+        };
+        let node = std::str::from_utf8(node.as_binary()?).ok()?.parse().ok()?;
+        Some((node, number.as_u64()?))
+    })
 }
 
 /// Sends the notice from a Rust node to those of `peers` that it is visibly connected to.
@@ -229,6 +256,16 @@ mod tests {
             ]
             .map(|it| notice.clone().with(it));
             for notice in detailed.into_iter().chain([notice]) {
+                let longer = Notice {
+                    stopping: vec![("c@h".parse().unwrap(), Creation(u32::MAX))],
+                    ..notice.clone()
+                };
+                let term = longer.to_term();
+                assert_eq!(Notice::parse(&term), Some(longer));
+
+                // An older agent reads five fields at most.
+                let known = Term::tuple(term.as_tuple().unwrap()[..5].to_vec());
+                assert_eq!(Notice::parse(&known).as_ref(), Some(&notice));
                 assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
             }
         }

@@ -8,6 +8,7 @@ mod exports;
 mod greetings;
 mod limits;
 mod logs;
+mod new_app;
 mod node;
 mod overload;
 mod own_port_mapper;

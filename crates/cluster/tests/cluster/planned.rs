@@ -13,6 +13,8 @@ use trunkline_reconcile::healing::joiner::Verdict;
 use crate::logs::Logs;
 use crate::pretend::{Stage, name, until};
 
+mod passed_on;
+
 const ALL: [&str; 3] = ["me@h", "a@h", "b@h"];
 const CLOSED: Reason = Reason::Closed {
     step: Step::Connect,

@@ -143,6 +143,8 @@ impl Source for Script {
 struct State {
     /// The words of the notices that were sent, once for each receiver.
     told: Vec<Word>,
+    /// The stops that those notices passed on.
+    passed_on: Vec<(NodeName, Creation)>,
     /// How often a peer was asked whether it stops.
     stop_questions: usize,
     /// A dial to this node never ends.
@@ -180,6 +182,10 @@ impl Pretender {
 
     pub(crate) fn take_told(&self) -> Vec<Word> {
         std::mem::take(&mut self.state.lock().unwrap().told)
+    }
+
+    pub(crate) fn take_passed_on(&self) -> Vec<(NodeName, Creation)> {
+        std::mem::take(&mut self.state.lock().unwrap().passed_on)
     }
 
     pub(crate) fn take_stop_questions(&self) -> usize {
@@ -240,6 +246,7 @@ impl Member for Lent {
     fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
         let words = peers.iter().map(|_| notice.word);
         self.state.lock().unwrap().told.extend(words);
+        self.state.lock().unwrap().passed_on.extend(notice.stopping);
         async {}.boxed()
     }
 

@@ -1,6 +1,8 @@
 //! Runs the faults of the reliability laboratory and writes what they cost into
 //! `docs/measurements.md`. `cargo xtask reliability` calls it.
 
+mod day;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZeroUsize;
@@ -40,14 +42,19 @@ usage: cargo xtask reliability [jobs=N] [table=NAME] [libraries=FOLDER] [--try [
 const JOBS: usize = 14;
 
 fn main() -> ExitCode {
-    let Some(wanted) = Wanted::parse(std::env::args().skip(1)) else {
-        eprintln!("{USAGE}\nfaults:");
+    let mut args = std::env::args().skip(1).peekable();
+    let result = match args.next_if_eq("day") {
+        Some(_) => day::Wanted::parse(args).map(|wanted| wanted.run()),
+        None => Wanted::parse(args).map(|wanted| wanted.run()),
+    };
+    let Some(result) = result else {
+        eprintln!("{}\n{USAGE}\nfaults:", day::USAGE);
         for fault in all_faults() {
             eprintln!("  {:30} {}", fault.name, fault.what);
         }
         return ExitCode::from(2);
     };
-    match wanted.run() {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("reliability: {error:#}");

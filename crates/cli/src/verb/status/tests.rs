@@ -291,7 +291,7 @@ fn draining_peers_are_no_problem_unless_a_person_is_needed() {
         "last_losses": {"c@h": {"ago_ms": 9000, "planned": true}},
     });
     assert_snapshot!(with_health(&peers, health), @r"
-    app@10.0.0.5: 1 of 3 peers connected · a planned stop
+    app@10.0.0.5: 1 of 2 peers connected, 1 more away as planned · a planned stop
     not connected:
       d@h  cookie_mismatch: why
     draining:

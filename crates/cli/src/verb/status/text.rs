@@ -144,7 +144,16 @@ fn peers_connected(
     syntax: SyntaxFlag,
 ) -> String {
     let connected = || peers.values().copied().filter(|peer| is_connected(peer));
-    let count = format!("{} of {} peers connected", connected().count(), peers.len());
+    let is_away = |peer: &&&PeerStatus| !has_link(peer) && is_draining(peer, health);
+    let away = peers.values().filter(is_away).count();
+    let mut count = format!(
+        "{} of {} peers connected",
+        connected().count(),
+        peers.len() - away
+    );
+    if away > 0 {
+        count.push_str(&format!(", {away} more away as planned"));
+    }
 
     if let Some(alarm) = health.alarms.iter().find(|it| it.code == "duplicate_name") {
         let name = syntax.node(alarm.peer.as_deref().unwrap_or_default());
@@ -197,6 +206,10 @@ fn is_connected(peer: &PeerStatus) -> bool {
     peer.state == "connected"
 }
 
+fn has_link(peer: &PeerStatus) -> bool {
+    is_connected(peer) || peer.state == "unlisted_but_connected"
+}
+
 /// A peer that is back with a fault that a person has to fix is a problem, however it went.
 fn is_draining(peer: &PeerStatus, health: &Health) -> bool {
     let needs_person = peer.reason.as_ref().is_some_and(|why| why.lasting);
@@ -205,7 +218,7 @@ fn is_draining(peer: &PeerStatus, health: &Health) -> bool {
 
 /// The line of a draining peer.
 fn on_its_way(peer: &PeerStatus, health: &Health) -> String {
-    if is_connected(peer) || peer.state == "unlisted_but_connected" {
+    if has_link(peer) {
         return format!("connected {}", link::text(peer, health));
     }
     let why = peer

@@ -22,6 +22,7 @@ use crate::cluster::bursts::Bursts;
 use crate::cluster::change::{self, Change};
 use crate::cluster::event::ClusterEvent;
 use crate::cluster::images::OtherImages;
+use crate::cluster::new_app::NewApp;
 use crate::cluster::planned::{LinkLines, Telling};
 use crate::cluster::shared::Shared;
 use crate::cluster::sharing::Agents;
@@ -46,6 +47,7 @@ pub(crate) struct Driver {
     /// A source found no EPMD before the member was up. It is asked again when the member is.
     missed_epmd: bool,
     images: OtherImages,
+    new_app: NewApp,
     bursts: Bursts,
     telling: Telling,
     link_lines: LinkLines,
@@ -99,6 +101,7 @@ impl Driver {
             presence: Presence::Away,
             missed_epmd: false,
             images: OtherImages::default(),
+            new_app: NewApp::default(),
             bursts: Bursts::default(),
             link_lines: LinkLines::default(),
         }
@@ -148,6 +151,11 @@ impl Driver {
             self.missed_epmd = true;
             return;
         }
+        let own_query = self.shared.own_query.get();
+        if let Some(event) = own_query.and_then(|query| self.new_app.observe(&report, query)) {
+            self.shared.say(&event);
+        }
+
         let Report { source, answer } = report;
         // A registry that lacks our own entry is failing, but the peers that it shows are still
         // worth a dial.
@@ -193,7 +201,9 @@ impl Driver {
             self.sources.start(topology);
         }
 
-        self.shared.set_meters(self.sources.meters());
+        let meters = self.sources.meters();
+        self.new_app.retain(|source| meters.contains_key(source));
+        self.shared.set_meters(meters);
         self.share_listing();
     }
 
@@ -369,6 +379,9 @@ impl Driver {
     fn done(&mut self, done: Done) {
         match done {
             Done::Connect(peer, attempt) => {
+                if let Some(creation) = attempt.creation {
+                    self.shared.plans().passed_on.greeted(&peer, creation);
+                }
                 self.tell(|engine, now| engine.connect_result(now, &peer, attempt));
             }
             Done::Check(topology, peer, verdict) => {

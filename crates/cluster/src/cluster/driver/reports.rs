@@ -30,6 +30,10 @@ const RESTART: Duration = Duration::from_secs(20);
 impl Driver {
     /// Reports an event of the engine, now or when no plan explains it any more.
     pub(super) fn engine_event(&mut self, event: Event) {
+        let Some(event) = self.new_app.admit(event) else {
+            return;
+        };
+
         let shared = &self.shared;
         let mut plans = shared.plans();
         plans.follow(&event);
@@ -102,6 +106,8 @@ impl Driver {
 
     /// A node that disconnects itself while it stops may not have told its peers.
     pub(super) fn link_down(&mut self, peer: &NodeName, why: &str) {
+        let creation = self.shared.engine().creation(peer);
+        self.shared.plans().passed_on.link_down(peer, creation, why);
         self.shared.plans().link_down(peer, why);
         if why == "disconnect" && !self.telling.is_relaying() {
             let notice = self.shared.plans().word_after_disconnect(peer);
@@ -127,6 +133,11 @@ impl Driver {
         self.shared.plans().hear(notice, &links);
         if is_own {
             return;
+        }
+
+        let known = |peer: &NodeName| self.shared.engine().creation(peer);
+        if self.shared.plans().hear_creations(notice, known) {
+            self.telling.inform_newcomers();
         }
         self.telling.hear(notice, links.len());
         if let Some(Detail::Exit(exit)) = notice.detail {

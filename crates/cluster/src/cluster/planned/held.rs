@@ -18,7 +18,7 @@ const REVIEW: Duration = Duration::from_secs(1);
 
 /// An agent that has just attached doesn't know which nodes stopped before. Its peers tell it. For
 /// at most this long a failed dial waits for them.
-const ARRIVAL: Duration = Duration::from_secs(20);
+pub(super) const ARRIVAL: Duration = Duration::from_secs(20);
 
 /// How long first dials count as peers that may tell us. A dial to a dead host takes much longer.
 const FIRST_DIALS: Duration = Duration::from_secs(5);
@@ -115,7 +115,9 @@ impl Held {
         match event {
             Event::CannotConnect { reason, .. } if !is_absence(reason) => false,
             Event::CannotConnect { peer, .. } => {
-                plans.has(peer) || may_wait && self.is_arriving() && self.awaits_reply(status)
+                plans.has(peer)
+                    || plans.passed_on.explains_dial(peer)
+                    || may_wait && self.is_arriving() && self.awaits_reply(status)
             }
             Event::Unhealthy { peer, .. } => plans.excuses(peer),
             Event::UnlistedButConnected { peer } => plans.excuses(peer),

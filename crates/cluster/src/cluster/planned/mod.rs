@@ -4,6 +4,7 @@
 //! | file | what it does |
 //! |---|---|
 //! | `plans` | what the notices said, and how long that holds |
+//! | `passed_on` | the stops that a newcomer learns from other peers |
 //! | `ends` | how the links of the last seconds ended |
 //! | `lines` | the log's lines about links, which wait for a late notice |
 //! | `held` | the warnings that wait while a plan explains them |
@@ -12,6 +13,7 @@
 mod ends;
 mod held;
 mod lines;
+mod passed_on;
 mod plans;
 mod telling;
 #[cfg(test)]

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use trunkline_node::DownReason;
-use trunkline_proto::{NodeName, Reason};
+use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::{Dial, Event, Membership, Status};
 
 use super::End;
 use super::ends::Ends;
+use super::passed_on::PassedOn;
 use crate::member::exit::Exit;
 use crate::member::notice::{AWAY_LIMIT, Detail, MAX_AWAY, Notice, Word};
 
@@ -46,6 +47,7 @@ pub(crate) struct Plans {
     /// Peers that disconnected themselves during a stop, and the end of their [`LINGER`].
     lingering: BTreeMap<NodeName, Instant>,
     ends: Ends,
+    pub(crate) passed_on: PassedOn,
     /// The listed peers that were connected in this run of our node, and have not failed since.
     met: BTreeSet<NodeName>,
     /// How the local node ended.
@@ -60,6 +62,8 @@ struct Plan {
     /// When the plan expires. `None` while our dials show that the peer has left.
     until: Option<Instant>,
     progress: Progress,
+    /// The incarnation that has said so itself, if it is known.
+    creation: Option<Creation>,
 }
 
 /// What a stopping node has said of its applications.
@@ -109,6 +113,7 @@ impl Plans {
             back: BTreeMap::new(),
             lingering: BTreeMap::new(),
             ends: Ends::default(),
+            passed_on: PassedOn::default(),
             met: BTreeSet::new(),
             exit: None,
         }
@@ -147,7 +152,10 @@ impl Plans {
     pub(crate) fn end_of_link(&self, peer: &NodeName) -> Option<End> {
         let own = (*peer == self.me && self.membership == Membership::Left).then_some(End::Left);
         let planned = || self.peers.get(peer)?.end();
-        own.or_else(|| self.ends.get(peer)).or_else(planned)
+        let passed_on = self.passed_on.explains_end(peer).then_some(End::Stopping);
+        own.or_else(|| self.ends.get(peer))
+            .or_else(planned)
+            .or(passed_on)
     }
 
     /// Why the link to this peer has just ended, if that is planned.
@@ -197,19 +205,26 @@ impl Plans {
             let is_stopped = plan.word == Word::Stopping && plan.place == Place::Away;
             is_stopped.then(|| (peer.clone(), left))
         });
+        // A node that is away for us may still have its link to that peer.
+        let stopping = self.peers.iter().filter_map(|(peer, plan)| {
+            let stops = plan.word == Word::Stopping && plan.place != Place::Forgotten;
+            (stops && plan.holds()).then_some((peer.clone(), plan.creation?))
+        });
         let word = match self.is_stopping() {
             true => Word::Stopping,
             false => self.membership.into(),
         };
         let notice = Notice {
             away: stopped.take(MAX_AWAY).collect(),
+            stopping: stopping.take(MAX_AWAY).collect(),
             // The watcher says nothing before `init:stop/0`, which a signalled node may never
             // reach.
             detail: (self.is_signalled && word == Word::Stopping).then_some(Detail::UnderWay),
             ..Notice::new(&self.me, word)
         };
+        let names_others = !notice.away.is_empty() || !notice.stopping.is_empty();
         // `Joined` is news when our node is just back.
-        (self.excuses(&self.me) || !notice.away.is_empty()).then_some(notice)
+        (self.excuses(&self.me) || names_others).then_some(notice)
     }
 
     /// What the peers should know of the end of our node. They have been told of an orderly stop.
@@ -290,6 +305,7 @@ impl Plans {
             word,
             away,
             detail,
+            ..
         } = notice;
 
         let known = self.peers.get(from).map(|plan| (plan.word, plan.place));
@@ -330,6 +346,26 @@ impl Plans {
                 let until = Instant::now() + AWAY_LIMIT.min(*left);
                 self.insert(peer, Word::Stopping, Place::Away, Some(until));
             }
+        }
+    }
+
+    /// Takes the incarnations of a notice that was just heard. `known` gives those that have greeted
+    /// us. Returns whether there is a new stop to pass on.
+    pub(crate) fn hear_creations(
+        &mut self,
+        notice: &Notice,
+        known: impl Fn(&NodeName) -> Option<Creation>,
+    ) -> bool {
+        for (peer, creation) in &notice.stopping {
+            self.passed_on.hear(peer, *creation, known(peer));
+        }
+        match (
+            notice.word,
+            self.peers.get_mut(&notice.from),
+            known(&notice.from),
+        ) {
+            (Word::Stopping, Some(plan), Some(it)) => plan.creation.replace(it).is_none(),
+            _ => false,
         }
     }
 
@@ -468,6 +504,7 @@ impl Plans {
                 place,
                 until,
                 progress: Progress::Unknown,
+                creation: None,
             };
             self.peers.insert(peer.clone(), plan);
         }

@@ -10,6 +10,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::Dial;
 
 use super::Plans;
+use super::held::ARRIVAL;
 use crate::member::Member;
 use crate::member::notice::{Notice, Word};
 
@@ -39,6 +40,8 @@ pub(crate) struct Telling {
     /// Peers that wait for our hello, and for our news.
     to_hail: BTreeSet<NodeName>,
     to_inform: BTreeSet<NodeName>,
+    /// The peers that have hailed us lately, and when.
+    newcomers: BTreeMap<NodeName, Instant>,
     repeat_at: Option<Instant>,
     /// The task that sends notices. There is at most one, so that no requests pile up on a frozen
     /// node.
@@ -56,6 +59,7 @@ impl Telling {
             member,
             to_hail: BTreeSet::new(),
             to_inform: BTreeSet::new(),
+            newcomers: BTreeMap::new(),
             repeat_at: None,
             sending: JoinSet::new(),
             relaying: JoinSet::new(),
@@ -72,6 +76,16 @@ impl Telling {
     /// Sends the peer our news, if there is any.
     pub(crate) fn inform(&mut self, peer: &NodeName) {
         self.to_inform.insert(peer.clone());
+    }
+
+    /// Sends our news to the peers that may still lack some links.
+    pub(crate) fn inform_newcomers(&mut self) {
+        let newcomers = self
+            .newcomers
+            .iter()
+            .filter(|(_, at)| at.elapsed() < ARRIVAL);
+        self.to_inform
+            .extend(newcomers.map(|(peer, _)| peer.clone()));
     }
 
     /// Whether a notice is on its way through a peer. It reaches that peer's whole mesh.
@@ -103,7 +117,11 @@ impl Telling {
         }
         self.asked.retain(|_, asking| !asking.is_finished());
         match word {
-            Word::Hello => self.inform(from),
+            Word::Hello => {
+                self.newcomers.retain(|_, at| at.elapsed() < ARRIVAL);
+                self.newcomers.insert(from.clone(), Instant::now());
+                self.inform(from);
+            }
             Word::Unwatched if self.asked.len() < MAX_ASKED => {
                 let asking = ask(Arc::clone(&self.member), from.clone(), links);
                 self.asked.insert(from.clone(), self.asking.spawn(asking));

@@ -123,6 +123,7 @@ impl Node {
         config.engine.connect_timeout = self.shared.probing.timeout;
         let cluster = Cluster::start(self.name().clone(), member, events, config);
         cluster.allow_guest();
+        cluster.set_env(&Env::from_process());
         cluster
     }
 

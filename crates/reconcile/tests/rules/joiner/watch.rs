@@ -499,3 +499,20 @@ fn member_of_a_database_stays_although_a_later_answer_lacks_it() {
     agent.steps(60, hosts(&[1, 2], DEAD));
     assert_eq!(agent.dropped(), None);
 }
+
+#[test]
+fn only_a_departed_member_that_no_node_reaches_and_no_database_needs_has_vanished() {
+    for case @ (departed, knock, database, vanished) in [
+        (&[6][..], DEAD, &[][..], &[6][..]),
+        (&[], DEAD, &[], &[]),
+        (&[6], Knock::Host, &[], &[]),
+        (&[6], Knock::Witness, &[], &[]),
+        (&[6], DEAD, &[5, 6], &[]),
+    ] {
+        let mut agent = Agent::watching(&[1, 2, 6]);
+        agent.departed(departed);
+        agent.run(2000);
+        agent.steps(4, with_database(hosts(&[6], knock), Some(database)));
+        assert_eq!(agent.joiner.vanished(), nodes(vanished), "{case:?}");
+    }
+}

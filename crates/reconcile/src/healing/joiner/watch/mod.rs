@@ -93,6 +93,13 @@ impl Watch {
         self.due.filter(|_| self.step.is_none())
     }
 
+    /// The missed members that neither our node nor a witness reaches, and that share no database.
+    pub(super) fn unreached(&self) -> impl Iterator<Item = &NodeName> {
+        let missed = self.episode.iter().flat_map(|it| &it.missed);
+        let unreached = missed.filter(|(_, it)| it.since.is_some() && it.is_needed == Some(false));
+        unreached.map(|(node, _)| node)
+    }
+
     /// The jobs that it has asked for since the last call.
     pub(super) fn take_jobs(&mut self) -> Vec<Job> {
         core::mem::take(&mut self.jobs)

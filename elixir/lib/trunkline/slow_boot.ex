@@ -1,0 +1,31 @@
+defmodule Trunkline.SlowBoot do
+  @moduledoc false
+  # Why the wait at the boot has run out, and what to do.
+
+  # In milliseconds: the round trip from which a line is slow.
+  @slow 50
+
+  # A boot takes up to this many round trips to its farthest peer. A longer delay has another cause.
+  @round_trips 32
+
+  @doc "Takes the agent's answers to `:round` and `:round_trip`. Returns what has not ended, and the advice."
+  @spec explain(term(), term(), non_neg_integer(), Path.t()) :: {String.t(), String.t()}
+  def explain(round, {:ok, %{node: node, ms: ms}}, limit, binary) when ms >= @slow do
+    {what, advice} = delay(round, binary)
+    line = "the line to #{node} is slow, with a round trip of #{ms} ms"
+
+    if ms * @round_trips > limit,
+      do: {what, "#{line}: set await: #{max(2 * limit, 10_000)}"},
+      else: {what, "#{line}, but that alone takes less time; #{advice}"}
+  end
+
+  def explain(round, _round_trip, _limit, binary), do: delay(round, binary)
+
+  defp delay({:ok, :syncing}, binary) do
+    {"global has not exchanged names with the peers",
+     "if a member's host has just died, calls to :global may block for about a minute, or until dead_after has " <>
+       "passed if the nodes have it (config :trunkline, dead_after: 10_000); otherwise run #{binary} doctor"}
+  end
+
+  defp delay(_round, binary), do: {"the first round of connects has not ended", "run #{binary} status for the cause"}
+end

@@ -1,0 +1,21 @@
+defmodule Trunkline.SlowBootTest do
+  use ExUnit.Case, async: true
+
+  defp advice(round_trip, limit) do
+    {_what, advice} = Trunkline.SlowBoot.explain({:ok, :syncing}, {:ok, round_trip}, limit, "trunkline")
+    advice
+  end
+
+  test "a line that explains the delay is named in place of a dead host" do
+    assert advice(%{node: "b@h", ms: 180}, 5_000) ==
+             "the line to b@h is slow, with a round trip of 180 ms: set await: 10000"
+  end
+
+  test "a line that doesn't explain it is named beside a dead host" do
+    assert advice(%{node: "b@h", ms: 251}, 10_000) =~ ~r/round trip of 251 ms.*has just died/
+  end
+
+  test "a fast or unknown line is not named" do
+    for round_trip <- [nil, %{node: "b@h", ms: 2}], do: assert(advice(round_trip, 10) =~ ~r/^if a member's host/)
+  end
+end

@@ -1,0 +1,102 @@
+//! `cargo xtask reliability day`.
+
+use std::ops::RangeInclusive;
+use std::path::{self, PathBuf};
+use std::{fs, thread};
+
+use anyhow::{Context, Result};
+use trunkline_interop::reliability::Player;
+use trunkline_interop::reliability::day::{Day, Network, Tally, row, write_row};
+use trunkline_interop::workspace;
+
+pub(crate) const USAGE: &str = "\
+usage: cargo xtask reliability day [seeds=A-B] [events=N] [network=NAME] [player=NAME] [libraries=FOLDER] [--try]
+  Plays ordinary events, and counts the surprises. The days of all seeds run side by side.
+  seeds=…   one seed or a range; 1-5 without it
+  events=…  how many events each seed has; 100 without it
+  network=… only lan or regions
+  player=…  only agents, libcluster or dns_cluster; the last two need libraries=FOLDER
+  --try     prints the counts and writes nothing";
+
+/// What the command line asks for.
+pub(crate) struct Wanted {
+    seeds: RangeInclusive<u64>,
+    events: usize,
+    networks: Vec<Network>,
+    players: Vec<Player>,
+    libraries: Option<PathBuf>,
+    only_print: bool,
+}
+
+impl Wanted {
+    pub(crate) fn parse(args: impl Iterator<Item = String>) -> Option<Self> {
+        let mut wanted = Self {
+            seeds: 1..=5,
+            events: 100,
+            networks: Network::ALL.into(),
+            players: vec![Player::Agents, Player::Libcluster, Player::DnsCluster],
+            libraries: None,
+            only_print: false,
+        };
+        for arg in args {
+            match arg.split_once('=') {
+                Some(("seeds", value)) => {
+                    let (first, last) = value.split_once('-').unwrap_or((value, value));
+                    wanted.seeds = first.parse().ok()?..=last.parse().ok()?;
+                }
+                Some(("events", value)) => wanted.events = value.parse().ok()?,
+                Some(("network", name)) => wanted.networks.retain(|it| it.name() == name),
+                Some(("player", name)) => wanted.players.retain(|it| it.name() == name),
+                Some(("libraries", folder)) => {
+                    wanted.libraries = Some(path::absolute(folder).ok()?)
+                }
+                _ if arg == "--try" => wanted.only_print = true,
+                _ => return None,
+            }
+        }
+
+        wanted
+            .players
+            .retain(|it| !it.is_library() || wanted.libraries.is_some());
+        let is_empty =
+            wanted.seeds.is_empty() || wanted.networks.is_empty() || wanted.players.is_empty();
+        (!is_empty).then_some(wanted)
+    }
+
+    pub(crate) fn run(&self) -> Result<()> {
+        // Builds the command now: a build beside running days would spoil their times.
+        workspace::trunkline();
+        let seeds = format!("{}-{}", self.seeds.start(), self.seeds.end());
+        let page = workspace::root().join("docs/measurements.md");
+
+        for &network in &self.networks {
+            for &player in &self.players {
+                let row = row(network, player, &seeds, &self.days(network, player)?);
+                println!("{row}");
+                if !self.only_print {
+                    fs::write(&page, write_row(&fs::read_to_string(&page)?, &row)?)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn days(&self, network: Network, player: Player) -> Result<Vec<Tally>> {
+        thread::scope(|scope| {
+            let days = Vec::from_iter(self.seeds.clone().map(|seed| {
+                let day = Day {
+                    player,
+                    libraries: self.libraries.clone(),
+                    ..Day::new(seed, self.events, network)
+                };
+                scope.spawn(move || {
+                    let tally = day.run().with_context(|| day.to_string());
+                    tally.inspect_err(|error| eprintln!("{error:#}"))
+                })
+            }));
+            days.into_iter()
+                .map(|day| day.join().expect("a day does not panic"))
+                .collect()
+        })
+    }
+}

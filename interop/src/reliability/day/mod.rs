@@ -1,0 +1,241 @@
+//! A day: one cluster with the real package or library lives through a seeded sequence of ordinary
+//! events, and each [`Surprise`] is counted.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `script` | makes the steps from the seed |
+//! | `cluster` | carries them out |
+//! | `surprises` | judges the records, and lists the warnings that an event justifies |
+//! | `table` | writes the counts into `docs/measurements.md` |
+
+mod cluster;
+mod script;
+mod surprises;
+mod table;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fmt, fs, thread};
+
+use anyhow::{Result, ensure};
+
+use self::cluster::Cluster;
+use self::script::Step;
+pub use self::surprises::Surprise;
+use self::surprises::Timeline;
+pub use self::table::{row, write_row};
+use super::Player;
+use super::machine::VISITOR;
+use super::mesh::now;
+use crate::workspace;
+
+/// The cluster must have settled this long after a step.
+const SETTLES: Duration = Duration::from_secs(20);
+
+/// The same where times aren't judged.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Where the hosts are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Network {
+    /// All are near each other.
+    Lan,
+    /// Three regions with round trips of 70, 180 and 250 ms. The name server is near all of them.
+    Regions,
+}
+
+impl Network {
+    /// Both networks.
+    pub const ALL: [Self; 2] = [Self::Lan, Self::Regions];
+
+    /// Its name on the command line and on the page.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Lan => "lan",
+            Self::Regions => "regions",
+        }
+    }
+}
+
+/// One run.
+#[derive(Clone, Debug)]
+pub struct Day {
+    /// The same seed gives the same events.
+    pub seed: u64,
+    /// How many events.
+    pub events: usize,
+    /// Where the hosts are.
+    pub network: Network,
+    /// What connects the nodes.
+    pub player: Player,
+    /// The folder with the checkouts of the libraries.
+    pub libraries: Option<PathBuf>,
+    /// Without it a boot and a step take as long as they need. The time without a singleton is not
+    /// judged, and of the warnings only those of lost links: the others may be about a busy machine.
+    pub judges_times: bool,
+}
+
+/// What a day has found.
+#[derive(Clone, Debug, Default)]
+pub struct Tally {
+    /// The events that were played.
+    pub events: usize,
+    /// The package's warnings, the justified ones included.
+    pub warnings: usize,
+    /// Each kind counts once in a step.
+    pub surprises: Vec<Surprise>,
+}
+
+impl Day {
+    /// A day of the package.
+    pub const fn new(seed: u64, events: usize, network: Network) -> Self {
+        Self {
+            seed,
+            events,
+            network,
+            player: Player::Agents,
+            libraries: None,
+            judges_times: true,
+        }
+    }
+
+    /// Runs it, and prints each step. One with a surprise leaves its timeline and logs in
+    /// `target/reliability`.
+    ///
+    /// # Errors
+    /// When the laboratory fails, or has too few addresses.
+    pub fn run(&self) -> Result<Tally> {
+        let steps = script::steps(self.seed, self.events);
+        let mut cues = steps.iter().flat_map(|step| &step.cues);
+        ensure!(
+            cues.all(|cue| cue.host < VISITOR),
+            "{} events need too many addresses: take fewer events and more seeds",
+            self.events
+        );
+
+        let mut cluster = Cluster::start(self)?;
+        settle(&cluster, PATIENCE)?;
+        cluster.take_warnings();
+
+        let mut tally = Tally::default();
+        for (number, step) in (1..).zip(&steps) {
+            let found = self.play(&mut cluster, number, step, &mut tally)?;
+            if found.contains(&Surprise::Unsettled) {
+                recover(&mut cluster)?;
+            }
+            tally.events += step.events.len();
+            tally.surprises.extend(found);
+            cluster.mesh.remove_dead_hosts();
+        }
+        Ok(tally)
+    }
+
+    fn play(
+        &self,
+        cluster: &mut Cluster,
+        number: usize,
+        step: &Step,
+        tally: &mut Tally,
+    ) -> Result<BTreeSet<Surprise>> {
+        let begun = now();
+        let actions = cluster.play(step)?;
+        let settled = if self.judges_times {
+            thread::sleep(SETTLES);
+            cluster.check(number)
+        } else {
+            settle(cluster, PATIENCE)
+        };
+
+        let warnings = cluster.take_warnings();
+        tally.warnings += warnings.len();
+        let timeline = Timeline {
+            step,
+            network: self.network,
+            actions: &actions,
+            events: &cluster.mesh.events(),
+            window: begun..now(),
+            breaks: &cluster.mesh.breaks,
+            warnings: &warnings,
+        };
+        let mut found = timeline.surprises();
+        found.extend(
+            settled
+                .err()
+                .map(|why| (Surprise::Unsettled, format!("{why:#}"))),
+        );
+        found.retain(|(kind, facts)| match kind {
+            Surprise::NoSingleton => self.judges_times,
+            Surprise::Warning => self.judges_times || facts.contains("connection lost"),
+            _ => true,
+        });
+
+        let mut lines = vec![format!("{self}, step {number}: {:?}", step.events)];
+        if !found.is_empty() {
+            let folder = workspace::target().join(format!("reliability/{self}-step-{number}"));
+            lines.extend(
+                found
+                    .iter()
+                    .map(|(kind, facts)| format!("  {kind:?}: {facts}")),
+            );
+            cluster.mesh.keep_logs(&folder)?;
+            write_timeline(&folder, &lines, &timeline)?;
+            lines.push(format!("  see {}", folder.display()));
+        }
+        println!("{}", lines.join("\n"));
+        Ok(found.into_iter().map(|(kind, _)| kind).collect())
+    }
+}
+
+impl fmt::Display for Day {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "day-{}-{}-seed-{}",
+            self.network.name(),
+            self.player.name(),
+            self.seed
+        )
+    }
+}
+
+/// Each step begins with a healthy cluster.
+fn recover(cluster: &mut Cluster) -> Result<()> {
+    if settle(cluster, SETTLES / 2).is_err() {
+        cluster.start_over()?;
+        settle(cluster, PATIENCE)?;
+    }
+    cluster.take_warnings();
+    Ok(())
+}
+
+fn settle(cluster: &Cluster, limit: Duration) -> Result<()> {
+    let deadline = Instant::now() + limit;
+    loop {
+        // A warning waits a second for a late notice, and so does the restart of an agent.
+        thread::sleep(Duration::from_secs(3));
+        let checked = cluster.check(0);
+        if checked.is_ok() || Instant::now() > deadline {
+            return checked;
+        }
+    }
+}
+
+fn write_timeline(folder: &Path, head: &[String], timeline: &Timeline<'_>) -> Result<()> {
+    let actions = timeline.actions.iter();
+    let actions = actions.map(|(at, cue)| (*at, format!("{} <- {:?}", cue.host, cue.action)));
+    let events = timeline
+        .events
+        .iter()
+        .filter(|it| timeline.window.contains(&it.at));
+    let events = events.map(|it| (it.at, format!("{} {:?}", it.on, it.kind)));
+    let mut all = Vec::from_iter(actions.chain(events));
+    all.sort_by_key(|(at, _)| *at);
+
+    let lines = all.into_iter().map(|(at, what)| {
+        let time = chrono::DateTime::from_timestamp_millis(at.cast_signed()).unwrap_or_default();
+        format!("{} {what}", time.time())
+    });
+    let lines = Vec::from_iter(head.iter().cloned().chain(lines));
+    Ok(fs::write(folder.join("timeline"), lines.join("\n") + "\n")?)
+}

@@ -1,0 +1,288 @@
+//! Finds the surprises in the records of one step. Times are milliseconds since 1970.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use chrono::DateTime;
+
+use super::Network;
+use super::script::{Action, Cue, LATE, Step};
+use crate::reliability::{Break, Event, Kind, name, wrongful};
+
+/// A kind of surprise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Surprise {
+    /// A singleton started while another one ran.
+    SecondSingleton,
+    /// A link between healthy nodes ended.
+    Nodedown,
+    /// No singleton ran for too long after a host had gone.
+    NoSingleton,
+    /// A boot ended without a peer that ran and could be reached.
+    BootWithoutPeer,
+    /// A warning or an alarm that the step doesn't justify.
+    Warning,
+    /// Afterwards the cluster wasn't whole, a dead host was linked, the `global` tables differed,
+    /// or `doctor` failed.
+    Unsettled,
+}
+
+/// What happened in one step.
+pub(super) struct Timeline<'a> {
+    pub(super) step: &'a Step,
+    pub(super) network: Network,
+    pub(super) window: Range<u64>,
+    pub(super) actions: &'a [(u64, Cue)],
+    /// Those of the whole day.
+    pub(super) events: &'a [Event],
+    pub(super) breaks: &'a [Break],
+    pub(super) warnings: &'a [(u8, String)],
+}
+
+impl Timeline<'_> {
+    /// Each surprise, with its facts.
+    pub(super) fn surprises(&self) -> Vec<(Surprise, String)> {
+        let mut found = self.of_singletons();
+        found.extend(self.of_boots());
+
+        let lost = wrongful(self.events, self.breaks).into_iter();
+        let lost = lost.filter(|event| self.window.contains(&event.at));
+        found.extend(lost.map(|event| (Surprise::Nodedown, format!("{event:?}"))));
+
+        for (host, line) in self.warnings {
+            let time = line
+                .split(' ')
+                .next()
+                .and_then(|it| DateTime::parse_from_rfc3339(it).ok());
+            let logged = time.map_or(0, |it| it.timestamp_millis().cast_unsigned());
+            let mut earlier = self.actions.iter().filter(|(at, _)| *at <= logged);
+            if !earlier.any(|(_, cue)| justifies(cue, *host, line)) {
+                found.push((Surprise::Warning, format!("host {host}: {line}")));
+            }
+        }
+        found
+    }
+
+    fn of_singletons(&self) -> Vec<(Surprise, String)> {
+        let mut found = Vec::new();
+        let (mut running, mut holders) = (BTreeSet::new(), BTreeSet::new());
+        let mut last_end = 0;
+        for &Event { at, on, ref kind } in self.events {
+            match kind {
+                Kind::Responds(true) => running.extend([on]),
+                Kind::Responds(false) => running.retain(|it| *it != on),
+                _ => {}
+            }
+
+            match kind {
+                Kind::Singleton(true) if running.contains(&on) => {
+                    if self.window.contains(&at) && holders.is_empty() {
+                        found.extend(self.of_gap(last_end..at));
+                    } else if self.window.contains(&at) {
+                        let facts = format!("at {at} on host {on}, beside {holders:?}");
+                        found.push((Surprise::SecondSingleton, facts));
+                    }
+                    holders.insert(on);
+                }
+                Kind::Singleton(false) | Kind::Responds(false) if holders.remove(&on) => {
+                    last_end = at
+                }
+                _ => {}
+            }
+        }
+
+        if holders.is_empty() {
+            found.extend(self.of_gap(last_end..self.window.end));
+        }
+        found
+    }
+
+    /// Judges a time without a singleton, from the last loss of a host before its end.
+    fn of_gap(&self, gap: Range<u64>) -> Option<(Surprise, String)> {
+        let earlier = self.actions.iter().rev().filter(|(at, _)| *at < gap.end);
+        let mut losses = earlier.filter_map(|(at, cue)| match (cue.action, self.network) {
+            (Action::Vanish, _) => Some((*at, 13_000)),
+            (Action::Delete, Network::Lan) => Some((*at, 5000)),
+            (Action::Delete, Network::Regions) => Some((*at, 7000)),
+            _ => None,
+        });
+        let (lost, mut limit) = losses.next()?;
+
+        let began = gap.start.max(lost);
+        let late = self
+            .actions
+            .iter()
+            .filter(|it| Some(it.1) == self.step.late);
+        let late = late.map(|(at, _)| at - LATE..*at);
+        let delays = self.blips().map(|(_, time)| time).chain(late);
+        let delays = delays.filter(|it| it.start < gap.end && began < it.end);
+        limit += delays.map(|it| it.end - it.start).sum::<u64>();
+
+        let lasted = gap.end - began;
+        (lasted > limit).then(|| {
+            (
+                Surprise::NoSingleton,
+                format!("for {lasted} ms, of {limit}"),
+            )
+        })
+    }
+
+    /// A peer counts if its own boot had ended when this one began.
+    fn of_boots(&self) -> Vec<(Surprise, String)> {
+        let mut found = Vec::new();
+        let mut booted = BTreeSet::new();
+        let mut links = BTreeSet::new();
+        let mut boots = BTreeMap::new();
+        for &Event { at, on, ref kind } in self.events {
+            match kind {
+                Kind::Start => links.retain(|(host, _)| *host != on),
+                Kind::Up(peer) => links.extend([(on, *peer)]),
+                Kind::Down(peer, _) => links.retain(|it| *it != (on, *peer)),
+                Kind::Waits => boots.extend([(on, (at, booted.clone()))]),
+                Kind::Responds(false) => {
+                    booted.remove(&on);
+                    for (_, peers) in boots.values_mut() {
+                        peers.remove(&on);
+                    }
+                }
+                Kind::Booted => {
+                    booted.insert(on);
+                    let (began, mut peers) = boots.remove(&on).unwrap_or_default();
+                    for (host, blip) in self.blips() {
+                        peers.retain(|it| *it != host || blip.end < began || at < blip.start);
+                    }
+                    peers.retain(|peer| !links.contains(&(on, *peer)));
+                    if self.window.contains(&at) && !peers.is_empty() {
+                        let facts = format!("host {on} lacks {peers:?} after {} ms", at - began);
+                        found.push((Surprise::BootWithoutPeer, facts));
+                    }
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    fn blips(&self) -> impl Iterator<Item = (u8, Range<u64>)> {
+        self.actions
+            .iter()
+            .filter_map(|(at, cue)| match cue.action {
+                Action::Blip(millis) => Some((cue.host, *at..at + millis)),
+                _ => None,
+            })
+    }
+}
+
+/// Whether this action justifies a later warning on host `on`. A warning that is missing here is a
+/// surprise: fix the product, and don't add it.
+fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
+    let names_host = line.split(' ').any(|word| word == name(cue.host));
+    let is_loss = names_host && line.contains("connection lost");
+    let blames_dead_host = line.contains("a member's host has just died");
+    match cue.action {
+        Action::Kill => is_loss,
+        Action::Vanish => is_loss || blames_dead_host,
+        Action::Delete => {
+            is_loss || blames_dead_host || names_host && line.contains("cannot connect")
+        }
+        Action::KillAgent => on == cue.host && line.contains("the agent has ended"),
+        Action::Servfail => on == cue.host && line.contains("SERVFAIL"),
+        Action::Blip(_) => line.contains("the application starts anyway"),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The hosts 1 and 2 have booted, and 1 has the singleton. The step begins at 1000 with these
+    /// actions on host 1.
+    fn judge(actions: &[Action], more: &[(u64, u8, Kind)], warning: &str) -> Vec<Surprise> {
+        let boot = |on| [(0, on, Kind::Responds(true)), (0, on, Kind::Booted)];
+        let events = [
+            &boot(1),
+            &boot(2),
+            &[(0, 1, Kind::Singleton(true))][..],
+            more,
+        ]
+        .concat();
+        let events = events
+            .into_iter()
+            .map(|(at, on, kind)| Event { at, on, kind });
+        let cue = |&action| Cue {
+            after: None,
+            millis: 0,
+            host: 1,
+            action,
+        };
+        let step = Step {
+            cues: actions.iter().map(cue).collect(),
+            ..Step::default()
+        };
+        let timeline = Timeline {
+            step: &step,
+            network: Network::Lan,
+            window: 1000..30_000,
+            actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
+            events: &Vec::from_iter(events),
+            breaks: &[],
+            warnings: &Vec::from_iter(
+                warning
+                    .lines()
+                    .map(|line| (2, format!("1970-01-01T00:00:02Z {line}"))),
+            ),
+        };
+        timeline.surprises().into_iter().map(|it| it.0).collect()
+    }
+
+    #[test]
+    fn time_without_a_singleton_has_the_limit_of_its_event() {
+        for (actions, limit) in [
+            (&[Action::Delete][..], 5000),
+            (&[Action::Delete, Action::Blip(2000)], 7000),
+            (&[Action::Vanish], 13_000),
+        ] {
+            let gap = |ms: u64| {
+                [
+                    (1000, 1, Kind::Responds(false)),
+                    (1000 + ms, 2, Kind::Singleton(true)),
+                ]
+            };
+            assert_eq!(judge(actions, &gap(limit), ""), []);
+            assert_eq!(judge(actions, &gap(limit + 1), ""), [Surprise::NoSingleton]);
+            assert_eq!(judge(actions, &gap(0)[..1], ""), [Surprise::NoSingleton]);
+        }
+    }
+
+    #[test]
+    fn second_singleton_and_lost_link_are_surprises() {
+        let events = [
+            (2000, 2, Kind::Down(1, String::new())),
+            (2001, 2, Kind::Singleton(true)),
+        ];
+        assert_eq!(
+            judge(&[], &events, ""),
+            [Surprise::SecondSingleton, Surprise::Nodedown]
+        );
+    }
+
+    #[test]
+    fn boot_needs_each_peer_that_can_be_reached() {
+        let boot = [
+            (1500, 3, Kind::Waits),
+            (1600, 3, Kind::Up(2)),
+            (1700, 3, Kind::Booted),
+        ];
+        assert_eq!(judge(&[], &boot, ""), [Surprise::BootWithoutPeer]);
+        assert_eq!(judge(&[Action::Blip(1000)], &boot, ""), []);
+    }
+
+    #[test]
+    fn warning_is_justified_only_by_its_own_host_and_action() {
+        let lost = |host| format!("connection lost: connection_closed · {}", name(host));
+        assert_eq!(judge(&[Action::Kill], &[], &lost(1)), []);
+        assert_eq!(judge(&[Action::Kill], &[], &lost(11)), [Surprise::Warning]);
+        assert_eq!(judge(&[Action::Stop], &[], &lost(1)), [Surprise::Warning]);
+    }
+}

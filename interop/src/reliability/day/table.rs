@@ -1,0 +1,55 @@
+//! The table of surprises in `docs/measurements.md`: a row for each network and player.
+
+use anyhow::Result;
+
+use super::{Network, Surprise, Tally};
+use crate::reliability::page::{head, parts};
+use crate::reliability::{Player, Table};
+
+const COLUMNS: [(Surprise, &str); 6] = [
+    (Surprise::SecondSingleton, "second singleton"),
+    (Surprise::Nodedown, "`nodedown`"),
+    (Surprise::NoSingleton, "no singleton"),
+    (Surprise::BootWithoutPeer, "boot without a peer"),
+    (Surprise::Warning, "warning"),
+    (Surprise::Unsettled, "not settled"),
+];
+
+/// The row for the days of these seeds.
+pub fn row(network: Network, player: Player, seeds: &str, days: &[Tally]) -> String {
+    let events: usize = days.iter().map(|day| day.events).sum();
+    let surprises = || days.iter().flat_map(|day| &day.surprises);
+    let counts = COLUMNS.map(|(kind, _)| match kind {
+        Surprise::Warning if player.is_library() => "not checked".to_owned(),
+        _ => surprises().filter(|it| **it == kind).count().to_string(),
+    });
+    let (network, player) = (network.name(), Table::Application.title(player));
+    format!(
+        "| {network} | {player} | {seeds} | {events} | {} |",
+        counts.join(" | ")
+    )
+}
+
+/// The page with this row, in place of the one with the same network and player.
+///
+/// # Errors
+/// When the page has lost the table's markers.
+pub fn write_row(page: &str, row: &str) -> Result<String> {
+    let (before, table, after) = parts(page, "day")?;
+    let mut rows = Vec::from_iter(table.lines().skip(2));
+    match rows
+        .iter_mut()
+        .find(|old| old.split('|').take(3).eq(row.split('|').take(3)))
+    {
+        Some(old) => *old = row,
+        None => rows.push(row),
+    }
+
+    let mut titles = vec!["network", "with", "seeds", "events"];
+    titles.extend(COLUMNS.map(|(_, title)| title));
+    Ok(format!(
+        "{before}{}{}\n{after}",
+        head(&titles),
+        rows.join("\n")
+    ))
+}

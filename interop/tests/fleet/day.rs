@@ -1,0 +1,64 @@
+//! Days of ordinary events, with the package as a child.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use trunkline_interop::reliability::day::{Day, Network};
+use trunkline_interop::reliability::{Mesh, Trial};
+use trunkline_interop::terms::Random;
+use trunkline_interop::wait;
+
+use crate::trials::known;
+
+#[test]
+fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
+    let day = Day {
+        judges_times: false,
+        ..Day::new(1, 10, Network::Lan)
+    };
+    let tally = day.run()?;
+    assert_eq!((tally.events, tally.surprises), (10, vec![]));
+    assert!(tally.warnings > 0, "a killed node is worth a warning");
+    Ok(())
+}
+
+#[test]
+fn boot_that_outlasts_its_wait_names_the_slow_line() -> Result<()> {
+    let mut setup = Trial::new(&known("app-far-host-deleted")).setup;
+    (setup.nodes, setup.far) = (1, vec![(1, 250)]);
+    setup.flags = &["-trunkline", "await", "25000"];
+    let mut mesh = Mesh::start(setup)?;
+
+    // The exchange of names takes longer than any boot needs for its link.
+    mesh.eval(1, "sys:suspend(global_name_server)")?;
+    mesh.start_unready(2)?;
+    let warning = wait::until("the warning", Duration::from_secs(120), || {
+        let log = mesh.log_of(2);
+        log.lines()
+            .find(|it| it.contains("starts anyway"))
+            .map(str::to_owned)
+    });
+    assert!(
+        warning.contains("the line to app@10.20.0.1 is slow"),
+        "{warning}"
+    );
+    Ok(())
+}
+
+#[test]
+#[ignore = "the long tier: 40 minutes"]
+fn hundred_events_in_a_lan_bring_no_surprise() -> Result<()> {
+    hundred_events(Network::Lan)
+}
+
+#[test]
+#[ignore = "the long tier: 50 minutes"]
+fn hundred_events_across_regions_bring_no_surprise() -> Result<()> {
+    hundred_events(Network::Regions)
+}
+
+fn hundred_events(network: Network) -> Result<()> {
+    let seed = Random::from_environment().number();
+    assert_eq!(Day::new(seed, 100, network).run()?.surprises, []);
+    Ok(())
+}
