@@ -26,19 +26,32 @@ const CALM: usize = 4;
 /// Drained pods that vanish one after the other wait for the last one. Their drop has this time.
 const DROP: Duration = Duration::from_secs(30);
 
+/// The kernel of a frozen node acknowledges data sooner than this.
+const SILENT_HOST_MS: u64 = 5000;
+
 const SATURATED_CURE: &str = "find the sender with trunkline doctor --senders, then send less or give the path more bandwidth";
 const STALLED_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or the path drops packets";
 const SILENT_CURE: &str =
     "run trunkline doctor, and check whether the peer is frozen or has a longer net_ticktime";
 
-/// Why a link is about to end.
+/// Why a link may be about to end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
     /// The peer or the local node stops or leaves.
     Planned,
     /// The peer has left the list, and its host is silent.
     Vanished,
+    /// The peer may have left the list before our node booted. If its host is silent, other agents
+    /// drop it.
+    NeverListed,
+}
+
+impl Ending {
+    fn is_drop(self, link: &LinkHealth) -> bool {
+        self == Self::Vanished
+            || self == Self::NeverListed && link.last_ack_ms > Some(SILENT_HOST_MS)
+    }
 }
 
 /// The links that were saturated or stalled in a recent reading.
@@ -55,7 +68,7 @@ impl BadLinks {
             if let Some(mut trouble) = trouble.filter(|_| ending(peer) != Some(Ending::Planned)) {
                 let awaits_drop = trouble.code.is_none()
                     && trouble.since.elapsed() < DROP
-                    && ending(peer) == Some(Ending::Vanished);
+                    && ending(peer).is_some_and(|it| it.is_drop(link));
                 trouble.observe(link);
                 trouble.code.take_if(|_| awaits_drop);
                 if trouble.in_last(CALM, is_bad) > 0 {
@@ -269,6 +282,23 @@ mod tests {
 
         bad.forget("b@h");
         assert_eq!(bad.alarms()[0].1, []);
+    }
+
+    #[test]
+    fn alarm_for_a_peer_that_was_never_listed_waits_only_if_its_host_is_silent() {
+        for (last_ack_ms, alarms) in [(Some(12_000), 0), (Some(200), 1), (None, 1)] {
+            let link = LinkHealth {
+                state: LinkState::Stalled,
+                sent_bytes_per_s: Some(0),
+                last_ack_ms,
+                ..LinkHealth::default()
+            };
+            let (mut bad, links) = (BadLinks::default(), [("b@h".to_owned(), link)].into());
+            for _ in 0..STALLED {
+                bad.observe(&links, |_| Some(Ending::NeverListed));
+            }
+            assert_eq!(bad.alarms()[0].1.len(), alarms, "{last_ack_ms:?}");
+        }
     }
 
     #[test]

@@ -178,6 +178,7 @@ async fn read(health: &LiveHealth, sampler: &Sampler, bad: &Mutex<BadLinks>) {
         let ending = |peer: &str| match peer.parse().ok()? {
             peer if health.cluster.is_planned(&peer) => Some(Ending::Planned),
             peer if health.cluster.has_vanished(&peer) => Some(Ending::Vanished),
+            peer if health.cluster.was_never_listed(&peer) => Some(Ending::NeverListed),
             _ => None,
         };
         set_alarms(health, bad, |bad| bad.observe(&links, ending));

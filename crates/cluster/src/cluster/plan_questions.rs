@@ -54,6 +54,18 @@ impl Cluster {
         board.is_some_and(|it| it.has_vanished(peer))
     }
 
+    /// Whether this peer has our basename, and the sources have not listed it since the agent began.
+    /// It may be a pod that was draining then, which only the older agents watch.
+    #[doc(hidden)]
+    pub fn was_never_listed(&self, peer: &NodeName) -> bool {
+        let engine = self.shared.engine();
+        let listing = engine.listing(self.shared.now());
+        let lists = [&listing.listed, &listing.missing, &listing.departed];
+        peer.alive() == engine.me().alive()
+            && !listing.listed.is_empty()
+            && !lists.iter().any(|it| it.contains(peer))
+    }
+
     /// The local node has ended. [`shutdown`](Self::shutdown) tells the peers how, unless it
     /// stopped in order.
     #[doc(hidden)]

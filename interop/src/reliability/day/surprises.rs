@@ -127,10 +127,11 @@ impl Timeline<'_> {
         })
     }
 
-    /// A peer counts if its own boot had ended when this one began.
+    /// A peer counts if its own boot had ended when this one began, and it stayed listed. No source
+    /// shows a pod that drains, and `global` connects it a moment later.
     fn of_boots(&self) -> Vec<(Surprise, String)> {
         let mut found = Vec::new();
-        let mut booted = BTreeSet::new();
+        let (mut booted, mut listed) = (BTreeSet::new(), BTreeSet::new());
         let mut links = BTreeSet::new();
         let mut boots = BTreeMap::new();
         for &Event { at, on, ref kind } in self.events {
@@ -138,8 +139,9 @@ impl Timeline<'_> {
                 Kind::Start => links.retain(|(host, _)| *host != on),
                 Kind::Up(peer) => links.extend([(on, *peer)]),
                 Kind::Down(peer, _) => links.retain(|it| *it != (on, *peer)),
-                Kind::Waits => boots.extend([(on, (at, booted.clone()))]),
-                Kind::Responds(false) => {
+                Kind::Waits => boots.extend([(on, (at, &booted & &listed))]),
+                Kind::Listed(true) => listed.extend([on]),
+                Kind::Listed(false) | Kind::Responds(false) => {
                     booted.remove(&on);
                     for (_, peers) in boots.values_mut() {
                         peers.remove(&on);
@@ -199,7 +201,8 @@ mod tests {
     /// The hosts 1 and 2 have booted, and 1 has the singleton. The step begins at 1000 with these
     /// actions on host 1.
     fn judge(actions: &[Action], more: &[(u64, u8, Kind)], warning: &str) -> Vec<Surprise> {
-        let boot = |on| [(0, on, Kind::Responds(true)), (0, on, Kind::Booted)];
+        let boot =
+            |on| [Kind::Listed(true), Kind::Responds(true), Kind::Booted].map(|it| (0, on, it));
         let events = [
             &boot(1),
             &boot(2),

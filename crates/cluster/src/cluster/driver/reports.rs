@@ -27,6 +27,9 @@ pub(super) enum Presence {
 /// node that stays away is worth a warning.
 const RESTART: Duration = Duration::from_secs(20);
 
+/// This many peers are asked whether a dropped node had announced its stop.
+const ASKED: usize = 3;
+
 impl Driver {
     /// Reports an event of the engine, now or when no plan explains it any more.
     pub(super) fn engine_event(&mut self, event: Event) {
@@ -71,6 +74,16 @@ impl Driver {
         let note = format!("disconnected {}: {dropped} · {me}", dropped.peer);
         if self.link_lines.note_drop(dropped.clone()) {
             self.shared.say_drop(&ClusterEvent::Note(note), dropped);
+
+            // The peer may have stopped in order while our own network was away.
+            let status = self.shared.engine_status();
+            let others = status
+                .peers
+                .iter()
+                .filter(|it| it.connected_for.is_some() && !it.missing);
+            others
+                .take(ASKED)
+                .for_each(|it| self.telling.hail(&it.node));
         }
     }
 

@@ -83,3 +83,25 @@ async fn stop_explains_a_failed_dial_for_ten_seconds() {
     assert_eq!(scene.warnings(9, &ALL).await, NONE);
     assert_eq!(scene.warnings(3, &ALL).await, ["cannot connect"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn agent_that_drops_a_peer_asks_the_others_whether_it_had_stopped() {
+    let logs = Logs::start();
+    let scene = Scene::greeted().await;
+    scene.stage.member.take_told();
+    let verdict = Verdict {
+        is_listed: false,
+        silent_for: Duration::from_secs(5),
+    };
+    scene.stage.tell(MemberEvent::Dropped(Dropped {
+        peer: name("a@h"),
+        verdict,
+    }));
+    scene.goes("a@h", "disconnect");
+    sleep(Duration::from_millis(300)).await;
+    assert!(scene.stage.member.take_told().contains(&Word::Hello));
+
+    scene.b_passes_on_stop_of_a(1);
+    let line = logs.wait_for("connection lost").await;
+    assert!(line.contains("INFO") && line.contains("planned"), "{line}");
+}
