@@ -14,7 +14,7 @@ use crate::trials::known;
 fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
     let day = Day {
         judges_times: false,
-        ..Day::new(1, 10, Network::Lan)
+        ..Day::new(37, 10, Network::Lan)
     };
     let tally = day.run()?;
     assert_eq!((tally.events, tally.surprises), (10, vec![]));
