@@ -128,6 +128,7 @@ const CLUSTER: Layers = Layers {
         "cluster/planned",
         "cluster/bursts",
         "cluster/images",
+        "cluster/new_app",
         "cluster/shared",
         "cluster/sharing",
         "cluster/sources",

@@ -63,7 +63,7 @@ fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it(
     Ok(())
 }
 
-/// About a third of such returns leave different tables.
+/// Whether the tables differ depends on the moment of the return, so each run takes another one.
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn return_of_a_far_host_ends_in_agreement_or_in_an_alarm_whose_advice_helps() -> Result<()> {
@@ -90,7 +90,9 @@ fn return_of_a_far_host_ends_in_agreement_or_in_an_alarm_whose_advice_helps() ->
         fleet.mesh.eval(1, OWNER).ok()?.find('@')
     });
     // TCP's pauses grow, so the old links outlast the first new one.
-    std::thread::sleep(Duration::from_secs(9));
+    let away = Duration::from_millis(2000 + u64::from(std::process::id()) * 997 % 16_000);
+    println!("the host stays away for another {away:?}");
+    std::thread::sleep(away);
     fleet.mesh.repair()?;
     fleet.until_whole();
     let mesh = &fleet.mesh;
