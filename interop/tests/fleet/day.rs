@@ -46,6 +46,22 @@ fn boot_that_outlasts_its_wait_names_the_slow_line() -> Result<()> {
 }
 
 #[test]
+fn deleted_host_is_dropped_without_waiting_for_the_next_poll() -> Result<()> {
+    let mut setup = Trial::new(&known("dead-host-dns")).setup;
+    setup.topology = "polling_interval = \"10m\"".to_owned();
+    let mut mesh = Mesh::start(setup)?;
+
+    // No agent can know of this before its next question.
+    mesh.list_only(|host| host != 2)?;
+    mesh.crash_host(2)?;
+    wait::until("the drop", Duration::from_secs(90), || {
+        mesh.log()
+            .find("disconnected app@10.20.0.2: it has left the list")
+    });
+    Ok(())
+}
+
+#[test]
 #[ignore = "the long tier: 40 minutes"]
 fn hundred_events_in_a_lan_bring_no_surprise() -> Result<()> {
     hundred_events(Network::Lan)

@@ -19,10 +19,15 @@ const WITHDRAW: Duration = Duration::from_secs(1);
 /// How many reports can wait. Then sources wait, too.
 const REPORTS: usize = 64;
 
+/// The strategies that ask DNS, which has no quota.
+const DNS: [&str; 3] = ["dns", "fly", "kubernetes_dns"];
+
 /// All sources and their reports.
 #[derive(Debug)]
 pub(crate) struct Sources {
     running: BTreeMap<String, Vec<SourceHandle>>,
+    /// The topologies with a strategy of [`DNS`].
+    of_dns: BTreeSet<String>,
     reports: mpsc::Receiver<Report>,
     /// Reports of other sources, kept while those of ended ones were dropped.
     kept: VecDeque<Report>,
@@ -39,6 +44,7 @@ impl Sources {
         let (report, reports) = mpsc::channel(REPORTS);
         Self {
             running: BTreeMap::new(),
+            of_dns: BTreeSet::new(),
             reports,
             kept: VecDeque::new(),
             report,
@@ -50,6 +56,9 @@ impl Sources {
 
     /// Starts the sources of a topology.
     pub(crate) fn start(&mut self, topology: Topology) {
+        if DNS.contains(&topology.strategy) {
+            self.of_dns.insert(topology.name.clone());
+        }
         let sources = topology.sources.into_iter();
         let started = sources.map(|source| {
             let report = self.report.clone();
@@ -68,6 +77,7 @@ impl Sources {
     /// Ends the sources of these topologies, and drops their waiting reports: a source with the
     /// same name may follow.
     pub(crate) async fn end(&mut self, topologies: &[String]) {
+        self.of_dns.retain(|name| !topologies.contains(name));
         let ended = topologies
             .iter()
             .filter_map(|name| self.running.remove(name));
@@ -83,6 +93,12 @@ impl Sources {
     /// Has all sources answer now, as far as their limits allow.
     pub(crate) fn poke(&self) {
         self.running.values().flatten().for_each(SourceHandle::poke);
+    }
+
+    /// The same for the sources that ask DNS.
+    pub(crate) fn poke_dns(&self) {
+        let topologies = self.of_dns.iter().filter_map(|name| self.running.get(name));
+        topologies.flatten().for_each(SourceHandle::poke);
     }
 
     /// The meters of all sources.

@@ -178,6 +178,9 @@ pub enum MemberEvent {
     /// The member has no link, although this peer answers.
     #[doc(hidden)]
     KeptOut(NodeName, Reason),
+    /// A linked peer has begun to miss its knocks.
+    #[doc(hidden)]
+    Missed,
     /// The member is about to end its link to a dead peer.
     #[doc(hidden)]
     Dropped(Dropped),

@@ -332,6 +332,8 @@ impl Driver {
             }
             MemberEvent::CookieChanged => self.tell(Engine::cookie_changed),
             MemberEvent::ListingWanted => self.sources.poke(),
+            // The drop of a deleted host would wait for the next poll.
+            MemberEvent::Missed => self.sources.poke_dns(),
             MemberEvent::Note(text) => self.shared.say(&ClusterEvent::Note(text)),
             MemberEvent::Alert(text) => self.shared.say(&ClusterEvent::Alert(text)),
             MemberEvent::AlertOver(text) => self.shared.say(&ClusterEvent::AlertOver(text)),
@@ -368,6 +370,7 @@ impl Driver {
             | MemberEvent::Membership(_)
             | MemberEvent::Note(_)
             | MemberEvent::ListingWanted
+            | MemberEvent::Missed
             | MemberEvent::KeptOut(..)
             | MemberEvent::Dropped(_)
             | MemberEvent::WasDropped
