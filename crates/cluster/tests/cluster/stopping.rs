@@ -8,6 +8,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{Instant, sleep, timeout};
 use trunkline::{Context, Error, GenServer, Node, NodeName, Reply, Restart, Term, atom, term};
+use trunkline_node::Target;
 
 use crate::logs::Logs;
 use crate::node::{LIMIT, alone, builder, client_of};
@@ -155,4 +156,29 @@ async fn run_until_fails_without_waiting_for_its_work() {
 
     let ended = timeout(LIMIT, node.run_until(pending())).await.unwrap();
     assert!(matches!(ended, Err(Error::TooManyRestarts(_))), "{ended:?}");
+}
+
+#[tokio::test]
+async fn failed_dial_is_no_warning_if_that_peer_has_announced_its_stop() {
+    let logs = Logs::start();
+    let node = alone().await;
+    let [stopped, crashed]: [NodeName; 2] =
+        ["stopped@127.0.0.1", "crashed@127.0.0.1"].map(|it| it.parse().unwrap());
+    node.global().expect_stop(&stopped);
+
+    // Nothing listens on this port, and no other test can take it.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    for peer in [stopped, crashed] {
+        let target = Target {
+            port: Some(socket.local_addr().unwrap().port()),
+            ..Target::new(peer)
+        };
+        node.core().connect(&target).await.unwrap_err();
+    }
+    let warnings = logs.with("cannot connect to");
+    assert!(
+        matches!(&warnings[..], [only] if only.contains("crashed@")),
+        "{warnings:?}"
+    );
 }

@@ -154,8 +154,9 @@ impl Global {
     /// `trunkline`, and no part of the stable API.
     #[doc(hidden)]
     pub fn expect_stop(&self, node: &NodeName) {
-        if let (Ok(server), Ok(node)) = (self.server(), Atom::new(node.as_str())) {
-            server.update(|state| state.expect_stop(node));
+        if let (Ok(server), Ok(atom)) = (self.server(), Atom::new(node.as_str())) {
+            server.node.router.expect_stop(node);
+            server.update(|state| state.expect_stop(atom));
         }
     }
 

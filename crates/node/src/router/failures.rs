@@ -1,6 +1,6 @@
 //! Remembers why dials have failed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem::discriminant;
 use std::time::{Duration, Instant};
 
@@ -14,16 +14,27 @@ const MAX_NODES: usize = 1024;
 const NAMED: usize = 10;
 const WINDOW: Duration = Duration::from_secs(60);
 
+/// For this long after a peer has announced its stop, its absence is no warning.
+const STOPPING: Duration = Duration::from_secs(60);
+
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     /// The last failure for each node, oldest first.
     last: VecDeque<(NodeName, Reason)>,
     /// When the present window began, and its new failures.
     window: Option<(Instant, usize)>,
+    /// When peers have announced their stop.
+    stops: BTreeMap<NodeName, Instant>,
 }
 
 impl Failures {
-    pub(super) fn remove(&mut self, peer: &NodeName) -> Option<Reason> {
+    /// A link to this peer is up.
+    pub(super) fn forget(&mut self, peer: &NodeName) {
+        self.remove(peer);
+        self.stops.remove(peer);
+    }
+
+    fn remove(&mut self, peer: &NodeName) -> Option<Reason> {
         let index = self.last.iter().position(|(name, _)| name == peer)?;
         self.last.remove(index).map(|(_, reason)| reason)
     }
@@ -54,10 +65,23 @@ impl Router {
         found.map(|(_, reason)| reason.clone())
     }
 
+    /// A dial can begin just before the end of a peer that stops.
+    pub(crate) fn expect_stop(&self, peer: &NodeName) {
+        let stops = &mut self.lock_peers().failures.stops;
+        stops.retain(|_, at| at.elapsed() < STOPPING);
+        if stops.len() < MAX_NODES {
+            stops.insert(peer.clone(), Instant::now());
+        }
+    }
+
     pub(super) fn note_failure(&self, peer: &NodeName, reason: &Reason) {
         let before = {
             let mut dialling = self.lock_peers();
             if dialling.peers.is_connected(peer) || !dialling.failures.insert(peer, reason) {
+                return;
+            }
+            let stop = dialling.failures.stops.get(peer);
+            if stop.is_some_and(|at| at.elapsed() < STOPPING) && !reason.is_lasting() {
                 return;
             }
             dialling.failures.count(Instant::now())

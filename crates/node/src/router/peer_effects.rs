@@ -26,7 +26,7 @@ impl Router {
             while let Some(step) = dialling.peers.step() {
                 match &step {
                     Step::Up(connection) => {
-                        dialling.failures.remove(&connection.info.peer);
+                        dialling.failures.forget(&connection.info.peer);
                         self.is_up(connection, &mut work);
                     }
                     Step::Down(connection, why) => {
