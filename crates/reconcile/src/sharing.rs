@@ -85,6 +85,8 @@ pub struct Sharing {
     barred: Instant,
     /// Nodes whose agents have no answer for us, and until when their entries are not read.
     passed_over: BTreeMap<NodeName, Instant>,
+    /// When each linked node's entry was first read.
+    first_read: BTreeMap<NodeName, Instant>,
     /// Nodes whose entries were read in this turn.
     read: BTreeSet<NodeName>,
     found: Option<Found>,
@@ -127,6 +129,7 @@ impl Sharing {
             failing: false,
             barred: Instant::ZERO,
             passed_over: BTreeMap::new(),
+            first_read: BTreeMap::new(),
             read: BTreeSet::new(),
             found: None,
         }
@@ -146,6 +149,7 @@ impl Sharing {
 
         self.passed_over
             .retain(|node, until| *until > now && linked.contains(node));
+        self.first_read.retain(|node, _| linked.contains(node));
         let others = || {
             linked
                 .iter()
@@ -176,8 +180,14 @@ impl Sharing {
     pub fn heard(&mut self, now: Instant, node: &NodeName, entry: Option<&Entry>) {
         self.found = None;
         self.read.insert(node.clone());
+        let first_read = *self.first_read.entry(node.clone()).or_insert(now);
         let Some(entry) = entry.filter(|entry| entry.is_live()) else {
-            self.pass_over(node, now.saturating_add(NO_AGENT));
+            // A new node can have links before its agent is attached, so the pause grows with time.
+            let pause = now
+                .saturating_since(first_read)
+                .clamp(self.step(), NO_AGENT);
+            self.pass_over(node, now.saturating_add(pause));
+
             // A host that lost power delays all agents that read its entry equally. Moving `due` to
             // now makes them take turns.
             self.due = self.due.map(|due| due.max(now));
@@ -275,7 +285,7 @@ impl Sharing {
 /// At most this many entries are read in one turn, and at most this many agents are waited for.
 const READS: usize = 8;
 
-/// The entry of a node without an agent is not read again for this time.
+/// The entry of a node without an agent is read again after this time at the latest.
 const NO_AGENT: Duration = Duration::from_secs(60);
 
 /// An answer counts as valid for at most this time, whatever its entry says.

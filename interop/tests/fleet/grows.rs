@@ -57,6 +57,12 @@ fn default_settings_form_a_cluster_with_few_api_requests() {
     let mut fleet = Fleet::new(Settings::default()).unwrap();
     fleet.up(5).unwrap();
     fleet.recorded("all five up", |n| ups(1..=5, n));
+    // The peers link the first node before its agent can poll for them.
+    wait::until("the first agent is attached", PATIENCE, || {
+        let log = fleet.member(1).agent_log();
+        log.into_iter().find(|line| line.contains(" attached · "))
+    });
+
     let start = SystemTime::now();
     let before = fleet.api.count();
     let window = Duration::from_secs(20);

@@ -332,6 +332,17 @@ fn nodes_without_an_agent_are_skipped() {
 }
 
 #[test]
+fn agent_that_attaches_after_its_node_is_linked_soon_asks_alone() {
+    let mut world = World::new(5);
+    world.agents[0].agent = false;
+    world.run(1_000);
+    world.agents[0].agent = true;
+    world.run(60_000);
+    let late = world.since(2 * INTERVAL);
+    assert!(late.iter().all(|(_, asker)| *asker == 0), "{late:?}");
+}
+
+#[test]
 fn host_that_cannot_reach_the_api_takes_answers_of_others() {
     let mut world = World::new(10);
     world.agents[0].reaches_api = false;
