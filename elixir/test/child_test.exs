@@ -37,6 +37,11 @@ defmodule Trunkline.ChildTest do
     end
   end
 
+  test "dead_after beside the topologies names its place, and an idle child boots with it" do
+    assert start([[topologies: @web, dead_after: 10_000]]) =~ "move it to config :trunkline"
+    assert start([[query: :ignore, dead_after: 10_000]]) == :ok
+  end
+
   test "without distribution children start no agent, and only a release that has a query warns" do
     children = [[query: "web.test", interval: 100], [topologies: @web, name: A], [topologies: Map.new(@web), name: B]]
     assert with_log(fn -> start(children) end) == {:ok, ""}

@@ -26,7 +26,8 @@ defmodule Trunkline.LibclusterTest do
 
     for app <- [:libcluster, :trunkline] do
       Application.put_env(app, :topologies, @topologies)
-      assert log() =~ "config :#{app}, topologies: · move them to config :my_app, and pass them to the child"
+      assert log() =~ "config :#{app}, topologies: · "
+      assert log() =~ "{Trunkline, topologies: Application.get_env(:trunkline, :topologies, [])}"
     end
   end
 

@@ -24,7 +24,9 @@ pub struct Systemd {
     dir: TempDir,
 }
 
-const PACKAGES: &str = "systemd,base-files,procps,dash,coreutils,sed,grep";
+/// `systemd-run --pipe` needs D-Bus, and a release needs the last three.
+const PACKAGES: &str =
+    "systemd,base-files,procps,dash,coreutils,sed,grep,dbus,mawk,libstdc++6,zlib1g";
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -150,13 +152,13 @@ impl Systemd {
         Ok(())
     }
 
-    /// Copies a file of this machine to `path` inside.
+    /// Copies a file or a folder of this machine to `path` inside.
     ///
     /// # Errors
     /// When it cannot be read or written.
     pub fn copy(&self, file: &Path, path: &str) -> Result<()> {
-        fs::copy(file, format!("/proc/{}/root{path}", self.first))?;
-        Ok(())
+        let to = format!("/proc/{}/root{path}", self.first);
+        run(Command::new("cp").arg("-rL").arg(file).arg(to)).map(drop)
     }
 
     /// Gives the system an address, on its loopback interface.

@@ -27,6 +27,11 @@ pub trait View: Send + Sync + 'static {
     fn health(&self) -> Option<Health> {
         None
     }
+    /// The key `contested_port` of the status.
+    #[doc(hidden)]
+    fn contested_port(&self) -> Option<u16> {
+        None
+    }
     /// How many nodes `/readyz` requires, including this one.
     fn min_nodes(&self) -> usize;
     /// Whether `/readyz` fails during the alarm `node_silent`.
@@ -56,6 +61,7 @@ impl FullStatus {
             status: view.status(),
             first_round_ended: view.first_round_ended(),
             health: view.health(),
+            contested_port: view.contested_port(),
         }
     }
 }
@@ -99,6 +105,10 @@ impl View for LiveView {
             last_losses,
             cookies: self.status.cookie_change(),
         })
+    }
+
+    fn contested_port(&self) -> Option<u16> {
+        self.status.contested_port.get().copied()
     }
 
     fn min_nodes(&self) -> usize {

@@ -1,18 +1,41 @@
-//! The line of `status` and `doctor` for the Fly Machines that run another image.
+//! The lines of `status` and `doctor` for the Fly Machines that are kept apart.
 
-use trunkline_reconcile::other_image::{FIX, TEXT};
+use std::collections::{BTreeMap, BTreeSet};
+
+use trunkline_agent::status::PeerStatus;
 
 use crate::console::output::list;
 
-/// `fdaa::2 runs another image and is kept apart · …`. `None` without such a peer.
-pub(crate) fn line<'a>(peers: impl IntoIterator<Item = &'a str>) -> Option<String> {
-    // No node has the listed name, so only the address is shown.
-    let hosts = peers.into_iter().filter_map(|name| name.rsplit('@').next());
-    let hosts: Vec<_> = hosts.collect();
-    let each = match hosts.len() {
-        0 => return None,
-        1 => "",
-        _ => "each of ",
-    };
-    Some(format!("{each}{} {TEXT} · {FIX}", list(hosts)))
+/// The machines' addresses, by cause and fix.
+#[derive(Default)]
+pub(crate) struct Apart(BTreeMap<(String, String), BTreeSet<String>>);
+
+impl Apart {
+    pub(crate) fn add(&mut self, peer: &str, text: &str, fix: &str) {
+        let cause = text.trim_start_matches("the machine ");
+        let hosts = self.0.entry((cause.into(), fix.into())).or_default();
+        // No node has the listed name, so only the address is shown.
+        hosts.extend(peer.rsplit('@').next().map(Into::into));
+    }
+
+    /// Moves such machines out of `peers`.
+    pub(crate) fn take_from(&mut self, peers: &mut Vec<&PeerStatus>) {
+        for peer in peers.extract_if(.., |peer| peer.runs_other_image()) {
+            if let Some(why) = &peer.reason {
+                self.add(&peer.node, &why.text, &why.cure);
+            }
+        }
+    }
+
+    /// `fdaa::2 runs another image and is kept apart`, and the fix.
+    pub(crate) fn causes(&self) -> impl Iterator<Item = (String, &str)> {
+        self.0.iter().map(|((cause, fix), hosts)| {
+            let each = if hosts.len() == 1 { "" } else { "each of " };
+            (format!("{each}{} {cause}", list(hosts)), fix.as_str())
+        })
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        self.causes().map(|(cause, fix)| format!("{cause} · {fix}"))
+    }
 }

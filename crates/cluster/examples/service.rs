@@ -12,6 +12,7 @@ use trunkline::{Context, Error, GenServer, Node, Reply, Restart, ServerRef, Topo
 
 const PUBSUB: &str = "Service.PubSub";
 const LIMIT: Duration = Duration::from_secs(5);
+const DRAIN: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Counter(u64);
@@ -29,7 +30,10 @@ impl GenServer for Counter {
 type App = State<(Node, ServerRef<Counter>)>;
 
 async fn visit(State((node, counter)): App, name: String) -> Result<Json<u64>, StatusCode> {
-    let unavailable = |_: Error| StatusCode::SERVICE_UNAVAILABLE; // as while the counter moves
+    let unavailable = |error: Error| {
+        tracing::warn!("a visit has failed: {error}");
+        StatusCode::SERVICE_UNAVAILABLE
+    };
     let count: u64 = counter.call(1, LIMIT).await.map_err(unavailable)?;
     let sent = node.broadcast(PUBSUB, "visits", (name, count));
     sent.await.map_err(unavailable)?;
@@ -71,11 +75,16 @@ async fn main() -> Result<()> {
         .route("/peers", get(peers))
         .with_state((node.clone(), counter.await?));
 
-    // At a signal the HTTP server finishes its requests, and then the node stops.
+    let (stop, stopping) = tokio::sync::oneshot::channel::<()>();
     let http = axum::serve(TcpListener::bind("[::]:8080").await?, app);
-    let http = http.with_graceful_shutdown(async move {
+    let http = http.with_graceful_shutdown(async { stopping.await.unwrap_or(()) });
+    let http = tokio::spawn(http.into_future());
+
+    // At a signal the HTTP server gets time to finish its requests, and then the node stops.
+    let drained = async move {
         tokio::select! { _ = sigterm.recv() => {}, _ = sigint.recv() => {} }
-    });
-    let http = async { http.await.expect("axum's server returns no error") };
-    Ok(node.run_until(http).await?)
+        drop(stop);
+        tokio::time::timeout(DRAIN, http).await.ok();
+    };
+    Ok(node.run_until(drained).await?)
 }

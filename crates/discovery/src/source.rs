@@ -51,6 +51,8 @@ pub trait Poll: fmt::Debug + Send + Sync {
 pub struct PollCx {
     me: Option<NodeName>,
     registers: bool,
+    /// Whether the source runs as a part of a cluster, and not for a mere look.
+    pub(crate) is_in_cluster: bool,
     text: Option<Arc<[u8]>>,
     spent: Mutex<Spent>,
 }

@@ -63,6 +63,8 @@ extern crate alloc;
 extern crate std;
 
 mod action;
+#[doc(hidden)]
+pub mod advice;
 mod alarm;
 mod alias;
 mod arrival;

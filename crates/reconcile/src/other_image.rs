@@ -11,14 +11,10 @@ use trunkline_proto::{NodeName, Reason};
 /// The code of such a peer's reason in the status.
 pub const CODE: &str = "other_image";
 
-/// What is said of such a peer.
-pub const TEXT: &str = "runs another image and is kept apart";
-
-/// How to connect to it all the same.
-pub const FIX: &str = "node_basename = \"learn\" in the topology joins all images";
-
-/// The first 16 bits of every address in Fly's private networks.
-const FLY_PREFIX: u16 = 0xfdaa;
+/// Whether the address is in one of Fly's private networks.
+pub const fn is_on_fly(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V6(ip) if matches!(ip.segments(), [0xfdaa, ..]))
+}
 
 /// The part before the `@` of the node that runs in place of `peer`, if `reason` shows another
 /// image.
@@ -26,12 +22,10 @@ const FLY_PREFIX: u16 = 0xfdaa;
 /// Nodes on Fly are called `<app>-<release>`. Both parts may contain a `-`, so only the first word
 /// is compared. `<app>` beside `<app>-<release>` is a wrong basename, which no deploy ends.
 pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
-    let (Reason::NotRegistered { alive, registered }, Some(IpAddr::V6(ip))) = (reason, peer.ip())
-    else {
+    let Reason::NotRegistered { alive, registered } = reason else {
         return None;
     };
-    let [prefix, ..] = ip.segments();
-    let app = first_word(alive).filter(|_| prefix == FLY_PREFIX)?;
+    let app = first_word(alive).filter(|_| peer.ip().is_some_and(is_on_fly))?;
     let mut names = registered.split(',').map(str::trim);
     let is_other = |name: &str| !extends(name, alive) && !extends(alive, name);
     names.find(|name| first_word(name) == Some(app) && is_other(name))

@@ -5,7 +5,7 @@ defmodule Trunkline.Application do
 
   require Logger
 
-  alias Trunkline.{Launch, Libcluster, SlowBoot}
+  alias Trunkline.{Keys, Launch, Libcluster, SlowBoot}
 
   @default_await 5_000
 
@@ -15,6 +15,7 @@ defmodule Trunkline.Application do
   # An application that depends on this one starts when this function has returned.
   @impl true
   def start(_type, _args) do
+    if Node.alive?(), do: Keys.warn_of_unknown()
     if Node.alive?() and not Launch.by_child?(), do: Libcluster.warn_of_topologies()
     Launch.log_wait_for_child()
     launch = Launch.find()

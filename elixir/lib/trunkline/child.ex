@@ -51,8 +51,14 @@ defmodule Trunkline.Child do
          true <- Keyword.keyword?(topologies) do
       {:ok, name, topologies}
     else
-      false -> {:error, @usage}
+      false -> {:error, mistake(options)}
     end
+  end
+
+  defp mistake(options) do
+    if Keyword.keyword?(options) and Keyword.has_key?(options, :dead_after),
+      do: "dead_after is no option of the child: move it to config :trunkline",
+      else: @usage
   end
 
   defp topologies(_name, topologies: %{} = topologies), do: Map.to_list(topologies)

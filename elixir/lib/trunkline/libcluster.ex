@@ -6,7 +6,7 @@ defmodule Trunkline.Libcluster do
 
   alias Trunkline.{Launch, Topologies}
 
-  @for_child "move them to config :my_app, and pass them to the child {Trunkline, topologies: ...}"
+  @for_child "write the child as {Trunkline, topologies: Application.get_env(:trunkline, :topologies, [])}"
 
   @doc "Warns if the configuration has topologies that nothing reads. With a child, call it when the child has none."
   @spec warn_of_topologies() :: :ok
@@ -16,8 +16,8 @@ defmodule Trunkline.Libcluster do
         warn("the child has none, and takes precedence", ":trunkline", @for_child)
 
       not moved?() and topologies() not in [nil, []] and not Code.ensure_loaded?(Cluster.Supervisor) ->
-        fix = if Launch.by_child?(), do: @for_child, else: "rename the key to config :trunkline, or remove it"
-        warn("libcluster is not in this application", ":libcluster", fix)
+        fix = if Launch.by_child?(), do: "and " <> @for_child, else: "or remove it"
+        warn("libcluster is not in this application", ":libcluster", "rename the key to config :trunkline, " <> fix)
 
       true ->
         :ok

@@ -1,4 +1,5 @@
-//! The default admin address leaves port 4370 to a node that needs it.
+//! The default admin address leaves port 4370 to a node that needs it, and says when it may hold
+//! the port of another.
 
 use std::fs;
 use std::time::Duration;
@@ -6,6 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::Place;
 use trunkline_interop::netns::Lab;
+use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::process::Process;
 use trunkline_interop::wait;
 
@@ -77,5 +79,37 @@ fn without_a_node_only_a_port_that_is_known_to_be_its_own_is_avoided() -> Result
     for (agent, port, _) in &started {
         until_admin_is_on(agent, *port);
     }
+    Ok(())
+}
+
+#[test]
+fn page_among_pinned_ports_is_named_in_the_log_and_for_a_missing_node() -> Result<()> {
+    const HOLDS: &str = "the page holds port 4371";
+    let lab = Lab::new()?;
+    let place = place(&lab, 1)?;
+    let pinned = |name, port| {
+        let flags = ["-kernel", "inet_dist_listen_min", port];
+        Otp::on(&place.host, Release::Otp25, name, COOKIE, &flags)
+    };
+    let doctor = || anyhow::Ok(place.say(&["doctor", "--json", "shop@127.0.0.1"])?.out);
+
+    let _own = pinned(NODE, "4370")?;
+    let mut agent = place.run("alone.log")?;
+    until_logged(agent.process(), &format!("INFO {HOLDS}"));
+    assert!(doctor()?.contains("holds port 4371, so set [admin] listen"));
+    drop(agent);
+
+    let _other = pinned("blog@127.0.0.1", "4380")?;
+    let mut agent = place.run("beside.log")?;
+    until_logged(agent.process(), &format!("WARN {HOLDS}"));
+    drop(agent);
+
+    let moved = "[admin]\nlisten = '127.0.0.1:14370'\n[engine]\ndead_after = '10s'";
+    fs::write(place.host.dir().join("trunkline.toml"), moved)?;
+    let mut agent = place.run("moved.log")?;
+    until_logged(agent.process(), "INFO attached");
+    let said = doctor()? + &agent.output();
+    assert!(!said.contains("holds port"), "{said}");
+    assert!(said.contains("INFO dead_after is 10s"), "{said}");
     Ok(())
 }

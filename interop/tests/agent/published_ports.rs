@@ -58,3 +58,23 @@ fn bridge_address_is_named_and_dead_peers_are_counted() -> Result<()> {
     until(&agent, || agent.count("INFO connected", LISTED) == 1);
     Ok(())
 }
+
+#[test]
+fn address_in_the_name_that_no_peer_reaches_comes_before_the_firewall() -> Result<()> {
+    const CAUSE: &str = "is listed at 10.20.0.2, and calls itself app@192.168.7.2";
+    const FIX: &str = "name that node after 10.20.0.2 (RELEASE_NODE), or open 192.168.7.2";
+    let lab = Lab::new()?;
+    let (here, there) = (lab.host(1)?, lab.host(2)?);
+    let own = Otp::on(&here, Release::Otp25, "app@10.20.0.1", COOKIE, &[])?;
+    let _peer = Otp::on(&there, Release::Otp25, "app@192.168.7.2", COOKIE, &[])?;
+    let place = Place::new(&here, own.name(), COOKIE);
+    place.list(&[own.name(), LISTED])?;
+
+    let agent = place.run("agent.log")?;
+    until(&agent, || agent.count(CAUSE, FIX) == 1);
+    for args in [&["status"][..], &["doctor", "--json"]] {
+        let said = place.say(args)?.out;
+        assert!(said.contains(CAUSE) && said.contains(FIX), "{said}");
+    }
+    Ok(())
+}

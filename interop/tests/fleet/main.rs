@@ -26,6 +26,7 @@ mod lab;
 mod leaves;
 mod new_cookie;
 mod one_cause;
+mod other_vpc;
 mod planned;
 mod reliability;
 mod replaced;

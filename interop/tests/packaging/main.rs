@@ -4,6 +4,7 @@
 
 mod debian_package;
 mod docker_guide;
+mod firewall_guide;
 mod hex_package;
 mod hex_registry;
 mod install_script;

@@ -79,6 +79,19 @@ fn documented_keys_are_read() {
 }
 
 #[test]
+fn dead_after_outside_of_engine_names_its_place() {
+    for section in [
+        "",
+        "[node]",
+        "[admin]",
+        "[topologies.web]\nstrategy = 'gossip'",
+    ] {
+        let said = mistakes(&[&format!("{section}\ndead_after = '10s'")]);
+        assert!(said.contains("to [engine] in trunkline.toml"), "{said}");
+    }
+}
+
+#[test]
 fn unknown_keys_name_the_nearest_known_one() {
     assert_snapshot!(mistakes(&[
         "[nodes]\nname = 'a@b'",

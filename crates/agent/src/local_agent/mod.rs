@@ -297,6 +297,14 @@ impl LocalAgent {
         status.ok().and_then(|it| it.health).unwrap_or_default()
     }
 
+    /// The key `contested_port` of its status.
+    #[doc(hidden)]
+    pub fn contested_port(&self) -> Option<u16> {
+        serde_json::from_str::<FullStatus>(&self.json)
+            .ok()?
+            .contested_port
+    }
+
     /// The cookie with which the agent reaches its node.
     ///
     /// # Errors

@@ -41,6 +41,10 @@ pub(crate) fn log_start(
         }
     }
 
+    if let Some(after) = config.dead_after {
+        tracing::info!("dead_after is {after:?}: a listed host may be silent for that long");
+    }
+
     if let Some(admin) = admin {
         log_admin(admin);
     }

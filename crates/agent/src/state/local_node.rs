@@ -22,14 +22,15 @@ pub(crate) enum LocalNode {
 }
 
 impl LocalNode {
-    /// Attaches to a BEAM node, now or when it starts.
+    /// Attaches to a BEAM node, now or when it starts. `is_here` says that it runs on this host.
     pub(crate) async fn attach(
         settings: AttachConfig,
         cookie: Arc<dyn ReadCookie>,
         mut cluster: ClusterConfig,
+        is_here: bool,
     ) -> Result<(Self, (Cluster, Paused)), AgentError> {
         let name = settings.node.clone();
-        let attached = Attached::start_with_cookie_source(settings, cookie).await;
+        let attached = Attached::start_with(settings, Some(cookie), is_here).await;
         let (attached, events) = attached.map_err(|error| {
             let cure = "correct the node's name, [node] name";
             AgentError::operation(error.to_string(), name.to_string(), cure)

@@ -8,7 +8,7 @@ mod way;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Instant;
 
 use tokio::sync::watch;
@@ -38,6 +38,8 @@ pub(crate) struct LiveStatus {
     pub(crate) epmd_port: u16,
     /// Where the node listens, when no EPMD knows it.
     pub(crate) port: Option<u16>,
+    /// The page's default port, if other nodes on this host may be pinned to it.
+    pub(crate) contested_port: OnceLock<u16>,
     /// `RELEASE_ROOT` of the node.
     pub(crate) release: RwLock<Option<String>>,
     pub(crate) strategies: RwLock<Strategies>,
@@ -175,6 +177,11 @@ impl LiveStatus {
             shown
         });
 
+        let advice = engine.peers.iter().filter_map(|peer| {
+            let advice = self.cluster.advice(&peer.node, peer.reason.as_ref()?)?;
+            Some((peer.node.as_str(), advice))
+        });
+
         AgentStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             pid: std::process::id(),
@@ -198,6 +205,7 @@ impl LiveStatus {
             links: engine.links.iter().map(ToString::to_string).collect(),
             broken_paths: status.broken_paths.iter().map(pair).collect(),
         }
+        .with_advice(&advice.collect())
         .with_holds(&self.cluster.held_back())
     }
 }

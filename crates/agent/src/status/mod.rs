@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use trunkline_discovery::{Quota, Usage};
 use trunkline_proto::Reason;
 use trunkline_reconcile as engine;
+use trunkline_reconcile::advice::Advice;
 use trunkline_reconcile::evidence::{Kind, SourceId};
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Alarm, PeerState, bridge, other_image};
@@ -63,6 +64,21 @@ impl AgentStatus {
             false => Vec::new(),
         }
     }
+
+    /// Shows each peer's advice in place of its plain reason.
+    pub(crate) fn with_advice(mut self, advice: &BTreeMap<&str, Advice>) -> Self {
+        for peer in self.topologies.iter_mut().flat_map(|it| &mut it.peers) {
+            if let Some(advice) = advice.get(peer.node.as_str()).cloned() {
+                peer.reason = Some(ReasonStatus {
+                    code: advice.code.to_owned(),
+                    text: advice.text,
+                    cure: advice.cure,
+                    lasting: advice.is_lasting,
+                });
+            }
+        }
+        self
+    }
 }
 
 /// The JSON of the status: [`AgentStatus`], which can't gain a field, and further keys.
@@ -76,6 +92,9 @@ pub(crate) struct FullStatus {
     /// Older agents leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) health: Option<Health>,
+    /// The page's default port, if other nodes on this host may be pinned to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) contested_port: Option<u16>,
 }
 
 /// The node that the agent serves.
@@ -255,15 +274,7 @@ impl ReasonStatus {
                 ..Self::from(reason)
             };
         }
-        match other_image::find(&peer.node, reason) {
-            None => Self::from(reason),
-            Some(_) => Self {
-                code: other_image::CODE.to_owned(),
-                text: format!("the machine {}", other_image::TEXT),
-                cure: other_image::FIX.to_owned(),
-                lasting: false,
-            },
-        }
+        Self::from(reason)
     }
 }
 

@@ -14,6 +14,9 @@ pub(crate) struct Finding {
     pub(super) code: Option<&'static str>,
     pub(crate) text: String,
     pub(crate) cure: Option<String>,
+    /// The reason, if a dial has failed.
+    #[serde(skip)]
+    pub(super) reason: Option<Reason>,
     /// Whether the node's host has answered nothing. A firewall and a host that is down both look
     /// like this.
     #[serde(skip)]
@@ -43,6 +46,7 @@ impl Check {
             code: None,
             text: text.to_string(),
             cure: None,
+            reason: None,
             is_host_silent: false,
             is_effect: false,
         }
@@ -74,7 +78,7 @@ impl Check {
     pub(crate) fn fail_for(self, why: &Reason) -> Finding {
         Finding {
             is_host_silent: matches!(why, Reason::EpmdUnreachable { refused: false, .. }),
-            ..self.fail(why.code(), why, why.cure())
+            ..self.fail(why.code(), why, why.cure()).because(why)
         }
     }
 
@@ -97,6 +101,12 @@ impl Finding {
             Status::Failed => '✗',
         };
         format!("{mark} {:9}", self.check.0)
+    }
+
+    /// Notes the failed dial that it reports.
+    pub(super) fn because(mut self, why: &Reason) -> Self {
+        self.reason = Some(why.clone());
+        self
     }
 
     /// Marks it as the effect of another finding.

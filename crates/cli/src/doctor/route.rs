@@ -37,8 +37,13 @@ impl Routes {
                 if other_image::involves_runner(why) {
                     continue;
                 }
-                if other_image::find(&peer.node, why).is_some() {
-                    sources.apart.insert(peer.node.to_string());
+                if let Some(it) = sources.host.advice(&peer.node, why) {
+                    match it.is_lasting {
+                        true => sources
+                            .findings
+                            .push(name::NAME.fail(it.code, it.text, it.cure)),
+                        false => sources.apart.add(peer.node.as_str(), &it.text, &it.cure),
+                    }
                     continue;
                 }
                 if let Reason::NameMismatch { actual } = why {
@@ -151,5 +156,5 @@ fn failure(why: &Reason, peer: &Peer) -> Finding {
         Reason::TlsRequired | Reason::TlsNotSpoken | Reason::TlsFailed { .. } => tls::TLS,
         _ => handshake::HANDSHAKE,
     };
-    check.fail(why.code(), why, peer.cure(why))
+    check.fail(why.code(), why, peer.cure(why)).because(why)
 }

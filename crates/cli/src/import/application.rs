@@ -96,9 +96,16 @@ fn original(name: &str, spec: &Data) -> Result<(Original, Vec<Note>), Note> {
     if let Some(key) = unknown.first()
         && !module.is_some_and(forms::is_of_libcluster)
     {
-        return Err(Note::new(format!("unknown key `{key}`"), SHAPE));
+        return Err(match *key {
+            ignored::DEAD_AFTER => ignored::misplaced_dead_after(),
+            _ => Note::new(format!("unknown key `{key}`"), SHAPE),
+        });
     }
-    let mut original = Original::of(name, spec).map_err(|note| Note::new(note.what, SHAPE))?;
+
+    let mut original = Original::of(name, spec).map_err(|note| match name {
+        ignored::DEAD_AFTER => ignored::misplaced_dead_after(),
+        _ => Note::new(note.what, SHAPE),
+    })?;
     let warnings = ignored::remove(&mut original, &unknown);
     Ok((original, warnings))
 }
@@ -175,6 +182,23 @@ mod tests {
         { strategy = "local_epmd" }ignoring hosts: Trunkline doesn't know it under Cluster.Strategy.LocalEpmd · config :trunkline, topologies: web · remove it
         { strategy = "gossip" }ignoring port: Trunkline doesn't know it under Cluster.Strategy.Gossip · config :trunkline, topologies: web · remove it, or move options into config: [OPTIONS]
         "#);
+    }
+
+    #[test]
+    fn misplaced_dead_after_names_its_place_and_boots_under_libcluster() {
+        let options = format!("{QUERY}, {{dead_after, 10000}}");
+        let beside = |strategy| translated(&format!("{{strategy, {strategy}}}, {{dead_after, 1}}"));
+        for (said, boots) in [
+            (of("DNSPoll", &options), true),
+            (beside("'Elixir.Cluster.Strategy.Gossip'"), true),
+            (named("'Elixir.DNSCluster'", &options), false),
+            (named("dns", &options), false),
+            (beside("gossip"), false),
+        ] {
+            assert!(said.contains("dead_after is in the wrong place"), "{said}");
+            assert!(said.contains("move it to config :trunkline"), "{said}");
+            assert_eq!(!said.starts_with("refused"), boots, "{said}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Keys of libcluster's strategies that have no effect here. A release has booted with them, so
 //! they are only a warning.
 
-use trunkline_discovery::config::nearest;
+use trunkline_discovery::config::{ConfigError, nearest};
 use trunkline_discovery::strategies::{Strategy, find};
 
 use super::data::Data;
@@ -41,9 +41,25 @@ pub(super) fn remove(original: &mut Original, beside: &[&str]) -> Vec<Note> {
             None => unknown.push(key),
         }
     }
-    notes.extend(warn_of_unknown(module, row, unknown, beside));
+
+    let mut beside = beside.to_vec();
+    let misplaced = unknown.extract_if(.., |key| key == DEAD_AFTER).count()
+        + beside.extract_if(.., |key| *key == DEAD_AFTER).count();
+    if misplaced > 0 {
+        let Note { what, cure } = misplaced_dead_after();
+        notes.push(Note::new(format!("{what}, and is ignored"), cure));
+    }
+
+    notes.extend(warn_of_unknown(module, row, unknown, &beside));
     notes.extend(namespace);
     notes
+}
+
+pub(super) const DEAD_AFTER: &str = "dead_after";
+
+pub(super) fn misplaced_dead_after() -> Note {
+    let error = ConfigError::misplaced_dead_after("");
+    Note::new(error.what(), error.cure())
 }
 
 /// One warning for all unknown keys. A newer libcluster may read them, so it claims nothing about

@@ -11,6 +11,7 @@ mod entry;
 mod environment;
 mod link_changes;
 mod local_node;
+mod loopback;
 mod other_agent;
 mod relay;
 mod resolver;
@@ -92,7 +93,7 @@ impl Attached {
     /// Attaches to the node, and again whenever necessary, until the result is dropped. The node
     /// may start later than we do, and may restart.
     pub async fn start(config: AttachConfig) -> Result<(Self, MemberEvents), AttachError> {
-        Self::start_with(config, None).await
+        Self::start_with(config, None, false).await
     }
 
     /// As [`start`](Self::start), and reads the cookie again from `cookie_source` whenever the node
@@ -101,12 +102,16 @@ impl Attached {
         config: AttachConfig,
         cookie_source: Arc<dyn ReadCookie>,
     ) -> Result<(Self, MemberEvents), AttachError> {
-        Self::start_with(config, Some(cookie_source)).await
+        Self::start_with(config, Some(cookie_source), false).await
     }
 
-    async fn start_with(
+    /// `is_here` says that the node runs on this host, wherever its name leads. No part of the
+    /// stable API.
+    #[doc(hidden)]
+    pub async fn start_with(
         config: AttachConfig,
         cookie_source: Option<Arc<dyn ReadCookie>>,
+        is_here: bool,
     ) -> Result<(Self, MemberEvents), AttachError> {
         let session = Arc::new(RwLock::new(None));
         let resolver: Arc<dyn Resolve> = Arc::new(NodeResolver {
@@ -137,6 +142,7 @@ impl Attached {
 
         let keeper = session::Keeper {
             nodes,
+            is_here,
             target: trunkline_node::Target {
                 name: config.node.clone(),
                 address: None,

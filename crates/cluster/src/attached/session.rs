@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -14,7 +13,6 @@ use futures_util::FutureExt as _;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep, sleep_until};
-use trunkline_discovery::platform::is_own_address;
 use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_node::{Family, Node, NodeEvent, NodeEvents, NodeType, Target};
 use trunkline_proto::{Creation, Reason, Step};
@@ -23,7 +21,7 @@ use super::duplicate_names::{self, Suspects};
 use super::link_changes::{LinkChanges, Refused};
 use super::local_node::LocalNode;
 use super::retries::Retries;
-use super::{Session, other_agent, say};
+use super::{Session, loopback, other_agent, say};
 use crate::beam::calls::Beam;
 use crate::beam::cookie::AgentCookie;
 use crate::beam::two_cookies::TwoCookies;
@@ -36,6 +34,8 @@ use crate::remote::own_name::probe;
 pub(super) struct Keeper {
     pub(super) nodes: HiddenNodes,
     pub(super) target: Target,
+    /// Whether the node runs on this host for certain.
+    pub(super) is_here: bool,
     pub(super) probing: ProbeConfig,
     pub(super) cookie: Arc<AgentCookie>,
     pub(super) session: Arc<RwLock<Option<Session>>>,
@@ -136,22 +136,11 @@ impl Keeper {
         }
     }
 
-    /// A node behind a NAT has a name with an address that this host doesn't have. It is then
-    /// reached over loopback.
     async fn look_here(&mut self) {
-        let Some(ip) = self.target.name.ip().filter(|ip| !is_own_address(*ip)) else {
-            return;
-        };
-        let here = match ip {
-            IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
-            IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
-        };
-        let config = ProbeConfig {
-            depth: Depth::Greeting,
-            ..self.probing.clone()
-        };
-        let target = self.target.clone().at(here);
-        self.target.address = probe(&config, &target).await.result.is_ok().then_some(here);
+        // While such a node is frozen or restarts, the agent must not turn to its namesake.
+        if !self.is_here || self.target.address.is_none() {
+            self.target.address = loopback::find(&self.target, self.is_here, &self.probing).await;
+        }
     }
 
     /// Waits for a node that is not up yet, as long as a start may take.

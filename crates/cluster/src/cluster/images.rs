@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use trunkline_proto::NodeName;
-use trunkline_reconcile::Event;
-use trunkline_reconcile::other_image::{self, FIX, TEXT};
+use trunkline_reconcile::advice::Advice;
+use trunkline_reconcile::{Event, other_image};
 
 use super::event::ClusterEvent;
 
@@ -20,6 +20,7 @@ impl OtherImages {
     pub(crate) fn report(
         &mut self,
         event: Event,
+        advice: Option<&Advice>,
         is_linked: impl FnOnce(&NodeName) -> bool,
     ) -> Option<ClusterEvent> {
         let Event::CannotConnect { peer, reason } = &event else {
@@ -29,7 +30,9 @@ impl OtherImages {
             return None;
         }
 
-        let Some(image) = other_image::find(peer, reason) else {
+        let apart = advice.filter(|it| it.code == other_image::CODE);
+        let Some((image, Advice { text, cure, .. })) = other_image::find(peer, reason).zip(apart)
+        else {
             return Some(ClusterEvent::Engine(event));
         };
         if self.0.iter().any(|known| known == image) {
@@ -40,7 +43,7 @@ impl OtherImages {
         self.0.push_front(image.to_owned());
         let host = peer.host();
         Some(ClusterEvent::Note(format!(
-            "{TEXT}, like every machine with that image · {image}@{host} · {FIX}"
+            "{text}, like every machine that runs {image} · {image}@{host} · {cure}"
         )))
     }
 }

@@ -8,6 +8,7 @@ use tokio::time::Instant as Clock;
 use tokio_util::sync::CancellationToken;
 use trunkline_discovery::{Meter, Usage};
 use trunkline_proto::{Instant, NodeName, Reason};
+use trunkline_reconcile::advice::{Advice, Host};
 use trunkline_reconcile::evidence::SourceId;
 use trunkline_reconcile::{Engine, Status};
 
@@ -28,6 +29,7 @@ pub(crate) struct Shared {
     pub(crate) stop: CancellationToken,
     /// On Fly, the DNS name of our own app.
     pub(crate) own_query: OnceLock<String>,
+    pub(crate) host: OnceLock<Host>,
     detached: Mutex<Option<Reason>>,
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
@@ -47,6 +49,7 @@ impl Shared {
             woken: Notify::new(),
             stop,
             own_query: OnceLock::new(),
+            host: OnceLock::new(),
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),
@@ -62,6 +65,12 @@ impl Shared {
 
     pub(crate) fn engine_status(&self) -> Status {
         self.engine().status(self.now())
+    }
+
+    pub(crate) fn advice(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
+        let unknown = Host::default();
+        self.engine()
+            .advice(self.host.get().unwrap_or(&unknown), peer, reason)
     }
 
     pub(crate) fn plans(&self) -> MutexGuard<'_, Plans> {

@@ -109,6 +109,16 @@ pub enum Error {
     /// The supervisor of this server reached its restart limit.
     #[error("the server {} exited too often and is not restarted", .0.elixir())]
     TooManyRestarts(Atom),
+    /// The server answered the call of a [`ServerRef`](crate::ServerRef) with `{:error, text}`, and
+    /// keeps running.
+    #[error("the server {server} returned an error: {why}")]
+    #[non_exhaustive]
+    Failed {
+        /// The server's pid or name.
+        server: String,
+        /// The text.
+        why: String,
+    },
 }
 
 impl Error {

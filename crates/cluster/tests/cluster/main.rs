@@ -19,6 +19,7 @@ mod pubsub;
 mod rust_nodes;
 mod server_refs;
 mod shared_polls;
+mod singleton_starts;
 mod singletons;
 mod slow_subscribers;
 mod stopping;

@@ -1,6 +1,6 @@
 //! Typed references to servers.
 
-use trunkline::{Context, GenServer, Reply, Term, To, atom, term};
+use trunkline::{BoxError, Context, Error, GenServer, Reply, Term, To, atom, term};
 
 use crate::node::{LIMIT, alone};
 
@@ -20,6 +20,10 @@ struct Greeter;
 impl GenServer for Greeter {
     type Call = String;
     type Cast = ();
+
+    async fn try_call(&mut self, name: String, _: &mut Context) -> Result<Reply, BoxError> {
+        Err(format!("{name} is unknown").into())
+    }
 }
 
 #[tokio::test]
@@ -45,4 +49,19 @@ async fn typed_reference_takes_each_kind_of_name_and_only_it_fails_on_a_bad_requ
 
     let (tag, _): (Term, Term) = node.call(&name, "two", LIMIT).await.unwrap();
     assert_eq!(tag, term!(error));
+}
+
+#[tokio::test]
+async fn error_of_try_call_is_the_callers_error_unless_its_reply_type_takes_it() {
+    let node = alone().await;
+    let pid = node.start_server("greeter", Greeter).await.unwrap();
+    let greeter = node.server::<Greeter>(&pid);
+
+    let error = greeter.call::<i64>("Ada".into(), LIMIT).await.unwrap_err();
+    assert!(
+        matches!(&error, Error::Failed { why, .. } if why == "Ada is unknown"),
+        "{error}"
+    );
+    let reply: Result<i64, String> = greeter.call("Ada".into(), LIMIT).await.unwrap();
+    assert_eq!(reply, Err("Ada is unknown".into()));
 }

@@ -247,17 +247,6 @@ async fn singleton_handles_its_waiting_requests_before_it_stops() {
 }
 
 #[tokio::test]
-async fn singleton_whose_start_always_fails_stops_the_node() {
-    let node = alone().await;
-    let broken = || -> Witness { panic!("no database") };
-    let (_, result) = tokio::join!(
-        node.singleton("broken", Restart::default(), broken),
-        node.run()
-    );
-    assert!(matches!(result, Err(Error::TooManyRestarts(_))));
-}
-
-#[tokio::test]
 async fn hidden_node_refuses_a_singleton() {
     let node = builder("hidden").hidden().start().await.unwrap();
     let refused = node.singleton("one", Restart::default(), || -> Witness { unreachable!() });

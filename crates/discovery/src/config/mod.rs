@@ -152,12 +152,29 @@ impl ConfigError {
         key: &str,
         known: impl IntoIterator<Item = &'a str>,
     ) -> Self {
+        if key == "dead_after" {
+            return Self::misplaced_dead_after(place);
+        }
+
         let known: Vec<_> = known.into_iter().collect();
         let cure = match nearest(key, known.iter().copied()) {
             Some(near) => format!("did you mean {near}?"),
             None => format!("known are {}", known.join(", ")),
         };
         Self::new(place, Some(key), format!("unknown key {key}"), cure)
+    }
+
+    /// Users look for this setting beside their query. For Trunkline's own crates.
+    #[doc(hidden)]
+    pub fn misplaced_dead_after(place: impl Into<String>) -> Self {
+        let cure = "move it to config :trunkline in Elixir, to [engine] in trunkline.toml, \
+                    or to the node's builder in Rust";
+        Self::new(
+            place,
+            Some("dead_after"),
+            "dead_after is in the wrong place",
+            cure,
+        )
     }
 
     /// A value that is not allowed. `value` is the user's text, or `(hidden)`.

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use trunkline_proto::{Basename, NodeName};
+use trunkline_reconcile::advice::Host;
 
 use super::{Env, Platform, PlatformError};
 
@@ -52,6 +53,19 @@ pub fn guides_name(env: &Env) -> String {
 /// The DNS name of an app's machines: `<app>.internal`.
 pub fn query(app: &str) -> String {
     format!("{app}.internal")
+}
+
+/// What the variables add to the advice on a failed dial. For Trunkline's own crates.
+#[doc(hidden)]
+pub fn host(env: &Env) -> Host {
+    let word = |text| Some(Basename::sanitize(text).ok()?.to_string());
+    let of_machine = ["FLY_MACHINE_ID", "FLY_ALLOC_ID", "FLY_REGION"].into_iter();
+    let words = of_machine.filter_map(|name| Some((name, word(env.text(name)?)?)));
+    Host {
+        image_tag: env.text("FLY_IMAGE_REF").and_then(release).and_then(word),
+        machine_words: words.collect(),
+        has_child: env.get("TRUNKLINE_CHILD").is_some(),
+    }
 }
 
 /// Whether `fly` is the topology when none is configured. A host without a Machine's address is not

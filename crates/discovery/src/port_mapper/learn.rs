@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 
 use trunkline_proto::NodeName;
+use trunkline_reconcile::advice::PROCESS_GROUP;
 use trunkline_reconcile::evidence::Peer;
+use trunkline_reconcile::other_image::is_on_fly;
 
 use super::MapperFailure;
 use super::asker::{Asker, Known, Wanted, node};
@@ -83,7 +85,8 @@ impl Learner {
         }
 
         for (host, heard) in hosts.iter().zip(heard) {
-            let failed = heard.failed.filter(|_| heard.noted);
+            let is_early = cx.is_in_cluster && heard.may_restart;
+            let failed = heard.failed.filter(|_| heard.noted && !is_early);
             let note = failed.map(|why| note(host, &why, heard.names.len()));
             learned.notes.extend(note);
             let names = heard.names.iter().filter(|known| wanted(&known.name.alive));
@@ -113,6 +116,11 @@ fn note(host: &str, why: &HostFailure, names: usize) -> String {
     };
     match why {
         HostFailure::Unresolved(why) => format!("{host} cannot be resolved: {why}{stands}"),
+        HostFailure::Mapper(why @ MapperFailure::Refused(_))
+            if names == 0 && host.parse().is_ok_and(is_on_fly) =>
+        {
+            format!("{host}: {why}; {}; {PROCESS_GROUP}", why.cure())
+        }
         HostFailure::Mapper(why) => format!("{host}: {why}{stands}; {}", why.cure()),
     }
 }

@@ -28,6 +28,8 @@ const WAIT: Duration = Duration::from_millis(1500);
 const SILENT: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)];
 /// How long a new host can stay without an answer before it is reported, because it may be booting.
 const BOOTING: Duration = Duration::from_secs(15);
+/// The time that a deploy has to restart or unlist a host, as in the engine.
+const RESTARTING: Duration = Duration::from_secs(40);
 /// A host that is no longer listed is remembered for this many rounds, because samples of addresses
 /// vary.
 const KEPT: u64 = 12;
@@ -63,6 +65,8 @@ struct Host {
     /// Why there was no answer since.
     failed: Option<HostFailure>,
     failures: u32,
+    /// When the first of these failures came.
+    failed_at: Instant,
     /// Whether a request is running.
     asking: bool,
     /// No request before this.
@@ -83,6 +87,8 @@ pub(super) struct Heard {
     pub(super) failed: Option<HostFailure>,
     /// Whether to report that.
     pub(super) noted: bool,
+    /// Whether a deploy may be the cause.
+    pub(super) may_restart: bool,
 }
 
 /// Why a host gave no names.
@@ -191,6 +197,7 @@ impl Seen {
                 answered: false,
                 failed: None,
                 failures: 0,
+                failed_at: now,
                 asking: false,
                 next: now,
                 // `trunkline discover` asks once and reports everything. The local node may still
@@ -236,7 +243,9 @@ impl Seen {
                     // at once.
                     host.patience = now;
                 }
-                host.failed = Some(why);
+                if host.failed.replace(why).is_none() {
+                    host.failed_at = now;
+                }
                 host.failures = host.failures.saturating_add(1);
                 if host.is_silent() {
                     let doubled = SILENT[0] * (1 << (host.failures - 1).min(8));
@@ -255,6 +264,7 @@ impl Seen {
                 answered: host.is_some_and(|host| host.answered),
                 failed: host.and_then(|host| host.failed.clone()),
                 noted: host.is_some_and(|host| host.patience <= now),
+                may_restart: host.is_some_and(Host::may_restart),
             }
         });
         each.collect()
@@ -262,6 +272,16 @@ impl Seen {
 }
 
 impl Host {
+    fn may_restart(&self) -> bool {
+        let is_away = matches!(
+            self.failed,
+            Some(HostFailure::Mapper(
+                MapperFailure::Refused(_) | MapperFailure::Silent(_)
+            ))
+        );
+        is_away && self.failed_at.elapsed() < RESTARTING
+    }
+
     /// Whether a request to this host is likely to take the whole time limit.
     fn is_silent(&self) -> bool {
         let silent = |why: &HostFailure| {

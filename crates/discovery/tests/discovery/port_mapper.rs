@@ -5,9 +5,13 @@ use std::time::Duration;
 
 use crate::support::epmd::{Hosts, Mapper};
 use crate::support::{cx, hosts};
+use futures_util::future::BoxFuture;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use trunkline_discovery::port_mapper::{Learned, Learner};
 use trunkline_discovery::source::PollCx;
+use trunkline_discovery::{BuiltSource, DiscoverError, Poll, Polling};
+use trunkline_reconcile::evidence::{Answer, Kind};
 
 fn learner() -> (Hosts, Learner) {
     let learner = Learner::new(&cx(), "topologies.web").unwrap();
@@ -244,4 +248,40 @@ async fn hidden_node_is_greeted_again_after_a_minute() {
         let asked = hosts.asked();
         assert_eq!(asked.contains(&"10.0.0.2/hidden".into()), is_greeted);
     }
+}
+
+#[derive(Debug)]
+struct TwoMachines(Learner);
+
+impl Poll for TwoMachines {
+    fn poll<'a>(&'a self, cx: &'a PollCx) -> BoxFuture<'a, Result<Answer, DiscoverError>> {
+        Box::pin(async {
+            let machines = ["fdaa::2", "fdaa::3"].map(|ip| ip.parse().unwrap());
+            let Learned { peers, notes, .. } = self.0.learn(cx, &machines, |_| true).await;
+            Ok(Answer { peers, notes })
+        })
+    }
+}
+
+/// One machine is away at the first poll, and the other one later.
+#[tokio::test(start_paused = true)]
+async fn in_a_cluster_a_machine_has_forty_seconds_to_restart() {
+    let (hosts, learner) = learner();
+    hosts.list("fdaa::2", &["app"]);
+    hosts.set("fdaa::3", Mapper::Refuses);
+    let polling = Polling::new(TwoMachines(learner), Kind::Sampling, Duration::from_secs(5));
+    let (sender, mut reports) = mpsc::channel(1);
+    let (_me, me) = watch::channel("app@fdaa::1".parse().ok());
+    let _running = BuiltSource::new("fly", polling).start_among(sender, me, None);
+    let mut poll = async || reports.recv().await.unwrap().answer.unwrap().notes;
+
+    for _ in 0..7 {
+        assert_eq!(poll().await, [""; 0]);
+        hosts.set("fdaa::2", Mapper::Refuses);
+    }
+    for _ in 0..5 {
+        poll().await;
+    }
+    let groups = Vec::from_iter(poll().await.iter().map(|it| it.contains("process_group")));
+    assert_eq!(groups, [false, true]);
 }

@@ -1,6 +1,7 @@
 //! The engine's rules on a virtual clock: one test per rule, its name states the rule.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod advice;
 mod bridge;
 mod departure;
 mod deploys;

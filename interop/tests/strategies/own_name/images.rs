@@ -3,6 +3,7 @@
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::verb::Said;
 use trunkline_interop::wait;
 
 use super::{COOKIE, Site, configure, say, start, trunkline, until_said};
@@ -50,6 +51,23 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     assert_eq!(counts, (1, 0), "{}", agent.output());
 
     drop(agent);
+    let agent = start(
+        new,
+        &["run"],
+        &[&vars[..], &[("TRUNKLINE_CHILD", "true")]].concat(),
+    );
+    wait::until(
+        "doctor has the cause and the child's option",
+        PATIENCE,
+        || {
+            let said = Said::of(&mut trunkline(new, &["doctor", "--json"], &vars)).ok()?;
+            let (_, rest) = said.out.split_once("the node has no peer: each of ")?;
+            rest.find(r#"if it should have one, node_basename: \"learn\" in the child"#)
+                .filter(|_| said.code == 0)
+        },
+    );
+
+    drop(agent);
     configure(
         new,
         "[topologies.fly]\nstrategy = 'fly'\nnode_basename = 'learn'",
@@ -58,4 +76,52 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     for old in &nodes[1..] {
         until_said(&agent, &format!("connected · {}", old.name()));
     }
+}
+
+/// The third machine is of a process group without a node.
+#[test]
+fn machine_id_in_the_name_is_a_fault_in_the_log_status_and_doctor() {
+    const NAMES: &str = "is called shop-91aa, and ours shop-e784";
+    let mut site = Site::new("internal", Vec::new());
+    let hosts = [1, 2, 3].map(|n| site.host(n));
+    let records = hosts
+        .iter()
+        .map(|it| Record::address("shop.internal", it.fly6()));
+    site.server.serve("internal", records.collect()).unwrap();
+    let nodes = Vec::from_iter(hosts.iter().zip(["e784", "91aa"]).map(|(host, id)| {
+        let name = format!("shop-{id}@{}", host.fly6());
+        Otp::on(
+            host,
+            Release::Otp25,
+            &name,
+            COOKIE,
+            &["-proto_dist", "inet6_tcp"],
+        )
+        .unwrap()
+    }));
+    let vars = [
+        ("FLY_APP_NAME", "shop"),
+        ("FLY_IMAGE_REF", "registry.fly.io/shop:deployment-01J"),
+        ("FLY_MACHINE_ID", "e784"),
+        ("RELEASE_NODE", nodes[0].name()),
+    ];
+
+    let has_both = |said: &str| said.contains(NAMES) && said.contains("set process_group");
+    let doctor = |vars| {
+        let said = Said::of(&mut trunkline(&hosts[0], &["doctor", "--all"], vars)).unwrap();
+        let fails = said
+            .out
+            .lines()
+            .any(|it| it.contains('✗') && it.contains(NAMES));
+        assert!(fails && has_both(&said.out), "{said:?}");
+    };
+    doctor(&vars);
+
+    let agent = start(&hosts[0], &["run"], &vars);
+    until_said(&agent, NAMES);
+    assert_eq!(agent.count(NAMES, "WARN"), 1, "{}", agent.output());
+    wait::until("status has both causes", PATIENCE, || {
+        has_both(&say(&mut trunkline(&hosts[0], &["status"], &[]))).then_some(())
+    });
+    doctor(&[]);
 }

@@ -4,6 +4,7 @@ mod alarms;
 mod flame;
 mod images;
 mod mdns_name;
+mod old_container;
 mod pods;
 mod routes;
 

@@ -5,9 +5,9 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use trunkline_proto::NodeName;
 
 use super::{
-    alarms, broken_paths, certificates, clock, exposure, family, global, global_names, links,
-    mailboxes, member_cookies, members, mnesia, name, paths, peers, platform, release, settings,
-    silent_host, sources,
+    alarms, broken_paths, certificates, clock, contested_port, exposure, family, global,
+    global_names, links, mailboxes, member_cookies, members, mnesia, name, paths, peers, platform,
+    release, settings, silent_host, sources,
 };
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
@@ -38,6 +38,7 @@ const CHECKS: &[Row] = &[
     Row::Ask(|exam| certificates::check(exam).boxed_local()),
     Row::Sources(sources::check),
     Row::Review(broken_paths::review),
+    Row::Review(contested_port::review),
 ];
 
 /// Says when a check runs, and which subject its findings have.

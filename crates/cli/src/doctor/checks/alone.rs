@@ -8,19 +8,22 @@ use trunkline_reconcile::bridge;
 use crate::doctor::examination::Examination;
 use crate::doctor::wanted::Off;
 
-pub(super) struct Cause {
+pub(super) struct Cause<'a> {
     pub(super) text: String,
-    pub(super) fix: &'static str,
+    pub(super) fix: &'a str,
 }
 
 /// What the node's agent on this host shows, or else the node itself.
-pub(super) fn cause(node: &NodeName, exam: &Examination) -> Option<Cause> {
+pub(super) fn cause<'a>(node: &NodeName, exam: &'a Examination) -> Option<Cause<'a>> {
     let wanted = exam.wanted.get(node).and_then(|it| it.as_ref().ok());
     // A library looks for peers, and the check `peers` judges its lists.
     if wanted.is_some_and(|it| !it.lists.is_empty()) {
         return None;
     }
 
+    if let Some((text, fix)) = exam.sources.apart.causes().next() {
+        return Some(Cause { text, fix });
+    }
     match exam.agents.iter().find(|agent| agent.node == *node) {
         Some(agent) if !agent.status.node.attached => None,
         Some(agent) => of_topologies(node, &agent.status.topologies),
@@ -28,7 +31,7 @@ pub(super) fn cause(node: &NodeName, exam: &Examination) -> Option<Cause> {
     }
 }
 
-fn of_off(off: Off) -> Cause {
+fn of_off(off: Off) -> Cause<'static> {
     let (text, fix) = match off {
         Off::NoQuery => (
             "DNSCluster is off, and DNS_CLUSTER_QUERY is not set on the node",
@@ -55,7 +58,7 @@ fn of_off(off: Off) -> Cause {
     Cause { text, fix }
 }
 
-fn of_topologies(node: &NodeName, topologies: &[TopologyStatus]) -> Option<Cause> {
+fn of_topologies(node: &NodeName, topologies: &[TopologyStatus]) -> Option<Cause<'static>> {
     // An agent without a topology falls back on this strategy.
     if topologies.iter().all(|it| it.strategy == "local_epmd") {
         return Some(Cause {
@@ -71,7 +74,7 @@ fn of_topologies(node: &NodeName, topologies: &[TopologyStatus]) -> Option<Cause
         .find_map(|topology| of_topology(node, topology))
 }
 
-fn of_topology(node: &NodeName, topology: &TopologyStatus) -> Option<Cause> {
+fn of_topology(node: &NodeName, topology: &TopologyStatus) -> Option<Cause<'static>> {
     let TopologyStatus { name, strategy, .. } = topology;
     let unheard = |fix| {
         let text = format!(

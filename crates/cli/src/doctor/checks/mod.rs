@@ -1,6 +1,7 @@
 //! The checks, one in each file. `all.rs` lists them. Each has a fault in
 //! `interop/tests/verbs/doctor/`.
 
+mod advice;
 mod alarms;
 pub(super) mod all;
 mod alone;
@@ -8,6 +9,7 @@ mod balancer;
 mod broken_paths;
 mod certificates;
 mod clock;
+mod contested_port;
 pub(super) mod cookie;
 pub(super) mod epmd;
 mod exposure;

@@ -33,11 +33,11 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     })
 }
 
-fn judge(
+fn judge<'a>(
     cluster: &Cluster,
     is_one_cluster: bool,
     blocked: &Blocked<'_>,
-    why_alone: impl Fn(&NodeName) -> Option<Cause>,
+    why_alone: impl Fn(&NodeName) -> Option<Cause<'a>>,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut partitions = Vec::new();
@@ -126,7 +126,7 @@ fn judge(
     )
 }
 
-fn of_lone_node(cause: Option<Cause>) -> Finding {
+fn of_lone_node(cause: Option<Cause<'_>>) -> Finding {
     let (why, fix) = match cause {
         Some(Cause { text, fix }) => (format!(": {text}"), fix),
         None => (String::new(), "name both: trunkline doctor NODE PEER"),

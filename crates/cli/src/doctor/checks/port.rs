@@ -28,6 +28,6 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
     let is_first = peer.target().port.is_some() && peer.via.is_none();
     Finding {
         is_host_silent: is_first && matches!(why, Reason::PortUnreachable { refused: false, .. }),
-        ..PORT.fail(why.code(), why, cure)
+        ..PORT.fail(why.code(), why, cure).because(why)
     }
 }

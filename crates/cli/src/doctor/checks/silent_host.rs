@@ -6,7 +6,7 @@ use trunkline_agent::health::Health;
 use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
 
-use super::{balancer, broken_paths};
+use super::{advice, balancer, broken_paths};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
@@ -41,7 +41,7 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
         && let Some(symptom) = of_survey(node, survey).or_else(by_agent)
     {
         symptom.rewrite(finding);
-    } else {
+    } else if !advice::explain(node, finding, exam) {
         balancer::explain(node, finding, exam);
     }
 }

@@ -11,12 +11,13 @@ use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::build_cx;
 use trunkline_agent::socket::LocalAgent;
 use trunkline_agent::status::{AgentStatus, ReasonStatus, TopologyStatus};
-use trunkline_discovery::platform::{StrategyChoice, default_strategy};
+use trunkline_discovery::platform::{StrategyChoice, default_strategy, fly};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, Quota};
 use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::advice::Host;
 use trunkline_reconcile::bridge;
-use trunkline_reconcile::evidence::Answer;
+use trunkline_reconcile::evidence::{Answer, Labels};
 
 use super::broken_paths;
 use super::family::FAMILY;
@@ -27,7 +28,7 @@ use crate::console::output::{counted, list};
 use crate::context::Context;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
-use crate::other_image;
+use crate::other_image::Apart;
 
 const SOURCE: Check = Check("source");
 
@@ -47,7 +48,12 @@ pub(crate) struct Sources {
     /// The nodes that should be in the cluster.
     pub(crate) listed: Listed,
     /// Listed nodes that are kept apart, because their machines run another image.
-    pub(crate) apart: BTreeSet<String>,
+    pub(crate) apart: Apart,
+    /// What this shell's variables add to a failed dial.
+    pub(crate) host: Host,
+    /// The labels of the nodes, where this command has asked the source itself.
+    pub(crate) labels: BTreeMap<NodeName, Labels>,
+    pub(crate) own_labels: Labels,
     /// All listed nodes, also those that are connected, kept apart or stopped on purpose.
     pub(crate) all: BTreeSet<NodeName>,
     /// Each peer that is the whole list of a topology that asks the DNS.
@@ -57,8 +63,7 @@ pub(crate) struct Sources {
 /// The findings on each source, and one for all listed nodes whose machines run another image.
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     let mut findings = exam.sources.findings.clone();
-    let apart = other_image::line(exam.sources.apart.iter().map(String::as_str));
-    findings.extend(apart.map(|line| SOURCE.ok(line)));
+    findings.extend(exam.sources.apart.lines().map(|line| SOURCE.ok(line)));
     findings
 }
 
@@ -88,7 +93,10 @@ impl Sources {
         limit: Duration,
         cx: &Context,
     ) -> Self {
-        let mut sources = Self::default();
+        let mut sources = Self {
+            host: fly::host(&cx.env),
+            ..Self::default()
+        };
         if !agents.is_empty() {
             agents
                 .iter()
@@ -175,7 +183,15 @@ impl Sources {
         for (id, (answer, quota)) in join_all(requests).await {
             match answer {
                 Ok(Answer { peers, notes }) => {
-                    listed.extend(peers.into_iter().map(|peer| (peer.node, peer.port)));
+                    for peer in peers {
+                        listed.insert(peer.node.clone(), peer.port);
+                        if peer.is_self {
+                            self.own_labels = peer.labels;
+                        } else {
+                            self.labels.insert(peer.node, peer.labels);
+                        }
+                    }
+
                     let (with_fix, notes): (Vec<_>, Vec<_>) =
                         notes.into_iter().partition(|note| note.contains(" · "));
                     for (what, fix) in with_fix.iter().filter_map(|note| note.split_once(" · ")) {
@@ -236,12 +252,8 @@ impl Sources {
             .iter()
             .for_each(|topology| self.read_topology(topology));
 
-        let (apart, absent): (Vec<_>, Vec<_>) = status
-            .absent()
-            .into_iter()
-            .partition(|peer| peer.runs_other_image());
-        self.apart
-            .extend(apart.into_iter().map(|peer| peer.node.clone()));
+        let mut absent = status.absent();
+        self.apart.take_from(&mut absent);
 
         let mut misnamed = BTreeMap::new();
         for peer in absent {
@@ -252,6 +264,11 @@ impl Sources {
                 // A dial of the bridge address would only find silence.
                 Some(why) if why.cure == bridge::FIX => {
                     let finding = NAME.fail("name_mismatch", &why.text, &why.cure);
+                    self.findings.push(finding);
+                }
+                // Fly's variables show this cause, and this shell may lack them.
+                Some(why) if why.code == "not_registered" && why.lasting => {
+                    let finding = NAME.fail("not_registered", &why.text, &why.cure);
                     self.findings.push(finding);
                 }
                 // The cause is in the agent's node, so a dial from here doesn't meet it.

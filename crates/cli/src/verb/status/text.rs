@@ -11,7 +11,7 @@ use super::away::{urgency, why_not};
 use super::link;
 use crate::console::output::{SyntaxFlag, visible};
 use crate::cookie_change::CookieChange;
-use crate::other_image;
+use crate::other_image::Apart;
 
 /// The most lines in a section. The others are counted.
 const MAX_LINES: usize = 20;
@@ -47,11 +47,11 @@ pub(super) fn text(
         let loss = link::last_loss(peer, health);
         (syntax.node(&peer.node), join(&[&says, &loss]))
     };
-    let (apart, away): (Vec<_>, Vec<_>) =
-        away.into_iter().partition(|peer| peer.runs_other_image());
+    let mut apart = Apart::default();
+    apart.take_from(&mut away);
     let away = away.iter().map(|peer| named(peer, why_not(peer, status)));
     let mut away = columns(away.collect());
-    away.extend(other_image::line(apart.iter().map(|peer| &*peer.node)));
+    away.extend(apart.lines());
     section(&mut out, "not connected", away);
     let paths = status.broken_paths.iter().map(|pair @ [one, other]| {
         let fix = status.cause_of(pair).map_or(OPEN_PORTS, |why| &why.cure);

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::advice::Advice;
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Engine, Event};
 
@@ -97,10 +98,15 @@ impl Driver {
     }
 
     fn say(&mut self, event: Event) {
+        let advice = match &event {
+            Event::CannotConnect { peer, reason } => self.shared.advice(peer, reason),
+            _ => None,
+        };
         let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);
-        let Some(event) = self.images.report(event, is_linked) else {
+        let Some(event) = self.images.report(event, advice.as_ref(), is_linked) else {
             return;
         };
+
         let connect_timeout = self.shared.engine().config().connect_timeout;
         if self.link_lines.take(&event) {
             self.link_lines.log(&self.shared.plans());
@@ -110,7 +116,7 @@ impl Driver {
                 let path = Path::new(self.shared.engine().me().clone(), peer.clone());
                 self.work.member().broken_paths().contains(&path)
             };
-            event.log(&log_line(&event, is_broken));
+            event.log(&log_line(&event, advice, is_broken));
             self.shared.publish(&event);
         } else {
             self.shared.say_counted(&event);
@@ -217,9 +223,13 @@ impl Driver {
     }
 }
 
-/// The event's text, with another fix if the path to a refusing peer `is_broken`. The engine knows
-/// no paths, and would advise to start a peer that runs.
-fn log_line(event: &ClusterEvent, is_broken: impl Fn(&NodeName) -> bool) -> String {
+/// The event's text, with the `advice`, or with another fix if the path to a refusing peer
+/// `is_broken`. The engine knows no paths, and would advise to start a peer that runs.
+fn log_line(
+    event: &ClusterEvent,
+    advice: Option<Advice>,
+    is_broken: impl Fn(&NodeName) -> bool,
+) -> String {
     let line = event.to_string();
     let ClusterEvent::Engine(Event::CannotConnect { peer, reason }) = event else {
         return line;
@@ -230,9 +240,13 @@ fn log_line(event: &ClusterEvent, is_broken: impl Fn(&NodeName) -> bool) -> Stri
         Reason::EpmdUnreachable { refused: true, .. }
             | Reason::PortUnreachable { refused: true, .. }
     );
-    match is_refused && is_broken(peer) {
-        true => line.replace(reason.cure(), OPEN_PATH),
-        false => line,
+    match advice {
+        _ if is_refused && is_broken(peer) => line.replace(reason.cure(), OPEN_PATH),
+        Some(it) => format!(
+            "cannot connect ({}): {} · {peer} · {}",
+            it.code, it.text, it.cure
+        ),
+        None => line,
     }
 }
 
@@ -255,7 +269,7 @@ mod tests {
         let fact =
             "cannot connect (epmd_unreachable): epmd at 10.0.0.1:4369 refuses the connection";
         let expected = format!("{fact} · app@10.0.0.1 · {OPEN_PATH}");
-        assert_eq!(log_line(&event, |_| true), expected);
-        assert_eq!(log_line(&event, |_| false), event.to_string());
+        assert_eq!(log_line(&event, None, |_| true), expected);
+        assert_eq!(log_line(&event, None, |_| false), event.to_string());
     }
 }

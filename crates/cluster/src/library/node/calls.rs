@@ -32,20 +32,22 @@ impl Node {
         request: impl Serialize,
         limit: Duration,
     ) -> Result<R, Error> {
-        let reply = self.call_for_term(to.into(), request, limit).await?;
+        let reply = self
+            .call_for_term(to.into(), encode(request)?, limit)
+            .await?;
         decode(&self.client(), &reply)
     }
 
     pub(super) async fn call_for_term(
         &self,
         to: To<'_>,
-        request: impl Serialize,
+        request: Term,
         limit: Duration,
     ) -> Result<Term, Error> {
         let mut found = None;
         let client = self.client();
         let dest = to.resolve(self, &mut found)?;
-        let reply = client.call(dest.clone(), encode(request)?, limit).await;
+        let reply = client.call(dest.clone(), request, limit).await;
 
         reply.map_err(|why| match why {
             CallError::NoProcess => Error::NoProcess(to.to_string()),

@@ -12,7 +12,7 @@ use crate::cluster::change::Change;
 use crate::cluster::epmd::build_cx;
 use crate::cluster::{Cluster, ClusterConfig};
 use crate::lock::lock;
-use crate::member::{Member as _, MemberEvents};
+use crate::member::{FIRST_ROUND_LIMIT, Member as _, MemberEvents};
 use crate::rust_node::RustNode;
 use crate::{Error, Node, Topology};
 
@@ -193,9 +193,6 @@ fn failures(cluster: &Cluster) -> Vec<String> {
     let peers = peers.filter_map(|peer| Some(Error::connect(peer.node, peer.reason?).to_string()));
     sources.chain(peers).collect()
 }
-
-/// The same as in the Elixir package.
-pub(super) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

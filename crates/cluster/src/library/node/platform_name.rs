@@ -51,9 +51,24 @@ impl PlatformName {
             // What `platform::name` calls on Fly. That function needs an HTTP client.
             Self::Fly(env) => fly::node_name(env, None),
             #[cfg(feature = "digitalocean")]
-            Self::Droplet(env, options) => platform::name(env, options).await.map(|it| it.node),
+            Self::Droplet(env, options) => {
+                let found = platform::name(env, options).await;
+                found.map(|it| it.node).inspect(warn_of_container)
+            }
         };
         found.map_err(|why| Error::Invalid(explain(&why)))
+    }
+}
+
+/// A container sees its Droplet's firmware and metadata. One with published ports may still work.
+#[cfg(feature = "digitalocean")]
+fn warn_of_container(node: &NodeName) {
+    if node.ip().is_some_and(|ip| !platform::is_own_address(ip)) {
+        tracing::warn!(
+            "this node is named after its Droplet, but lacks that address, as in a container; \
+             all replicas there get this name · {node} · \
+             set RELEASE_NODE to a name of its own, with an address that its peers reach"
+        );
     }
 }
 

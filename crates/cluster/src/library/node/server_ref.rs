@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use trunkline_etf::Term;
+use tokio::time::{Instant, timeout};
+use trunkline_etf::{Pid, Term};
 
 use super::to::OwnedTo;
-use crate::library::convert::decode;
+use crate::library::convert::{decode, encode};
 use crate::{Error, GenServer, Node, To};
 
 /// A [`GenServer`] of the type `S`, on this node or another. [`Node::server`] and
@@ -45,6 +46,7 @@ use crate::{Error, GenServer, Node, To};
 pub struct ServerRef<S> {
     node: Node,
     to: OwnedTo,
+    waits_for_owner: bool,
     server: PhantomData<fn() -> S>,
 }
 
@@ -55,6 +57,7 @@ impl Node {
         ServerRef {
             node: self.clone(),
             to: OwnedTo::new(to.into()),
+            waits_for_owner: false,
             server: PhantomData,
         }
     }
@@ -63,8 +66,21 @@ impl Node {
 impl<S: GenServer> ServerRef<S> {
     /// `GenServer.call/3`. `R` is the type of the reply.
     ///
+    /// The reference that [`Node::singleton`] returns waits within `limit` while the name has no
+    /// owner. It never repeats a request that may have run.
+    ///
     /// # Errors
-    /// As [`Node::call`]. The reply `{:error, {:bad_request, text}}` is [`Error::BadRequest`].
+    ///
+    /// | error | when | has the request run? |
+    /// |---|---|---|
+    /// | [`NoProcess`](Error::NoProcess) | no process has the pid or the name | no, unless a server other than a singleton exits for the very reason `:noproc` |
+    /// | [`Invalid`](Error::Invalid), [`Encode`](Error::Encode) | the request can't be sent | no |
+    /// | [`BadRequest`](Error::BadRequest) | the server takes another type | no |
+    /// | [`Exit`](Error::Exit) | the server has crashed, stopped or failed to start before it answered | perhaps |
+    /// | [`NodeDown`](Error::NodeDown), [`Connect`](Error::Connect) | there is no link to its node, or no longer | perhaps |
+    /// | [a timeout](Error::is_timeout) | no answer came within `limit` | perhaps, or it still will |
+    /// | [`Failed`](Error::Failed) | the reply is `{:error, text}`, as from [`GenServer::try_call`], and `R` doesn't take that | yes |
+    /// | [`Decode`](Error::Decode) | any other reply doesn't fit `R` | yes |
     pub async fn call<R: DeserializeOwned>(
         &self,
         request: S::Call,
@@ -73,14 +89,61 @@ impl<S: GenServer> ServerRef<S> {
     where
         S::Call: Serialize,
     {
-        let reply = self.node.call_for_term(self.to.as_to(), request, limit);
-        let reply = reply.await?;
-        match bad_request(&reply) {
-            Some(why) => Err(Error::BadRequest {
-                server: self.to.as_to().to_string(),
-                why: String::from_utf8_lossy(why).into_owned(),
-            }),
-            None => decode(&self.node.client(), &reply),
+        let request = encode(request)?;
+        let reply = match &self.to {
+            OwnedTo::Global(name) if self.waits_for_owner => {
+                self.call_owner(name, request, limit).await?
+            }
+            to => self.node.call_for_term(to.as_to(), request, limit).await?,
+        };
+
+        let server = || self.to.as_to().to_string();
+        let text = |why: &Term| Some(String::from_utf8_lossy(why.as_binary()?).into_owned());
+        let error = tagged("error", &reply);
+        if let Some(why) = error.and_then(|it| text(tagged("bad_request", it)?)) {
+            let server = server();
+            return Err(Error::BadRequest { server, why });
+        }
+        decode(&self.node.client(), &reply).map_err(|mismatch| match error.and_then(text) {
+            Some(why) => Error::Failed {
+                server: server(),
+                why,
+            },
+            None => mismatch,
+        })
+    }
+
+    pub(super) const fn waiting_for_owner(mut self) -> Self {
+        self.waits_for_owner = true;
+        self
+    }
+
+    /// Calls each new owner of `name`, until one of them exists.
+    async fn call_owner(&self, name: &Term, request: Term, limit: Duration) -> Result<Term, Error> {
+        let (global, begun) = (self.node.global(), Instant::now());
+        let mut left = limit;
+        loop {
+            let tried = global.whereis(name);
+            let error = match self
+                .node
+                .call_for_term(self.to.as_to(), request.clone(), left)
+                .await
+            {
+                Err(error @ Error::NoProcess(_)) => error,
+                Err(Error::NoAnswer { callee, .. }) => {
+                    return Err(Error::NoAnswer { callee, limit });
+                }
+                result => return result,
+            };
+
+            // The name of a process that has ended stays in the table for a moment.
+            let is_new = |owner: Option<&Pid>| owner.is_some() && owner != tried.as_ref();
+            let owned = global.wait_for_owner(name, is_new);
+            let owned = timeout(limit.saturating_sub(begun.elapsed()), owned).await;
+            left = limit.saturating_sub(begun.elapsed());
+            if owned != Ok(Ok(())) || left.is_zero() {
+                return Err(error);
+            }
         }
     }
 
@@ -101,6 +164,7 @@ impl<S> Clone for ServerRef<S> {
         Self {
             node: self.node.clone(),
             to: self.to.clone(),
+            waits_for_owner: self.waits_for_owner,
             server: PhantomData,
         }
     }
@@ -112,14 +176,10 @@ impl<S> fmt::Debug for ServerRef<S> {
     }
 }
 
-/// The text of `{error, {bad_request, text}}`.
-fn bad_request(reply: &Term) -> Option<&[u8]> {
-    let [error, reason] = reply.as_tuple()? else {
-        return None;
-    };
-    let [tag, text] = reason.as_tuple()? else {
-        return None;
-    };
-    text.as_binary()
-        .filter(|_| error.is_atom("error") && tag.is_atom("bad_request"))
+/// The value in `{tag, value}`.
+fn tagged<'a>(tag: &str, term: &'a Term) -> Option<&'a Term> {
+    match term.as_tuple()? {
+        [first, value] if first.is_atom(tag) => Some(value),
+        _ => None,
+    }
 }

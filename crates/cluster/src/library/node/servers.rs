@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use trunkline_etf::{Atom, Pid, Term};
 
-use super::peers::FIRST_ROUND_LIMIT;
+use crate::cluster::Cluster;
 use crate::library::convert;
 use crate::library::server::Restarts;
+use crate::member::FIRST_ROUND_LIMIT;
 use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
 /// A node that has waited alone until the limit needs a moment to take the name.
@@ -60,12 +62,15 @@ impl Node {
     /// |---|---|
     /// | its node stops | terminates, and then starts on another node, with a new state |
     /// | its node is lost | starts on another node as soon as that [link ends](crate::guide::operating#dead-hosts) |
-    /// | it exits, or its `init` fails | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
+    /// | it exits | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
+    /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When they have lasted a minute, `run` fails |
+    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again, or for 5 s |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
-    /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart |
+    /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
     /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
     ///
-    /// While it moves, calls fail or time out.
+    /// While it moves, a [`call`](ServerRef::call) by the returned reference waits for it, within the
+    /// call's limit. Casts, and calls by other references, fail.
     ///
     /// The name belongs to a stand-in, whose mailbox the server reads. So
     /// [`Context::pid`](crate::Context::pid) is another pid, and a `max_mailbox` of the server's
@@ -94,8 +99,17 @@ impl Node {
         let node = Arc::downgrade(&self.shared);
         let new_process = move || Some(node.upgrade()?.core.process());
         let restarts = self.restarts(name.clone(), restart);
+        let returns = self.cluster().and_then(Cluster::returns);
+        let returns = returns.unwrap_or_else(|| watch::channel(0).1);
         let servers = &self.shared.servers;
-        servers.supervise_singleton(self.core(), new_process, restarts, new, self.stop_limit());
+        servers.supervise_singleton(
+            self.core(),
+            new_process,
+            returns,
+            restarts,
+            new,
+            self.stop_limit(),
+        );
 
         // A dead member can block `global` for a minute, and must not block the program's start.
         let (global, name) = (self.global(), Term::from(name));
@@ -103,7 +117,7 @@ impl Node {
         timeout_at(deadline.max(Instant::now() + CLAIM), owned)
             .await
             .ok();
-        Ok(self.server(To::global(name)))
+        Ok(self.server(To::global(name)).waiting_for_owner())
     }
 
     fn restarts(&self, name: Atom, restart: Restart) -> Restarts {

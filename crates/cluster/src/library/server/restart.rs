@@ -89,9 +89,15 @@ impl Restarts {
         if is_allowed {
             tracing::warn!("restarting a server: {why} · {name}");
         } else {
-            tracing::error!("a server exited too often and is not restarted: {why} · {name}");
-            self.given_up.send_replace(Some(name.clone()));
+            self.give_up(why);
         }
         is_allowed
+    }
+
+    /// Makes the node's `run` fail.
+    pub(super) fn give_up(&self, why: &str) {
+        let name = &self.name;
+        tracing::error!("a server exited too often and is not restarted: {why} · {name}");
+        self.given_up.send_replace(Some(name.clone()));
     }
 }

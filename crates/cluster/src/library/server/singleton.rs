@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use trunkline_etf::{Pid, Term, term};
 use trunkline_node::global::{Global, GlobalError};
@@ -17,6 +18,12 @@ use super::{GenServer, Restarts, Servers};
 use crate::Error;
 use crate::library::exception;
 
+/// The pause after a failed start. Another node may have more luck meanwhile.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// The node gives up when its starts have failed for this long.
+const FAILING_LIMIT: Duration = Duration::from_secs(60);
+
 impl Servers {
     /// Starts a supervisor that runs the server of `new` whenever it gets the global name.
     /// `new_process` returns `None` when the node is gone.
@@ -24,6 +31,7 @@ impl Servers {
         &self,
         core: &trunkline_node::Node,
         new_process: impl Fn() -> Option<Process> + Send + 'static,
+        returns: watch::Receiver<usize>,
         restarts: Restarts,
         new: impl Fn() -> S + Send + 'static,
         stop_limit: Duration,
@@ -38,7 +46,9 @@ impl Servers {
                 new_process: Box::new(new_process),
                 replier: Arc::clone(&self.replier),
                 stopping: self.stopping.clone(),
+                returns,
                 restarts,
+                failing_for: None,
                 stop_limit,
             };
             async {
@@ -60,7 +70,11 @@ struct Supervisor<S> {
     replier: Arc<Process>,
     /// A node that took the name while it stops would make the server move twice.
     stopping: CancellationToken,
+    /// Above zero while the node returns from a drop.
+    returns: watch::Receiver<usize>,
     restarts: Restarts,
+    /// For how long starts have failed in the restart that was counted last.
+    failing_for: Option<Duration>,
     stop_limit: Duration,
 }
 
@@ -85,29 +99,67 @@ impl<S: GenServer> Supervisor<S> {
 
         while let Some(stand_in) = (self.new_process)() {
             let pid = stand_in.pid();
+            let begun = Instant::now();
             let claimed = tokio::select! {
                 biased;
                 () = self.stopping.cancelled() => return,
-                claimed = claim(&self.global, &self.name, &pid) => claimed,
+                claimed = claim_unless_returning(&self.global, &self.name, &pid, &mut self.returns) => claimed,
             };
+            // A claim that was cut short may have got the name. The end of its stand-in frees it.
+            let Some(claimed) = claimed else { continue };
 
+            // While another node had the name, the server may have run well.
+            let waited = begun.elapsed();
+            self.failing_for.take_if(|_| waited > FAILING_LIMIT);
+            let started = Instant::now();
             let end = match claimed {
                 Ok(()) => self.serve(stand_in).await,
                 Err(GlobalError::Stopped) => End::NodeStops,
                 Err(why) => End::FailedToStart(why.into()),
             };
+
             let goes_on = match end {
                 End::Exited(reason) => {
+                    self.failing_for = Some(Duration::ZERO);
                     self.restarts.is_due(&reason) && self.restarts.count(&exception::exit(&reason))
                 }
-                End::FailedToStart(error) => self.restarts.count(&error.to_string()),
-                End::LostName => true,
+                End::FailedToStart(error) => {
+                    let took = waited.min(PAUSE) + started.elapsed();
+                    self.pause_after(&error.to_string(), took).await
+                }
+                End::LostName => {
+                    self.failing_for = None;
+                    true
+                }
                 End::NodeStops => false,
             };
             if !goes_on {
                 return;
             }
         }
+    }
+
+    /// Handles a start that has failed, and returns whether the node tries again.
+    async fn pause_after(&mut self, why: &str, took: Duration) -> bool {
+        let lasted = self.failing_for.unwrap_or_default() + took;
+        match self.failing_for.replace(lasted + PAUSE) {
+            None if self.restarts.count(why) => {}
+            None => return false,
+            Some(_) if lasted < FAILING_LIMIT => {
+                tracing::warn!(
+                    "a singleton failed to start: {why} · {} · retrying",
+                    self.name
+                );
+            }
+            Some(_) => {
+                self.restarts.give_up(why);
+                return false;
+            }
+        }
+        self.stopping
+            .run_until_cancelled(sleep(PAUSE))
+            .await
+            .is_some()
     }
 
     /// Runs the server while `stand_in` has the name. The stand-in ends last, so that no other node
@@ -128,7 +180,11 @@ impl<S: GenServer> Supervisor<S> {
         if let End::Exited(reason) | End::FailedToStart(Error::Exit(reason)) = &end
             && let Some(stand_in) = Arc::into_inner(stand_in)
         {
-            stand_in.into_inner().end(reason.clone());
+            // A bare `noproc` would tell callers that their requests have not run.
+            stand_in.into_inner().end(match reason.is_atom("noproc") {
+                true => term!({noproc, (&self.name)}),
+                false => reason.clone(),
+            });
         }
         end
     }
@@ -171,6 +227,22 @@ async fn exit_or_stop(process: &mut Process, server: &Pid, stand_in: &Pid, limit
     }
     lifecycle::stop_through(process, stand_in, server, limit).await;
     End::NodeStops
+}
+
+/// As [`claim`], when the node knows its peers' names. `None` if it is about to end its links.
+async fn claim_unless_returning(
+    global: &Global,
+    name: &Term,
+    pid: &Pid,
+    returns: &mut watch::Receiver<usize>,
+) -> Option<Result<(), GlobalError>> {
+    returns.wait_for(|count| *count == 0).await.ok();
+    let claimed = tokio::select! {
+        biased;
+        Ok(()) = returns.changed() => return None,
+        claimed = claim(global, name, pid) => claimed,
+    };
+    (*returns.borrow() == 0).then_some(claimed)
 }
 
 /// Returns when `pid` has the name.

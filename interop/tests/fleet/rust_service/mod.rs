@@ -1,6 +1,8 @@
 //! The example of `docs/guides/rust-services.md` on both platforms, without `RELEASE_NODE`: a
 //! rolling deploy of three, and then the loss of the singleton's host.
 
+mod bad_days;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
@@ -19,12 +21,7 @@ use trunkline_interop::workspace;
 
 #[test]
 fn singleton_runs_once_in_a_deploy_and_leaves_a_deleted_fly_machine() {
-    let example = workspace::example("service");
-    let mut fly = Fly::new(fly::Settings::default()).unwrap();
-    for n in ALL {
-        fly.create(n, &App::hello()).unwrap();
-    }
-    deploy_and_delete(Service::new(fly, example));
+    deploy_and_delete(on_fly(workspace::example("service")));
 }
 
 #[test]
@@ -44,6 +41,14 @@ fn guide_shows_the_example() {
     let (_, code) = example.split_once("\n\n").unwrap();
     let block = format!("```rust,no_run\n{code}```\n");
     assert!(read("docs/guides/rust-services.md").contains(&block));
+}
+
+fn on_fly(program: PathBuf) -> Service<Fly> {
+    let mut fly = Fly::new(fly::Settings::default()).unwrap();
+    for n in ALL {
+        fly.create(n, &App::hello()).unwrap();
+    }
+    Service::new(fly, program)
 }
 
 fn deploy_and_delete(mut service: Service<impl Platform>) {
@@ -181,15 +186,20 @@ impl<P: Platform> Service<P> {
         self.until_whole();
     }
 
-    /// The request reaches the singleton only after the port has closed.
-    fn stop_with_an_open_request(&mut self, n: u8) {
+    /// A visit whose body of four bytes the server waits for.
+    fn open_request(&self, n: u8) -> TcpStream {
         let mut request = self.connect(n).unwrap();
         let head = "POST /visits HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\r\n";
         request.write_all(head.as_bytes()).unwrap();
         let mut interim = *b"HTTP/1.1 100 Continue\r\n\r\n";
         request.read_exact(&mut interim).unwrap();
         assert!(interim.starts_with(b"HTTP/1.1 100"));
+        request
+    }
 
+    /// The request reaches the singleton only after the port has closed.
+    fn stop_with_an_open_request(&mut self, n: u8) {
+        let request = self.open_request(n);
         self.running[&n].signal(P::STOP);
         self.until("the port closes", || self.connect(n).err());
         // A node that stops meanwhile would have said so to its peers.
@@ -200,7 +210,10 @@ impl<P: Platform> Service<P> {
         self.count += 1;
         let count = answer(request, "last").unwrap();
         assert_eq!(count, self.count.to_string(), "{}", self.logs());
+        self.until_stopped(n);
+    }
 
+    fn until_stopped(&mut self, n: u8) {
         let status = self.running.remove(&n).unwrap().wait(PATIENCE);
         assert!(status.success(), "{status}:\n{}", self.logs());
         self.platform.runs_on(&self.hosts());
@@ -231,11 +244,7 @@ impl<P: Platform> Service<P> {
             self.count += 1;
             self.visitors += 1;
             let name = format!("guest {}", self.visitors);
-            let length = name.len();
-            let request =
-                format!("POST /visits HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{name}");
-            // The node that takes the name may be the first to know it.
-            let count = self.until("a visit", || answer(self.connect(n).ok()?, &request).ok());
+            let count = self.until("a visit", || self.visit(n, &name).ok());
             assert_eq!(count, self.count.to_string(), "{}", self.logs());
 
             let line = format!("{name:?} is visitor {count}");
@@ -243,6 +252,10 @@ impl<P: Platform> Service<P> {
                 self.until(&line, || self.log(hearer).find(&line));
             }
         }
+    }
+
+    fn visit(&self, n: u8, name: &str) -> io::Result<String> {
+        visit(self.connect(n)?, name)
     }
 
     fn until_whole(&self) {
@@ -306,6 +319,12 @@ impl<P: Platform> Service<P> {
         }
         text
     }
+}
+
+fn visit(stream: TcpStream, name: &str) -> io::Result<String> {
+    let length = name.len();
+    let request = format!("POST /visits HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{name}");
+    answer(stream, &request)
 }
 
 /// Sends a request, or its rest, and returns the body of a 200.

@@ -1,0 +1,53 @@
+//! Many teams pin their nodes to the ports after EPMD's, where the page has its default port. A
+//! release whose port the page holds dies of `eaddrinuse`, perhaps only at the next reboot.
+
+use std::net::Ipv4Addr;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use trunkline_node::epmd::client;
+
+use crate::state::LiveStatus;
+
+const PINNED: RangeInclusive<u16> = 4370..=4399;
+
+/// EPMD is on this host.
+const EPMD_LIMIT: Duration = Duration::from_secs(2);
+
+/// Waits for the node. If it has such a port, says that the page holds the port `page`.
+pub(super) async fn report(status: &LiveStatus, page: u16) {
+    let Some(own) = node_port(status).await.filter(|it| PINNED.contains(it)) else {
+        return;
+    };
+    status.contested_port.get_or_init(|| page);
+
+    let epmd = (Ipv4Addr::LOCALHOST, status.epmd_port).into();
+    let nodes = client::names(epmd, EPMD_LIMIT).await.unwrap_or_default();
+    let other = nodes
+        .iter()
+        .find(|it| it.port != own && PINNED.contains(&it.port));
+
+    let what = format!(
+        "the page holds port {page}, so a release on this host that is pinned to it can't start"
+    );
+    // Each node on a host has another port, and so gets another proposal.
+    let fix = format!("to move the page, set it to \"127.0.0.1:1{own}\" in trunkline.toml");
+    match other {
+        None => tracing::info!("{what} · [admin] listen · {fix}"),
+        Some(other) => tracing::warn!(
+            "{what}, and after a reboot it may hold port {} of the node {} · [admin] listen · {fix}",
+            other.port,
+            other.alive
+        ),
+    }
+}
+
+async fn node_port(status: &LiveStatus) -> Option<u16> {
+    let mut events = status.cluster.events();
+    loop {
+        if let Some(node) = status.attached.as_ref()?.way_to_node() {
+            return node.port;
+        }
+        events.recv().await?;
+    }
+}

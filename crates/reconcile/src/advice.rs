@@ -1,0 +1,202 @@
+//! Adds to the reason of a failed dial what the lists and the host's variables show. The log, the
+//! status and `doctor` all take these words.
+//!
+//! For Trunkline's own crates: this module is no part of the promise of compatibility.
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use trunkline_proto::{NodeName, Reason};
+
+use crate::evidence::Labels;
+use crate::{Engine, other_image};
+
+/// The second fix for a Fly Machine without a node.
+pub const PROCESS_GROUP: &str = "if that machine's process group runs no node, \
+    set process_group in the strategy fly, or query GROUP.process.APP.internal";
+
+/// A failure, as it is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Advice {
+    /// The reason's code, or [`other_image::CODE`].
+    pub code: &'static str,
+    /// One sentence.
+    pub text: String,
+    /// What to do about it.
+    pub cure: String,
+    /// Whether a person has to fix it.
+    pub is_lasting: bool,
+}
+
+/// What this host's variables say.
+#[derive(Clone, Debug, Default)]
+pub struct Host {
+    /// The tag of this Fly Machine's image, as it appears in a name.
+    pub image_tag: Option<String>,
+    /// Fly's variables that differ between machines, with their values here.
+    pub machine_words: Vec<(&'static str, String)>,
+    /// Whether the topology is in the options of the Elixir package's child.
+    pub has_child: bool,
+}
+
+/// How a peer is listed that has never answered under its name.
+#[derive(Clone, Copy, Debug)]
+pub struct Unreached<'a> {
+    /// Its name in the list.
+    pub listed: &'a NodeName,
+    /// Its labels.
+    pub labels: &'a Labels,
+    /// The labels of the local node in the same list.
+    pub own_labels: &'a Labels,
+}
+
+impl Engine {
+    /// `None` if the reason says all that is known.
+    #[doc(hidden)]
+    pub fn advice(&self, host: &Host, name: &NodeName, reason: &Reason) -> Option<Advice> {
+        host.advice(name, reason).or_else(|| {
+            let peer = self.peers.get(name);
+            let peer = peer.filter(|peer| !peer.ever && peer.creation.is_none())?;
+            peer.listings.iter().find_map(|(id, listed)| {
+                let topology = self.topologies.get(id)?;
+                let unreached = Unreached {
+                    listed,
+                    labels: &topology.members.get(listed)?.info.labels,
+                    own_labels: &topology.own_labels,
+                };
+                unreached.advice(name, reason)
+            })
+        })
+    }
+}
+
+impl Host {
+    /// For a Fly Machine that runs a node of this app under another name than `peer`.
+    pub fn advice(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
+        let theirs = other_image::find(peer, reason)?;
+        let ours = peer.alive();
+        let learn = match self.has_child {
+            true => "node_basename: \"learn\" in the child's options",
+            false => "node_basename = \"learn\" in the topology",
+        };
+        let apart = |why, all| Advice {
+            code: other_image::CODE,
+            text: format!("the machine {why} and is kept apart"),
+            cure: format!("{learn} joins all {all}"),
+            is_lasting: false,
+        };
+
+        let tag = self.image_tag.as_deref();
+        let Some(tag) = tag.filter(|_| !other_image::involves_runner(reason)) else {
+            return Some(apart("runs another image", "images"));
+        };
+        // The app's own name may have a region in it.
+        let is_only_ours = |word: &str| has_word(ours, word) && !has_word(theirs, word);
+        let ends_with_tag = has_word(ours, tag) && ours.ends_with(tag);
+
+        let mut words = self.machine_words.iter();
+        Some(match words.find(|(_, word)| is_only_ours(word)) {
+            Some((variable, _)) if !ends_with_tag => Advice {
+                code: reason.code(),
+                text: format!(
+                    "that machine's node is called {theirs}, and ours {ours}: \
+                     the names have {variable} in them, so no deploy will join them"
+                ),
+                cure: format!("take {variable} out of RELEASE_NODE, or set {learn}"),
+                is_lasting: true,
+            },
+            _ if is_only_ours(tag) => apart("runs another image", "images"),
+            _ => apart("has another name", "names"),
+        })
+    }
+}
+
+impl Unreached<'_> {
+    /// For a dial of `peer`, which is the name that the node gives itself.
+    pub fn advice(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
+        let (text, cure) = match reason {
+            Reason::EpmdUnreachable { refused, .. } | Reason::PortUnreachable { refused, .. } => {
+                self.other_address(peer, reason).or_else(|| match refused {
+                    true => self.process_group(peer, reason),
+                    false => self.other_network(peer, reason),
+                })
+            }
+            Reason::NotRegistered { registered, .. } if registered.is_empty() => {
+                self.process_group(peer, reason)
+            }
+            _ => None,
+        }?;
+        Some(Advice {
+            code: reason.code(),
+            text,
+            cure,
+            is_lasting: reason.is_lasting(),
+        })
+    }
+
+    /// OTP dials the address in a name, whatever the list says.
+    fn other_address(&self, peer: &NodeName, reason: &Reason) -> Option<(String, String)> {
+        let (listed, named) = (self.listed.host(), peer.host());
+        (self.listed.canonical().host() != peer.canonical().host()).then(|| {
+            let text =
+                format!("the node is listed at {listed}, and calls itself {peer}, but {reason}");
+            let cure = format!(
+                "name that node after {listed} (RELEASE_NODE), or open {named} to its peers, \
+                 at EPMD's port and the node's"
+            );
+            (text, cure)
+        })
+    }
+
+    /// A Droplet's private address works in its VPC, and a VPC has one region.
+    fn other_network(&self, peer: &NodeName, reason: &Reason) -> Option<(String, String)> {
+        let is_private = matches!(peer.ip(), Some(IpAddr::V4(ip)) if ip.is_private());
+        let is_droplet = DROPLET.iter().all(|key| self.labels.contains_key(*key));
+        // A host whose EPMD has answered is in reach.
+        if !is_private || !is_droplet || !matches!(reason, Reason::EpmdUnreachable { .. }) {
+            return None;
+        }
+
+        let firewall = reason.cure();
+        for (key, network) in [("region", "region"), ("vpc_uuid", "VPC")] {
+            if let (Some(theirs), Some(ours)) = (self.labels.get(key), self.own_labels.get(key))
+                && theirs != ours
+            {
+                let text = format!("that Droplet is in another {network}, {theirs}, and {reason}");
+                let cure = format!(
+                    "put both Droplets into one VPC, or set {key} to {ours} in the topology; \
+                     if their VPCs are peered, {firewall}"
+                );
+                return Some((text, cure));
+            }
+        }
+
+        (!self.labels.contains_key("vpc_uuid")).then(|| {
+            let vpc =
+                "check that both Droplets are in one VPC, which this token can't see (vpc:read)";
+            (reason.to_string(), format!("{vpc}; then {firewall}"))
+        })
+    }
+
+    /// An app's DNS name lists the machines of all its process groups.
+    fn process_group(&self, peer: &NodeName, reason: &Reason) -> Option<(String, String)> {
+        let is_on_fly = peer.ip().is_some_and(other_image::is_on_fly);
+        let has_no_node = !matches!(reason, Reason::PortUnreachable { .. });
+        (is_on_fly && has_no_node && !self.labels.contains_key("process_group")).then(|| {
+            (
+                reason.to_string(),
+                format!("{}; {PROCESS_GROUP}", reason.cure()),
+            )
+        })
+    }
+}
+
+/// Only the strategy `digitalocean` gives all these labels.
+const DROPLET: [&str; 4] = ["id", "name", "region", "size"];
+
+fn has_word(name: &str, word: &str) -> bool {
+    let words = |text: &str| format!("-{}-", text.replace('_', "-"));
+    words(name).contains(&words(word))
+}

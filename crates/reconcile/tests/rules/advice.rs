@@ -1,0 +1,117 @@
+//! What lists and variables add to the reason of a failed dial.
+
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::advice::{Advice, Host, Unreached};
+use trunkline_reconcile::evidence::Labels;
+
+fn on_fly(tag: Option<&str>, ours: &str, theirs: &str) -> Advice {
+    let host = Host {
+        image_tag: tag.map(Into::into),
+        machine_words: vec![
+            ("FLY_MACHINE_ID", "e784".into()),
+            ("FLY_REGION", "iad".into()),
+        ],
+        has_child: true,
+    };
+    let reason = Reason::NotRegistered {
+        alive: ours.into(),
+        registered: theirs.into(),
+    };
+    let peer = format!("{ours}@fdaa::2").parse().unwrap();
+    host.advice(&peer, &reason).unwrap()
+}
+
+#[test]
+fn only_a_name_of_one_machine_without_the_tag_is_a_lasting_fault() {
+    const RUNNER: &str = "shop-flame-0123456789abcdef0123";
+    for (tag, ours, theirs, expected) in [
+        (Some("01J"), "shop-e784", "shop-91aa", "FLY_MACHINE_ID"),
+        (
+            Some("01J"),
+            "shop-01J-e784",
+            "shop-01J-91aa",
+            "FLY_MACHINE_ID",
+        ),
+        (Some("4"), "shop-e784", "shop-91aa", "FLY_MACHINE_ID"),
+        (Some("01J"), "shop-web_iad", "shop-web_ams", "FLY_REGION"),
+        (Some("01J"), "shop-01J", "shop-01H", "runs another image"),
+        (
+            Some("01J"),
+            "shop-iad-01J",
+            "shop-ams-01H",
+            "runs another image",
+        ),
+        (
+            Some("01J"),
+            "shop-iad-01J",
+            "shop-ams-01J",
+            "has another name",
+        ),
+        (Some("01J"), "shop-5f1c", "shop-77d0", "has another name"),
+        (
+            Some("01J"),
+            "shop-iad-5f1c",
+            "shop-iad-77d0",
+            "has another name",
+        ),
+        (Some("01J"), "shop-triad", "shop-dyad", "has another name"),
+        (Some("01J"), "shop-e784", RUNNER, "runs another image"),
+        (None, "shop-e784", "shop-91aa", "runs another image"),
+    ] {
+        let advice = on_fly(tag, ours, theirs);
+        assert!(advice.text.contains(expected), "{ours}: {advice:?}");
+        assert!(advice.cure.contains("\"learn\" in the child's options"));
+        assert_eq!(advice.is_lasting, expected.starts_with("FLY_"), "{ours}");
+        assert_eq!(advice.is_lasting, advice.code == "not_registered");
+    }
+}
+
+/// `text · cure` for a peer whose EPMD doesn't answer. Our own Droplet is in `fra1` and the VPC `a`.
+fn unreached(peer: &str, refused: bool, labels: &[(&str, &str)]) -> String {
+    let droplet = |labels: &[(&str, &str)]| {
+        let all = [("id", "1"), ("name", "web"), ("size", "s")]
+            .iter()
+            .chain(labels);
+        Labels::from_iter(all.map(|&(key, value)| (key.into(), value.into())))
+    };
+    let peer: NodeName = peer.parse().unwrap();
+    let listing = Unreached {
+        listed: &peer,
+        labels: &droplet(labels),
+        own_labels: &droplet(&[("region", "fra1"), ("vpc_uuid", "a")]),
+    };
+    let addr = (peer.ip().unwrap(), 4369).into();
+    let advice = listing.advice(&peer, &Reason::EpmdUnreachable { addr, refused });
+    advice.map_or_else(String::new, |it| format!("{} · {}", it.text, it.cure))
+}
+
+#[test]
+fn other_network_comes_before_the_firewall_only_for_a_silent_private_address() {
+    let (near, far) = (("region", "fra1"), ("region", "nyc3"));
+    for (labels, first) in [
+        (&[far][..], "another region, nyc3"),
+        (&[near, ("vpc_uuid", "b")], "another VPC, b"),
+        (&[near], "this token can't see"),
+    ] {
+        let said = unreached("web@10.1.0.2", false, labels);
+        let (_, rest) = said.split_once(first).expect(&said);
+        assert!(rest.contains("open TCP port 4369"), "{said}");
+    }
+
+    assert_eq!(
+        unreached("web@10.1.0.2", false, &[near, ("vpc_uuid", "a")]),
+        ""
+    );
+    assert_eq!(unreached("web@10.1.0.2", true, &[far]), "");
+    assert_eq!(unreached("web@203.0.113.2", false, &[far]), "");
+}
+
+#[test]
+fn process_group_is_named_unless_the_topology_has_one() {
+    assert!(unreached("shop@fdaa::2", true, &[]).contains("set process_group"));
+    assert_eq!(
+        unreached("shop@fdaa::2", true, &[("process_group", "app")]),
+        ""
+    );
+    assert_eq!(unreached("shop@fdaa::2", false, &[]), "");
+}
