@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use trunkline_discovery::platform::is_own_address;
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, ProbeConfig};
+use trunkline_proto::{Reason, Step};
 
 use crate::remote::own_name::probe;
 
@@ -32,12 +33,16 @@ pub(super) async fn find(node: &Target, is_here: bool, probing: &ProbeConfig) ->
         ..probing.clone()
     };
     for &address in addresses {
-        if probe(&config, &node.clone().at(address))
-            .await
-            .result
-            .is_ok()
-        {
-            return Some(address);
+        match probe(&config, &node.clone().at(address)).await.result {
+            Ok(_) => return Some(address),
+            // Our node is busy, or doesn't allow the name of a probe.
+            Err(
+                Reason::Timeout {
+                    step: Step::Tls | Step::Greeting,
+                }
+                | Reason::NotAllowed { .. },
+            ) if is_here => return Some(address),
+            Err(_) => {}
         }
     }
     None

@@ -17,20 +17,31 @@ use trunkline_reconcile::{Dial, PeerState, PeerStatus, SourceStatus, Status, Ver
 
 use super::handle::Cluster;
 
+type Filter = fn(&PeerStatus) -> bool;
+
 impl Cluster {
     /// Returns when the first round has ended. An attempt at a host that is switched off takes
     /// `connect_timeout`, so the round ends earlier when only such hosts are left. They are tested
     /// on `port`, unless their source names another. No part of the stable API.
     #[doc(hidden)]
     pub async fn first_round(&self, port: u16, resolver: &dyn Resolve) {
-        let mut peers = awaited(self);
+        self.round(is_untried, port, resolver).await;
+    }
+
+    /// The same for the peers whose links have just ended.
+    pub(crate) async fn round_after_loss(&self, port: u16, resolver: &dyn Resolve) {
+        self.round(may_come_back, port, resolver).await;
+    }
+
+    async fn round(&self, is_awaited: Filter, port: u16, resolver: &dyn Resolve) {
+        let mut peers = awaited(self, is_awaited);
         let mut answered = BTreeSet::new();
         while !peers.as_ref().is_some_and(Vec::is_empty) {
             let many = peers.as_ref().map_or(0, Vec::len).min(MAX_TESTED) / 4;
             let changed = async {
                 loop {
                     sleep(POLL_INTERVAL * many.max(1) as u32).await;
-                    let now = awaited(self);
+                    let now = awaited(self, is_awaited);
                     if now != peers {
                         return now;
                     }
@@ -52,23 +63,23 @@ impl Cluster {
 
 /// The peers that the round waits for. A join that is held back until a person acts counts as
 /// tried.
-fn awaited(cluster: &Cluster) -> Option<Vec<Dial>> {
+fn awaited(cluster: &Cluster, is_awaited: Filter) -> Option<Vec<Dial>> {
     let holds = cluster.held_back();
     let is_held = |node: &NodeName| holds.get(node).is_some_and(Hold::is_lasting);
-    let mut peers = untried(cluster.status().engine)?;
+    let mut peers = untried(cluster.status().engine, is_awaited)?;
     peers.retain(|peer| !is_held(&peer.node));
     Some(peers)
 }
 
 /// The peers whose first attempt or first health check has no result yet. `None` while the peers or
 /// the links are unknown.
-fn untried(engine: Status) -> Option<Vec<Dial>> {
+fn untried(engine: Status, is_awaited: Filter) -> Option<Vec<Dial>> {
     let has_result = |source: &SourceStatus| source.age.is_some() || source.error.is_some();
     let mut sources = engine.topologies.iter().flat_map(|it| &it.sources);
     if !engine.up || !sources.all(has_result) {
         return None;
     }
-    let peers = engine.peers.into_iter().filter(is_untried);
+    let peers = engine.peers.into_iter().filter(is_awaited);
     let dials = peers.map(|peer| Dial {
         node: peer.node,
         address: peer.address,
@@ -88,6 +99,15 @@ fn is_untried(peer: &PeerStatus) -> bool {
         PeerState::Connecting | PeerState::Waiting => peer.failures <= u32::from(has_raced),
         _ => false,
     }
+}
+
+/// The count of failures includes a link that ended early, so only the reason shows a failed dial.
+fn may_come_back(peer: &PeerStatus) -> bool {
+    matches!(peer.state, PeerState::Connecting | PeerState::Waiting)
+        && matches!(
+            peer.reason,
+            None | Some(Reason::LostRace | Reason::AlreadyConnected)
+        )
 }
 
 /// Each host is tested until it has `answered` once. In a cold start more tests would flood EPMD.
@@ -194,7 +214,7 @@ mod tests {
     /// Starts the attempts that are due, and returns the names that the round waits for.
     fn names(engine: &mut Engine) -> Option<String> {
         while engine.poll_action().is_some() {}
-        let peers = untried(engine.status(NOW))?;
+        let peers = untried(engine.status(NOW), is_untried)?;
         Some(peers.iter().map(|peer| &peer.node.as_str()[..1]).collect())
     }
 

@@ -58,7 +58,15 @@ fn service_outlasts_its_database_and_callers_get_the_text_of_an_error() {
 #[test]
 fn host_that_returns_from_a_drop_starts_no_second_singleton() {
     let (service, _) = ledger();
+    for n in ALL {
+        service.until("a whole list", || service.log(n).find("3 nodes listed"));
+    }
+
     let hosts = ALL.map(|n| &service.platform.member(n).host);
+    service.until("host 1 knows the incarnations of its peers", || {
+        let log = fs::read_to_string(hosts[0].dir().join(LOG)).ok()?;
+        log.matches("Creation(Some(").nth(1).map(drop)
+    });
     hosts[0].firewall(&["iifname eth0 drop"]).unwrap();
     for other in &hosts[1..] {
         other
@@ -71,10 +79,23 @@ fn host_that_returns_from_a_drop_starts_no_second_singleton() {
         });
     }
 
-    hosts
-        .iter()
-        .rev()
-        .for_each(|it| it.open_firewall().unwrap());
+    // At first only new connections of host 1 get through. If a peer's dial came before its leave,
+    // `global` would tear the mesh.
+    let ports = "echo 20000 21000 >/proc/sys/net/ipv4/ip_local_port_range";
+    hosts[0].run("sh", &["-c", ports]).unwrap();
+    let others = &hosts[1..];
+    let rule = "insert rule inet lab input th dport 20000-21000 accept";
+    hosts[0].run("nft", &[rule]).unwrap();
+    hosts[0]
+        .run(
+            "nft",
+            &["insert rule inet lab input meta l4proto ipv6-icmp accept"],
+        )
+        .unwrap();
+    others.iter().for_each(|it| it.open_firewall().unwrap());
+    service.until("the leave", || service.log(1).find("ends its old links"));
+
+    hosts[0].open_firewall().unwrap();
     service.until_whole();
     let count = service.until("a visit", || service.visit(1, "Bob").ok());
     let seen = (count.as_str(), service.starts());

@@ -105,6 +105,33 @@ impl Node {
         }
     }
 
+    /// As [`wait_for_first_round`](Self::wait_for_first_round), after a link may have ended.
+    pub(super) async fn meet_lost_peers(&self) {
+        let Some(cluster) = self.cluster() else {
+            return;
+        };
+        let probing = &self.shared.probing;
+        let port = probing.peer_port.unwrap_or(probing.epmd_port);
+
+        let met = async {
+            loop {
+                // The engine learns of a link's end a moment after `global`, and more links may end
+                // during the round.
+                let before = cluster.status().engine.links;
+                cluster.round_after_loss(port, &*probing.resolver).await;
+                self.global().sync().await.ok();
+                let links = self.list();
+                if before.iter().all(|it| links.contains(it))
+                    && before == cluster.status().engine.links
+                {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(FIRST_ROUND_LIMIT, met).await.ok();
+    }
+
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
     // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
     #[doc(hidden)]

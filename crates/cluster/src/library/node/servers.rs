@@ -9,7 +9,7 @@ use trunkline_etf::{Atom, Pid, Term};
 
 use crate::cluster::Cluster;
 use crate::library::convert;
-use crate::library::server::Restarts;
+use crate::library::server::{Claimant, Restarts};
 use crate::member::FIRST_ROUND_LIMIT;
 use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
@@ -61,9 +61,9 @@ impl Node {
     /// | when | the server |
     /// |---|---|
     /// | its node stops | terminates, and then starts on another node, with a new state |
-    /// | its node is lost | starts on another node as soon as that [link ends](crate::guide::operating#dead-hosts) |
+    /// | its node is lost | starts on another node when that [link has ended](crate::guide::operating#dead-hosts). If the lost node is still listed, it is first dialled once, for at most 5 s |
     /// | it exits | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
-    /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When they have lasted a minute, `run` fails |
+    /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When this node has spent a minute on them, `run` fails |
     /// | another node returns from a drop | stays. That node claims no name until it has met its peers again, or for 5 s |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
@@ -99,13 +99,11 @@ impl Node {
         let node = Arc::downgrade(&self.shared);
         let new_process = move || Some(node.upgrade()?.core.process());
         let restarts = self.restarts(name.clone(), restart);
-        let returns = self.cluster().and_then(Cluster::returns);
-        let returns = returns.unwrap_or_else(|| watch::channel(0).1);
         let servers = &self.shared.servers;
         servers.supervise_singleton(
             self.core(),
             new_process,
-            returns,
+            self.claimant(),
             restarts,
             new,
             self.stop_limit(),
@@ -118,6 +116,22 @@ impl Node {
             .await
             .ok();
         Ok(self.server(To::global(name)).waiting_for_owner())
+    }
+
+    fn claimant(&self) -> Claimant {
+        let returns = self.cluster().and_then(Cluster::returns);
+        let node = Arc::downgrade(&self.shared);
+        Claimant {
+            returns: returns.unwrap_or_else(|| watch::channel(0).1),
+            meet_lost_peers: Box::new(move || {
+                let node = node.upgrade().map(|shared| Self { shared });
+                Box::pin(async {
+                    if let Some(node) = node {
+                        node.meet_lost_peers().await;
+                    }
+                })
+            }),
+        }
     }
 
     fn restarts(&self, name: Atom, restart: Restart) -> Restarts {

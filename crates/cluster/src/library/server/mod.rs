@@ -1,5 +1,6 @@
 //! Servers that Elixir's `GenServer` and Erlang's `gen_server` can talk to.
 
+mod claim;
 mod context;
 mod lifecycle;
 mod restart;
@@ -13,6 +14,7 @@ use serde::de::DeserializeOwned;
 use trunkline_etf::{Term, term};
 use trunkline_node::Message;
 
+pub(crate) use claim::Claimant;
 pub use context::{Caller, Context, Reply};
 pub(crate) use lifecycle::Servers;
 pub use restart::Restart;

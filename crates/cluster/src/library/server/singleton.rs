@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Mutex, watch};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use trunkline_etf::{Pid, Term, term};
@@ -14,7 +14,7 @@ use trunkline_node::global::{Global, GlobalError};
 use trunkline_node::{Message, Process};
 
 use super::lifecycle::{self, Name};
-use super::{GenServer, Restarts, Servers};
+use super::{Claimant, GenServer, Restarts, Servers};
 use crate::Error;
 use crate::library::exception;
 
@@ -31,7 +31,7 @@ impl Servers {
         &self,
         core: &trunkline_node::Node,
         new_process: impl Fn() -> Option<Process> + Send + 'static,
-        returns: watch::Receiver<usize>,
+        claimant: Claimant,
         restarts: Restarts,
         new: impl Fn() -> S + Send + 'static,
         stop_limit: Duration,
@@ -46,7 +46,7 @@ impl Servers {
                 new_process: Box::new(new_process),
                 replier: Arc::clone(&self.replier),
                 stopping: self.stopping.clone(),
-                returns,
+                claimant,
                 restarts,
                 failing_for: None,
                 stop_limit,
@@ -70,8 +70,7 @@ struct Supervisor<S> {
     replier: Arc<Process>,
     /// A node that took the name while it stops would make the server move twice.
     stopping: CancellationToken,
-    /// Above zero while the node returns from a drop.
-    returns: watch::Receiver<usize>,
+    claimant: Claimant,
     restarts: Restarts,
     /// For how long starts have failed in the restart that was counted last.
     failing_for: Option<Duration>,
@@ -103,9 +102,8 @@ impl<S: GenServer> Supervisor<S> {
             let claimed = tokio::select! {
                 biased;
                 () = self.stopping.cancelled() => return,
-                claimed = claim_unless_returning(&self.global, &self.name, &pid, &mut self.returns) => claimed,
+                claimed = self.claimant.claim(&self.global, &self.name, &pid) => claimed,
             };
-            // A claim that was cut short may have got the name. The end of its stand-in frees it.
             let Some(claimed) = claimed else { continue };
 
             // While another node had the name, the server may have run well.
@@ -227,33 +225,6 @@ async fn exit_or_stop(process: &mut Process, server: &Pid, stand_in: &Pid, limit
     }
     lifecycle::stop_through(process, stand_in, server, limit).await;
     End::NodeStops
-}
-
-/// As [`claim`], when the node knows its peers' names. `None` if it is about to end its links.
-async fn claim_unless_returning(
-    global: &Global,
-    name: &Term,
-    pid: &Pid,
-    returns: &mut watch::Receiver<usize>,
-) -> Option<Result<(), GlobalError>> {
-    returns.wait_for(|count| *count == 0).await.ok();
-    let claimed = tokio::select! {
-        biased;
-        Ok(()) = returns.changed() => return None,
-        claimed = claim(global, name, pid) => claimed,
-    };
-    (*returns.borrow() == 0).then_some(claimed)
-}
-
-/// Returns when `pid` has the name.
-async fn claim(global: &Global, name: &Term, pid: &Pid) -> Result<(), GlobalError> {
-    loop {
-        global.wait_for_owner(name, |owner| owner.is_none()).await?;
-        match global.register(name.clone(), pid).await {
-            Err(GlobalError::NameTaken(_)) => {}
-            result => return result,
-        }
-    }
 }
 
 fn is_stop_request(message: &Message) -> bool {
