@@ -19,7 +19,7 @@ defmodule Trunkline.MixProject do
         files: ~w(lib mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
       ],
       docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
-      compilers: Mix.compilers() ++ if(File.exists?(@packed), do: [], else: [:trunkline]),
+      compilers: if(File.exists?(@packed), do: Mix.compilers(), else: compilers()),
       deps: if(File.exists?(@packed), do: deps(Mix.env()), else: [])
     ]
   end
@@ -39,6 +39,9 @@ defmodule Trunkline.MixProject do
       mod: {Trunkline.Application, []}
     ]
   end
+
+  # Mix takes a dependency for compiled once :app has run, so a failed build of the binary must come before it.
+  defp compilers, do: (Mix.compilers() -- [:app]) ++ [:trunkline, :app]
 
   # The docs are built before the binaries of this version are published.
   defp deps(:docs), do: [{:ex_doc, "~> 0.34", only: :docs, runtime: false}]

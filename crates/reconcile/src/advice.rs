@@ -78,7 +78,9 @@ impl Host {
         let theirs = other_image::find(peer, reason)?;
         let ours = peer.alive();
         let learn = match self.has_child {
-            true => "node_basename: \"learn\" in the child's options",
+            true => {
+                "node_basename: \"learn\" in the child's options (with topologies:, in their config:)"
+            }
             false => "node_basename = \"learn\" in the topology",
         };
         let apart = |why, all| Advice {

@@ -2,7 +2,7 @@ defmodule Trunkline.Binary do
   @moduledoc false
   # The binary for releases and for `mix trunkline`: where it comes from, and whether it is the right one.
 
-  alias Trunkline.Download
+  alias Trunkline.{Cargo, Download}
 
   # The Hex packages that have a binary as priv/trunkline.
   @packages [amd64: :trunkline_linux_amd64, arm64: :trunkline_linux_arm64, "macos-arm64": :trunkline_macos_arm64]
@@ -75,8 +75,39 @@ defmodule Trunkline.Binary do
     if Path.type(path) == :absolute and File.exists?(path), do: path
   end
 
-  @doc "The path of the binary for `target`. It is fetched unless the one there has the right checksum."
-  def install(target) do
+  @doc "Whether the release step fetches the binary, from a place that the compiler doesn't read."
+  @spec fetched_by_step?() :: boolean()
+  def fetched_by_step?, do: setting() != nil and Path.type(setting()) != :absolute
+
+  @doc "Whether cargo is the only source of the binary for `target`."
+  @spec from_cargo?(atom()) :: boolean()
+  def from_cargo?(target) do
+    target != nil and target == here() and setting() == nil and local(target) == nil and Cargo.git_dependency?()
+  end
+
+  @doc "The folder that has this package as `elixir`."
+  @spec checkout() :: Path.t()
+  def checkout, do: Path.expand("..", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
+
+  @doc "The path of the binary for `target`. It is built or fetched unless the right one is there."
+  @spec install(atom()) :: Path.t()
+  def install(target), do: if(from_cargo?(target), do: build(target), else: fetch(target))
+
+  # A node finds the binary there. The compiler replaces or removes it when the commit changes.
+  defp build(target) do
+    path = Application.app_dir(:trunkline, "priv/trunkline")
+
+    unless File.exists?(path) do
+      case Cargo.build(checkout(), target) do
+        {:ok, binary} -> copy!(binary, path)
+        {:error, why} -> Mix.raise("trunkline: cannot build the binary: #{why}")
+      end
+    end
+
+    path
+  end
+
+  defp fetch(target) do
     file = "trunkline-#{target}"
     {source, sum} = source(target, file)
     path = Path.join(Path.dirname(Mix.Project.build_path()), file)
@@ -126,7 +157,7 @@ defmodule Trunkline.Binary do
   end
 
   # A clone of Trunkline and a project's vendor/trunkline have the release files beside this package.
-  defp beside, do: Path.expand("../dist/release", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
+  defp beside, do: Path.join(checkout(), "dist/release")
 
   # What a URL answers is checked against the project or this package, never against the same server.
   defp checksum(target, file, from) do

@@ -6,9 +6,19 @@ defmodule Trunkline.Launch do
 
   alias Trunkline.{Binary, DeadAfter, Topologies}
 
-  @get_binary "run `cargo xtask dist` in a clone of Trunkline on such a system, add the binary and its checksum to " <>
-                "vendor/trunkline/dist/release, or name its folder by an absolute path in " <>
-                "TRUNKLINE_RELEASE or `config :trunkline, release:`, and build again on such a system"
+  @add_release_files "run `cargo xtask dist` in a clone of Trunkline on such a system, add the binary and its " <>
+                       "checksum to vendor/trunkline/dist/release, or name its folder by an absolute path in " <>
+                       "TRUNKLINE_RELEASE or `config :trunkline, release:`"
+
+  @by_source %{
+    Mix.SCM.Git =>
+      "the git dependency builds it with cargo: on such a system, install Rust, run " <>
+        "`MIX_ENV=prod mix deps.compile trunkline --force`, follow what it says, and build the release again; " <>
+        "in development, run `mix trunkline version` once",
+    Hex.SCM => "the Hex package brings the binary of the system that builds, so build on such a system"
+  }
+
+  @get_binary @by_source[Mix.Project.config()[:build_scm]] || @add_release_files <> ", and build again on such a system"
 
   @typedoc "The binary, and its options for `Trunkline.Agent`."
   @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}
@@ -39,6 +49,10 @@ defmodule Trunkline.Launch do
       :ok
     end
   end
+
+  @doc "How a path dependency gets its binary."
+  @spec add_release_files() :: String.t()
+  def add_release_files, do: @add_release_files
 
   @doc "Whether only a `Trunkline.Child` starts the agent."
   @spec by_child?() :: boolean()

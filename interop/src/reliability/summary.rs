@@ -47,7 +47,7 @@ pub(super) const LINES: &[Line] = &[
     },
     Line {
         fault: "app-boot-beside-dead",
-        when: "A node boots beside a member that has just died",
+        when: "A node boots just after a member has died",
         figures: &[Figure::Start, Figure::WithTwo],
     },
     Line {

@@ -5,6 +5,7 @@
 mod debian_package;
 mod docker_guide;
 mod firewall_guide;
+mod git_dependency;
 mod hex_package;
 mod hex_registry;
 mod install_script;

@@ -68,6 +68,10 @@ impl Project {
     /// Follows the guide: the child takes the place of `DNSCluster`, and there is no release step.
     pub(crate) fn move_to_child(&self) {
         self.add_dependency();
+        self.rename_child();
+    }
+
+    pub(crate) fn rename_child(&self) {
         fs::remove_file(self.root.join("lib/dns_cluster.ex")).unwrap();
         let child = line(GUIDE, "{Trunkline, query: App").replace("my_app", "hello");
         self.replace("lib/hello/application.ex", DNS_CLUSTER, &child);
@@ -82,6 +86,10 @@ impl Project {
     /// Adds the dependency and the release step.
     pub(crate) fn add_package(&self) {
         self.add_dependency();
+        self.add_step();
+    }
+
+    pub(crate) fn add_step(&self) {
         let steps = line(README, "releases: ").replace("my_app", "hello");
         self.replace("mix.exs", "releases: []", &steps);
     }
@@ -99,7 +107,6 @@ impl Project {
         assert_eq!(copied.count(), 2, "only the binary and SHA256SUMS");
 
         let dependency = line(INSTALL, "{:trunkline, path:");
-        assert!(!readme_names_the_copy() || dependency == line(README, "{:trunkline, path:"));
         self.replace("mix.exs", "deps: []", &format!("deps: [{dependency}]"));
     }
 
@@ -126,6 +133,11 @@ impl Project {
     /// Builds the release into the folder `name`.
     pub(crate) fn build(&self, name: &str) -> Built {
         self.mix(&["release", "--path", name]);
+        self.built(name)
+    }
+
+    /// The release in the folder `name`.
+    pub(crate) fn built(&self, name: &str) -> Built {
         Built {
             root: self.root.join(name),
             elixir: self.elixir,
@@ -151,12 +163,6 @@ pub(crate) fn block(document: &str, words: &str) -> String {
     let found = found.unwrap_or_else(|| panic!("{document} has no block with {words}"));
     let (_language, text) = found.split_once('\n').unwrap();
     text.to_owned()
-}
-
-/// Whether the package's README takes it from `vendor/`, as it does until the package is published.
-pub(crate) fn readme_names_the_copy() -> bool {
-    let readme = fs::read_to_string(workspace::root().join(README)).unwrap();
-    readme.contains("{:trunkline, path:")
 }
 
 /// A release.

@@ -10,9 +10,7 @@ use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
-use crate::release_hello::{
-    COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, block, line, readme_names_the_copy,
-};
+use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, block, line};
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -72,7 +70,7 @@ fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
 /// The binary under test takes the place of the stage's build, which would take many minutes.
 #[test]
 #[ignore = "a second build of an image: cargo xtask test --all repeats"]
-fn stage_of_the_install_page_gives_the_binary_to_a_release_without_the_step() {
+fn stage_of_the_reference_gives_the_binary_to_a_release_without_the_step() {
     let lab = Lab::new().unwrap();
     let podman = Podman::new(&lab).unwrap();
     let project = Project::new(lab.dir(), Elixir::V1_14);
@@ -80,17 +78,17 @@ fn stage_of_the_install_page_gives_the_binary_to_a_release_without_the_step() {
     let files = project.root.join("vendor/trunkline/dist/release");
     fs::rename(&files, project.root.join("prebuilt")).unwrap();
 
-    let copy = block(INSTALL, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
+    let copy = block(REFERENCE, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
     let mut sh = Command::new("sh");
     sh.args(["-ec", &copy]).arg(workspace::root());
     run(sh.current_dir(&project.root)).unwrap();
     assert!(!files.exists(), "only the stage has the binary");
 
-    let rust = format!("docker.io/library/{}", image(INSTALL, "FROM rust:"));
+    let rust = format!("docker.io/library/{}", image(REFERENCE, "FROM rust:"));
     podman.run(&["tag", "debian:bookworm-slim", &rust]).unwrap();
-    let stage = block(INSTALL, "FROM rust:");
+    let stage = block(REFERENCE, "FROM rust:");
     let stage = stage.replace("RUN cargo xtask dist", "COPY prebuilt dist/release");
-    let lines = block(INSTALL, "ENV TRUNKLINE_RELEASE=");
+    let lines = block(REFERENCE, "ENV TRUNKLINE_RELEASE=");
     let rest = dockerfile().replace(&line(INSTALL, "COPY vendor/"), &lines);
     build(&podman, &project, &format!("{stage}\n{rest}"));
 
@@ -119,13 +117,9 @@ fn dockerfile() -> String {
     let whole = block(REFERENCE, "FROM hexpm/");
     let lines = whole.lines();
     let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
-    let mut dockerfile = Vec::from_iter(lines).join("\n");
+    let dockerfile = Vec::from_iter(lines).join("\n");
 
     let copy = line(INSTALL, "COPY vendor/");
-    if !readme_names_the_copy() {
-        let deps = "RUN mix deps.get";
-        dockerfile = dockerfile.replace(deps, &format!("{copy}\n{deps}"));
-    }
     assert!(dockerfile.contains(&copy));
     dockerfile.replace("my_app", "hello")
 }

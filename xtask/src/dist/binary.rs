@@ -55,7 +55,7 @@ pub(super) fn target_folder() -> Result<PathBuf> {
     })
 }
 
-/// The target triple and its `RUSTFLAGS`.
+/// The target triple and its `RUSTFLAGS`. `elixir/lib/trunkline/cargo.ex` has those for glibc too.
 pub(super) fn target() -> Result<(String, String)> {
     let verbose = output(Command::new("rustc").arg("-vV"))?;
     let host = verbose

@@ -34,7 +34,7 @@ fn first_pages_keep_their_budgets() {
 
 #[test]
 fn words_are_counted_outside_code_blocks_and_generated_tables() {
-    let text = "# One\n- <a id=\"no\"></a>[two `three`](no.md)\n```sh\nno\n```\n| four | · |\n|---|---|\n\
+    let text = "# One\n- [two `three`](no.md)\n```sh\nno\n```\n| four | · |\n|---|---|\n\
                 <!-- summary -->\n| no |\n<!-- end -->\nfive";
     assert_eq!(words(text), 5);
 }
@@ -58,7 +58,10 @@ fn readmes_show_the_three_lines_of_the_guide() {
 fn path_of_the_command_in_a_release_has_this_version() {
     let expected = concat!("-", env!("CARGO_PKG_VERSION"), "/priv/trunkline");
     let mut seen = 0;
-    for page in pages(&root().join("docs")) {
+    for page in ["docs", "elixir"]
+        .iter()
+        .flat_map(|it| pages(&root().join(it)))
+    {
         let text = read(&page);
         let rests = text.split("lib/trunkline").skip(1);
         let paths = rests.filter_map(|rest| rest.split_whitespace().next());
@@ -73,29 +76,32 @@ fn path_of_the_command_in_a_release_has_this_version() {
 
 #[test]
 fn figures_in_the_readme_are_those_of_the_reliability_page() {
-    let measured = Vec::from_iter(rows(&page("docs/reliability.md")).filter_map(|row| {
-        let [
-            when,
-            figure,
-            package,
-            _dead_after,
-            libcluster,
-            dns_cluster,
-            _fault,
-        ] = &row[..]
-        else {
-            return None;
-        };
-        let is_of_the_readme = figure == "second starts / time without a singleton";
-        is_of_the_readme.then(|| [when, package, libcluster, dns_cluster].map(String::clone))
-    }));
-
-    let readme = page("README.md");
+    let faults = [
+        ("rolling deploy", "`app-rolling-deploy`"),
+        ("DNS fails", "`app-dns-outage`"),
+        ("gets no broadcasts", "`app-path-drops`"),
+        ("is deleted", "`app-host-deleted`"),
+        ("loses power", "`app-power-loss`"),
+        ("vanishes", "`app-drained-pod-vanishes`"),
+    ];
+    let (readme, reliability) = (page("README.md"), page("docs/reliability.md"));
     let (_, table) = readme.split_once("| libcluster | dns_cluster |\n").unwrap();
-    let shown = Vec::from_iter(rows(table).skip(1));
-    assert!((4..=6).contains(&shown.len()), "{shown:?}");
-    for row in shown {
-        assert!(measured.iter().any(|it| it[..] == row), "{row:?}");
+    let shown = Vec::from_iter(rows(table.split_once("\n\n").unwrap().0).skip(1));
+    assert_eq!(shown.len(), faults.len());
+
+    for (row, (words, fault)) in shown.iter().zip(faults) {
+        let measured = rows(&reliability).find(|it| it[6] == fault).unwrap();
+        let [package, dead_after, libcluster, dns_cluster] = [2, 3, 4, 5].map(|column| {
+            let cell = measured[column].replace(['*', 's', ' '], "");
+            let (starts, seconds) = cell.split_once('/').unwrap();
+            match row[0].starts_with("Duplicate singletons") {
+                true => starts.to_owned(),
+                false => format!("{:.0} s", seconds.parse::<f64>().unwrap()),
+            }
+        });
+        assert!(row[0].contains(words), "{row:?}");
+        assert_eq!(row[1..], [package, libcluster, dns_cluster]);
+        assert!(!row[0].contains("dead_after") || row[0].contains(&dead_after));
     }
 }
 
@@ -120,8 +126,7 @@ fn words(text: &str) -> usize {
         !is_marker && !is_generated
     });
 
-    // An anchor's `<a id="…">` has a space in it.
     let words = lines.flat_map(str::split_whitespace);
-    let words = words.filter(|word| *word != "<a" && word.contains(char::is_alphanumeric));
+    let words = words.filter(|word| word.contains(char::is_alphanumeric));
     words.count()
 }

@@ -99,7 +99,11 @@ fn dockerfiles_are_valid_and_start_the_release() {
         if block.kind != "dockerfile" {
             continue;
         }
-        for line in block.text.lines().filter(|line| !line.starts_with('#')) {
+        for line in block
+            .text
+            .lines()
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        {
             let (word, rest) = line.split_once(' ').unwrap();
             assert!(KNOWN.contains(&word), "{}: {line}", block.place);
             if !matches!(word, "CMD" | "ENTRYPOINT") {

@@ -1,24 +1,75 @@
 defmodule Mix.Tasks.Compile.Trunkline do
   @moduledoc false
-  # Only Hex has a package with the binary. This compiler puts the binary of the local release files into the
-  # application's priv/, where a release without the step and `iex -S mix` find it. It downloads nothing.
+  # Only Hex has a package with the binary. This compiler puts one into the application's priv/, where a release
+  # without the step and `iex -S mix` find it. It takes the local release files, or builds a git dependency.
 
   use Mix.Task.Compiler
 
-  alias Trunkline.Binary
+  alias Trunkline.{Binary, Cargo}
+
+  # A dependency can't see whether the release has the step.
+  @needs_step "trunkline: the binary is at a URL or a relative path, so only a release with the step gets it"
+
+  @builds_here "build on such a machine, without `config :trunkline, release:` and TRUNKLINE_RELEASE"
 
   @impl true
   def run(_args) do
     copy = Path.join(Mix.Project.app_path(), "priv/trunkline")
-    source = Binary.local(Binary.here())
 
-    cond do
-      source == nil -> File.rm(copy)
-      stamp(source) != stamp(copy) -> update(copy, source)
-      true -> :ok
+    if source = Binary.local(Binary.here()) do
+      if stamp(source) != stamp(copy), do: update(copy, source)
+    else
+      File.rm(copy)
+      target = Application.get_env(:trunkline, :target)
+      without_files(copy, if(target, do: :"#{target}", else: Binary.here()))
     end
 
     {:noop, []}
+  end
+
+  defp without_files(copy, target) do
+    cond do
+      not for_production?() -> take_cached(copy)
+      Binary.from_cargo?(target) -> build(copy, target)
+      target == nil or Binary.local(target) != nil -> :ok
+      Binary.fetched_by_step?() -> Mix.shell().info(@needs_step)
+      Cargo.git_dependency?() -> warn("there is no trunkline-#{target} · " <> @builds_here)
+      true -> warn("there is no trunkline-#{target} · " <> Trunkline.Launch.add_release_files())
+    end
+  end
+
+  # A dependency always compiles as :prod, so `Mix.env/0` doesn't tell.
+  defp for_production? do
+    Application.get_env(:trunkline, :agent) != false and
+      (String.ends_with?(Mix.Project.build_path(), "prod") or mix_env() != nil)
+  end
+
+  defp mix_env do
+    name = System.get_env("MIX_ENV")
+    if name not in ["", "dev", "test"], do: name
+  end
+
+  defp take_cached(copy) do
+    binary = Binary.from_cargo?(Binary.here()) && Cargo.cached(Binary.checkout(), Binary.here())
+    if binary, do: Binary.copy!(binary, copy)
+  end
+
+  defp build(copy, target) do
+    # With this file from an earlier run, Mix would take a failed build for done. The next compiler writes it.
+    File.rm(Path.join(Mix.Project.compile_path(), "trunkline.app"))
+
+    case Cargo.build(Binary.checkout(), target) do
+      {:ok, binary} -> Binary.copy!(binary, copy)
+      {:error, why} -> warn(why)
+    end
+  end
+
+  # Mix compiles a git dependency only once.
+  defp warn(why) do
+    Mix.shell().error(
+      "warning: trunkline: this build has no binary, so its nodes will join no cluster: #{why}; " <>
+        "then run: MIX_ENV=#{mix_env() || "prod"} mix deps.compile trunkline --force"
+    )
   end
 
   defp update(copy, source) do

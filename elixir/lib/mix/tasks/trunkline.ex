@@ -7,7 +7,8 @@ defmodule Mix.Tasks.Trunkline do
       $ mix trunkline help
       $ mix trunkline config check
 
-  It is installed when it is missing. The exit code is the command's. Its configuration is `rel/overlays/trunkline.toml`,
+  It is installed when it is missing, and for a git dependency built with cargo.
+  The exit code is the command's. Its configuration is `rel/overlays/trunkline.toml`,
   unless `--config`, `TRUNKLINE_CONFIG` or `./trunkline.toml` gives another.
 
   `config check`, `discover` and `firewall` also read `config :trunkline, topologies:`, for the present `MIX_ENV`.
