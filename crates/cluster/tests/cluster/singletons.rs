@@ -207,6 +207,21 @@ async fn loser_of_a_conflict_terminates_without_a_restart_and_can_take_over() {
     assert_eq!(fleet.journal()[2..], ends);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn link_that_is_cut_and_comes_back_starts_no_second_singleton() {
+    let fleet = Fleet::new();
+    let (b, _) = fleet.boot("b").await;
+    let (a, from_a) = fleet.boot("a").await;
+    assert_eq!(node_of(&from_a).await, "b");
+
+    let link = || a.core().link_state(b.name()).map(|it| it.number);
+    let first = link();
+    b.core().disconnect(a.name());
+    until(|| link().is_some_and(|it| Some(it) != first)).await;
+    assert_eq!(node_of(&from_a).await, "b");
+    assert_eq!(fleet.journal(), ["b starts"]);
+}
+
 #[tokio::test]
 async fn crash_reaches_the_caller_and_counts_as_a_restart() {
     let (fleet, node) = (Fleet::new(), alone().await);
