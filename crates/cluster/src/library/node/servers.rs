@@ -103,7 +103,7 @@ impl Node {
         servers.supervise_singleton(
             self.core(),
             new_process,
-            self.claimant(),
+            self.claimant(&name),
             restarts,
             new,
             self.stop_limit(),
@@ -118,10 +118,11 @@ impl Node {
         Ok(self.server(To::global(name)).waiting_for_owner())
     }
 
-    fn claimant(&self) -> Claimant {
+    fn claimant(&self, name: &Atom) -> Claimant {
         let returns = self.cluster().and_then(Cluster::returns);
         let node = Arc::downgrade(&self.shared);
         Claimant {
+            is_free_at_boot: self.global().whereis(name).is_none(),
             returns: returns.unwrap_or_else(|| watch::channel(0).1),
             meet_lost_peers: Box::new(move || {
                 let node = node.upgrade().map(|shared| Self { shared });

@@ -7,6 +7,8 @@ use trunkline_node::global::{Global, GlobalError};
 
 /// What a claim needs to know of the node's links.
 pub(crate) struct Claimant {
+    /// Whether the name was free after the boot's wait. The first claim then doesn't wait again.
+    pub(crate) is_free_at_boot: bool,
     /// Above zero while the node returns from a drop.
     pub(crate) returns: watch::Receiver<usize>,
     /// Waits until each lost peer is back with its names, or has been tried.
@@ -26,11 +28,16 @@ impl Claimant {
 
         let claim = async {
             loop {
-                while global.whereis(name).is_some() {
+                let is_first = std::mem::take(&mut self.is_free_at_boot);
+                if !is_first || global.whereis(name).is_some() {
                     global.wait_for_owner(name, |owner| owner.is_none()).await?;
                     // The owner may still run: `global` also cuts healthy links.
                     (self.meet_lost_peers)().await;
                 }
+                if global.whereis(name).is_some() {
+                    continue;
+                }
+
                 match global.register(name.clone(), pid).await {
                     Err(GlobalError::NameTaken(_)) => {}
                     result => return result,
