@@ -18,7 +18,10 @@ defmodule Trunkline.Launch do
     Hex.SCM => "the Hex package brings the binary of the system that builds, so build on such a system"
   }
 
-  @get_binary @by_source[Mix.Project.config()[:build_scm]] || @add_release_files <> ", and build again on such a system"
+  # `elixirc` alone runs no Mix.
+  source = if List.keymember?(Application.started_applications(), :mix, 0), do: Mix.Project.config()[:build_scm]
+
+  @get_binary @by_source[source] || @add_release_files <> ", and build again on such a system"
 
   @typedoc "The binary, and its options for `Trunkline.Agent`."
   @type t :: {Path.t(), [without_step: boolean(), config: Path.t() | nil]}

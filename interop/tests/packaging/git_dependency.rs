@@ -89,7 +89,7 @@ fn development_calls_cargo_only_for_mix_trunkline() {
 }
 
 #[test]
-#[ignore = "compiles the package five times: cargo xtask test --all packaging git_dependency"]
+#[ignore = "compiles the package five times: cargo xtask test --all repeats"]
 fn only_a_build_that_needs_the_binary_warns_or_calls_cargo() {
     let desk = Desk::with_a_small_repository();
     desk.install_cargo();
@@ -135,7 +135,7 @@ fn vendored_binary_survives_a_global_ignore_and_its_lack_is_a_warning() {
 
 /// It builds the last commit, for a user with a Rust project and settings of their own.
 #[test]
-#[ignore = "builds an optimized binary: cargo xtask test --all packaging git_dependency"]
+#[ignore = "builds an optimized binary: cargo xtask test --all repeats"]
 fn cargo_builds_a_static_binary_whose_releases_form_a_cluster() {
     let desk = Desk::new();
     desk.depend_on(workspace::root());
