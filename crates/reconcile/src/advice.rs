@@ -195,6 +195,25 @@ impl Unreached<'_> {
     }
 }
 
+/// The text and the fix for a dial that has failed as `failure` says. `node` runs on this host, but
+/// its name leads to `addresses`, which this host doesn't have.
+pub fn other_host(node: &NodeName, addresses: &str, failure: &str) -> (String, String) {
+    let host = node.host();
+    let (cause, record) = match node.ip() {
+        Some(_) => (format!("its name has {host}"), String::new()),
+        None => (
+            format!("{host} leads to {addresses}"),
+            format!("correct {host} in DNS or /etc/hosts, or "),
+        ),
+    };
+    let text = format!("{node} runs here, but {cause}, which is not this host: {failure}");
+    let cure = format!(
+        "{record}name the node after an address of this host (RELEASE_NODE); \
+         if a NAT forwards {addresses} here, open EPMD's port and the node's there"
+    );
+    (text, cure)
+}
+
 /// Only the strategy `digitalocean` gives all these labels.
 const DROPLET: [&str; 4] = ["id", "name", "region", "size"];
 

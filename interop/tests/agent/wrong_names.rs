@@ -148,6 +148,34 @@ fn peer_name_on_two_hosts_is_reported_once_and_a_node_with_two_addresses_is_not(
 }
 
 #[test]
+fn two_nodes_that_take_turns_are_named_whatever_their_phases() -> Result<()> {
+    const TWICE: &str = "two nodes have the name app@db.test";
+    let flags = ["-connect_all", "false"];
+    for phase in [100, 500] {
+        let lab = Lab::new()?;
+        let [here, one, other] = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+        add_host(&here, "10.20.0.2 db.test")?;
+        let web = node(&here, "web@10.20.0.1", &flags)?;
+        let listed = node(&one, "app@db.test", &flags)?;
+        let unlisted = node(&other, "app@db.test", &flags)?;
+        let (_, agent) = serve(&here, web.name(), &["app@db.test"])?;
+        until_logged(&agent, "INFO connected", "app@db.test");
+
+        for (node, phase) in [(&unlisted, 0), (&listed, phase)] {
+            node.eval(&format!(
+                "spawn(fun Dial() ->
+                     timer:sleep(3000 - (os:system_time(millisecond) - {phase}) rem 3000),
+                     net_kernel:connect_node('web@10.20.0.1'),
+                     Dial()
+                 end)"
+            ))?;
+        }
+        until_logged(&agent, "WARN alarm (duplicate_name)", TWICE);
+    }
+    Ok(())
+}
+
+#[test]
 fn lost_address_is_told_from_a_frozen_node_and_from_a_nat() -> Result<()> {
     const GONE: &str = "the address 10.20.0.1 in the node's name is gone from this host";
     let lab = Lab::new()?;

@@ -38,7 +38,9 @@ pub(super) struct Cluster {
     pub(super) members: BTreeMap<NodeName, Member>,
     /// Pairs in one partition that are not connected with each other.
     pub(super) missing: BTreeSet<[NodeName; 2]>,
-    /// The peers that an agent on this host knows to be on their way out as planned.
+    /// Pairs that must be connected, because the agent of the first node lists the second.
+    pub(super) expected: Vec<[NodeName; 2]>,
+    /// The nodes that are on their way out as planned, as they or an agent on this host say.
     pub(super) draining: BTreeSet<String>,
     /// The way over which each member has answered last.
     ways: RefCell<BTreeMap<NodeName, Way>>,
@@ -54,6 +56,7 @@ impl Cluster {
         Self {
             members: BTreeMap::new(),
             missing: BTreeSet::new(),
+            expected: Vec::new(),
             draining,
             ways: RefCell::default(),
             challenge: rand::random(),
@@ -81,7 +84,8 @@ impl Cluster {
     /// Looks a second time if something may be temporary, and keeps only the problems that both
     /// looks show.
     pub(super) async fn confirm(&mut self, sessions: &[Session]) {
-        if self.missing.is_empty() && self.answers().all(|(_, facts)| facts.is_idle()) {
+        let is_whole = self.missing.is_empty() && self.unlinked().next().is_none();
+        if is_whole && self.answers().all(|(_, facts)| facts.is_idle()) {
             return;
         }
         tokio::time::sleep(SECOND_LOOK).await;
@@ -95,6 +99,24 @@ impl Cluster {
                 now.keep_lasting(before);
             }
         }
+    }
+
+    /// Whether `node` has reported a link to `peer`, visible or hidden.
+    pub(super) fn has_link(&self, node: &NodeName, peer: &NodeName) -> bool {
+        let visible = self.members.get(node).and_then(Member::nodes);
+        let hidden = self.facts(node).map(|facts| &facts.hidden_nodes);
+        let mut links = visible.into_iter().chain(hidden).flatten();
+        links.any(|it| it.canonical() == peer.canonical())
+    }
+
+    /// The expected pairs that have no link, although both nodes run.
+    pub(super) fn unlinked(&self) -> impl Iterator<Item = &[NodeName; 2]> {
+        let has_left = |node| self.facts(node).is_some_and(|it| it.membership == "left");
+        self.expected.iter().filter(move |[lister, peer]| {
+            let has_told = self.members.get(lister).and_then(Member::nodes).is_some();
+            let runs = self.members.contains_key(peer);
+            has_told && runs && !self.has_link(lister, peer) && !has_left(lister) && !has_left(peer)
+        })
     }
 
     pub(super) fn is_draining(&self, node: &NodeName) -> bool {
@@ -310,6 +332,9 @@ impl Cluster {
             Err(why) => (Err(why), Links::new(), None),
         };
 
+        if facts.as_ref().is_ok_and(|it| it.is_stopping) {
+            self.draining.insert(node.to_string());
+        }
         let member = Member {
             partition,
             facts,

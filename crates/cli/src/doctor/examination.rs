@@ -1,13 +1,10 @@
 //! Collects what the checks read: the routes to the nodes, the members' facts, their links, and the
 //! sources.
 
-use std::mem;
-
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_discovery::Env;
 use trunkline_proto::NodeName;
 
-use super::Request;
 use super::checks::sources::Sources;
 use super::cluster::Cluster;
 use super::facts::Facts;
@@ -16,6 +13,7 @@ use super::process::Processes;
 use super::route::Routes;
 use super::targets::Targets;
 use super::wanted::{self, Asked};
+use super::{Request, absent};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
@@ -40,34 +38,31 @@ pub(super) struct Examination {
 
 impl Examination {
     pub(super) async fn collect(request: &Request<'_>, cx: &Context) -> Result<Self, Failure> {
-        let agents = LocalAgent::all(&Folders::new(cx.env.path("XDG_RUNTIME_DIR"))).await;
-        let mut targets = Targets::find(request, &agents, cx).await?;
+        let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
+        let agents = LocalAgent::all(&folders).await;
+        let targets = Targets::find(request, &agents, cx).await?;
 
         let mut routes = Routes::default();
         let peers = targets.peers(request, &agents, cx).await?;
-        routes.dial(peers, None).await;
+        routes.dial(peers).await;
 
-        let draining = agents.iter().flat_map(|agent| agent.health().draining);
-        let mut cluster = Cluster::new(draining.collect());
+        let mut cluster = Cluster::new(absent::planned_stops(&agents));
         cluster.extend(&routes.sessions).await;
 
         // The nodes are asked first: no source is guessed beside a library that finds their peers.
         let wanted = wanted::ask_all(&cluster, &routes.sessions).await;
-        let first = targets.nodes.first();
-        let limit = request.connection.timeout;
-        let libraries = wanted::libraries(&wanted);
-        let mut sources = Sources::collect(&agents, first, &libraries, limit, cx).await;
-
-        if request.nodes.is_empty() {
-            let listed = mem::take(&mut sources.listed);
-            let absent = targets.add_absent(listed, &cluster, request, cx).await?;
-            routes.dial(absent, Some(&mut sources)).await;
-            cluster.extend(&routes.sessions).await;
+        let mut sources = if agents.is_empty() {
+            let (first, libraries) = (targets.nodes.first(), wanted::libraries(&wanted));
+            Sources::ask(first, &libraries, request.connection.timeout, cx).await
+        } else {
+            let is_examined = |agent: &_| targets.has_node_of(agent, request);
+            Sources::of_agents(&agents, is_examined, &cluster.draining, cx)
+        };
+        if !request.nodes.is_empty() && !agents.iter().any(|it| targets.has_node_of(it, request)) {
+            sources.note_agents_elsewhere(&targets.nodes, &cluster);
         }
 
-        cluster.confirm(&routes.sessions).await;
-        let survey = Survey::take(&cluster, request.senders).await;
-        Ok(Self {
+        let mut exam = Self {
             env: cx.env.clone(),
             agents,
             targets,
@@ -76,9 +71,23 @@ impl Examination {
             cluster,
             wanted,
             sources,
-            survey,
+            survey: Survey::default(),
             processes: Processes::default(),
-        })
+        };
+        absent::dial(&mut exam, request, cx).await?;
+        if request.nodes.is_empty() {
+            exam.targets.require_node();
+        }
+
+        exam.cluster.extend(&exam.routes.sessions).await;
+        exam.cluster.confirm(&exam.routes.sessions).await;
+        exam.survey = Survey::take(&exam.cluster, request.senders).await;
+        if exam.survey.has_closed_link() {
+            // A stop may have begun since the agents were asked.
+            let planned = absent::planned_stops(&LocalAgent::all(&folders).await);
+            exam.survey.excuse_closed_links(&planned);
+        }
+        Ok(exam)
     }
 
     /// The BEAM members that have answered, one partition after the other.
@@ -87,9 +96,13 @@ impl Examination {
     }
 
     /// The groups of members that must agree. Partitions form one group only if they should be one
-    /// cluster.
+    /// cluster. A node that stops has changed its settings, and is in none.
     pub(super) fn groups(&self) -> Vec<Vec<(&NodeName, &Facts)>> {
-        let partitions = self.cluster.partitions();
+        let mut partitions = self.cluster.partitions();
+        for nodes in &mut partitions {
+            nodes.retain(|(_, facts)| !facts.is_stopping);
+        }
+        partitions.retain(|nodes| !nodes.is_empty());
         if self.targets.is_one_cluster && !partitions.is_empty() {
             vec![partitions.concat()]
         } else {

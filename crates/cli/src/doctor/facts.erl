@@ -30,6 +30,9 @@
             tuple_size(Ip) =:= 8 orelse inet:getopts(Socket, [ipv6_v6only]) =:= {ok, [{ipv6_v6only, false}]};
         (_, Bound, Ip) -> Bound =:= Ip
     end,
+    Listens = fun(Socket) ->
+        case catch inet:info(Socket) of #{states := States} -> lists:member(listen, States); _ -> false end
+    end,
     Readers = [
         {ticktime, fun() ->
             case net_kernel:get_net_ticktime() of {ongoing_change_to, Time} -> Time; Time -> Time end
@@ -40,11 +43,12 @@
             Own = erlang:get_cookie(),
             {Digest(Own), [{Node, Digest(Other)} || Node <- nodes(), Other <- [erlang:get_cookie(Node)], Other =/= Own]}
         end},
-        %% The record `state` of global.erl begins with conf, known, synced and resolvers.
+        %% The record `state` of global.erl begins with conf, known, synced and resolvers. OTP switches `connect_all` off during a stop.
         {global, fun() ->
             case tuple_to_list(global:info()) of
                 [state, {conf, All, Prevents}, _, _, Resolvers | _] ->
-                    #{connect_all => All, prevent_overlapping_partitions => Prevents, syncing => [element(1, R) || R <- Resolvers]};
+                    #{connect_all => All, prevent_overlapping_partitions => Prevents, syncing => [element(1, R) || R <- Resolvers],
+                      stopping => element(1, init:get_status()) =:= stopping};
                 _ -> #{}
             end
         end},
@@ -72,10 +76,10 @@
             [{Node, inet:ntoa(Ip)} || Node <- nodes(), {ok, Address} <- [net_kernel:node_info(Node, address)], {Ip, _} <- [element(2, Address)]]
                 ++ application:get_env(trunkline, duplicates, [])
         end},
-        %% net_kernel owns the listening sockets.
+        %% net_kernel owns the listening sockets. It is also linked to some connections.
         {public_ports, fun() ->
             {links, Links} = process_info(whereis(net_kernel), links),
-            [_ | _] = Listening = [{Link, Name} || Link <- Links, is_port(Link), {ok, Name} <- [inet:sockname(Link)]],
+            [_ | _] = Listening = [{Link, Name} || Link <- Links, is_port(Link), Listens(Link), {ok, Name} <- [inet:sockname(Link)]],
             [{inet:ntoa(Ip), Port} || {Socket, {Bound, Port}} <- Listening, Ip <- Public(), Covers(Socket, Bound, Ip)]
         end},
         {public_epmd, fun() ->
@@ -99,6 +103,7 @@
         hidden_nodes => nodes(hidden),
         membership => application:get_env(trunkline, membership, joined),
         hidden => init:get_argument(hidden) =/= error,
+        has_agent => whereis(trunkline_agent) =/= undefined,
         release => erlang:system_info(otp_release),
         proto_dist => Flag(proto_dist, "inet_tcp"),
         time => os:system_time(millisecond)

@@ -23,6 +23,8 @@ pub(super) struct Facts {
     /// `joined`, `draining` or `left`.
     pub(super) membership: String,
     pub(super) is_hidden: bool,
+    /// Whether an agent is attached to it.
+    pub(super) has_agent: bool,
     pub(super) release: String,
     pub(super) proto_dist: String,
     /// Whether it was started with `-name`.
@@ -34,6 +36,8 @@ pub(super) struct Facts {
     pub(super) ticktime: Option<u64>,
     pub(super) secret_digests: Option<Digests>,
     pub(super) global_answers: bool,
+    /// Whether it has begun an orderly stop.
+    pub(super) is_stopping: bool,
     pub(super) connect_all: Option<bool>,
     pub(super) prevent_overlapping_partitions: Option<bool>,
     /// The nodes with which `global` has not finished exchanging names.
@@ -97,6 +101,7 @@ impl Facts {
             hidden_nodes: member_names(get("hidden_nodes")?),
             membership: get("membership")?.to_text()?,
             is_hidden: get("hidden")?.as_bool()?,
+            has_agent: get("has_agent").and_then(Term::as_bool) == Some(true),
             release: get("release")?.to_text()?,
             proto_dist: get("proto_dist")?.to_text()?,
             uses_long_names: get("name_domain").is_some_and(|it| it.is_atom("longnames")),
@@ -105,6 +110,7 @@ impl Facts {
             ticktime: get("ticktime").and_then(Term::as_u64),
             secret_digests: get("cookie_digests").and_then(digests),
             global_answers: get("global").is_some(),
+            is_stopping: global("stopping").and_then(Term::as_bool) == Some(true),
             connect_all: global("connect_all").and_then(Term::as_bool),
             prevent_overlapping_partitions: global("prevent_overlapping_partitions")
                 .and_then(Term::as_bool),

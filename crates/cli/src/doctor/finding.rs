@@ -1,6 +1,7 @@
 //! The result of one check.
 
 use std::fmt::Display;
+use std::net::IpAddr;
 
 use serde::Serialize;
 use trunkline_proto::Reason;
@@ -17,6 +18,9 @@ pub(crate) struct Finding {
     /// The reason, if a dial has failed.
     #[serde(skip)]
     pub(super) reason: Option<Reason>,
+    /// The addresses of the node's host, if a dial has failed.
+    #[serde(skip)]
+    pub(super) addresses: Vec<IpAddr>,
     /// Whether the node's host has answered nothing. A firewall and a host that is down both look
     /// like this.
     #[serde(skip)]
@@ -24,6 +28,9 @@ pub(crate) struct Finding {
     /// Whether another finding names its cause. The short text leaves it out below a failure.
     #[serde(skip)]
     pub(super) is_effect: bool,
+    /// Whether the short text has it although it has passed.
+    #[serde(skip)]
+    pub(super) is_always_shown: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -47,8 +54,10 @@ impl Check {
             text: text.to_string(),
             cure: None,
             reason: None,
+            addresses: Vec::new(),
             is_host_silent: false,
             is_effect: false,
+            is_always_shown: false,
         }
     }
 

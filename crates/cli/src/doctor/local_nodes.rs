@@ -41,9 +41,21 @@ pub(super) async fn find(
 /// owner and root take it.
 pub(super) fn cookie(node: &NodeName, env: &Env) -> Option<FoundCookie> {
     let me = rustix::process::geteuid();
-    os::processes().into_iter().find_map(|(pid, _)| {
+    let mut own = beams(node, env).filter(|(pid, _)| {
+        me.is_root() || os::user_of(*pid).is_some_and(|user| user == me.as_raw())
+    });
+    own.find_map(|(_, beam)| beam.cookie())
+}
+
+/// Whether a BEAM on this host was started as `node`.
+pub(super) fn runs(node: &NodeName, env: &Env) -> bool {
+    beams(node, env).next().is_some()
+}
+
+fn beams(node: &NodeName, env: &Env) -> impl Iterator<Item = (u32, Beam)> {
+    os::processes().into_iter().filter_map(move |(pid, _)| {
         let beam = Beam::of(os::arguments_of(pid)?)?;
         let is_node = beam.name()?.node(env)? == *node && !os::is_in_other_network(pid);
-        (is_node && (me.is_root() || os::user_of(pid)? == me.as_raw())).then(|| beam.cookie())?
+        is_node.then_some((pid, beam))
     })
 }

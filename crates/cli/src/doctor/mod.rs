@@ -4,6 +4,7 @@
 //! `checks/all.rs`. `links/verdict/` judges a link or a silent member. A question to a member goes
 //! through `ask` in `cluster.rs`, which avoids bad links.
 
+mod absent;
 pub(crate) mod checks;
 mod cluster;
 mod each_member;

@@ -1,5 +1,6 @@
 //! Runs the checks between this host and one node in order, up to the first that fails.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -7,10 +8,8 @@ use trunkline::own_name::probe;
 use trunkline_node::Node;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{NodeName, Reason, Step};
-use trunkline_reconcile::{bridge, other_image};
 
 use super::checks::cookie::{self, Fingerprints};
-use super::checks::sources::Sources;
 use super::checks::{epmd, family, handshake, name, port, resolver, tls};
 use super::finding::{Finding, Status};
 use super::way::Session;
@@ -25,77 +24,88 @@ pub(super) struct Routes {
     pub(super) fingerprints: Fingerprints,
 }
 
-impl Routes {
-    /// `sources` are given for peers that they list. A listed name that only stands for another node
-    /// gets no findings.
-    pub(super) async fn dial(&mut self, peers: Vec<Peer>, mut sources: Option<&mut Sources>) {
-        peers.iter().for_each(|peer| self.fingerprints.add(peer));
-        let checks = peers.iter().map(|peer| check(peer, &self.fingerprints));
-        let results = join_all(checks).await;
-        for (peer, (mut findings, result)) in peers.into_iter().zip(results) {
-            if let (Err(why), Some(sources)) = (&result, &mut sources) {
-                if other_image::involves_runner(why) {
-                    continue;
-                }
-                if let Some(it) = sources.host.advice(&peer.node, why) {
-                    match it.is_lasting {
-                        true => sources
-                            .findings
-                            .push(name::NAME.fail(it.code, it.text, it.cure)),
-                        false => sources.apart.add(peer.node.as_str(), &it.text, &it.cure),
-                    }
-                    continue;
-                }
-                if let Reason::NameMismatch { actual } = why {
-                    // A source with several basenames lists each of them at each address.
-                    if actual.alive() != peer.node.alive() && sources.all.contains(actual) {
-                        continue;
-                    }
-                    if !bridge::is_published(&peer.node, actual) {
-                        let failed = findings.iter_mut().filter(|it| it.code == Some(why.code()));
-                        failed.for_each(|it| it.cure = Some(why.cure().into()));
-                    }
-                }
-            }
+/// The route to one node.
+pub(super) struct Dialled {
+    pub(super) peer: Peer,
+    pub(super) findings: Vec<Finding>,
+    /// A hidden node that is connected to the peer, if all went well. `Err` is the reason of the
+    /// last finding.
+    pub(super) result: Result<Option<Node>, Reason>,
+}
 
-            let me = result.ok().flatten();
-            for finding in findings {
-                self.findings.push((peer.node.clone(), finding));
-            }
-            if let (Some(me), Some(cookies)) = (me, peer.cookies.clone()) {
-                let cookies = Arc::new(cookies);
-                self.sessions.push(Session { me, peer, cookies });
-            }
+impl Routes {
+    pub(super) async fn dial(&mut self, peers: Vec<Peer>) {
+        peers.iter().for_each(|peer| self.fingerprints.add(peer));
+        let dials = peers.into_iter();
+        let dials = dials.map(|peer| Dialled::new(peer, &self.fingerprints));
+        for dialled in join_all(dials).await {
+            self.add(dialled);
         }
     }
-}
 
-/// The findings, and a hidden node that is connected to `peer` if all went well. `Err` is the
-/// reason of the last finding.
-pub(super) async fn check(
-    peer: &Peer,
-    fingerprints: &Fingerprints,
-) -> (Vec<Finding>, Result<Option<Node>, Reason>) {
-    let mut findings = vec![name::check(&peer.node)];
-    let result = take_steps(peer, fingerprints, &mut findings).await;
-    if let Err(why) = &result {
-        let failure = failure(&prefer_name_form(why.clone(), &peer.node), peer);
-        findings.retain(|earlier| earlier.check != failure.check || earlier.status != Status::Ok);
-        findings.push(failure);
+    pub(super) fn add(&mut self, dialled: Dialled) {
+        let peer = dialled.peer;
+        for finding in dialled.findings {
+            self.findings.push((peer.node.clone(), finding));
+        }
+        if let (Ok(Some(me)), Some(cookies)) = (dialled.result, peer.cookies.clone()) {
+            let cookies = Arc::new(cookies);
+            self.sessions.push(Session { me, peer, cookies });
+        }
     }
-    (findings, result)
+
+    /// Whether the route to `node` already has a finding with this code.
+    pub(super) fn has(&self, node: &NodeName, finding: &Finding) -> bool {
+        let mut all = self.findings.iter();
+        all.any(|(of, it)| of == node && it.code == finding.code)
+    }
+
+    /// Whether a check on the route to `node` has failed.
+    pub(super) fn has_failed(&self, node: &NodeName) -> bool {
+        let mut all = self.findings.iter();
+        all.any(|(of, it)| of == node && it.status == Status::Failed)
+    }
 }
 
+impl Dialled {
+    pub(super) async fn new(peer: Peer, fingerprints: &Fingerprints) -> Self {
+        let mut findings = vec![name::check(&peer.node)];
+        let mut addresses = Vec::new();
+        let result = take_steps(&peer, fingerprints, &mut findings, &mut addresses).await;
+        if let Err(why) = &result {
+            let failure = failure(&prefer_name_form(why.clone(), &peer.node), &peer);
+            findings.retain(|it| it.check != failure.check || it.status != Status::Ok);
+            findings.push(failure);
+        }
+
+        for failure in findings.iter_mut().filter(|it| it.status == Status::Failed) {
+            failure.addresses.clone_from(&addresses);
+        }
+        Self {
+            peer,
+            findings,
+            result,
+        }
+    }
+
+    /// The first check that has failed.
+    pub(super) fn failure(&self) -> Option<&Finding> {
+        self.findings.iter().find(|it| it.status == Status::Failed)
+    }
+}
+
+/// `addresses` gets those that are dialled.
 async fn take_steps(
     peer: &Peer,
     fingerprints: &Fingerprints,
     findings: &mut Vec<Finding>,
+    addresses: &mut Vec<IpAddr>,
 ) -> Result<Option<Node>, Reason> {
     let target = peer.target();
     // A probe of this depth sends no name.
     let config = probe_config(peer, peer.node.clone(), Depth::Port);
-    let (opened, (resolved, addresses)) =
-        tokio::join!(probe(&config, &target), resolver::check(peer));
+    let (opened, (resolved, found)) = tokio::join!(probe(&config, &target), resolver::check(peer));
+    *addresses = found;
     findings.push(resolved);
     if addresses.is_empty() {
         return Ok(None);
@@ -107,14 +117,14 @@ async fn take_steps(
             findings.push(epmd::failure(why, peer));
             return Ok(None);
         }
-        _ => findings.extend(epmd::check(peer, &addresses).await),
+        _ => findings.extend(epmd::check(peer, addresses).await),
     }
     if let Some(address) = opened.result?.address {
         findings.push(port::check(address, peer));
         findings.extend(
             peer.via
                 .is_none()
-                .then(|| family::check(address, &addresses)),
+                .then(|| family::check(address, addresses)),
         );
     }
 
@@ -126,7 +136,7 @@ async fn take_steps(
         // The node may allow only the name under which all verbs connect.
         Err(Reason::NotAllowed { .. }) => None,
         Err(closed @ Reason::Closed { .. }) => {
-            return Err(handshake::too_old(peer, &addresses).await.unwrap_or(closed));
+            return Err(handshake::too_old(peer, addresses).await.unwrap_or(closed));
         }
         result => result?.greeting,
     };

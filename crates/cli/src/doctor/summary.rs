@@ -45,6 +45,11 @@ pub(crate) fn text(report: &Report, width: usize) -> Option<String> {
         out += &wrap(&finding.label(), &finding.text, width);
     }
 
+    let all = report.findings.values().flatten();
+    for finding in all.filter(|it| it.is_always_shown) {
+        out += &wrap(&finding.label(), &finding.text, width);
+    }
+
     let passed = counted(report.count(Status::Ok), "check");
     out += &wrap("✓ passed", &format!("{passed}, which --all lists"), width);
     Some(out)

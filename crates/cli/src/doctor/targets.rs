@@ -8,9 +8,8 @@ use trunkline_agent::identity::{self, name};
 use trunkline_agent::socket::LocalAgent;
 use trunkline_proto::{NodeName, Reason};
 
+use super::absent::Absent;
 use super::checks::name::NAME;
-use super::checks::sources::Listed;
-use super::cluster::Cluster;
 use super::finding::Finding;
 use super::{Request, local_nodes};
 use crate::console::failure::Failure;
@@ -94,54 +93,46 @@ impl Targets {
         Ok(peers)
     }
 
-    /// Adds the listed nodes that are no members, and returns how to connect to them.
-    pub(super) async fn add_absent(
-        &mut self,
-        mut listed: Listed,
-        cluster: &Cluster,
+    /// How to connect to a listed node.
+    pub(super) async fn listed_peer(
+        &self,
+        absent: &Absent<'_>,
         request: &Request<'_>,
         cx: &Context,
-    ) -> Result<Vec<Peer>, Failure> {
-        let known = self.nodes.iter().chain(cluster.members.keys());
-        let known: BTreeSet<_> = known.map(NodeName::canonical).collect();
-        listed.retain(|node, _| !known.contains(&node.canonical()));
-        if listed.len() > MAX_ABSENT {
-            let text = format!(
-                "listed, but not checked: {}",
-                list(listed.keys().skip(MAX_ABSENT))
-            );
-            self.findings
-                .push(NAME.warn("not_checked", text, "pass them as NODE arguments"));
-        }
+    ) -> Result<Peer, Failure> {
+        let mut peer = match absent.lister {
+            Some(agent) => Peer::listed_by(agent, &absent.node, request.connection, cx).await?,
+            None => self.peer(Some(&absent.node), request, cx).await?,
+        };
+        peer.port = peer.port.or(absent.port);
 
-        let mut peers = Vec::new();
+        // The question is whether the peer accepts the cookie of the agent's node.
         let files = &request.connection.cookies;
-        for (node, port) in listed.iter().take(MAX_ABSENT) {
-            let mut peer = self.peer(Some(node), request, cx).await?;
-            peer.port = peer.port.or(*port);
-            // The question is whether the peer accepts the cookie of the agent's node.
-            if let (Some(agent), None) = (&peer.agent, &files.cookie_file)
-                && let Some(found) = cookies::find_pair(Asker::Served(agent), files, cx).await?
-            {
-                peer.cookies = Some(found);
-            }
-            peers.push(peer);
+        if let (Some(agent), None) = (&peer.agent, &files.cookie_file)
+            && let Some(found) = cookies::find_pair(Asker::Served(agent), files, cx).await?
+        {
+            peer.cookies = Some(found);
         }
+        self.add_local_cookie(&mut peer, cx);
+        Ok(peer)
+    }
 
-        self.add(
-            "listed by a source",
-            listed.into_keys().take(MAX_ABSENT).collect(),
-        );
+    /// Whether this agent serves one of the nodes. A tunnel may lead to another node of that name.
+    pub(super) fn has_node_of(&self, agent: &LocalAgent, request: &Request<'_>) -> bool {
+        let is_served = |node: &NodeName| node.canonical() == agent.node.canonical();
+        request.connection.via.is_none() && self.nodes.iter().any(is_served)
+    }
+
+    /// Fails if there is no node to examine, and no source has listed one.
+    pub(super) fn require_node(&mut self) {
         if self.nodes.is_empty() {
             let text = "found no full node name in an agent, RELEASE_NODE, EPMD or a source";
             let cure =
                 "start the node with -name or -sname, or name one: trunkline doctor name@host";
             self.findings.push(NAME.fail("no_node", text, cure));
         }
-        Ok(peers)
     }
 
-    /// The last source of the cookie is the BEAM of `node`, or that of another node of its cluster.
     async fn peer(
         &self,
         node: Option<&NodeName>,
@@ -153,16 +144,21 @@ impl Targets {
             connection: request.connection.clone(),
         };
         let mut peer = Peer::find(&args, cx).await?;
+        self.add_local_cookie(&mut peer, cx);
+        Ok(peer)
+    }
+
+    /// The last source of the cookie is the peer's BEAM, or that of another node of its cluster.
+    fn add_local_cookie(&self, peer: &mut Peer, cx: &Context) {
         if peer.cookies.is_none() && peer.via.is_none() {
             let others = self.nodes.iter().filter(|_| self.is_one_cluster);
             let mut nodes = [&peer.node].into_iter().chain(others);
             let found = nodes.find_map(|node| local_nodes::cookie(node, &cx.env));
             peer.cookies = found.map(|found| CookiePair::new(found, None));
         }
-        Ok(peer)
     }
 
-    fn add(&mut self, origin: &str, nodes: Vec<NodeName>) {
+    pub(super) fn add(&mut self, origin: &str, nodes: Vec<NodeName>) {
         if !nodes.is_empty() {
             self.findings
                 .push(NAME.ok(format!("{origin}: {}", list(&nodes))));

@@ -99,7 +99,32 @@ impl Peer {
                 (agent.node.clone(), Some(agent))
             }
         };
+        Self::beside(agent, node, args, cx).await
+    }
 
+    /// A peer of this agent's node, dialled as that agent dials it. `--port` is that of another node.
+    pub(crate) async fn listed_by(
+        agent: &LocalAgent,
+        node: &NodeName,
+        connection: &ConnectionArgs,
+        cx: &Context,
+    ) -> Result<Self, Failure> {
+        let args = PeerArgs {
+            node: Some(node.to_string()),
+            connection: ConnectionArgs {
+                port: None,
+                ..connection.clone()
+            },
+        };
+        Self::beside(Some(agent.clone()), node.clone(), &args, cx).await
+    }
+
+    async fn beside(
+        agent: Option<LocalAgent>,
+        node: NodeName,
+        args: &PeerArgs,
+        cx: &Context,
+    ) -> Result<Self, Failure> {
         let options = cx.node_options()?;
         // A tunnel may lead to another node of the same name.
         let is_direct = args.connection.via.is_none();

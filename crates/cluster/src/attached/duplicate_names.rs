@@ -33,11 +33,17 @@ const AGAIN: Duration = Duration::from_secs(10);
 /// How long the addresses of a name are remembered. Two nodes that take turns do so within seconds.
 const REMEMBERED: Duration = Duration::from_secs(60);
 
+/// At most this many replaced links wait for their successor.
+const MAX_REPLACED: usize = 1024;
+
 /// The names that are due for a check, with the addresses at which they have answered.
 #[derive(Debug, Default)]
 pub(super) struct Suspects {
     due: Mutex<BTreeMap<NodeName, BTreeSet<IpAddr>>>,
     added: Notify,
+    /// The names whose link was replaced, and whether the new link is up. Its address is unread.
+    replaced: Mutex<BTreeMap<NodeName, bool>>,
+    relinked: Notify,
 }
 
 /// What is known of a name that was checked.
@@ -53,10 +59,21 @@ struct Checked {
 impl Suspects {
     /// OTP ends a link with `wait_pending` when a new connection has the same name.
     pub(super) fn link_event(&self, event: &MemberEvent) {
-        if let MemberEvent::LinkDown(peer, why) = event
-            && why == "wait_pending"
-        {
-            self.add(peer, Vec::new());
+        match event {
+            MemberEvent::LinkDown(peer, why) if why == "wait_pending" => {
+                let mut replaced = lock(&self.replaced);
+                if replaced.len() < MAX_REPLACED {
+                    replaced.entry(peer.clone()).or_default();
+                }
+                self.add(peer, Vec::new());
+            }
+            MemberEvent::LinkUp(peer) => {
+                if let Some(is_up) = lock(&self.replaced).get_mut(peer) {
+                    *is_up = true;
+                    self.relinked.notify_one();
+                }
+            }
+            _ => {}
         }
     }
 
@@ -115,6 +132,34 @@ pub(super) async fn check_listed(
 
 /// Checks the suspects, and reports each duplicate once.
 pub(super) async fn watch(
+    session: &Session,
+    events: &mpsc::UnboundedSender<MemberEvent>,
+) -> Infallible {
+    tokio::select! {
+        never = read_new_links(session) => never,
+        never = check_suspects(session, events) => never,
+    }
+}
+
+/// Reads the address of each link that has replaced another one, at once. Two nodes that take turns
+/// keep their phases, so each later look may find the same one.
+async fn read_new_links(session: &Session) -> Infallible {
+    let suspects = &session.suspects;
+    loop {
+        suspects.relinked.notified().await;
+        let mut names = Vec::new();
+        lock(&suspects.replaced).retain(|name, is_up| {
+            names.extend(is_up.then(|| name.clone()));
+            !*is_up
+        });
+        for name in names {
+            let address = session.beam.link_address(&name).await;
+            suspects.add(&name, Vec::from_iter(address));
+        }
+    }
+}
+
+async fn check_suspects(
     session: &Session,
     events: &mpsc::UnboundedSender<MemberEvent>,
 ) -> Infallible {

@@ -6,9 +6,10 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant as Clock;
 use tokio_util::sync::CancellationToken;
+use trunkline_discovery::platform::is_own_address;
 use trunkline_discovery::{Meter, Usage};
 use trunkline_proto::{Instant, NodeName, Reason};
-use trunkline_reconcile::advice::{Advice, Host};
+use trunkline_reconcile::advice::{self, Advice, Host};
 use trunkline_reconcile::evidence::SourceId;
 use trunkline_reconcile::{Engine, Status};
 
@@ -30,6 +31,8 @@ pub(crate) struct Shared {
     /// On Fly, the DNS name of our own app.
     pub(crate) own_query: OnceLock<String>,
     pub(crate) host: OnceLock<Host>,
+    /// The local node, if it certainly runs on this host.
+    pub(crate) node_here: OnceLock<NodeName>,
     detached: Mutex<Option<Reason>>,
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
@@ -50,6 +53,7 @@ impl Shared {
             stop,
             own_query: OnceLock::new(),
             host: OnceLock::new(),
+            node_here: OnceLock::new(),
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),
@@ -69,8 +73,26 @@ impl Shared {
 
     pub(crate) fn advice(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
         let unknown = Host::default();
-        self.engine()
-            .advice(self.host.get().unwrap_or(&unknown), peer, reason)
+        let host = self.host.get().unwrap_or(&unknown);
+        self.other_host(peer, reason)
+            .or_else(|| self.engine().advice(host, peer, reason))
+    }
+
+    /// For a peer with the same host in its name as our node, if that leads to another machine.
+    fn other_host(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
+        let me = self.node_here.get().filter(|me| me.host() == peer.host())?;
+        let Reason::EpmdUnreachable { addr, .. } = reason else {
+            return None;
+        };
+        (!is_own_address(addr.ip())).then(|| {
+            let (text, cure) = advice::other_host(me, &addr.ip().to_string(), &reason.to_string());
+            Advice {
+                code: reason.code(),
+                text,
+                cure,
+                is_lasting: reason.is_lasting(),
+            }
+        })
     }
 
     pub(crate) fn plans(&self) -> MutexGuard<'_, Plans> {

@@ -23,6 +23,7 @@ mod member_cookies;
 mod members;
 mod mnesia;
 pub(super) mod name;
+mod other_host;
 mod overload;
 mod paths;
 mod peers;

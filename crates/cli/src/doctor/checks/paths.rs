@@ -11,7 +11,7 @@ use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
-use crate::doctor::finding::{Check, Finding};
+use crate::doctor::finding::{Check, Finding, Status};
 use crate::doctor::member::Member;
 
 pub(super) const PATHS: Check = Check("paths");
@@ -28,9 +28,38 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         return Vec::new();
     }
     let blocked = Blocked::of(exam);
-    judge(cluster, exam.targets.is_one_cluster, &blocked, |node| {
+    let mut findings = judge(cluster, exam.targets.is_one_cluster, &blocked, |node| {
         alone::cause(node, exam)
-    })
+    });
+    require_listed(&mut findings, cluster, |pair| {
+        blocked.has(pair) || exam.routes.has_failed(&pair[1])
+    });
+    findings
+}
+
+/// A link that an agent wants is missing by mistake, also between the nodes of one host, with
+/// `connect_all` off, and to a hidden node.
+fn require_listed(
+    findings: &mut Vec<Finding>,
+    cluster: &Cluster,
+    is_explained: impl Fn(&[NodeName; 2]) -> bool,
+) {
+    let pairs = Vec::from_iter(cluster.unlinked());
+    if pairs.is_empty() || findings.iter().any(|it| it.status == Status::Failed) {
+        return;
+    }
+
+    let partition = |node| cluster.members.get(node).map(|member| member.partition);
+    let code = match pairs.iter().any(|[a, b]| partition(a) != partition(b)) {
+        true => "partitioned",
+        false => "path_missing",
+    };
+    let each = list(pairs.iter().map(|[a, b]| format!("{a} lists {b}")));
+    let text = format!("no connection between listed peers: {each}");
+    let finding = PATHS.fail(code, text, "trunkline status says why the agent has none");
+
+    findings.retain(|it| it.code.is_some_and(|other| other != code));
+    findings.push(finding.effect_if(pairs.into_iter().all(is_explained)));
 }
 
 fn judge<'a>(
@@ -173,5 +202,24 @@ mod tests {
         };
         assert_eq!(codes(false), [Some("partitioned")]);
         assert_eq!(codes(true), [None]);
+    }
+
+    #[test]
+    fn nodes_of_one_host_fail_only_if_an_agent_lists_the_other() {
+        let pair = ["a@h", "b@h"].map(|node| node.parse::<NodeName>().unwrap());
+        let mut cluster = Cluster::new(BTreeSet::new());
+        for (partition, node) in pair.iter().enumerate() {
+            let member = Member::of_rust(partition, &[]);
+            cluster.members.insert(node.clone(), member);
+        }
+        let judged = |cluster: &Cluster| {
+            let mut findings = judge(cluster, false, &Blocked::default(), |_| None);
+            require_listed(&mut findings, cluster, |_| false);
+            Vec::from_iter(findings.iter().map(|it| (it.status, it.code)))
+        };
+
+        assert_eq!(judged(&cluster), [(Status::Warning, Some("partitioned"))]);
+        cluster.expected.push(pair);
+        assert_eq!(judged(&cluster), [(Status::Failed, Some("partitioned"))]);
     }
 }

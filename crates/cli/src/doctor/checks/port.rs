@@ -15,6 +15,8 @@ pub(crate) fn check(address: SocketAddr, peer: &Peer) -> Finding {
 }
 
 pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
+    // Without a known port, the host's EPMD has answered.
+    let is_first = peer.target().port.is_some() && peer.via.is_none();
     let cure = match why {
         Reason::PortUnreachable { .. } if peer.via.is_some() => {
             "start the tunnel, or correct --via"
@@ -22,10 +24,11 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
         Reason::PortUnreachable { refused: true, .. } => {
             "check that the node listens there (inet_dist_use_interface), and that no firewall rejects the port"
         }
+        Reason::PortUnreachable { .. } if !is_first => {
+            "open the node's port in the firewall (inet_dist_listen_min/max pin the port)"
+        }
         _ => peer.cure(why),
     };
-    // Without a known port, the host's EPMD has answered.
-    let is_first = peer.target().port.is_some() && peer.via.is_none();
     Finding {
         is_host_silent: is_first && matches!(why, Reason::PortUnreachable { refused: false, .. }),
         ..PORT.fail(why.code(), why, cure).because(why)

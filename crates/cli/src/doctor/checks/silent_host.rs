@@ -6,7 +6,7 @@ use trunkline_agent::health::Health;
 use trunkline_agent::status::duration;
 use trunkline_proto::NodeName;
 
-use super::{advice, balancer, broken_paths};
+use super::{advice, balancer, broken_paths, other_host};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
@@ -30,7 +30,7 @@ pub(super) fn explained_routes(exam: &Examination) -> Vec<(NodeName, Finding)> {
 /// Rewrites a finding about a port that doesn't answer, if agents, links or lists show more about
 /// `node`.
 pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) {
-    if broken_paths::explain(node, finding, exam) {
+    if other_host::explain(node, finding, exam) || broken_paths::explain(node, finding, exam) {
         return;
     }
 

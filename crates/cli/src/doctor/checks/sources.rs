@@ -2,6 +2,7 @@
 //! asked once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -10,7 +11,7 @@ use tokio::time::timeout;
 use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::build_cx;
 use trunkline_agent::socket::LocalAgent;
-use trunkline_agent::status::{AgentStatus, ReasonStatus, TopologyStatus};
+use trunkline_agent::status::{AgentStatus, PeerStatus, ReasonStatus, TopologyStatus};
 use trunkline_discovery::platform::{StrategyChoice, default_strategy, fly};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, Quota};
@@ -26,6 +27,7 @@ use super::paths::PATHS;
 use crate::console::failure::Failure;
 use crate::console::output::{counted, list};
 use crate::context::Context;
+use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::other_image::Apart;
@@ -45,7 +47,10 @@ pub(crate) type Listed = BTreeMap<NodeName, Option<u16>>;
 #[derive(Default)]
 pub(crate) struct Sources {
     pub(crate) findings: Vec<Finding>,
-    /// The nodes that should be in the cluster.
+    /// The unconnected peers that the agent of an examined node lists, each after that node, and
+    /// with its port where a source knows it.
+    pub(crate) expected: BTreeMap<[NodeName; 2], Option<u16>>,
+    /// The other nodes that may belong in the cluster.
     pub(crate) listed: Listed,
     /// Listed nodes that are kept apart, because their machines run another image.
     pub(crate) apart: Apart,
@@ -67,9 +72,14 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     findings
 }
 
-fn of_planned_stop(node: &str) -> Finding {
-    let text = format!("{node} was stopped on purpose, and is not back yet");
+pub(in crate::doctor) fn of_planned_stop(text: impl Display) -> Finding {
     SOURCE.warn("stopped", text, "wait for the deploy, or start the node")
+}
+
+fn of_stopped(node: &str) -> Finding {
+    of_planned_stop(format!(
+        "{node} was stopped on purpose, and is not back yet"
+    ))
 }
 
 /// Whether the configuration file has a topology, or a mistake that may hide one.
@@ -83,27 +93,30 @@ fn may_have_topology(cx: &Context) -> bool {
 }
 
 impl Sources {
-    /// Some strategies name their peers after the node `me`. Nodes that find their peers with
-    /// `libraries` don't use the source that the environment suggests, so only a configured one is
-    /// asked then.
-    pub(crate) async fn collect(
+    /// What the agents on this host know. `planned` has the nodes with a planned stop.
+    pub(in crate::doctor) fn of_agents(
         agents: &[LocalAgent],
+        is_examined: impl Fn(&LocalAgent) -> bool,
+        planned: &BTreeSet<String>,
+        cx: &Context,
+    ) -> Self {
+        let mut sources = Self::new(cx);
+        for agent in agents {
+            sources.read_agent(agent, is_examined(agent), planned);
+        }
+        sources
+    }
+
+    /// Asks each source once. Some strategies name their peers after the node `me`. Nodes that find
+    /// their peers with `libraries` don't use the source that the environment suggests, so only a
+    /// configured one is asked then.
+    pub(in crate::doctor) async fn ask(
         me: Option<&NodeName>,
         libraries: &BTreeSet<&str>,
         limit: Duration,
         cx: &Context,
     ) -> Self {
-        let mut sources = Self {
-            host: fly::host(&cx.env),
-            ..Self::default()
-        };
-        if !agents.is_empty() {
-            agents
-                .iter()
-                .for_each(|agent| sources.read_agent(&agent.status, &agent.health().draining));
-            return sources;
-        }
-
+        let mut sources = Self::new(cx);
         let has_file = !matches!(cx.config_file(), Ok(None));
         let choice = default_strategy(&cx.env).choice;
         if !libraries.is_empty() && !may_have_topology(cx) {
@@ -134,6 +147,32 @@ impl Sources {
 
         sources.all.extend(sources.listed.keys().cloned());
         sources
+    }
+
+    fn new(cx: &Context) -> Self {
+        Self {
+            host: fly::host(&cx.env),
+            ..Self::default()
+        }
+    }
+
+    /// Says that no listed peer is dialled, if one of `nodes` has an agent on another host. Only
+    /// that agent hears of planned stops.
+    pub(in crate::doctor) fn note_agents_elsewhere(
+        &mut self,
+        nodes: &BTreeSet<NodeName>,
+        cluster: &Cluster,
+    ) {
+        let has_agent = |node: &&NodeName| cluster.facts(node).is_some_and(|it| it.has_agent);
+        if let Some(node) = nodes.iter().find(has_agent) {
+            self.findings.push(Finding {
+                is_always_shown: true,
+                ..SOURCE.ok(format!(
+                    "the agent of {node} is not here, so no missing peer is dialled: \
+                     for that, run trunkline doctor on its host"
+                ))
+            });
+        }
     }
 
     /// Whether there is a list of nodes, and no source may have left one out.
@@ -235,9 +274,10 @@ impl Sources {
         self.listed.extend(listed);
     }
 
-    fn read_agent(&mut self, status: &AgentStatus, draining: &BTreeSet<String>) {
+    fn read_agent(&mut self, agent: &LocalAgent, is_examined: bool, draining: &BTreeSet<String>) {
+        let status = &agent.status;
         if !status.node.attached && draining.contains(&status.node.name) {
-            self.findings.push(of_planned_stop(&status.node.name));
+            self.findings.push(of_stopped(&status.node.name));
         } else if let (false, Some(why)) = (status.node.attached, &status.node.reason) {
             let text = format!(
                 "the agent is not attached to {}: {}",
@@ -257,9 +297,12 @@ impl Sources {
 
         let mut misnamed = BTreeMap::new();
         for peer in absent {
+            let is_expected = is_examined && must_have_link(status, peer);
             match &peer.reason {
-                Some(why) if why.code != "left" && draining.contains(&peer.node) => {
-                    self.findings.push(of_planned_stop(&peer.node));
+                Some(why)
+                    if !is_expected && why.code != "left" && draining.contains(&peer.node) =>
+                {
+                    self.findings.push(of_stopped(&peer.node));
                 }
                 // A dial of the bridge address would only find silence.
                 Some(why) if why.cure == bridge::FIX => {
@@ -276,10 +319,12 @@ impl Sources {
                     let (_, peers) = misnamed.entry(&why.text).or_insert((why, Vec::new()));
                     peers.push(&peer.node);
                 }
-                _ => {
-                    let node = peer.node.parse().ok();
-                    self.listed.extend(node.map(|node| (node, peer.port)));
-                }
+                _ => match peer.node.parse() {
+                    Ok(node) if is_expected => {
+                        self.expected.insert([agent.node.clone(), node], peer.port);
+                    }
+                    node => self.listed.extend(node.map(|node| (node, peer.port))),
+                },
             }
         }
 
@@ -348,6 +393,19 @@ impl Sources {
             ));
         }
     }
+}
+
+/// A node that was taken out needs no link. Nor does a peer that only `local_epmd` lists, because a
+/// laptop may run two projects with two cookies.
+fn must_have_link(status: &AgentStatus, peer: &PeerStatus) -> bool {
+    let has_left = status.node.membership.as_deref() == Some("left")
+        || peer.reason.as_ref().is_some_and(|why| why.code == "left");
+    let mut lists = status.topologies.iter();
+    !has_left
+        && lists.any(|list| {
+            let has_peer = list.peers.iter().any(|it| it.node == peer.node);
+            has_peer && list.strategy != "local_epmd" && list.state != "left"
+        })
 }
 
 fn asks_dns(strategy: &str) -> bool {

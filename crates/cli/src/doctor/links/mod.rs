@@ -109,6 +109,19 @@ impl Survey {
         survey
     }
 
+    /// Whether a link has ended during the survey.
+    pub(super) fn has_closed_link(&self) -> bool {
+        self.faults.iter().any(|it| it.kind == Kind::Closed)
+    }
+
+    /// The end of a link is no fault if one of its nodes is among the `planned` stops.
+    pub(super) fn excuse_closed_links(&mut self, planned: &BTreeSet<String>) {
+        let stops = |node: &NodeName| planned.contains(node.as_str());
+        self.faults
+            .retain(|it| it.kind != Kind::Closed || !(stops(&it.from) || stops(&it.to)));
+        self.unmeasured.retain(|node| !stops(node));
+    }
+
     /// How many links have passed the small messages.
     pub(super) fn passed(&self) -> usize {
         let links = self.sound.iter().map(|[a, b]| [a.min(b), a.max(b)]);

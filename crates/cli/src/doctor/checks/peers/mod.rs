@@ -20,9 +20,9 @@ use crate::console::output::{counted, list};
 use crate::doctor::cluster::SECOND_LOOK;
 use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
-use crate::doctor::finding::{Check, Finding, Status};
+use crate::doctor::finding::{Check, Finding};
 use crate::doctor::report::{Report, Subject};
-use crate::doctor::route;
+use crate::doctor::route::Dialled;
 use crate::doctor::targets::MAX_ABSENT;
 use crate::doctor::wanted::{Kind, List, Wanted};
 use crate::doctor::way::Session;
@@ -164,11 +164,11 @@ async fn look(
         failed_dials: Default::default(),
         ..*first
     };
-    let (findings, result) = route::check(&peer, fingerprints).await;
-    match findings.into_iter().find(|it| it.status == Status::Failed) {
+    let dialled = Dialled::new(peer, fingerprints).await;
+    match dialled.failure().cloned() {
         Some(mut fault) => {
             fault.text = format!("from this host, {}", fault.text);
-            Seen::Fault(fault, result.err())
+            Seen::Fault(fault, dialled.result.err())
         }
         None => Seen::Reachable,
     }

@@ -1,0 +1,248 @@
+//! Dials the listed nodes that have no link.
+//!
+//! An unconnected peer that the agent of an examined node lists must have a link, so it fails. A
+//! planned stop makes that a warning only if the dial finds no node there, or a sound one that has
+//! yet to join. Other listed nodes are dialled only without NODE, and may stay apart.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline_agent::socket::LocalAgent;
+use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_reconcile::{bridge, other_image};
+
+use super::Request;
+use super::checks::cookie::Fingerprints;
+use super::checks::name::NAME;
+use super::checks::sources::{self, Sources};
+use super::cluster::Cluster;
+use super::examination::Examination;
+use super::finding::{Finding, Status};
+use super::route::Dialled;
+use super::targets::{MAX_ABSENT, Targets};
+use crate::console::failure::Failure;
+use crate::console::output::list;
+use crate::context::Context;
+use crate::reach::peer::Peer;
+
+/// A listed node to dial.
+pub(super) struct Absent<'a> {
+    pub(super) node: NodeName,
+    /// Its port, where a source knows it.
+    pub(super) port: Option<u16>,
+    /// The agent whose node must have a link to it.
+    pub(super) lister: Option<&'a LocalAgent>,
+}
+
+/// The nodes whose planned stop may excuse their absence. A lasting reason is never excused.
+pub(super) fn planned_stops(agents: &[LocalAgent]) -> BTreeSet<String> {
+    let mut planned = BTreeSet::from_iter(agents.iter().flat_map(|it| it.health().draining));
+    for status in agents.iter().map(|agent| &agent.status) {
+        let peers = status.absent().into_iter().map(|it| (&it.node, &it.reason));
+        for (node, why) in peers.chain([(&status.node.name, &status.node.reason)]) {
+            if why.as_ref().is_some_and(|why| why.lasting) {
+                planned.remove(node);
+            }
+        }
+    }
+    planned
+}
+
+/// The first [`MAX_ABSENT`] nodes to dial. Those with a planned stop come last.
+fn choose<'a>(
+    request: &Request<'_>,
+    agents: &'a [LocalAgent],
+    sources: &mut Sources,
+    cluster: &Cluster,
+    targets: &mut Targets,
+) -> Vec<Absent<'a>> {
+    let expected = sources.expected.iter();
+    let expected = expected.filter(|([lister, peer], _)| !cluster.has_link(lister, peer));
+    let mut all = Vec::from_iter(expected.map(|([lister, peer], port)| Absent {
+        node: peer.clone(),
+        port: *port,
+        lister: agents.iter().find(|agent| agent.node == *lister),
+    }));
+
+    if request.nodes.is_empty() {
+        let others = mem::take(&mut sources.listed).into_iter();
+        let others = others.filter(|(node, _)| !is_examined(node, targets, cluster));
+        all.extend(others.map(|(node, port)| Absent {
+            node,
+            port,
+            lister: None,
+        }));
+    }
+
+    let mut seen = BTreeSet::new();
+    all.retain(|it| seen.insert(it.node.canonical()));
+    all.sort_by_key(|it| cluster.is_draining(&it.node));
+    if all.len() > MAX_ABSENT {
+        let skipped = list(all.drain(MAX_ABSENT..).map(|it| it.node));
+        let text = format!("listed, but not checked: {skipped}");
+        let finding = NAME.warn("not_checked", text, "pass them as NODE arguments");
+        targets.findings.push(finding);
+    }
+    all
+}
+
+/// Dials the absent nodes, and adds the findings. Those that get a route become targets.
+pub(super) async fn dial(
+    exam: &mut Examination,
+    request: &Request<'_>,
+    cx: &Context,
+) -> Result<(), Failure> {
+    let Examination {
+        agents,
+        targets,
+        routes,
+        cluster,
+        sources,
+        ..
+    } = exam;
+
+    let mut peers = Vec::new();
+    for it in choose(request, agents, sources, cluster, targets) {
+        let peer = targets.listed_peer(&it, request, cx).await?;
+        routes.fingerprints.add(&peer);
+        peers.push((peer, it.lister.is_some() && cluster.is_draining(&it.node)));
+    }
+
+    let fingerprints = &routes.fingerprints;
+    let dials = peers.into_iter().map(async |(peer, is_planned)| {
+        (dial_one(peer, is_planned, fingerprints).await, is_planned)
+    });
+    let mut added = Vec::new();
+    for (mut dialled, is_planned) in join_all(dials).await {
+        let node = dialled.peer.node.clone();
+        if stands_for_another_node(&mut dialled, sources) {
+            continue;
+        }
+
+        let failure = dialled.failure();
+        let why = failure.and_then(|it| it.reason.as_ref());
+        let has_epmd = dialled.peer.target().port.is_none();
+        if is_planned && (failure.is_none() || why.is_some_and(|it| is_no_node(it, has_epmd))) {
+            let finding = match why {
+                Some(why) => sources::of_planned_stop(format_args!(
+                    "{node} was stopped on purpose, and is not back yet: {why}"
+                )),
+                None => sources::of_planned_stop(format_args!(
+                    "{node} answers after its planned stop, and has yet to join"
+                )),
+            };
+            sources.findings.push(finding);
+            sources.expected.retain(|[_, peer], _| *peer != node);
+        } else if is_examined(&node, targets, cluster) {
+            // Its own agent or a member has led there. Only the lister's failure is news.
+            let is_new = |new: &&Finding| !routes.has(&node, new);
+            let failure = failure.filter(is_new).cloned();
+            routes.findings.extend(failure.map(|it| (node, it)));
+        } else {
+            added.push(node);
+            routes.add(dialled);
+        }
+    }
+
+    targets.add("listed by a source", added);
+    cluster.expected = sources.expected.keys().cloned().collect();
+    Ok(())
+}
+
+/// A node that ends during the dial is listed by EPMD, and then closes its port. So after a planned
+/// stop that result needs a second dial.
+async fn dial_one(peer: Peer, is_planned: bool, fingerprints: &Fingerprints) -> Dialled {
+    let first = Dialled::new(peer, fingerprints).await;
+    let why = first.failure().and_then(|it| it.reason.as_ref());
+    let may_have_ended = matches!(
+        why,
+        Some(Reason::Closed { .. } | Reason::PortUnreachable { refused: true, .. })
+    );
+    if !is_planned || !may_have_ended {
+        return first;
+    }
+    tokio::time::sleep(ENDING).await;
+    Dialled::new(first.peer, fingerprints).await
+}
+
+/// Whether the listed name only stands for a node with another name, and needs no route. Machines
+/// that are kept apart go to `sources`.
+fn stands_for_another_node(dialled: &mut Dialled, sources: &mut Sources) -> bool {
+    let (node, Err(why)) = (&dialled.peer.node, &dialled.result) else {
+        return false;
+    };
+    if other_image::involves_runner(why) {
+        return true;
+    }
+
+    if let Some(it) = sources.host.advice(node, why) {
+        match it.is_lasting {
+            true => sources.findings.push(NAME.fail(it.code, it.text, it.cure)),
+            false => sources.apart.add(node.as_str(), &it.text, &it.cure),
+        }
+        return true;
+    }
+
+    if let Reason::NameMismatch { actual } = why {
+        // A source with several basenames lists each of them at each address.
+        if actual.alive() != node.alive() && sources.all.contains(actual) {
+            return true;
+        }
+        if !bridge::is_published(node, actual) {
+            let findings = dialled.findings.iter_mut();
+            let failed = findings.filter(|it| it.status == Status::Failed);
+            failed.for_each(|it| it.cure = Some(why.cure().into()));
+        }
+    }
+    false
+}
+
+/// Whether a dial that fails for this reason has found no node.
+const fn is_no_node(why: &Reason, has_epmd: bool) -> bool {
+    match why {
+        Reason::Unresolved { .. }
+        | Reason::EpmdUnreachable { .. }
+        | Reason::NotRegistered { .. }
+        | Reason::Timeout {
+            step: Step::Resolve | Step::Epmd,
+        }
+        | Reason::Closed { step: Step::Epmd } => true,
+        Reason::PortUnreachable { .. } => !has_epmd,
+        _ => false,
+    }
+}
+
+fn is_examined(node: &NodeName, targets: &Targets, cluster: &Cluster) -> bool {
+    let mut known = targets.nodes.iter().chain(cluster.members.keys());
+    known.any(|it| it.canonical() == node.canonical())
+}
+
+/// Up to OTP 27 a node runs for a second after its applications have stopped.
+const ENDING: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closed_port_is_no_node_only_without_epmd() {
+        let addr = "10.0.0.1:9370".parse().unwrap();
+        for refused in [true, false] {
+            let port = Reason::PortUnreachable { addr, refused };
+            assert!(is_no_node(&port, false) && !is_no_node(&port, true));
+            assert!(is_no_node(&Reason::EpmdUnreachable { addr, refused }, true));
+        }
+
+        let step = Step::Greeting;
+        for there in [
+            Reason::CookieMismatch,
+            Reason::TlsRequired,
+            Reason::Timeout { step },
+            Reason::Closed { step },
+        ] {
+            assert!(!is_no_node(&there, false), "{there}");
+        }
+    }
+}
