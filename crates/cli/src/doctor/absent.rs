@@ -38,16 +38,17 @@ pub(super) struct Absent<'a> {
 
 /// The nodes whose planned stop may excuse their absence. A lasting reason is never excused.
 pub(super) fn planned_stops(agents: &[LocalAgent]) -> BTreeSet<String> {
-    let mut planned = BTreeSet::from_iter(agents.iter().flat_map(|it| it.health().draining));
-    for status in agents.iter().map(|agent| &agent.status) {
+    let of_agent = |agent: &LocalAgent| {
+        let (status, mut planned) = (&agent.status, agent.health().draining);
         let peers = status.absent().into_iter().map(|it| (&it.node, &it.reason));
         for (node, why) in peers.chain([(&status.node.name, &status.node.reason)]) {
             if why.as_ref().is_some_and(|why| why.lasting) {
                 planned.remove(node);
             }
         }
-    }
-    planned
+        planned
+    };
+    agents.iter().flat_map(of_agent).collect()
 }
 
 /// The first [`MAX_ABSENT`] nodes to dial. Those with a planned stop come last.
@@ -107,17 +108,19 @@ pub(super) async fn dial(
     for it in choose(request, agents, sources, cluster, targets) {
         let peer = targets.listed_peer(&it, request, cx).await?;
         routes.fingerprints.add(&peer);
-        peers.push((peer, it.lister.is_some() && cluster.is_draining(&it.node)));
+        let is_planned = it.lister.is_some() && cluster.is_draining(&it.node);
+        peers.push((peer, is_planned, it.lister));
     }
 
     let fingerprints = &routes.fingerprints;
-    let dials = peers.into_iter().map(async |(peer, is_planned)| {
-        (dial_one(peer, is_planned, fingerprints).await, is_planned)
+    let dials = peers.into_iter().map(async |(peer, is_planned, lister)| {
+        let dialled = dial_one(peer, is_planned, fingerprints).await;
+        (dialled, is_planned, lister)
     });
     let mut added = Vec::new();
-    for (mut dialled, is_planned) in join_all(dials).await {
+    for (mut dialled, is_planned, lister) in join_all(dials).await {
         let node = dialled.peer.node.clone();
-        if stands_for_another_node(&mut dialled, sources) {
+        if stands_for_another_node(&mut dialled, lister, sources) {
             continue;
         }
 
@@ -169,7 +172,11 @@ async fn dial_one(peer: Peer, is_planned: bool, fingerprints: &Fingerprints) -> 
 
 /// Whether the listed name only stands for a node with another name, and needs no route. Machines
 /// that are kept apart go to `sources`.
-fn stands_for_another_node(dialled: &mut Dialled, sources: &mut Sources) -> bool {
+fn stands_for_another_node(
+    dialled: &mut Dialled,
+    lister: Option<&LocalAgent>,
+    sources: &mut Sources,
+) -> bool {
     let (node, Err(why)) = (&dialled.peer.node, &dialled.result) else {
         return false;
     };
@@ -187,7 +194,8 @@ fn stands_for_another_node(dialled: &mut Dialled, sources: &mut Sources) -> bool
 
     if let Reason::NameMismatch { actual } = why {
         // A source with several basenames lists each of them at each address.
-        if actual.alive() != node.alive() && sources.all.contains(actual) {
+        let is_listed = lister.map_or_else(|| sources.all.contains(actual), |it| lists(it, actual));
+        if actual.alive() != node.alive() && is_listed {
             return true;
         }
         if !bridge::is_published(node, actual) {
@@ -212,6 +220,11 @@ const fn is_no_node(why: &Reason, has_epmd: bool) -> bool {
         Reason::PortUnreachable { .. } => !has_epmd,
         _ => false,
     }
+}
+
+fn lists(agent: &LocalAgent, node: &NodeName) -> bool {
+    let mut peers = agent.status.topologies.iter().flat_map(|it| &it.peers);
+    agent.node == *node || peers.any(|peer| peer.node == node.as_str())
 }
 
 fn is_examined(node: &NodeName, targets: &Targets, cluster: &Cluster) -> bool {

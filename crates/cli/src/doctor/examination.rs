@@ -58,8 +58,12 @@ impl Examination {
             let is_examined = |agent: &_| targets.has_node_of(agent, request);
             Sources::of_agents(&agents, is_examined, &cluster.draining, cx)
         };
-        if !request.nodes.is_empty() && !agents.iter().any(|it| targets.has_node_of(it, request)) {
-            sources.note_agents_elsewhere(&targets.nodes, &cluster);
+        if !request.nodes.is_empty() {
+            let mut elsewhere = targets.nodes.clone();
+            for agent in agents.iter().filter(|it| targets.has_node_of(it, request)) {
+                elsewhere.retain(|node| node.canonical() != agent.node.canonical());
+            }
+            sources.note_agents_elsewhere(&elsewhere, &cluster);
         }
 
         let mut exam = Self {

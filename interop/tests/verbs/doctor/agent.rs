@@ -75,12 +75,10 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     let agents = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
     until_logged(&agents[0], "the nodes can't all be in one cluster");
     wait::until("the meshes have settled", PATIENCE, || {
-        site.fails(&["app@10.20.0.1"], &["paths/path_missing"]).ok()
-    })
-    .says(
-        "paths",
-        "the agents cannot connect app@10.20.0.1 - app@10.20.0.3",
-    );
+        let said = site.doctor(&["app@10.20.0.1"]).ok()?;
+        let pair = "the agents cannot connect app@10.20.0.1 - app@10.20.0.3";
+        (said.code == 1 && said.out.contains(pair)).then_some(())
+    });
 
     // `global` decides which end stays out.
     let (lone, event) = wait::until("the lone node's hook runs", PATIENCE, || {

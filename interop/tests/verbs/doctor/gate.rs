@@ -96,12 +96,16 @@ fn cell(fault: Fault, stage: Stage, code: &str) -> Result<()> {
     // The peer's agent has dialled the faulty node, or has missed it.
     let peer = fleet.members[0].place.clone();
     if fault == Fault::CrashLoop {
-        fleet.until_linked(2);
-        faulty.node = None;
+        for restart in [true, true, false] {
+            fleet.until_linked(2);
+            faulty.node = None;
+            wait::until("the crash", PATIENCE, || (!fleet.has_link(3)).then_some(()));
+            faulty.node = restart.then(|| node(&own, &[])).transpose()?;
+        }
     }
     wait::until("the peer's status", PATIENCE, || {
         let status = wait::seen(peer.say(&["status", "--json"]).ok()?.out);
-        let has_tried = status.contains(r#""reason":{"#) || fleet.has_link(3);
+        let has_tried = status.contains(r#""reason":{"#);
         (has_tried && status.contains("10.20.0.3")).then_some(())
     });
 
@@ -109,13 +113,10 @@ fn cell(fault: Fault, stage: Stage, code: &str) -> Result<()> {
     for (place, is_peer) in [(&peer, true), (&own, false)] {
         for node in [None, Some(place.node.as_str())] {
             let said = doctor(place, node)?;
-            // A link lasts, so a node without one had none while `doctor` ran.
-            if fleet.has_link(3) {
-                println!("{fault:?} {stage:?}: the node has joined");
-                continue;
-            }
-
             let context = format!("{fault:?} {stage:?}, on the peer {is_peer}, {node:?}: {said:?}");
+            // A link lasts, so a node without one had none while `doctor` ran.
+            ensure!(!fleet.has_link(3), "the node has joined: {context}");
+
             let expected = i32::from(!is_peer || !is_excused);
             ensure!(said.code == expected, "{context}");
             let code = if is_excused { "stopped" } else { code };

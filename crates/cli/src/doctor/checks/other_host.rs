@@ -16,7 +16,7 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
         Some(Reason::EpmdUnreachable { .. } | Reason::NotRegistered { .. }) => true,
         Some(Reason::NameMismatch { .. }) => true,
         // An EPMD that knows the node may be ours, behind a NAT.
-        Some(Reason::PortUnreachable { refused, .. }) => refused || finding.is_host_silent,
+        Some(Reason::PortUnreachable { .. }) => finding.is_host_silent,
         _ => false,
     };
     let is_here = finding.addresses.iter().copied().any(is_own_address);

@@ -168,7 +168,7 @@ impl Sources {
             self.findings.push(Finding {
                 is_always_shown: true,
                 ..SOURCE.ok(format!(
-                    "the agent of {node} is not here, so no missing peer is dialled: \
+                    "the agent of {node} is not here, so the peers that it misses are not dialled: \
                      for that, run trunkline doctor on its host"
                 ))
             });
@@ -403,7 +403,10 @@ fn must_have_link(status: &AgentStatus, peer: &PeerStatus) -> bool {
     let mut lists = status.topologies.iter();
     !has_left
         && lists.any(|list| {
-            let has_peer = list.peers.iter().any(|it| it.node == peer.node);
+            let has_peer = list
+                .peers
+                .iter()
+                .any(|it| it.node == peer.node && !it.missing);
             has_peer && list.strategy != "local_epmd" && list.state != "left"
         })
 }
