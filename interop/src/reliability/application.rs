@@ -1,6 +1,7 @@
 //! What the applications on the nodes of a [`Mesh`] do: their start, load, Mnesia, `global` locks
 //! and dials.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::ops::Range;
 use std::thread;
@@ -175,6 +176,11 @@ impl Mesh {
         self.await_events("no singleton starts", |events| {
             !singletons(events).is_empty()
         })
+    }
+
+    /// The hosts on which the singleton of `small_app.erl` runs.
+    pub fn singletons(&self) -> BTreeSet<u8> {
+        singletons(&self.events())
     }
 
     /// What `small_app.erl` has felt in this time.

@@ -120,6 +120,19 @@ pub const APPLICATION: &[Fault] = &[
         },
         ..BLIP
     },
+    Fault {
+        name: "app-machine-resumes",
+        what: "A machine without the singleton is suspended for 90 s, and leaves DNS meanwhile. The third node is 80 ms away.",
+        far: &[(3, 80)],
+        lasts: Duration::from_secs(90),
+        begin: |mesh| mesh.suspend(2),
+        end: |mesh| {
+            mesh.resume(2, &[])?;
+            thread::sleep(RETRANSMITTED);
+            Ok(())
+        },
+        ..APP
+    },
 ];
 
 /// A broadcast that TCP still has to repeat would count as lost.

@@ -9,6 +9,10 @@ use anyhow::Result;
 use super::machine::{COOKIE, name};
 use super::mesh::{Mesh, now};
 use super::record::{Break, Kind};
+use crate::wait;
+
+/// How long an orderly stop may take on a busy machine.
+const STOP: Duration = Duration::from_secs(60);
 
 impl Mesh {
     /// Ends the link between two nodes in such a way that `global` cuts no other one.
@@ -153,6 +157,37 @@ impl Mesh {
         self.machine_mut(n).kill_node();
     }
 
+    /// Stops a node in order, and waits until it has ended.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn stop_node(&mut self, n: u8) -> Result<()> {
+        self.begin_stop(n)?;
+        wait::until("the end of the node", STOP, || {
+            self.has_ended(n).then_some(())
+        });
+        self.machine_mut(n).kill_node();
+        Ok(())
+    }
+
+    /// Makes a node begin to stop in order.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn begin_stop(&mut self, n: u8) -> Result<()> {
+        self.silent(n);
+        let stop = match self.setup.application {
+            true => "small_app:stop()",
+            false => "timer:apply_after(50, init, stop, [])",
+        };
+        self.eval(n, stop).map(drop)
+    }
+
+    /// Whether no node runs on this host.
+    pub fn has_ended(&self, n: u8) -> bool {
+        self.machine(n).has_ended()
+    }
+
     /// Kills an agent.
     pub fn kill_agent(&mut self, n: u8) {
         self.machine_mut(n).kill_agent();
@@ -169,7 +204,7 @@ impl Mesh {
         self.start_players(&[n])
     }
 
-    /// Stops every process on a host, as suspending the machine does.
+    /// Stops every process on a host. Its kernel still answers.
     pub fn freeze(&mut self, n: u8) {
         self.silent(n);
         self.machine(n).host.stand_still(true);
@@ -179,6 +214,34 @@ impl Mesh {
     pub fn thaw(&mut self, n: u8) {
         self.responds(n);
         self.machine(n).host.stand_still(false);
+    }
+
+    /// Suspends a machine as Fly.io does: it stands still, answers no packet, and leaves the list.
+    ///
+    /// # Errors
+    /// When `nft` refuses, or the list can't be written.
+    pub fn suspend(&mut self, n: u8) -> Result<()> {
+        self.freeze(n);
+        self.blip(n)?;
+        self.set_listed(n, false)
+    }
+
+    /// Ends [`Mesh::suspend`]. The machine's firewall gets these rules first.
+    ///
+    /// # Errors
+    /// As [`Mesh::suspend`].
+    pub fn resume(&mut self, n: u8, rules: &[&str]) -> Result<()> {
+        self.machine(n).host.open_firewall()?;
+        self.machine(n).host.firewall(rules)?;
+        let mut others = self.machines.values().filter(|it| it.n != n);
+        others.try_for_each(|it| it.host.open_firewall())?;
+
+        // The singleton of a machine that was suspended runs on.
+        let own = self.machine(n).events().into_iter();
+        let last = own.rev().find(|it| matches!(it.kind, Kind::Singleton(_)));
+        self.thaw(n);
+        last.into_iter().for_each(|it| self.note(n, it.kind));
+        self.set_listed(n, true)
     }
 
     /// Cuts the power of all hosts at once.

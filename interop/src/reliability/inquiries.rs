@@ -22,6 +22,11 @@ impl Mesh {
         self.machine(n).eval(expression)
     }
 
+    /// What the BEAM on this host has printed.
+    pub fn node_output(&self, n: u8) -> String {
+        self.machine(n).output()
+    }
+
     /// Runs `trunkline` on this host.
     ///
     /// # Errors

@@ -292,6 +292,11 @@ impl Machine {
         node.eval(expression)
     }
 
+    /// What its BEAM has printed.
+    pub(super) fn output(&self) -> String {
+        self.node.as_ref().map(Otp::output).unwrap_or_default()
+    }
+
     pub(super) fn events(&self) -> Vec<Event> {
         let text = read_lossy(&self.dir.join(EVENTS));
         record::parse(self.n, &text)

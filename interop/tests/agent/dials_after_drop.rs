@@ -180,7 +180,7 @@ fn dial(node: &Otp, to: &str) -> Result<String> {
 /// Runs the agent's program. It returns `[]` if it has ended no dial.
 fn undial(node: &Otp, to: &str) -> Result<String> {
     let program = String::from_iter(UNDIAL.lines().filter(|line| !line.starts_with('%')));
-    node.eval(&format!("Node = '{to}', {program}"))
+    node.eval(&format!("Node = '{to}', Count = 10, Limit = 1, {program}"))
 }
 
 fn until(node: &Otp, expression: &str, value: &str) {

@@ -47,17 +47,28 @@ fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it(
     let finding = mesh.first_finding(1)?;
     let [one, two, three, four] = [1, 2, 3, 4].map(name);
     for part in [
-        "✗ global the nodes disagree about global names: singleton is <0.".to_owned(),
+        "✗ global the nodes disagree about global names: :singleton is <0.".to_owned(),
         format!("> on {one} for {one}, {two}, but <0."),
         format!("> on {four} for {four}, but unknown to {three} fix:"),
     ] {
         assert!(finding.contains(&part), "{part}: {finding}");
     }
-    assert_eq!(follow_advice(&fleet)?, [3, 4]);
+    // These dials would undo a `leave`.
+    for n in [1, 3, 4] {
+        mesh.eval(
+            n,
+            &format!("recorder:dial(['{one}', '{three}', '{four}'], 200)"),
+        )?;
+    }
+    assert_eq!(follow_advice(&mut fleet)?, [3, 4]);
 
+    let mesh = &fleet.mesh;
     let lives = |n| mesh.eval(n, "is_pid(whereis(singleton))");
-    assert_ne!(lives(1)?, lives(4)?);
-    assert!(mesh.log_of(1).contains("alarm over (global_disagrees)"));
+    assert_eq!([lives(1)?, lives(4)?], ["true", "false"]);
+    assert_eq!(mesh.eval(4, OWNER)?, mesh.eval(1, OWNER)?);
+    fleet.until("the end of the alarm", || {
+        mesh.log_of(1).find("alarm over (global_disagrees)")
+    });
     assert_eq!(mesh.eval(1, "recorder:disconnects()")?, "0");
     fleet.assert_no_link_lost_among(&[1, 2]);
     Ok(())
@@ -96,41 +107,39 @@ fn return_of_a_far_host_ends_in_agreement_or_in_an_alarm_whose_advice_helps() ->
     fleet.mesh.repair()?;
     fleet.until_whole();
     let mesh = &fleet.mesh;
-    let agree = || (2..=5).all(|n| mesh.eval(n, OWNER).ok() == mesh.eval(1, OWNER).ok());
+    let agree = |mesh: &Mesh| (2..=5).all(|n| mesh.eval(n, OWNER).ok() == mesh.eval(1, OWNER).ok());
     fleet.until("the comparisons", || {
         (1..=5).all(|n| has_compared(mesh, n)).then_some(())
     });
 
-    if agree() {
+    if agree(mesh) {
         assert!(!mesh.log().contains(ALARM), "{}", mesh.log());
     } else {
         fleet.until("the alarm", || mesh.log().find(ALARM));
-        println!("these hosts left: {:?}", follow_advice(&fleet)?);
-        assert!(agree());
+        println!("these nodes restarted: {:?}", follow_advice(&mut fleet)?);
+        assert!(agree(&fleet.mesh));
     }
     Ok(())
 }
 
-/// Runs the commands that `doctor` names, and waits until it passes. Returns the hosts that left.
-fn follow_advice(fleet: &Watched) -> Result<Vec<u8>> {
-    let mesh = &fleet.mesh;
-    let doctor = || mesh.say(1, &["doctor", "--json", "--timeout=10s"]);
-    let report: serde_json::Value = doctor()?.out.parse()?;
+/// Restarts the nodes that `doctor` names, and waits until it passes. Returns their hosts.
+fn follow_advice(fleet: &mut Watched) -> Result<Vec<u8>> {
+    let doctor = |mesh: &Mesh| mesh.say(1, &["doctor", "--json", "--timeout=10s"]);
+    let report: serde_json::Value = doctor(&fleet.mesh)?.out.parse()?;
     let checks = report["checks"].as_array().into_iter().flatten();
     let found = Vec::from_iter(checks.filter(|it| it["code"] == "global_disagrees"));
     ensure!(found.len() == 1 && report["ok"] == false, "{report}");
     println!("{}", found[0]);
 
     let is_named = |n: &u8| found[0]["cure"].to_string().contains(&name(*n));
-    let hosts = Vec::from_iter((1..=mesh.size()).filter(is_named));
-    for verb in ["leave", "join"] {
-        for n in &hosts {
-            let said = mesh.say(1, &[verb, &name(*n)])?;
-            ensure!(said.code == 0, "{said:?}");
-        }
-    }
+    let hosts = Vec::from_iter((1..=fleet.mesh.size()).filter(is_named));
+    hosts.iter().try_for_each(|n| fleet.mesh.stop_node(*n))?;
+    hosts.iter().try_for_each(|n| fleet.mesh.restart_node(*n))?;
+
     fleet.until_whole();
-    fleet.until("doctor passes", || doctor().ok().filter(|it| it.code == 0));
+    fleet.until("doctor passes", || {
+        doctor(&fleet.mesh).ok().filter(|it| it.code == 0)
+    });
     Ok(hosts)
 }
 

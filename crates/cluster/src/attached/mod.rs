@@ -357,6 +357,18 @@ impl Member for Attached {
         .boxed()
     }
 
+    fn peer_stopped(&self, peer: NodeName) -> BoxFuture<'_, ()> {
+        async move {
+            if let Ok(session) = self.session()
+                && session.joining.is_some()
+                && self.board.is_watching()
+            {
+                crate::joining::end_dials_after_stop(&session.beam, &peer).await;
+            }
+        }
+        .boxed()
+    }
+
     fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {
         async move { entry::write(&self.session()?.beam, &entry).await }.boxed()
     }

@@ -25,7 +25,7 @@ use super::{Session, loopback, other_agent, say};
 use crate::beam::calls::Beam;
 use crate::beam::cookie::AgentCookie;
 use crate::beam::two_cookies::TwoCookies;
-use crate::joining::{JoinTask, Joining, Local, Programs, Steps};
+use crate::joining::{JoinTask, Joining, Local, Programs, Steps, shield};
 use crate::member::{Board, Duplicates, MemberError, MemberEvent};
 use crate::remote::hidden_nodes::HiddenNodes;
 use crate::remote::own_name::probe;
@@ -304,6 +304,7 @@ impl Keeper {
             never = self.notice_others(&beam) => match never {},
             never = two_cookies.run() => match never {},
             never = Box::pin(duplicate_names::watch(&session, &self.events)) => match never {},
+            never = Box::pin(shield::keep(&beam, &self.board)), if joining.is_some() => match never {},
             never = join(joiner) => match never {},
         };
 

@@ -103,6 +103,12 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
         async { None }.boxed()
     }
 
+    /// The link to `peer` has ended with its planned stop. No part of the stable API.
+    #[doc(hidden)]
+    fn peer_stopped(&self, _peer: NodeName) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
     /// Writes our entry into the member, where the agents of other nodes read it. By default
     /// nothing is written.
     fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {

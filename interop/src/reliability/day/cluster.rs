@@ -160,10 +160,7 @@ impl Cluster {
             Action::Boot => mesh.start_listed(&[host], mesh.machine(host).listed)?,
             Action::List => mesh.set_listed(host, true)?,
             Action::Unlist => mesh.set_listed(host, false)?,
-            Action::Stop => {
-                mesh.silent(host);
-                mesh.eval(host, "small_app:stop()")?;
-            }
+            Action::Stop => mesh.begin_stop(host)?,
             Action::Remove => mesh.machine_mut(host).cut_power()?,
             Action::Vanish | Action::Delete => mesh.crash_host(host)?,
             Action::Kill => mesh.kill_node(host),

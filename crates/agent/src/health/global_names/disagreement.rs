@@ -140,16 +140,10 @@ impl Disagreement {
     /// How to repair it, if all nodes of the mesh were compared.
     pub fn cure(&self) -> String {
         let nodes = Vec::from_iter(self.outsiders().into_iter().map(NodeName::as_str));
-        let steps = match nodes[..] {
-            [node] => format!("run trunkline leave {node}, and then trunkline join {node}"),
-            _ => format!(
-                "run trunkline leave NODE for each of {}, and only then trunkline join NODE for each",
-                nodes.join(", ")
-            ),
-        };
-        format!(
-            "{steps}. If a name has two processes, one of them ends. If leave refuses, restart that node"
-        )
+        match nodes[..] {
+            [node] => format!("restart {node}"),
+            _ => format!("stop {}, and only then start them again", nodes.join(", ")),
+        }
     }
 
     /// The nodes outside the largest group that agrees. Of equal groups, that stays which knows the
@@ -172,8 +166,9 @@ impl Disagreement {
     }
 }
 
+/// The name as Elixir writes it, which shows the text of a binary.
 fn clipped(name: &Term) -> String {
-    let text = name.to_string();
+    let text = name.elixir().to_string();
     match text.char_indices().nth(MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,

@@ -55,18 +55,18 @@ async fn lasting(tables: Tables) -> Vec<Disagreement> {
 async fn text_has_the_name_each_owner_and_its_believers() {
     assert_eq!(
         lasting(tables("aac-")).await[0].text(),
-        "the nodes disagree about global names: leader is <0.7.0> on a@h for a@h, b@h, \
+        "the nodes disagree about global names: :leader is <0.7.0> on a@h for a@h, b@h, \
          but <0.7.0> on c@h for c@h, but unknown to d@h"
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_outside_the_largest_group_leave_and_a_tie_keeps_an_owner() {
+async fn nodes_outside_the_largest_group_restart_and_a_tie_keeps_an_owner() {
     for (owners, cure) in [
-        ("acc", "leave a@h, and then trunkline join a@h."),
-        ("aac-", "for each of c@h, d@h, and only then"),
-        ("--cc", "for each of a@h, b@h, and only then"),
-        ("--c", "leave c@h,"),
+        ("acc", "restart a@h"),
+        ("aac-", "stop c@h, d@h, and only then start"),
+        ("--cc", "stop a@h, b@h, and only then start"),
+        ("--c", "restart c@h"),
     ] {
         let found = lasting(tables(owners)).await[0].cure();
         assert!(found.contains(cure), "{owners}: {found}");
@@ -111,4 +111,18 @@ async fn many_long_names_with_control_characters_give_one_short_line() {
         "{text}"
     );
     assert!(!text.contains(['\u{1b}', '\n', '\u{202e}']), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn names_are_shown_as_elixir_writes_them() {
+    const ROOM: &str = "lobby-0b6f7c1e-5d0a-4c57-9a0e-3f1d2b8c7a64";
+    let room = Term::tuple([Term::atom("Elixir.MyApp.Room"), Term::from(ROOM)]);
+    for (name, shown) in [
+        (Term::from("billing"), r#""billing" is"#.to_owned()),
+        (room, format!(r#"{{MyApp.Room, "{ROOM}"}} is"#)),
+    ] {
+        let tables = with("--", 'a', |it| it.owners.extend([(name, process('a'))]));
+        let text = lasting(tables).await[0].text();
+        assert!(text.contains(&shown), "{text}");
+    }
 }

@@ -25,8 +25,7 @@ const AGAIN: Duration = Duration::from_secs(30);
 /// At most this many lost peers are remembered.
 const MAX_LOST: usize = 1024;
 
-const CURE: &str =
-    "run trunkline doctor: it compares all nodes, and names those that must leave and join again";
+const CURE: &str = "run trunkline doctor: it compares all nodes, and names those to restart";
 
 /// The changes of links that call for a comparison.
 #[derive(Debug, Default)]
@@ -54,7 +53,7 @@ impl Returns {
 
     pub(crate) fn link_down(&self, peer: &NodeName, is_planned: bool) {
         self.change(peer, |state| {
-            // A leave is planned, but the join after it must show whether it has helped.
+            // A restart is planned, but the join after it must show whether it has helped.
             let is_compared = state.due.as_ref().is_some_and(|(_, it)| it == peer);
             let disagreed = state.text.take_if(|_| is_compared).is_some();
             if !is_planned || disagreed {

@@ -1,6 +1,7 @@
 //! What the driver reports: each event of the engine, unless a plan explains it, and the member's
 //! absence.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use trunkline_proto::{NodeName, Reason};
@@ -10,6 +11,7 @@ use trunkline_reconcile::{Engine, Event};
 
 use super::Driver;
 use crate::cluster::event::ClusterEvent;
+use crate::cluster::planned::End;
 use crate::cluster::work::Done;
 use crate::member::MemberEvent;
 use crate::member::dropped::{Dropped, WHY_LEFT};
@@ -128,6 +130,15 @@ impl Driver {
         let creation = self.shared.engine().creation(peer);
         self.shared.plans().passed_on.link_down(peer, creation, why);
         self.shared.plans().link_down(peer, why);
+        let end = self.shared.plans().end_of_link(peer);
+        if end.is_some_and(|end| end != End::Left) {
+            let (member, peer) = (Arc::clone(self.work.member()), peer.clone());
+            self.tasks.spawn(async move {
+                member.peer_stopped(peer).await;
+                Done::Nothing
+            });
+        }
+
         if why == "disconnect" && !self.telling.is_relaying() {
             let notice = self.shared.plans().word_after_disconnect(peer);
             self.relay(notice);

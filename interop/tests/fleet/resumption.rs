@@ -1,0 +1,265 @@
+//! A machine that the others have dropped comes back with its old links. It must leave one
+//! singleton. `shield.rs` tests that the shield harms nothing else.
+
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
+use trunkline_interop::reliability::{Event, Kind, Mesh, Setup, Trial, name, wrongful};
+use trunkline_interop::wait;
+
+use crate::dead_hosts::with_dead_after;
+use crate::trials::known;
+
+const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Longer than the shield's wait, and than the longest pause of `global` between two attempts.
+const SETTLES: Duration = Duration::from_secs(15);
+
+const SEVERAL_SCHEDULERS: &[&str] = &["+S", "2:2"];
+
+/// The reason with which the first old link of the resumed node ends.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum FirstEnd {
+    /// Whichever comes first. It is mostly a reset.
+    Any,
+    Reset,
+    /// A peer dials before an old link has been reset.
+    Replaced,
+    /// The agent leaves before an old link has been reset.
+    Left,
+}
+
+#[derive(Debug, Default)]
+struct Endings {
+    wrong: usize,
+    /// How often nodes that had stayed lost each other.
+    tears: usize,
+}
+
+#[test]
+fn resumed_machine_leaves_one_singleton_beside_a_far_node() -> Result<()> {
+    assert_eq!(resume(&nodes(3, 80), FirstEnd::Any, 1)?.wrong, 0);
+    Ok(())
+}
+
+/// With several schedulers a registration can take the lock before the shield acts.
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn at_most_two_of_a_hundred_resumptions_end_wrong() -> Result<()> {
+    let mut wrong = 0;
+    for far in [0, 80] {
+        let setups = [&[][..], SEVERAL_SCHEDULERS].map(|flags| Setup {
+            flags,
+            ..nodes(3, far)
+        });
+        let fleets = setups.iter().cycle().take(5);
+        let endings = side_by_side(fleets, |setup| resume(setup, FirstEnd::Any, 10))?;
+        println!("50 resumptions, third node {far} ms away: {endings:?}");
+        wrong += endings.wrong;
+    }
+    ensure!(wrong <= 2, "{wrong} wrong endings");
+    Ok(())
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn each_kind_of_resumption_on_otp_25() -> Result<()> {
+    each_kind(Otp25)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn each_kind_of_resumption_on_otp_27() -> Result<()> {
+    each_kind(Otp27)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn each_kind_of_resumption_on_otp_29() -> Result<()> {
+    each_kind(Otp29)
+}
+
+/// Two and three nodes, near and far. Only several schedulers may cost one wrong ending.
+fn each_kind(release: Release) -> Result<()> {
+    for (flags, allowed) in [(&[][..], 0), (SEVERAL_SCHEDULERS, 1)] {
+        let fleets = [(2, 0), (2, 80), (3, 0), (3, 80)].map(|(size, far)| Setup {
+            release,
+            flags,
+            ..nodes(size, far)
+        });
+        let mut wrong = 0;
+        for end in [FirstEnd::Reset, FirstEnd::Replaced, FirstEnd::Left] {
+            wrong += side_by_side(&fleets, |setup| resume(setup, end, 1))?.wrong;
+        }
+        println!("12 resumptions on {release:?} with {flags:?}: {wrong} wrong");
+        ensure!(wrong <= allowed, "{wrong} wrong endings with {flags:?}");
+    }
+    Ok(())
+}
+
+/// The host runs on while it is cut off, and its application sends to all nodes.
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn host_of_five_returns_from_dead_after() -> Result<()> {
+    let fleets = [0, 250].map(|far| with_dead_after(nodes(5, far), Duration::from_secs(5)));
+    let mut wrong = 0;
+    for setup in &fleets {
+        let endings = side_by_side([setup; 3], |setup| {
+            repeat(setup, 4, |mesh, round| {
+                if round == 0 {
+                    mesh.applications_dial_every(200)?;
+                }
+                mesh.cut(&Vec::from_iter((1..5).map(|other| (other, 5))))?;
+                until_dropped(mesh, 5);
+                // TCP's pauses grow, so each return meets another moment.
+                thread::sleep(Duration::from_millis(2000 + 3100 * round as u64));
+                mesh.repair().map(|()| 5)
+            })
+        })?;
+        println!("12 returns of {:?}: {endings:?}", setup.far);
+        wrong += endings.wrong;
+    }
+    ensure!(wrong <= 1, "{wrong} wrong endings");
+    Ok(())
+}
+
+/// The package and a singleton on host 1. The last host is this many milliseconds away.
+fn nodes(size: u8, far: u64) -> Setup {
+    Setup {
+        nodes: size,
+        far: Vec::from_iter((far > 0).then_some((size, far))),
+        ..Trial::new(&known("app-machine-resumes")).setup
+    }
+}
+
+/// Suspends and resumes host 2 so many times.
+fn resume(setup: &Setup, end: FirstEnd, times: usize) -> Result<Endings> {
+    repeat(setup, times, |mesh, _| {
+        mesh.suspend(2)?;
+        until_dropped(mesh, 2);
+        let before = losses(mesh, 2).len();
+
+        let no_reset = ["iifname eth0 tcp flags & (rst|fin) != 0 drop"];
+        let no_dial = ["iifname eth0 tcp flags & (syn|ack) == syn drop"];
+        let (rules, reason) = match end {
+            FirstEnd::Any => (Vec::new(), None),
+            FirstEnd::Reset => (no_dial.to_vec(), Some("connection_closed")),
+            FirstEnd::Replaced => (no_reset.to_vec(), Some("wait_pending")),
+            FirstEnd::Left => ([no_reset, no_dial].concat(), Some("disconnect")),
+        };
+        if end == FirstEnd::Replaced {
+            let dial = format!("net_kernel:connect_node('{}')", name(2));
+            mesh.host(2).open_firewall()?;
+            mesh.host(2).firewall(&rules)?;
+            mesh.host(1).open_firewall()?;
+            mesh.eval(1, &format!("spawn(fun() -> {dial} end)"))?;
+        }
+        mesh.resume(2, &rules)?;
+
+        let first = wait::until("the first old link ends", PATIENCE, || {
+            losses(mesh, 2).into_iter().nth(before)
+        });
+        mesh.host(2).open_firewall()?;
+        let is_staged = |why: &str| reason.is_none_or(|it| it == why);
+        ensure!(
+            matches!(&first.kind, Kind::Down(_, why) if is_staged(why)),
+            "{end:?}: {first:?}"
+        );
+        Ok(2)
+    })
+}
+
+/// Plays `fault` so many times. It returns the host that has come back. A fleet that ends wrong is
+/// replaced.
+fn repeat(
+    setup: &Setup,
+    times: usize,
+    fault: impl Fn(&mut Mesh, usize) -> Result<u8>,
+) -> Result<Endings> {
+    let mut endings = Endings::default();
+    let mut left = times;
+    while left > 0 {
+        let mut mesh = Mesh::start(setup.clone())?;
+        for round in 0..left {
+            left -= 1;
+            let begun = mesh.events().last().map_or(0, |it| it.at);
+            let back = fault(&mut mesh, round)?;
+            let whole = mesh.until_whole(PATIENCE);
+            whole.with_context(|| {
+                format!(
+                    "no whole mesh:
+{}",
+                    mesh.report()
+                )
+            })?;
+
+            let stayed =
+                |it: &Event| !matches!(it.kind, Kind::Down(n, _) if n == back || it.on == back);
+            let events = mesh.events();
+            let mut lost = wrongful(&events, &[]).into_iter();
+            endings.tears += usize::from(lost.any(|it| it.at > begun && stayed(&it)));
+            if wait::within(SETTLES, || is_right(&mesh).then_some(())).is_none() {
+                let events = events.iter().filter(|it| it.at > begun);
+                println!(
+                    "wrong, with {:?}: {:?}",
+                    setup.flags,
+                    Vec::from_iter(events)
+                );
+                endings.wrong += 1;
+                break;
+            }
+        }
+    }
+    Ok(endings)
+}
+
+/// Whether one singleton runs, and each node has its name.
+fn is_right(mesh: &Mesh) -> bool {
+    let [host] = Vec::from_iter(mesh.singletons())[..] else {
+        return false;
+    };
+    (1..=mesh.size()).all(|n| {
+        let owner = mesh.eval(n, "node(global:whereis_name(singleton))");
+        owner.is_ok_and(|owner| owner.trim_matches('\'') == name(host))
+    })
+}
+
+/// Waits until no other node has a link to this one.
+fn until_dropped(mesh: &Mesh, host: u8) {
+    let has_lost = |n| {
+        mesh.eval(n, "nodes()")
+            .is_ok_and(|it| !it.contains(&name(host)))
+    };
+    wait::until("the drop", PATIENCE, || {
+        thread::sleep(Duration::from_millis(200));
+        (1..=mesh.size())
+            .all(|n| n == host || has_lost(n))
+            .then_some(())
+    });
+    // The agents end the dials to a dropped host for a second.
+    thread::sleep(Duration::from_millis(1500));
+}
+
+fn losses(mesh: &Mesh, on: u8) -> Vec<Event> {
+    let mut events = mesh.events();
+    events.retain(|it| it.on == on && matches!(it.kind, Kind::Down(..)));
+    events
+}
+
+fn side_by_side<'a>(
+    setups: impl IntoIterator<Item = &'a Setup>,
+    play: impl Fn(&Setup) -> Result<Endings> + Sync,
+) -> Result<Endings> {
+    thread::scope(|scope| {
+        let play = &play;
+        let fleets = setups.into_iter().map(|it| scope.spawn(move || play(it)));
+        let mut all = Endings::default();
+        for fleet in Vec::from_iter(fleets) {
+            let Endings { wrong, tears } = fleet.join().unwrap()?;
+            (all.wrong, all.tears) = (all.wrong + wrong, all.tears + tears);
+        }
+        Ok(all)
+    })
+}
