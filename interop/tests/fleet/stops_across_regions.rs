@@ -57,7 +57,7 @@ fn far_node_that_restarts_in_place_is_reached_while_dials_are_ended() -> Result<
     Ok(())
 }
 
-/// Prints the times without a singleton, and the steps at which `global` waited for a dial.
+/// Prints the time without a singleton, and how much of it the last node has spent on dials.
 #[test]
 #[ignore = "a measurement: cargo xtask test --all repeats"]
 fn two_of_three_stop_across_regions() -> Result<()> {
@@ -86,8 +86,8 @@ fn two_stops(later: Duration) -> Result<()> {
     mesh.begin_stop(3)?;
     let waits = "[Node || {Node, Info} <- element(2, net_kernel:nodes_info()), lists:member({state, pending}, Info)]";
     let (mut gone, mut dialled) = (Vec::new(), Duration::ZERO);
+    let mut last = Instant::now();
     wait::until("the takeover", PATIENCE, || {
-        let look = Instant::now();
         for n in [1, 3] {
             if mesh.has_ended(n) && !gone.contains(&n) {
                 gone.push(n);
@@ -95,8 +95,9 @@ fn two_stops(later: Duration) -> Result<()> {
             }
         }
         thread::sleep(Duration::from_millis(20));
+        let before = std::mem::replace(&mut last, Instant::now());
         if mesh.eval(2, waits).ok()? != "[]" {
-            dialled += look.elapsed();
+            dialled += last - before;
         }
         (mesh.singletons() == [2].into()).then_some(())
     });
