@@ -176,11 +176,7 @@ impl Mesh {
     /// When the node does not answer.
     pub fn begin_stop(&mut self, n: u8) -> Result<()> {
         self.silent(n);
-        let stop = match self.setup.application {
-            true => "small_app:stop()",
-            false => "timer:apply_after(50, init, stop, [])",
-        };
-        self.eval(n, stop).map(drop)
+        self.machine(n).begin_stop(&self.setup)
     }
 
     /// Whether no node runs on this host.

@@ -81,7 +81,7 @@ impl Fleet {
             Kind::Down(other, _) => set(&mut self.sees, (on, other), false),
             Kind::Listed(listed) => set(&mut self.listed, on, listed),
             Kind::Responds(responds) => set(&mut self.responding, on, responds),
-            Kind::Booted | Kind::Name | Kind::Singleton(_) | Kind::Waits => {}
+            Kind::Booted | Kind::Name | Kind::Singleton(_) | Kind::Stalled(_) | Kind::Waits => {}
         }
     }
 

@@ -8,14 +8,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
+use rustix::process::Signal;
 
 use super::libraries;
 use super::lists::{Source, query};
 use super::record::{self, Broadcast, Event};
 use super::rust_member::RustMember;
+use super::service;
 use super::setup::{Player, Setup, Transport};
 use crate::agent::{Agent, Place};
-use crate::netns::Host;
+use crate::netns::{Host, is_zombie};
 use crate::otp::Otp;
 use crate::process::{Process, read_lossy, run};
 use crate::workspace;
@@ -45,7 +47,10 @@ pub(super) const SMALL: &[&str] = &[
 ];
 
 /// Where the recorder writes, in the machine's folder.
-const EVENTS: &str = "events";
+pub(super) const EVENTS: &str = "events";
+
+/// Where a Rust service writes the node of its singleton's owner.
+pub(super) const OWNER: &str = "owner";
 
 /// Where `small_app.erl` lists the broadcasts that it has received.
 const BROADCASTS: &str = "broadcasts";
@@ -72,6 +77,7 @@ pub(super) struct Machine {
     pub(super) rust_member: Option<RustMember>,
     node: Option<Otp>,
     agent: Option<Agent>,
+    service: Option<Process>,
 }
 
 /// What a host is to the cluster.
@@ -143,6 +149,7 @@ impl Machine {
             rust_member: None,
             node: None,
             agent: None,
+            service: None,
         })
     }
 
@@ -154,6 +161,11 @@ impl Machine {
         setup: &Setup,
         at_once: bool,
     ) -> Result<()> {
+        // A service is its own player.
+        if setup.service.is_some() {
+            return Ok(());
+        }
+
         let events = self.dir.join(EVENTS);
         if setup.rust_member == Some(self.n) {
             let log = self.dir.join(LOG);
@@ -190,6 +202,13 @@ impl Machine {
     /// Starts what connects its node. An agent gets this configuration, and this token for the API.
     pub(super) fn start_player(&mut self, setup: &Setup, config: &str, token: &str) -> Result<()> {
         if matches!(self.role, Role::Passive | Role::Visitor) {
+            return Ok(());
+        }
+        if let Some(program) = &setup.service {
+            let mut command = self.host.command(program);
+            command.arg(service::VERB).arg(&self.dir).arg(query(self.n));
+            command.envs([("RELEASE_NODE", &*self.name), ("RELEASE_COOKIE", COOKIE)]);
+            self.service = Some(Process::start(command, self.dir.join(LOG))?);
             return Ok(());
         }
         if setup.application {
@@ -259,6 +278,27 @@ impl Machine {
     pub(super) fn kill_node(&mut self) {
         self.node = None;
         self.rust_member = None;
+        self.service = None;
+    }
+
+    /// Makes the node begin to stop in order, its application first.
+    pub(super) fn begin_stop(&self, setup: &Setup) -> Result<()> {
+        match &self.service {
+            Some(service) => service.signal(Signal::TERM),
+            None if setup.application => drop(self.eval("small_app:stop()")?),
+            None => drop(self.eval("timer:apply_after(50, init, stop, [])")?),
+        }
+        Ok(())
+    }
+
+    /// Each `global` name that its node knows, with the node of its owner.
+    pub(super) fn global_names(&self) -> Result<String> {
+        match &self.service {
+            Some(_) => Ok(read_lossy(&self.dir.join(OWNER))),
+            None => self.eval(
+                "[{Name, catch node(global:whereis_name(Name))} || Name <- global:registered_names()]",
+            ),
+        }
     }
 
     /// Kills the agent, as a crash does.
@@ -275,12 +315,13 @@ impl Machine {
     }
 
     pub(super) fn lives(&self) -> bool {
-        self.node.is_some() || self.rust_member.is_some()
+        self.node.is_some() || self.rust_member.is_some() || self.service.is_some()
     }
 
-    /// Whether no BEAM runs here, also after it has stopped by itself.
+    /// Whether no BEAM or service runs here, also after it has stopped by itself.
     pub(super) fn has_ended(&self) -> bool {
-        self.node.as_ref().is_none_or(Otp::has_ended)
+        let is_over = |service: &Process| is_zombie(service.id().cast_signed());
+        self.node.as_ref().is_none_or(Otp::has_ended) && self.service.as_ref().is_none_or(is_over)
     }
 
     /// The value of an Erlang expression on the node.

@@ -29,6 +29,8 @@ pub enum Kind {
     Booted,
     /// The singleton starts or ends on its node.
     Singleton(bool),
+    /// The singleton on its node has answered nobody for this many milliseconds.
+    Stalled(u64),
     /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start
     /// of its application.
     Waits,
@@ -94,6 +96,7 @@ fn event(on: u8, line: &str) -> Option<Event> {
         "booted" => Kind::Booted,
         "name" => Kind::Name,
         "singleton" => Kind::Singleton(words.next()?.parse().ok()?),
+        "stalled" => Kind::Stalled(words.next()?.parse().ok()?),
         "up" => Kind::Up(host(words.next()?)?),
         "down" => Kind::Down(host(words.next()?)?, words.next()?.to_owned()),
         _ => return None,

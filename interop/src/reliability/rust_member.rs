@@ -54,7 +54,9 @@ impl RustMember {
             builder = builder.dead_after(dead_after);
         }
         let node = runtime.block_on(runtime.spawn(builder.start()))??;
-        runtime.spawn(record(node.monitor_nodes(), append(events)?));
+        let entered = runtime.enter();
+        record(&node, append(events)?)?;
+        drop(entered);
         Ok(Self { node, runtime })
     }
 
@@ -98,8 +100,14 @@ async fn dial(node: Node, list: PathBuf) {
     }
 }
 
-async fn record(mut events: NodeEvents, mut file: File) -> std::io::Result<()> {
+/// Starts a task that writes the node's links as `recorder.erl` does.
+pub(super) fn record(node: &Node, mut file: File) -> std::io::Result<()> {
     file.write_all(format!("{} start\n", now()).as_bytes())?;
+    tokio::spawn(record_links(node.monitor_nodes(), file));
+    Ok(())
+}
+
+async fn record_links(mut events: NodeEvents, mut file: File) -> std::io::Result<()> {
     while let Some(event) = events.next().await {
         let what = match event {
             NodeEvent::Up { peer, .. } => format!("up {peer}"),

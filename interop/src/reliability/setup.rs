@@ -87,6 +87,8 @@ pub struct Setup {
     pub dead_after: Duration,
     /// The nodes run `small_app.erl`, with the real package or library.
     pub application: bool,
+    /// The application is the Rust service in this program, in place of a BEAM and the package.
+    pub service: Option<PathBuf>,
     /// The folder with the checkouts `libcluster` and `dns_cluster`.
     pub libraries: Option<PathBuf>,
     /// Where the agents discover their peers.

@@ -79,6 +79,7 @@ impl Trial {
                 player: Player::Agents,
                 dead_after: DEAD_AFTER,
                 application: fault.application,
+                service: None,
                 libraries: None,
                 source: fault.source,
                 omitted: fault.omitted.to_vec(),

@@ -78,3 +78,14 @@ fn hundred_events(network: Network) -> Result<()> {
     assert_eq!(Day::new(seed, 100, network).run()?.surprises, []);
     Ok(())
 }
+
+#[test]
+#[ignore = "the long tier: 40 minutes"]
+fn hundred_events_of_rust_services_bring_no_surprise() -> Result<()> {
+    let day = Day {
+        service: Some(env!("CARGO_BIN_EXE_reliability").into()),
+        ..Day::new(Random::from_environment().number(), 100, Network::Lan)
+    };
+    assert_eq!(day.run()?.surprises, []);
+    Ok(())
+}

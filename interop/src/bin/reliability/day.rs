@@ -6,7 +6,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result};
 use trunkline_interop::reliability::Player;
-use trunkline_interop::reliability::day::{Day, Network, Tally, row, write_row};
+use trunkline_interop::reliability::day::{Day, Network, RUST, Tally, row, write_row};
 use trunkline_interop::workspace;
 
 pub(crate) const USAGE: &str = "\
@@ -15,7 +15,7 @@ usage: cargo xtask reliability day [seeds=A-B] [events=N] [network=NAME] [player
   seeds=…   one seed or a range; 1-5 without it
   events=…  how many events each seed has; 100 without it
   network=… only lan or regions
-  player=…  only agents, libcluster or dns_cluster; the last two need libraries=FOLDER
+  player=…  only agents, rust (Rust services), libcluster or dns_cluster; the last two need libraries=FOLDER
   --try     prints the counts and writes nothing";
 
 /// What the command line asks for.
@@ -24,6 +24,7 @@ pub(crate) struct Wanted {
     events: usize,
     networks: Vec<Network>,
     players: Vec<Player>,
+    with_rust: bool,
     libraries: Option<PathBuf>,
     only_print: bool,
 }
@@ -35,6 +36,7 @@ impl Wanted {
             events: 100,
             networks: Network::ALL.into(),
             players: vec![Player::Agents, Player::Libcluster, Player::DnsCluster],
+            with_rust: true,
             libraries: None,
             only_print: false,
         };
@@ -46,7 +48,10 @@ impl Wanted {
                 }
                 Some(("events", value)) => wanted.events = value.parse().ok()?,
                 Some(("network", name)) => wanted.networks.retain(|it| it.name() == name),
-                Some(("player", name)) => wanted.players.retain(|it| it.name() == name),
+                Some(("player", name)) => {
+                    wanted.players.retain(|it| it.name() == name);
+                    wanted.with_rust = name == RUST;
+                }
                 Some(("libraries", folder)) => {
                     wanted.libraries = Some(path::absolute(folder).ok()?)
                 }
@@ -58,8 +63,8 @@ impl Wanted {
         wanted
             .players
             .retain(|it| !it.is_library() || wanted.libraries.is_some());
-        let is_empty =
-            wanted.seeds.is_empty() || wanted.networks.is_empty() || wanted.players.is_empty();
+        let has_player = wanted.with_rust || !wanted.players.is_empty();
+        let is_empty = wanted.seeds.is_empty() || wanted.networks.is_empty() || !has_player;
         (!is_empty).then_some(wanted)
     }
 
@@ -69,9 +74,19 @@ impl Wanted {
         let seeds = format!("{}-{}", self.seeds.start(), self.seeds.end());
         let page = workspace::root().join("docs/measurements.md");
 
+        let mut members = Vec::from_iter(self.players.iter().map(|player| (*player, None)));
+        if self.with_rust {
+            members.push((Player::Agents, Some(std::env::current_exe()?)));
+        }
         for &network in &self.networks {
-            for &player in &self.players {
-                let row = row(network, player, &seeds, &self.days(network, player)?);
+            for (player, service) in members.clone() {
+                let day = Day {
+                    player,
+                    service,
+                    libraries: self.libraries.clone(),
+                    ..Day::new(0, self.events, network)
+                };
+                let row = row(&day, &seeds, &self.days(&day)?);
                 println!("{row}");
                 if !self.only_print {
                     fs::write(&page, write_row(&fs::read_to_string(&page)?, &row)?)?;
@@ -81,13 +96,13 @@ impl Wanted {
         Ok(())
     }
 
-    fn days(&self, network: Network, player: Player) -> Result<Vec<Tally>> {
+    /// Plays `day` with each seed.
+    fn days(&self, day: &Day) -> Result<Vec<Tally>> {
         thread::scope(|scope| {
             let days = Vec::from_iter(self.seeds.clone().map(|seed| {
                 let day = Day {
-                    player,
-                    libraries: self.libraries.clone(),
-                    ..Day::new(seed, self.events, network)
+                    seed,
+                    ..day.clone()
                 };
                 scope.spawn(move || {
                     let tally = day.run().with_context(|| day.to_string());

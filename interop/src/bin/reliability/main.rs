@@ -17,7 +17,7 @@ use anyhow::{Context, Result, ensure};
 use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{
     Fault, Outcome, Player, Table, Transport, Trial, all_faults, cells, fault, refresh, row,
-    summarise, write_row,
+    service, summarise, write_row,
 };
 use trunkline_interop::workspace;
 
@@ -43,8 +43,14 @@ const JOBS: usize = 14;
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1).peekable();
-    let result = match args.next_if_eq("day") {
-        Some(_) => day::Wanted::parse(args).map(|wanted| wanted.run()),
+    let result = match args.next_if(|it| it == "day" || it == service::VERB) {
+        Some(verb) if verb == "day" => day::Wanted::parse(args).map(|wanted| wanted.run()),
+        Some(_) => {
+            let (folder, query) = (args.next().map(PathBuf::from), args.next());
+            folder
+                .zip(query)
+                .map(|(folder, query)| service::run(&folder, &query))
+        }
         None => Wanted::parse(args).map(|wanted| wanted.run()),
     };
     let Some(result) = result else {

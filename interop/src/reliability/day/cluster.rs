@@ -39,6 +39,7 @@ impl Cluster {
         let mut setup = Trial::new(&APP).setup;
         setup.nodes = 0;
         setup.player = day.player;
+        setup.service.clone_from(&day.service);
         setup.libraries.clone_from(&day.libraries);
         setup.flags = match (day.judges_times, day.network) {
             (false, _) => &["-trunkline", "start", "child", "await", "120000"],
@@ -171,11 +172,16 @@ impl Cluster {
                 .push(mesh.lab.blip(host, Duration::from_millis(ms))),
             Action::Shell => self.open_shell(host),
             Action::KillAgent | Action::Command(_) if mesh.setup.player.is_library() => {}
+            Action::KillAgent if mesh.setup.service.is_some() => {}
             Action::KillAgent => self.kill_agent(host)?,
             Action::Command(verb) => {
                 let place = mesh.machine(host).place();
-                self.running
-                    .push(thread::spawn(move || place.say(&[verb]).map(drop)));
+                // Without an agent a command needs the node's name.
+                let node = mesh.setup.service.as_ref().map(|_| place.node.clone());
+                self.running.push(thread::spawn(move || {
+                    let args = Vec::from_iter([verb].into_iter().chain(node.as_deref()));
+                    place.say(&args).map(drop)
+                }));
             }
         }
         Ok(())
@@ -201,7 +207,7 @@ impl Cluster {
                 [SMALL, &["-hidden"]].concat(),
             );
             let shell = Otp::at_once_on(&place.host, release, &name, COOKIE, &flags)?;
-            let call = format!("erpc:call('{}', timer, sleep, [3000])", place.node);
+            let call = format!("pong = net_adm:ping('{}'), timer:sleep(3000)", place.node);
             shell.eval(&call).map(drop)
         }));
     }
@@ -217,7 +223,7 @@ impl Cluster {
         Ok(kill_process(agent, Signal::KILL)?)
     }
 
-    /// The package's warnings and errors since the last call, each with its host. An alarm is a
+    /// Our warnings and errors since the last call, each with its host. An alarm is a
     /// warning too.
     pub(super) fn take_warnings(&mut self) -> Vec<(u8, String)> {
         let mut warnings = Vec::new();
@@ -225,9 +231,11 @@ impl Cluster {
             let log = machine.log();
             let read = self.read.insert(*host, log.len()).unwrap_or_default();
             let lines = log.get(read..).unwrap_or_default().lines();
-            let lines = lines.filter(|it| {
-                it.contains(" warning: trunkline: ") || it.contains(" error: trunkline: ")
-            });
+            let levels = match self.mesh.setup.service {
+                Some(_) => ["Z  WARN ", "Z ERROR "],
+                None => [" warning: trunkline: ", " error: trunkline: "],
+            };
+            let lines = lines.filter(|line| levels.iter().any(|it| line.contains(it)));
             warnings.extend(lines.map(|line| (*host, line.to_owned())));
         }
         warnings
@@ -237,14 +245,14 @@ impl Cluster {
     pub(super) fn check(&self, turn: usize) -> Result<()> {
         let mesh = &self.mesh;
         let (hosts, events) = (BTreeSet::from_iter(mesh.living()), mesh.events());
-        let ask = |call| {
-            let answers = hosts.iter().map(|host| mesh.eval(*host, call));
-            answers.collect::<Result<BTreeSet<_>>>()
+        let last_link = |host: &u8| {
+            let mut own = events.iter().filter(|it| it.on == *host);
+            own.rfind(|it| matches!(it.kind, Kind::Up(_) | Kind::Down(..)))
         };
         ensure!(
             whole_since(&events, &hosts).is_some(),
-            "the hosts {hosts:?} run, and have the links {:?}",
-            ask("{node(), nodes()}")?
+            "the hosts {hosts:?} are no whole mesh; their last changes: {:?}",
+            Vec::from_iter(hosts.iter().filter_map(last_link))
         );
 
         for host in &hosts {
@@ -256,9 +264,8 @@ impl Cluster {
             );
         }
 
-        let tables = ask(
-            "[{Name, catch node(global:whereis_name(Name))} || Name <- global:registered_names()]",
-        )?;
+        let tables = hosts.iter().map(|host| mesh.machine(*host).global_names());
+        let tables = tables.collect::<Result<BTreeSet<_>>>()?;
         ensure!(tables.len() == 1, "the global tables differ: {tables:?}");
         let singletons = &singletons(&events) & &hosts;
         ensure!(singletons.len() == 1, "singletons run on {singletons:?}");

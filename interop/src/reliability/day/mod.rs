@@ -1,4 +1,4 @@
-//! A day: one cluster with the real package or library lives through a seeded sequence of ordinary
+//! A day: one cluster with the real package, a library or Rust services lives through a seeded sequence of ordinary
 //! events, and each [`Surprise`] is counted.
 //!
 //! | file | what it does |
@@ -36,6 +36,9 @@ const SETTLES: Duration = Duration::from_secs(20);
 /// The same where times aren't judged.
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// The name of Rust services among the players.
+pub const RUST: &str = "rust";
+
 /// Where the hosts are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Network {
@@ -69,6 +72,8 @@ pub struct Day {
     pub network: Network,
     /// What connects the nodes.
     pub player: Player,
+    /// The members are [Rust services](super::service), which this program runs.
+    pub service: Option<PathBuf>,
     /// The folder with the checkouts of the libraries.
     pub libraries: Option<PathBuf>,
     /// Without it a boot and a step take as long as they need. The time without a singleton is not
@@ -95,6 +100,7 @@ impl Day {
             events,
             network,
             player: Player::Agents,
+            service: None,
             libraries: None,
             judges_times: true,
         }
@@ -165,7 +171,7 @@ impl Day {
                 .map(|why| (Surprise::Unsettled, format!("{why:#}"))),
         );
         found.retain(|(kind, facts)| match kind {
-            Surprise::NoSingleton => self.judges_times,
+            Surprise::NoSingleton | Surprise::Stall => self.judges_times,
             Surprise::Warning => self.judges_times || facts.contains("connection lost"),
             _ => true,
         });
@@ -193,7 +199,9 @@ impl fmt::Display for Day {
             f,
             "day-{}-{}-seed-{}",
             self.network.name(),
-            self.player.name(),
+            self.service
+                .as_ref()
+                .map_or_else(|| self.player.name(), |_| RUST),
             self.seed
         )
     }

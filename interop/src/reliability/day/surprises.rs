@@ -25,6 +25,8 @@ pub enum Surprise {
     /// Afterwards the cluster wasn't whole, a dead host was linked, the `global` tables differed,
     /// or `doctor` failed.
     Unsettled,
+    /// A singleton of a Rust service ran, and answered nobody for 2 s.
+    Stall,
 }
 
 /// What happened in one step.
@@ -48,6 +50,12 @@ impl Timeline<'_> {
         let lost = wrongful(self.events, self.breaks).into_iter();
         let lost = lost.filter(|event| self.window.contains(&event.at));
         found.extend(lost.map(|event| (Surprise::Nodedown, format!("{event:?}"))));
+
+        for Event { at, on, kind } in self.events {
+            if let (Kind::Stalled(millis), true) = (kind, self.window.contains(at)) {
+                found.push((Surprise::Stall, format!("on host {on} for {millis} ms")));
+            }
+        }
 
         for (host, line) in self.warnings {
             let time = line
@@ -175,6 +183,9 @@ impl Timeline<'_> {
     }
 }
 
+/// How the package and a Rust node say that a boot goes on without the peers.
+const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
+
 /// Whether this action justifies a later warning on host `on`. A warning that is missing here is a
 /// surprise: fix the product, and don't add it.
 fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
@@ -189,7 +200,7 @@ fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
         }
         Action::KillAgent => on == cue.host && line.contains("the agent has ended"),
         Action::Servfail => on == cue.host && line.contains("SERVFAIL"),
-        Action::Blip(_) => line.contains("the application starts anyway"),
+        Action::Blip(_) => LATE_BOOT.iter().any(|words| line.contains(words)),
         _ => false,
     }
 }
@@ -268,6 +279,13 @@ mod tests {
             judge(&[], &events, ""),
             [Surprise::SecondSingleton, Surprise::Nodedown]
         );
+    }
+
+    #[test]
+    fn stall_counts_in_its_own_step() {
+        let stall = |at| [(at, 1, Kind::Stalled(2500))];
+        assert_eq!(judge(&[], &stall(4000), ""), [Surprise::Stall]);
+        assert_eq!(judge(&[], &stall(500), ""), []);
     }
 
     #[test]

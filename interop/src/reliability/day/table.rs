@@ -2,28 +2,34 @@
 
 use anyhow::Result;
 
-use super::{Network, Surprise, Tally};
+use super::{Day, Surprise, Tally};
+use crate::reliability::Table;
 use crate::reliability::page::{head, parts};
-use crate::reliability::{Player, Table};
 
-const COLUMNS: [(Surprise, &str); 6] = [
+const COLUMNS: [(Surprise, &str); 7] = [
     (Surprise::SecondSingleton, "second singleton"),
     (Surprise::Nodedown, "`nodedown`"),
     (Surprise::NoSingleton, "no singleton"),
     (Surprise::BootWithoutPeer, "boot without a peer"),
     (Surprise::Warning, "warning"),
     (Surprise::Unsettled, "not settled"),
+    (Surprise::Stall, "stall"),
 ];
 
-/// The row for the days of these seeds.
-pub fn row(network: Network, player: Player, seeds: &str, days: &[Tally]) -> String {
+/// The row for the days of these seeds, which differ from `day` only in their seed.
+pub fn row(day: &Day, seeds: &str, days: &[Tally]) -> String {
     let events: usize = days.iter().map(|day| day.events).sum();
     let surprises = || days.iter().flat_map(|day| &day.surprises);
     let counts = COLUMNS.map(|(kind, _)| match kind {
-        Surprise::Warning if player.is_library() => "not checked".to_owned(),
+        Surprise::Warning if day.player.is_library() => "not checked".to_owned(),
+        Surprise::Stall if day.service.is_none() => "not checked".to_owned(),
         _ => surprises().filter(|it| **it == kind).count().to_string(),
     });
-    let (network, player) = (network.name(), Table::Application.title(player));
+    let network = day.network.name();
+    let player = match day.service {
+        Some(_) => "Rust services",
+        None => Table::Application.title(day.player),
+    };
     format!(
         "| {network} | {player} | {seeds} | {events} | {} |",
         counts.join(" | ")

@@ -2,6 +2,7 @@
 //! rolling deploy of three, and then the loss of the singleton's host.
 
 mod bad_days;
+mod far_peers;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
