@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use super::setup::{Player, Setup};
+use crate::otp::Release;
 use crate::process::{read_lossy, run};
 use crate::release::text_of;
 use crate::workspace;
@@ -33,9 +34,13 @@ pub(super) const fn name(player: Player) -> &'static str {
 /// changed.
 pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
     let build = workspace::target().join("interop/reliability-libraries");
-    let build = build.join(name(setup.player));
+    let mut build = build.join(name(setup.player));
     match setup.player {
-        Player::Agents | Player::DeadAfter => compile_package(&build)?,
+        Player::Agents | Player::DeadAfter => {
+            // OTP 29 loads no module that OTP 25 has compiled from Elixir.
+            build = build.join(format!("{:?}", setup.release).to_lowercase());
+            compile_package(&build, setup.release)?;
+        }
         Player::Libcluster => compile_checkout(&build, setup, "3.5.0", LIBCLUSTER)?,
         Player::DnsCluster => compile_checkout(&build, setup, "0.2.0", &["dns_cluster.ex"])?,
         Player::Tested | Player::Direct => bail!("the package runs only with the default joins"),
@@ -43,7 +48,7 @@ pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
     Ok(build.join("lib"))
 }
 
-fn compile_package(build: &Path) -> Result<()> {
+fn compile_package(build: &Path, release: Release) -> Result<()> {
     let source = workspace::root().join("elixir");
     let binary = fs::canonicalize(workspace::trunkline())?;
     let stamp = format!("{binary:?}{}", text_of(&source.join("lib"))?);
@@ -55,8 +60,9 @@ fn compile_package(build: &Path) -> Result<()> {
 
         // The package's own compiler would look for release files. The binary under test is linked
         // in their place.
-        let mut mix = Command::new("mix");
-        mix.args(["do", "loadpaths,", "compile.elixir,", "compile.app"]);
+        let shared = [workspace::target(), workspace::root().to_owned()];
+        let mut mix = release.command("mix", &shared)?;
+        mix.args(["do", "loadpaths", "+", "compile.elixir", "+", "compile.app"]);
         mix.env("MIX_ENV", "prod").env("MIX_BUILD_PATH", build);
         run(mix.current_dir(&source))?;
 

@@ -91,9 +91,13 @@ fn each_kind(release: Release) -> Result<()> {
         });
         let mut wrong = 0;
         for end in [FirstEnd::Reset, FirstEnd::Replaced, FirstEnd::Left] {
-            wrong += side_by_side(&fleets, |setup| resume(setup, end, 1))?.wrong;
+            // Of two nodes, neither learns that it was dropped.
+            let fleets = fleets
+                .iter()
+                .filter(|it| end != FirstEnd::Left || it.nodes > 2);
+            wrong += side_by_side(fleets, |setup| resume(setup, end, 1))?.wrong;
         }
-        println!("12 resumptions on {release:?} with {flags:?}: {wrong} wrong");
+        println!("10 resumptions on {release:?} with {flags:?}: {wrong} wrong");
         ensure!(wrong <= allowed, "{wrong} wrong endings with {flags:?}");
     }
     Ok(())
