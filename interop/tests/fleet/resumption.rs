@@ -4,7 +4,7 @@
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
 use trunkline_interop::reliability::{Event, Kind, Mesh, Setup, Trial, name, wrongful};
 use trunkline_interop::wait;
@@ -141,38 +141,46 @@ fn nodes(size: u8, far: u64) -> Setup {
 /// Suspends and resumes host 2 so many times.
 fn resume(setup: &Setup, end: FirstEnd, times: usize) -> Result<Endings> {
     repeat(setup, times, |mesh, _| {
-        mesh.suspend(2)?;
-        until_dropped(mesh, 2);
-        let before = losses(mesh, 2).len();
-
-        let no_reset = ["iifname eth0 tcp flags & (rst|fin) != 0 drop"];
-        let no_dial = ["iifname eth0 tcp flags & (syn|ack) == syn drop"];
-        let (rules, reason) = match end {
-            FirstEnd::Any => (Vec::new(), None),
-            FirstEnd::Reset => (no_dial.to_vec(), Some("connection_closed")),
-            FirstEnd::Replaced => (no_reset.to_vec(), Some("wait_pending")),
-            FirstEnd::Left => ([no_reset, no_dial].concat(), Some("disconnect")),
-        };
-        if end == FirstEnd::Replaced {
-            let dial = format!("net_kernel:connect_node('{}')", name(2));
-            mesh.host(2).open_firewall()?;
-            mesh.host(2).firewall(&rules)?;
-            mesh.host(1).open_firewall()?;
-            mesh.eval(1, &format!("spawn(fun() -> {dial} end)"))?;
+        // The agent's leave can come before a reset.
+        for _ in 0..3 {
+            if resume_once(mesh, end)? {
+                return Ok(2);
+            }
+            mesh.until_whole(PATIENCE);
         }
-        mesh.resume(2, &rules)?;
-
-        let first = wait::until("the first old link ends", PATIENCE, || {
-            losses(mesh, 2).into_iter().nth(before)
-        });
-        mesh.host(2).open_firewall()?;
-        let is_staged = |why: &str| reason.is_none_or(|it| it == why);
-        ensure!(
-            matches!(&first.kind, Kind::Down(_, why) if is_staged(why)),
-            "{end:?}: {first:?}"
-        );
-        Ok(2)
+        bail!("the first link does not end as {end:?}:\n{}", mesh.report())
     })
+}
+
+/// Returns whether the first old link has ended as wanted.
+fn resume_once(mesh: &mut Mesh, end: FirstEnd) -> Result<bool> {
+    mesh.suspend(2)?;
+    until_dropped(mesh, 2);
+    let before = losses(mesh, 2).len();
+
+    let no_reset = ["iifname eth0 tcp flags & (rst|fin) != 0 drop"];
+    let no_dial = ["iifname eth0 tcp flags & (syn|ack) == syn drop"];
+    let (rules, reason) = match end {
+        FirstEnd::Any => (Vec::new(), None),
+        FirstEnd::Reset => (no_dial.to_vec(), Some("connection_closed")),
+        FirstEnd::Replaced => (no_reset.to_vec(), Some("wait_pending")),
+        FirstEnd::Left => ([no_reset, no_dial].concat(), Some("disconnect")),
+    };
+    if end == FirstEnd::Replaced {
+        let dial = format!("net_kernel:connect_node('{}')", name(2));
+        mesh.host(2).open_firewall()?;
+        mesh.host(2).firewall(&rules)?;
+        mesh.host(1).open_firewall()?;
+        mesh.eval(1, &format!("spawn(fun() -> {dial} end)"))?;
+    }
+    mesh.resume(2, &rules)?;
+
+    let first = wait::until("the first old link ends", PATIENCE, || {
+        losses(mesh, 2).into_iter().nth(before)
+    });
+    mesh.host(2).open_firewall()?;
+    let is_staged = |why: &str| reason.is_none_or(|it| it == why);
+    Ok(matches!(&first.kind, Kind::Down(_, why) if is_staged(why)))
 }
 
 /// Plays `fault` so many times. It returns the host that has come back. A fleet that ends wrong is
