@@ -16,6 +16,7 @@ mod planned;
 mod port_mappers;
 mod pretend;
 mod pubsub;
+mod replies;
 mod rust_nodes;
 mod server_refs;
 mod shared_polls;

@@ -64,3 +64,23 @@ impl Process {
         }
     }
 }
+
+/// For the servers of Trunkline's own crates, which must not wait for a dial. No part of the stable
+/// API.
+#[doc(hidden)]
+impl Process {
+    /// As [`send`](Self::send), but a message to a node that is not connected waits for the dial
+    /// without its sender.
+    pub async fn send_or_defer(&self, to: Dest<'_>, message: &Term) -> Result<(), SendError> {
+        let from = &self.inner.pid;
+        self.router.send_or_defer(from, to, message).await
+    }
+
+    /// The same for [`reply`](Self::reply).
+    pub async fn reply_or_defer(&self, from: &Term, reply: Term) -> Result<(), SendError> {
+        match self.router.reply(from, reply) {
+            Some((to, reply)) => self.send_or_defer(to, &reply).await,
+            None => Ok(()),
+        }
+    }
+}

@@ -9,6 +9,7 @@
 //! locks are released, because a waker may run any code of the program.
 
 mod accepting;
+mod deferred;
 mod dest;
 mod dialling;
 mod dropped;
@@ -93,6 +94,7 @@ pub(crate) struct Router {
     pub(crate) budget: Arc<Budget>,
     pub(crate) exports: system::Exports,
     pub(crate) metrics: metrics::Metrics,
+    deferred: deferred::Deferred,
     admission: RwLock<Admission>,
     begun: Instant,
     peers: Mutex<Dialling>,
@@ -139,6 +141,7 @@ impl Router {
             life,
             callers: Callers::default(),
             events: Subscribers::default(),
+            deferred: deferred::Deferred::default(),
             admission: RwLock::new(admission),
             begun: Instant::now(),
             connections: RwLock::default(),

@@ -87,8 +87,9 @@ impl Node {
         // Every pool has a first worker. Its name works at once, while `pg` needs a moment after a
         // connection. A node without the PubSub drops the message.
         for node in self.list().iter().chain([self.name()]) {
-            if let Err(why @ SendError::TooLarge) =
-                self.client().send((adapter, node), &message).await
+            // A link may end meanwhile, and the other nodes must not wait for its dial.
+            let to = (adapter, node).into();
+            if let Err(why @ SendError::TooLarge) = self.client().send_or_defer(to, &message).await
             {
                 return Err(Error::Encode(why.to_string()));
             }

@@ -7,10 +7,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use trunkline_etf::{Atom, Pid, Term};
 
+use super::peers::FIRST_ROUND_LIMIT;
 use crate::cluster::Cluster;
 use crate::library::convert;
 use crate::library::server::{Claimant, Restarts};
-use crate::member::FIRST_ROUND_LIMIT;
 use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
 /// A node that has waited alone until the limit needs a moment to take the name.
@@ -58,13 +58,19 @@ impl Node {
     /// owner on any node, or after 5 s. The server starts on the node that finds the name free, and
     /// its `init` may still be running.
     ///
+    /// Before each claim a node meets the listed peers that it can reach, and gets their names. That
+    /// takes at most 15 s, so on a node that is far from its peers calls can fail after this has
+    /// returned. A listed host that is dead costs a lone node 1.3 s. It costs that again for each
+    /// further singleton, and after the program's own `wait_for_first_round`. A node whose sources
+    /// give no answer waits 5 s for a peer's dial. One whose topology is off doesn't wait.
+    ///
     /// | when | the server |
     /// |---|---|
     /// | its node stops | terminates, and then starts on another node, with a new state |
-    /// | its node is lost | starts on another node when that [link has ended](crate::guide::operating#dead-hosts). If the lost node is still listed, it is first dialled once, for at most 5 s |
+    /// | its node is lost | starts on another node when that [link has ended](crate::guide::operating#dead-hosts). If the lost node is still listed, it is first dialled once |
     /// | it exits | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
     /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When this node has spent a minute on them, `run` fails |
-    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again, or for 5 s |
+    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
     /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
@@ -93,9 +99,6 @@ impl Node {
         }
 
         let deadline = Instant::now() + FIRST_ROUND_LIMIT;
-        self.wait_for_first_round().await;
-        self.wait_while_alone(deadline).await;
-
         let node = Arc::downgrade(&self.shared);
         let new_process = move || Some(node.upgrade()?.core.process());
         let restarts = self.restarts(name.clone(), restart);
@@ -103,35 +106,29 @@ impl Node {
         servers.supervise_singleton(
             self.core(),
             new_process,
-            self.claimant(&name),
+            self.claimant(deadline),
             restarts,
             new,
             self.stop_limit(),
         );
 
+        self.wait_for_first_round().await;
+
         // A dead member can block `global` for a minute, and must not block the program's start.
         let (global, name) = (self.global(), Term::from(name));
         let owned = global.wait_for_owner(&name, |owner| owner.is_some());
-        timeout_at(deadline.max(Instant::now() + CLAIM), owned)
-            .await
-            .ok();
+        timeout_at(deadline + CLAIM, owned).await.ok();
         Ok(self.server(To::global(name)).waiting_for_owner())
     }
 
-    fn claimant(&self, name: &Atom) -> Claimant {
+    /// Only the first singleton of a node waits until its `deadline` for a dial.
+    fn claimant(&self, deadline: Instant) -> Claimant {
         let returns = self.cluster().and_then(Cluster::returns);
-        let node = Arc::downgrade(&self.shared);
         Claimant {
-            is_free_at_boot: self.global().whereis(name).is_none(),
+            peers: Box::new(Arc::downgrade(&self.shared)),
+            alone_until: *self.shared.alone_until.get_or_init(|| deadline),
             returns: returns.unwrap_or_else(|| watch::channel(0).1),
-            meet_lost_peers: Box::new(move || {
-                let node = node.upgrade().map(|shared| Self { shared });
-                Box::pin(async {
-                    if let Some(node) = node {
-                        node.meet_lost_peers().await;
-                    }
-                })
-            }),
+            has_had_names: false,
         }
     }
 

@@ -40,8 +40,8 @@ impl Context {
         }
     }
 
-    /// `GenServer.reply/2` from the server's own process. The reply arrives in order with the
-    /// server's messages, and before its exit.
+    /// `GenServer.reply/2` from the server's own process. Over a link the reply arrives in order with the
+    /// server's messages, and before its exit. [`Reply`] says what happens without a link.
     pub async fn reply(&self, caller: Caller, reply: impl Into<Reply>) {
         let reply: Reply = reply.into();
         reply.send(&self.process, &caller.from).await;
@@ -76,6 +76,11 @@ impl Caller {
 
 /// The answer to a call: `value.into()`, or [`Reply::later`].
 ///
+/// A server never waits for a dial in order to reply. Over a link a reply keeps its order with the
+/// server's messages, and waits while that link is full. If the caller's node has no link, the reply
+/// waits for a dial in the background, and later messages may overtake it. It is dropped if that dial
+/// fails, if 1,024 replies or 1 MiB already wait for that node, or if replies wait for 64 other nodes.
+///
 /// A value without a term, such as NaN, is sent as `{:error, {:bad_reply, text}}`.
 #[derive(Debug)]
 #[must_use]
@@ -89,7 +94,7 @@ impl Reply {
 
     pub(super) async fn send(self, sender: &Process, from: &Term) {
         if let Some(reply) = self.0
-            && let Err(why) = sender.reply(from, reply).await
+            && let Err(why) = sender.reply_or_defer(from, reply).await
         {
             tracing::debug!("a reply is dropped: {why}");
         }

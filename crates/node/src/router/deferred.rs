@@ -1,0 +1,163 @@
+//! Messages that wait for a dial, so that their sender doesn't.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+
+use trunkline_etf::{Atom, Pid, Reference, Term};
+
+use super::{Dest, Router};
+use crate::SendError;
+use crate::lock::lock;
+
+/// At most this many messages wait for one node, and this many bytes beside the last one.
+const MAX_MESSAGES: usize = 1024;
+const MAX_BYTES: usize = 1 << 20;
+
+/// Messages wait for at most this many nodes. Each has a limit of its own, so that a dead node
+/// can't crowd out a living one.
+const MAX_NODES: usize = 64;
+
+/// The messages for each node that is being dialled.
+#[derive(Debug, Default)]
+pub(super) struct Deferred(Mutex<HashMap<Atom, Waiting>>);
+
+#[derive(Debug, Default)]
+struct Waiting {
+    messages: Vec<(Pid, Receiver, Term)>,
+    bytes: usize,
+}
+
+/// A [`Dest`] on a known node.
+#[derive(Debug)]
+enum Receiver {
+    Pid(Pid),
+    Name(Atom),
+    Alias(Reference),
+}
+
+impl Router {
+    /// As [`send`](Self::send) over a connection. Without one it starts a dial and returns. The
+    /// message is dropped if that dial fails, and later messages may overtake it.
+    pub(crate) async fn send_or_defer(
+        self: &Arc<Self>,
+        from: &Pid,
+        to: Dest<'_>,
+        message: &Term,
+    ) -> Result<(), SendError> {
+        let node = to.node(&self.id.node);
+        if node == self.id.node {
+            return self.send(from, to, message).await;
+        }
+
+        if let Some(connection) = self.connection(&node) {
+            connection.room(from).await;
+            if !connection.is_over() {
+                let control = connection.message_to(from, &to);
+                return control.map_or(Ok(()), |it| connection.send(from, &it, message));
+            }
+        }
+
+        let is_first = self.deferred.add(&node, from, to.into(), message)?;
+        if is_first {
+            let task = format!("sending to {node} after a dial");
+            self.life.spawn(task, Arc::clone(self).deliver(node));
+        }
+        Ok(())
+    }
+
+    /// Dials the node, and sends or drops all that waits for it.
+    async fn deliver(self: Arc<Self>, node: Atom) {
+        let system = self.processes.group_leader();
+        let connection = self.connection_for(&node, &system).await;
+        let waiting = lock(&self.deferred.0).remove(&node).unwrap_or_default();
+        let Ok(connection) = connection else {
+            return tracing::debug!(%node, "messages that waited for a dial are dropped");
+        };
+
+        // They are bounded, so they don't wait for room.
+        for (from, to, message) in waiting.messages {
+            if let Some(control) = connection.message_to(&from, &to.dest())
+                && let Err(why) = connection.force(Some(&from), &control, Some(&message))
+            {
+                tracing::debug!(%node, %why, "a message that waited for a dial is dropped");
+            }
+        }
+    }
+}
+
+impl Deferred {
+    /// Returns whether the message is the first one for its node.
+    fn add(
+        &self,
+        node: &Atom,
+        from: &Pid,
+        to: Receiver,
+        message: &Term,
+    ) -> Result<bool, SendError> {
+        let bytes = message.encoded_len();
+        let mut nodes = lock(&self.0);
+        if nodes.len() >= MAX_NODES && !nodes.contains_key(node) {
+            return Err(SendError::NotConnected);
+        }
+
+        let waiting = nodes.entry(node.clone()).or_default();
+        if waiting.messages.len() >= MAX_MESSAGES || waiting.bytes > MAX_BYTES {
+            return Err(SendError::NotConnected);
+        }
+        waiting.messages.push((from.clone(), to, message.clone()));
+        waiting.bytes += bytes;
+        Ok(waiting.messages.len() == 1)
+    }
+}
+
+impl From<Dest<'_>> for Receiver {
+    fn from(dest: Dest<'_>) -> Self {
+        match dest {
+            Dest::Pid(pid) => Self::Pid(pid.clone()),
+            Dest::Name(name) | Dest::NameAt(name, _) => Self::Name(name),
+            Dest::Alias(alias) => Self::Alias(alias.clone()),
+        }
+    }
+}
+
+impl Receiver {
+    /// The destination on the node of a connection.
+    fn dest(&self) -> Dest<'_> {
+        match self {
+            Self::Pid(pid) => Dest::Pid(pid),
+            Self::Name(name) => Dest::Name(name.clone()),
+            Self::Alias(alias) => Dest::Alias(alias),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many of 2,000 such messages are taken, if each is for the node that `node` gives.
+    fn taken(message: &Term, node: fn(usize) -> usize) -> usize {
+        let from = Pid {
+            node: Atom::new("a@h").unwrap(),
+            id: 1,
+            serial: 0,
+            creation: 1,
+        };
+        let deferred = Deferred::default();
+        let add = |n: &usize| {
+            let node = Atom::new(&format!("n{}@h", node(*n))).unwrap();
+            let to = Receiver::Pid(from.clone());
+            deferred.add(&node, &from, to, message).is_ok()
+        };
+        (0..2000).filter(add).count()
+    }
+
+    #[test]
+    fn messages_bytes_and_nodes_are_bounded_and_one_large_message_passes() {
+        let (small, large) = (Term::nil(), Term::binary(vec![0; 2 * MAX_BYTES]));
+        assert_eq!(taken(&small, |_| 0), MAX_MESSAGES);
+        assert_eq!(taken(&small, |n| n % 2), 2000);
+        assert_eq!(taken(&small, |n| n), MAX_NODES);
+        assert_eq!(taken(&large, |_| 0), 1);
+    }
+}
