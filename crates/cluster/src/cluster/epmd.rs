@@ -15,11 +15,9 @@ use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::remote::own_name::probe;
 
-/// Callers have their own, shorter limit.
+/// Callers have their own, shorter limit. They need it for a greeting, which a node with TLS never
+/// answers.
 const LIMIT: Duration = Duration::from_secs(30);
-
-/// A running node answers at once. One that uses TLS never does.
-const GREETING: Duration = Duration::from_millis(500);
 
 /// Implements the protocol of EPMD.
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,7 +54,7 @@ impl PortMapper for Epmd {
         async move {
             let config = ProbeConfig {
                 depth: Depth::Greeting,
-                timeout: GREETING,
+                timeout: LIMIT,
                 ..ProbeConfig::new(probe_name.parse().ok()?)
             };
             let result = match probe(&config, &target).await.result {
@@ -77,7 +75,8 @@ impl PortMapper for Epmd {
 
 fn failure(why: QueryError, port: u16) -> MapperFailure {
     match why {
-        QueryError::Refused => MapperFailure::Refused(port),
+        // The port mapper of a Rust node ends with it, also in the middle of a request.
+        QueryError::Refused | QueryError::Closed => MapperFailure::Refused(port),
         QueryError::Silent => MapperFailure::Silent(port),
         QueryError::FileLimit(limit) => MapperFailure::FileLimit(limit),
         other => MapperFailure::NotEpmd {

@@ -1,6 +1,7 @@
 //! Port mappers that send garbage, endless or slow answers, or nothing.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
@@ -8,10 +9,13 @@ use rand::{Rng as _, RngExt as _, SeedableRng as _};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use trunkline_discovery::Env;
-use trunkline_discovery::port_mapper::Learner;
+use trunkline_discovery::port_mapper::{Learner, MapperFailure, PortMapper};
 use trunkline_discovery::source::PollCx;
 use trunkline_proto::epmd::{NameEntry, NamesResponse};
 use trunkline_reconcile::is_helper;
+
+use crate::logs::Logs;
+use crate::node::alone;
 
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -76,6 +80,11 @@ fn list(names: &[&str]) -> Vec<u8> {
 fn learner(port: u16) -> Learner {
     let env = Env::from_iter([("ERL_EPMD_PORT", port.to_string())]);
     Learner::new(&trunkline::build_cx(env), "topologies.web").unwrap()
+}
+
+fn epmd_client() -> Arc<dyn PortMapper> {
+    let cx = trunkline::build_cx(Env::from_iter([("", ""); 0]));
+    cx.port_mapper.unwrap()
 }
 
 async fn learn(learner: &Learner) -> (Vec<String>, Vec<String>) {
@@ -157,4 +166,38 @@ async fn answers_without_an_end_and_slow_ones_are_given_up() {
         let (names, _) = learn(&learner).await;
         assert_eq!(names, ["app@127.0.0.1"], "{says:?}");
     }
+}
+
+#[tokio::test]
+async fn mapper_that_ends_during_a_request_is_away_and_no_other_program() {
+    let port = mapper(vec![Says::Bytes(Vec::new())]).await;
+    let mapper = epmd_client();
+    let names = mapper.names(HERE, port).await;
+    assert_eq!(names, Err(MapperFailure::Refused(port)));
+}
+
+#[tokio::test]
+async fn greeting_outlasts_a_slow_line_and_its_close_is_not_logged() {
+    let (logs, node) = (Logs::start(), alone().await);
+    let proxy = TcpListener::bind((HERE, 0)).await.unwrap();
+    let (port, real) = (proxy.local_addr().unwrap().port(), node.core().port());
+    let line = async {
+        let (mut near, _) = proxy.accept().await.unwrap();
+        tokio::time::sleep(Duration::from_millis(600)).await;
+        let mut far = TcpStream::connect((HERE, real.unwrap())).await.unwrap();
+        tokio::io::copy_bidirectional(&mut near, &mut far)
+            .await
+            .ok();
+    };
+
+    let mapper = epmd_client();
+    let me = "me@127.0.0.1".parse().unwrap();
+    let (is_hidden, ()) = tokio::join!(mapper.is_hidden(&me, node.name(), HERE, port), line);
+    assert_eq!(is_hidden, Some(false));
+
+    // This probe gives up before it has sent its name. The node closes its end afterwards.
+    let mut early = TcpStream::connect((HERE, real.unwrap())).await.unwrap();
+    early.shutdown().await.unwrap();
+    early.read_to_end(&mut Vec::new()).await.ok();
+    assert_eq!(logs.with("an incoming connection failed"), [""; 0]);
 }

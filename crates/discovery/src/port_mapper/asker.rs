@@ -50,6 +50,8 @@ pub(crate) struct Question {
     /// The last answer.
     pub(crate) before: Vec<Known>,
     pub(crate) wanted: Wanted,
+    /// No greeting lasts beyond this time, so that a far node with TLS is still listed.
+    pub(crate) due: Option<Instant>,
 }
 
 /// A registered name.
@@ -105,7 +107,8 @@ impl Asker {
             let node = node(&name.alive, &question.host)?;
             (question.wanted.0)(&name.alive).then_some((name, node))
         });
-        let deadline = Instant::now() + GREETINGS;
+        let limit = Instant::now() + GREETINGS;
+        let deadline = question.due.map_or(limit, |due| due.min(limit));
         let known = stream::iter(peers).map(|(name, node)| async move {
             let known = question.before.iter().find(|known| known.name == name);
             if let Some(known) = known.filter(|known| known.is_valid()) {

@@ -23,6 +23,8 @@ const SIDE_BY_SIDE: usize = 512;
 const LIMIT: Duration = Duration::from_secs(2);
 /// How long a round waits for hosts that answered before. Later answers count in the next round.
 const WAIT: Duration = Duration::from_millis(1500);
+/// Greetings end this long before one of these limits.
+const MARGIN: Duration = Duration::from_millis(100);
 /// The wait between two requests to a host that doesn't answer. It doubles from the first to the
 /// second value.
 const SILENT: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)];
@@ -117,11 +119,14 @@ impl Roster {
         due.sort_by_key(|(_, _, was_silent)| *was_silent);
         let mut waited = Vec::new();
         for (host, before, was_silent) in due {
+            // A round can do without the answer of a host whose names it has.
+            let limit = if before.is_empty() { WAIT } else { LIMIT };
             let asked = tokio::spawn(counted_here(self.ask(Question {
                 me: me.cloned(),
                 host,
                 before,
                 wanted: self.wanted.clone(),
+                due: Some(Instant::now() + limit - MARGIN),
             })));
             if !was_silent {
                 waited.push(asked);

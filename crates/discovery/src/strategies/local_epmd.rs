@@ -110,6 +110,7 @@ impl Local {
             host: me.host().to_owned(),
             before: self.before().clone(),
             wanted: self.wanted.clone(),
+            due: None,
         };
 
         let mut addresses = vec![

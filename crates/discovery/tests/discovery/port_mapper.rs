@@ -95,6 +95,23 @@ async fn a_node_is_greeted_once_and_our_own_never() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn far_node_is_not_greeted_at_each_poll_and_one_with_tls_is_always_listed() {
+    for (millis, greetings) in [(250, 1), (300, 1), (400, 2)] {
+        let (hosts, learner) = learner();
+        hosts.set_round_trip(Duration::from_millis(millis));
+        hosts.list("10.0.0.2", &["tls", "web"]);
+        for _ in 0..5 {
+            let learned = learn(&learner, &["10.0.0.2"]).await;
+            assert_eq!(nodes(&learned), ["tls@10.0.0.2", "web@10.0.0.2"]);
+            assert_eq!(learned.notes, [""; 0]);
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+        let asked = hosts.asked().into_iter();
+        assert_eq!(asked.filter(|it| it.ends_with("/web")).count(), greetings);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn names_stay_after_an_error() {
     let (hosts, learner) = learner();
     for host in ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] {

@@ -44,6 +44,8 @@ fn accept(router: &Arc<Router>, stream: TcpStream, from: SocketAddr) {
         let shake = Box::pin(shake(router, stream));
         match evicted.run_until_cancelled(shake).await {
             Some(Ok(())) => {}
+            // A probe closes its connection when it has the greeting, or at its limit.
+            Some(Err(why @ Reason::Closed { .. })) => tracing::debug!(%from, "closed: {why}"),
             Some(Err(why)) => tracing::info!("an incoming connection failed: {why} · from {from}"),
             None => tracing::debug!(%from, "closed: too many pending handshakes"),
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
 use trunkline_discovery::port_mapper::{MapperFailure, PortMapper, Registered};
@@ -11,7 +12,8 @@ use trunkline_proto::NodeName;
 /// The behaviour of the mapper at one address. Other hosts refuse connections.
 #[derive(Clone, Debug)]
 pub enum Mapper {
-    /// These names with their ports. A leading `-` marks a hidden node and is removed.
+    /// These names with their ports. A leading `-` marks a hidden node and is removed. A node whose
+    /// name begins with `tls` never answers a greeting.
     Lists(Vec<(String, u16)>),
     Refuses,
     Silent,
@@ -25,6 +27,7 @@ pub enum Mapper {
 pub struct Hosts {
     mappers: Arc<Mutex<BTreeMap<IpAddr, Mapper>>>,
     asked: Arc<Mutex<Vec<String>>>,
+    round_trip: Arc<Mutex<Duration>>,
 }
 
 impl Hosts {
@@ -46,6 +49,20 @@ impl Hosts {
         std::mem::take(&mut self.asked.lock().unwrap())
     }
 
+    /// From now on each request takes two of these round trips.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        *self.round_trip.lock().unwrap() = round_trip;
+    }
+
+    fn travel(&self) -> impl Future<Output = ()> + use<> {
+        let time = *self.round_trip.lock().unwrap() * 2;
+        async move {
+            if !time.is_zero() {
+                tokio::time::sleep(time).await;
+            }
+        }
+    }
+
     fn at(&self, ip: IpAddr) -> Mapper {
         let mappers = self.mappers.lock().unwrap();
         mappers.get(&ip).cloned().unwrap_or(Mapper::Refuses)
@@ -59,8 +76,9 @@ impl PortMapper for Hosts {
         port: u16,
     ) -> BoxFuture<'static, Result<Vec<Registered>, MapperFailure>> {
         self.asked.lock().unwrap().push(ip.to_string());
-        let mapper = self.at(ip);
+        let (mapper, travel) = (self.at(ip), self.travel());
         async move {
+            travel.await;
             match mapper {
                 Mapper::Lists(names) => Ok(names
                     .into_iter()
@@ -94,6 +112,9 @@ impl PortMapper for Hosts {
             Mapper::Lists(names) => Some(!names.iter().any(|(name, _)| name == alive)),
             _ => None,
         };
-        async move { hidden }.boxed()
+        if alive.starts_with("tls") {
+            return std::future::pending().boxed();
+        }
+        self.travel().map(move |()| hidden).boxed()
     }
 }
