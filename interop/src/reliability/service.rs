@@ -118,7 +118,7 @@ async fn call_steadily(singleton: ServerRef<Singleton>) {
         let singleton = singleton.clone();
         tokio::spawn(async move {
             if let Err(why) = singleton.call::<()>((), Duration::from_secs(5)).await {
-                tracing::info!("a call has failed: {why:?}");
+                tracing::info!("a call has failed: {why}");
             }
         });
     }

@@ -28,9 +28,9 @@ impl Cluster {
         self.round(is_untried, port, resolver).await;
     }
 
-    /// The same for the peers whose links have just ended.
-    pub(crate) async fn round_after_loss(&self, port: u16, resolver: &dyn Resolve) {
-        self.round(may_come_back, port, resolver).await;
+    /// The same, and it also waits for the peers whose links have just ended.
+    pub(crate) async fn round_before_claim(&self, port: u16, resolver: &dyn Resolve) {
+        self.round(may_connect, port, resolver).await;
     }
 
     async fn round(&self, is_awaited: Filter, port: u16, resolver: &dyn Resolve) {
@@ -102,12 +102,14 @@ fn is_untried(peer: &PeerStatus) -> bool {
 }
 
 /// The count of failures includes a link that ended early, so only the reason shows a failed dial.
-fn may_come_back(peer: &PeerStatus) -> bool {
-    matches!(peer.state, PeerState::Connecting | PeerState::Waiting)
-        && matches!(
+fn may_connect(peer: &PeerStatus) -> bool {
+    match peer.state {
+        PeerState::Connecting | PeerState::Waiting => matches!(
             peer.reason,
             None | Some(Reason::LostRace | Reason::AlreadyConnected)
-        )
+        ),
+        _ => is_untried(peer),
+    }
 }
 
 /// Each host is tested until it has `answered` once. In a cold start more tests would flood EPMD.

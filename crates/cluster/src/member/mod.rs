@@ -212,6 +212,3 @@ pub enum MemberError {
     #[error("{0}")]
     Failed(String),
 }
-
-/// How long a Rust node waits to meet its peers, as the Elixir package does.
-pub(crate) const FIRST_ROUND_LIMIT: std::time::Duration = std::time::Duration::from_secs(5);

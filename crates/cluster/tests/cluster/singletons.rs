@@ -321,3 +321,23 @@ async fn node_whose_source_fails_waits_to_be_dialled_before_it_claims_the_name()
     assert_eq!(node_of(&booting.await).await, "b");
     assert_eq!(fleet.journal(), ["b starts"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn singleton_starts_at_once_when_the_topology_is_off() {
+    for off in [
+        Topology::dns(""),
+        Topology::dns(":ignore"),
+        Topology::nodes([""; 0]),
+        all().option("enabled", false),
+    ] {
+        let (fleet, node) = (Fleet::new(), alone().await);
+        node.join(off).await.unwrap();
+        let begun = tokio::time::Instant::now();
+        let server = fleet.singleton(&node, no_restarts()).await;
+        assert_eq!(node_of(&server).await, "alone");
+        assert!(
+            begun.elapsed() < Duration::from_secs(1),
+            "on the paused clock"
+        );
+    }
+}

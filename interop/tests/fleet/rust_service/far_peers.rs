@@ -52,7 +52,6 @@ fn far_boot_and_far_return_start_no_second_singleton() -> Result<()> {
 #[test]
 fn calls_on_their_way_to_a_holder_that_stops_are_repeated() -> Result<()> {
     let mut mesh = services(3, &[1])?;
-    let before = mesh.log().matches("a call has failed").count();
     mesh.stop_node(1)?;
     wait::until("the takeover", PATIENCE, || {
         (starts(&mesh).len() == 2).then_some(())
@@ -60,12 +59,7 @@ fn calls_on_their_way_to_a_holder_that_stops_are_repeated() -> Result<()> {
 
     wait::stays("no call fails", Duration::from_secs(1), || {
         let log = mesh.log_of(2) + &mesh.log_of(3);
-        let failed = log.lines().filter(|it| it.contains("a call has failed"));
-        match failed
-            .skip(before)
-            .filter(|it| it.contains("NodeDown"))
-            .count()
-        {
+        match log.matches("(nodedown)").count() {
             // An overloaded machine can delay one call beyond the holder's wait.
             0 | 1 => Ok(()),
             _ => Err(log),

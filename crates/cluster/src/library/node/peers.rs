@@ -1,20 +1,28 @@
 //! Finds and connects other nodes.
 
+use std::sync::Weak;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 use trunkline_discovery::Env;
+use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{NodeEvents, NodeType, Target};
 use trunkline_proto::NodeName;
 
+use super::Shared;
 use crate::cluster::change::Change;
 use crate::cluster::epmd::build_cx;
 use crate::cluster::{Cluster, ClusterConfig};
+use crate::library::server::meeting::{Peers, View};
 use crate::lock::lock;
-use crate::member::{FIRST_ROUND_LIMIT, Member as _, MemberEvents};
+use crate::member::{Member as _, MemberEvents};
 use crate::rust_node::RustNode;
 use crate::{Error, Node, Topology};
+
+/// How long a program waits to meet its peers, as with the Elixir package.
+pub(super) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Keeps this node connected to the nodes of a topology from now on. A node can join several.
@@ -54,9 +62,8 @@ impl Node {
 
         let deadline = Instant::now() + FIRST_ROUND_LIMIT;
         let probing = &self.shared.probing;
-        let port = probing.peer_port.unwrap_or(probing.epmd_port);
         if let Some(cluster) = self.cluster()
-            && let round = cluster.first_round(port, &*probing.resolver)
+            && let round = cluster.first_round(tested_port(probing), &*probing.resolver)
             && timeout_at(deadline, round).await.is_err()
         {
             tracing::warn!(
@@ -75,61 +82,6 @@ impl Node {
             );
         }
         waited.cancel();
-    }
-
-    /// Waits for a link while no source has answered. The peers' sources may work, and then they
-    /// dial this node at their next poll. Only one call uses up its time.
-    pub(super) async fn wait_while_alone(&self, deadline: Instant) {
-        let Some(cluster) = self.cluster() else {
-            return;
-        };
-        let has_answer = || {
-            let topologies = cluster.status().engine.topologies;
-            let mut sources = topologies.iter().flat_map(|it| &it.sources);
-            sources.any(|source| source.age.is_some())
-        };
-
-        let probing = &self.shared.probing;
-        let met = async {
-            while self.list().is_empty() {
-                if has_answer() {
-                    let port = probing.peer_port.unwrap_or(probing.epmd_port);
-                    return cluster.first_round(port, &*probing.resolver).await;
-                }
-                tokio::time::sleep(Duration::from_millis(25)).await;
-            }
-        };
-        if !has_answer() {
-            let deadline = *self.shared.alone_until.get_or_init(|| deadline);
-            timeout_at(deadline, met).await.ok();
-        }
-    }
-
-    /// As [`wait_for_first_round`](Self::wait_for_first_round), after a link may have ended.
-    pub(super) async fn meet_lost_peers(&self) {
-        let Some(cluster) = self.cluster() else {
-            return;
-        };
-        let probing = &self.shared.probing;
-        let port = probing.peer_port.unwrap_or(probing.epmd_port);
-
-        let met = async {
-            loop {
-                // The engine learns of a link's end a moment after `global`, and more links may end
-                // during the round.
-                let before = cluster.status().engine.links;
-                cluster.round_after_loss(port, &*probing.resolver).await;
-                self.global().sync().await.ok();
-                let links = self.list();
-                if before.iter().all(|it| links.contains(it))
-                    && before == cluster.status().engine.links
-                {
-                    return;
-                }
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(FIRST_ROUND_LIMIT, met).await.ok();
     }
 
     /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
@@ -208,6 +160,63 @@ impl Node {
             causes: self.cluster().map(failures).unwrap_or_default(),
         })
     }
+}
+
+/// It holds no node, so that dropping the last clone still stops that.
+impl Peers for Weak<Shared> {
+    fn view(&self) -> View {
+        let node = self.upgrade().map(|shared| Node { shared });
+        let Some((node, cluster)) = node.as_ref().and_then(|it| Some((it, it.cluster()?))) else {
+            return View::default();
+        };
+
+        let engine = cluster.status().engine;
+        let sources = Vec::from_iter(engine.topologies.iter().flat_map(|it| &it.sources));
+        let connected = node.core().connected();
+        View {
+            is_blind: !sources.is_empty() && sources.iter().all(|it| it.age.is_none()),
+            is_alone: node.list().is_empty(),
+            is_stale: engine.links.iter().any(|it| !connected.contains(it)),
+        }
+    }
+
+    fn link_change(&self) -> BoxFuture<'static, ()> {
+        let events = self.upgrade().map(|shared| shared.core.monitor_nodes());
+        Box::pin(async move {
+            match events {
+                Some(mut events) => drop(events.next().await),
+                None => std::future::pending().await,
+            }
+        })
+    }
+
+    fn round(&self) -> BoxFuture<'static, ()> {
+        let parts = self.upgrade().and_then(|shared| {
+            let cluster = shared.cluster.get()?.clone();
+            Some((cluster, shared.probing.clone(), shared.stopped.clone()))
+        });
+        Box::pin(async move {
+            if let Some((cluster, probing, stopped)) = parts {
+                let round = cluster.round_before_claim(tested_port(&probing), &*probing.resolver);
+                stopped.run_until_cancelled(round).await;
+            }
+        })
+    }
+
+    fn sync(&self) -> BoxFuture<'static, ()> {
+        let global = self.upgrade().map(|shared| shared.core.global());
+        Box::pin(async move {
+            if let Some(global) = global {
+                // Its own limit is longer than the wait.
+                global.sync().await.ok();
+            }
+        })
+    }
+}
+
+/// The port at which a round tests whether a peer's host answers.
+fn tested_port(probing: &ProbeConfig) -> u16 {
+    probing.peer_port.unwrap_or(probing.epmd_port)
 }
 
 fn failures(cluster: &Cluster) -> Vec<String> {

@@ -1,9 +1,10 @@
 //! Runs a node until it is asked to stop, and stops it.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 use trunkline_etf::{atom, term};
 use trunkline_node::global::GlobalError;
 use trunkline_node::{Message, Shutdown};
@@ -65,7 +66,9 @@ impl Node {
     ///    Calls that still wait for a thread after a quarter of `limit` are refused too.
     /// 3. Terminates the servers, newest first. A server that still runs at half of the remaining
     ///    time is killed, and the older ones get another quarter.
-    /// 4. Sends what is queued and closes the connections.
+    /// 4. If a singleton ran here, keeps its links for half a second, or a quarter of `limit`. Calls
+    ///    that are on their way then go to the next owner.
+    /// 5. Sends what is queued and closes the connections.
     ///
     /// An export or a server that awaits this waits for itself. Let it spawn a task instead.
     ///
@@ -107,7 +110,12 @@ impl Node {
         }
 
         let left = limit.saturating_sub(waiting.elapsed());
-        self.shared.servers.stop_all(self.process(), left / 2).await;
+        let servers = &self.shared.servers;
+        servers.stop_all(self.process(), left / 2).await;
+        if servers.has_stopped_singleton.load(Ordering::Relaxed) && !self.list().is_empty() {
+            sleep(HANDOVER.min(limit / 4)).await;
+        }
+
         let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
         let report = self.core().shutdown(rest).await;
         self.shared.port_mapper.stop();
@@ -150,6 +158,11 @@ impl Node {
 /// would not know whether a call ran that met a closed connection. This is a round trip between
 /// continents.
 const LINGER: Duration = Duration::from_millis(250);
+
+/// How long a node keeps its links after its singleton has ended. Calls that are on their way then
+/// get `noproc`, which tells their callers that they have not run. This is a round trip around the
+/// world.
+const HANDOVER: Duration = Duration::from_millis(500);
 
 /// Never returns if the program can't listen for signals.
 async fn stop_signal() {

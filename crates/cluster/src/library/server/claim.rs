@@ -1,18 +1,21 @@
 //! Takes a singleton's name when it is free, and not when it only looks free.
 
-use futures_util::future::BoxFuture;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use trunkline_etf::{Pid, Term};
 use trunkline_node::global::{Global, GlobalError};
 
+use super::meeting::{Name, Peers, meet};
+
 /// What a claim needs to know of the node's links.
 pub(crate) struct Claimant {
-    /// Whether the name was free after the boot's wait. The first claim then doesn't wait again.
-    pub(crate) is_free_at_boot: bool,
-    /// Above zero while the node returns from a drop.
+    pub(crate) peers: Box<dyn Peers>,
+    /// Until then a node whose sources have not answered waits for a link.
+    pub(crate) alone_until: Instant,
+    /// Above zero while a dropped node ends its stale links.
     pub(crate) returns: watch::Receiver<usize>,
-    /// Waits until each lost peer is back with its names, or has been tried.
-    pub(crate) meet_lost_peers: Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>,
+    /// Whether the node has had the names of its peers before.
+    pub(crate) has_had_names: bool,
 }
 
 impl Claimant {
@@ -28,14 +31,22 @@ impl Claimant {
 
         let claim = async {
             loop {
-                let is_first = std::mem::take(&mut self.is_free_at_boot);
-                if !is_first || global.whereis(name).is_some() {
-                    global.wait_for_owner(name, |owner| owner.is_none()).await?;
-                    // The owner may still run: `global` also cuts healthy links.
-                    (self.meet_lost_peers)().await;
-                }
-                if global.whereis(name).is_some() {
-                    continue;
+                self.has_had_names |= global.whereis(name).is_some();
+                global.wait_for_owner(name, |owner| owner.is_none()).await?;
+
+                // The owner may still run: `global` also cuts healthy links.
+                let is_taken = || global.whereis(name).is_some();
+                let found = meet(&*self.peers, self.alone_until, is_taken).await;
+                let is_first = !std::mem::replace(&mut self.has_had_names, true);
+                match found {
+                    Name::Taken => continue,
+                    // A dead member blocks a newcomer's first names for up to a minute.
+                    Name::Unknown if is_first => {
+                        if let Err(why @ GlobalError::NotSynced(_)) = global.sync().await {
+                            tracing::warn!("a singleton may start twice: {why} · {name}");
+                        }
+                    }
+                    Name::Free | Name::Unknown => {}
                 }
 
                 match global.register(name.clone(), pid).await {

@@ -1,6 +1,7 @@
 //! Starts and stops servers.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ pub(crate) struct Servers {
     top_level: Mutex<Vec<Pid>>,
     /// Cancelled when the shutdown begins, long before the servers stop.
     pub(crate) stopping: CancellationToken,
+    /// Whether the shutdown has ended a singleton that ran here.
+    pub(crate) has_stopped_singleton: Arc<AtomicBool>,
 }
 
 impl Servers {
@@ -31,6 +34,7 @@ impl Servers {
             replier: Arc::new(core.process()),
             top_level: Mutex::default(),
             stopping: CancellationToken::new(),
+            has_stopped_singleton: Arc::default(),
         }
     }
 

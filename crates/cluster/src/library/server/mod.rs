@@ -3,6 +3,7 @@
 mod claim;
 mod context;
 mod lifecycle;
+pub(crate) mod meeting;
 mod restart;
 mod serve;
 mod singleton;

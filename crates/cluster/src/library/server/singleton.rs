@@ -4,6 +4,7 @@
 //! which reads the stand-in's mailbox, can still terminate in order.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -46,6 +47,7 @@ impl Servers {
                 new_process: Box::new(new_process),
                 replier: Arc::clone(&self.replier),
                 stopping: self.stopping.clone(),
+                has_stopped_singleton: Arc::clone(&self.has_stopped_singleton),
                 claimant,
                 restarts,
                 failing_for: None,
@@ -70,6 +72,7 @@ struct Supervisor<S> {
     replier: Arc<Process>,
     /// A node that took the name while it stops would make the server move twice.
     stopping: CancellationToken,
+    has_stopped_singleton: Arc<AtomicBool>,
     claimant: Claimant,
     restarts: Restarts,
     /// For how long starts have failed in the restart that was counted last.
@@ -87,15 +90,6 @@ enum End {
 
 impl<S: GenServer> Supervisor<S> {
     async fn run(mut self) {
-        // Until the names of the peers have arrived, the name only looks free.
-        let synced = tokio::select! {
-            synced = self.global.sync() => synced,
-            () = self.stopping.cancelled() => return,
-        };
-        if let Err(why @ GlobalError::NotSynced(_)) = synced {
-            tracing::warn!("a singleton may start twice: {why} · {}", self.name);
-        }
-
         while let Some(stand_in) = (self.new_process)() {
             let pid = stand_in.pid();
             let begun = Instant::now();
@@ -173,6 +167,10 @@ impl<S: GenServer> Supervisor<S> {
             Ok(server) => self.watch(&server, &pid).await,
             Err(error) => End::FailedToStart(error),
         };
+
+        if matches!(end, End::NodeStops) {
+            self.has_stopped_singleton.store(true, Ordering::Relaxed);
+        }
 
         // Callers monitor the stand-in, so it exits for the server's reason.
         if let End::Exited(reason) | End::FailedToStart(Error::Exit(reason)) = &end

@@ -1,0 +1,201 @@
+//! The one wait before a claim. At a boot, after a drop and before a takeover, a name may only look
+//! free. So the node first meets every peer that can be reached, and gets its names.
+
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, FutureExt as _};
+use tokio::time::{Instant, sleep, timeout};
+
+/// A dial at a round trip of 300 ms takes about 7 s, with its probe and the exchange of names.
+const LIMIT: Duration = Duration::from_secs(15);
+
+/// How often the node looks again.
+const INTERVAL: Duration = Duration::from_millis(10);
+
+/// What the wait needs of a node.
+pub(crate) trait Peers: Send + Sync {
+    fn view(&self) -> View;
+
+    /// Returns when a visible link has begun or ended since this call.
+    fn link_change(&self) -> BoxFuture<'static, ()>;
+
+    /// Returns when each listed peer has a link, has been tried since its last one, or is on a
+    /// silent host.
+    fn round(&self) -> BoxFuture<'static, ()>;
+
+    /// Returns when the node has the names of all its links.
+    fn sync(&self) -> BoxFuture<'static, ()>;
+}
+
+/// What a node knows at one moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct View {
+    /// Whether it has sources, and none has answered yet.
+    pub(crate) is_blind: bool,
+    /// Whether it has no visible link.
+    pub(crate) is_alone: bool,
+    /// Whether the engine counts on a link that has ended. It learns that a moment after `global`.
+    pub(crate) is_stale: bool,
+}
+
+/// What the wait has found out about a name.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Name {
+    Free,
+    Taken,
+    /// [`LIMIT`] has passed.
+    Unknown,
+}
+
+/// Waits until the node has met its peers and has their names, or until the name `is_taken`.
+///
+/// A node whose sources have not answered waits until `alone_until` for a link. Its peers' sources
+/// may work, and then they dial it at their next poll.
+pub(super) async fn meet(
+    peers: &dyn Peers,
+    alone_until: Instant,
+    is_taken: impl Fn() -> bool,
+) -> Name {
+    let met = async {
+        loop {
+            let (change, before) = (peers.link_change(), peers.view());
+            if !before.is_blind {
+                peers.round().await;
+            }
+            peers.sync().await;
+            if is_taken() {
+                return Name::Taken;
+            }
+
+            // The name was free at that look only if no link has changed until after it.
+            let is_settled = peers.view() == before && change.now_or_never().is_none();
+            let awaits_dial = before.is_blind && before.is_alone && Instant::now() < alone_until;
+            if is_settled && !before.is_stale && !awaits_dial {
+                return Name::Free;
+            }
+            sleep(INTERVAL).await;
+        }
+    };
+    timeout(LIMIT, met).await.unwrap_or(Name::Unknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep_until;
+
+    use super::*;
+
+    const NEVER: u64 = 1_000_000;
+
+    /// The milliseconds at which things happen to a node.
+    #[derive(Clone, Copy, Debug)]
+    struct Times {
+        /// A source answers.
+        answer: u64,
+        /// The engine learns that its only link has ended.
+        loss_known: u64,
+        /// The dials end, if the engine knows that it must dial.
+        tried: u64,
+        link: u64,
+        /// The peer's names arrive.
+        names: u64,
+        /// The link ends, and is back at once. The names come again after 100 ms.
+        cut: u64,
+    }
+
+    struct Scripted(Instant, Times);
+
+    impl Scripted {
+        fn at(&self, millis: u64) -> Instant {
+            self.0 + Duration::from_millis(millis)
+        }
+
+        fn is_past(&self, millis: u64) -> bool {
+            self.at(millis) <= Instant::now()
+        }
+
+        fn has_link(&self) -> bool {
+            self.is_past(self.1.link)
+        }
+
+        /// When the names of the present link arrive.
+        fn names(&self) -> u64 {
+            match self.is_past(self.1.cut) {
+                true => self.1.cut + 100,
+                false => self.1.names,
+            }
+        }
+    }
+
+    impl Peers for Scripted {
+        fn view(&self) -> View {
+            View {
+                is_blind: !self.is_past(self.1.answer),
+                is_alone: !self.has_link(),
+                is_stale: !self.is_past(self.1.loss_known),
+            }
+        }
+
+        fn link_change(&self) -> BoxFuture<'static, ()> {
+            let mut changes = [self.1.link, self.1.cut, NEVER].into_iter();
+            let next = self.at(changes.find(|at| !self.is_past(*at)).unwrap());
+            async move {
+                while Instant::now() < next {
+                    sleep_until(next).await;
+                }
+            }
+            .boxed()
+        }
+
+        fn round(&self) -> BoxFuture<'static, ()> {
+            let dials = self.is_past(self.1.loss_known);
+            sleep_until(self.at(if dials { self.1.tried } else { 0 })).boxed()
+        }
+
+        fn sync(&self) -> BoxFuture<'static, ()> {
+            // A sync also ends with its link.
+            let end = match (self.has_link(), self.is_past(self.1.cut)) {
+                (false, _) => 0,
+                (true, false) => self.names().min(self.1.cut),
+                (true, true) => self.names(),
+            };
+            sleep_until(self.at(end)).boxed()
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn wait_ends_when_each_reachable_peer_has_told_its_names() {
+        use Name::{Free, Taken, Unknown};
+        #[rustfmt::skip]
+        let table = [
+            // answer, loss known, tried, link, names, cut; the result, and its time
+            ("no topology, or no peer",       [0,     0,  0,     NEVER, NEVER, NEVER], Free, 0),
+            ("beside a dead host",            [0,     0,  1300,  NEVER, NEVER, NEVER], Free, 1300),
+            ("a far boot",                    [300,   0,  5500,  5500,  7000,  NEVER], Taken, 7000),
+            ("the same without an owner",     [300,   0,  5500,  5500,  7000,  NEVER], Free, 7010),
+            ("a silent name server",          [NEVER, 0,  NEVER, NEVER, NEVER, NEVER], Free, 5000),
+            ("the same, and a peer dials",    [NEVER, 0,  NEVER, 3000,  6000,  NEVER], Taken, 6000),
+            ("a late answer",                 [4000,  0,  8000,  8000,  8500,  NEVER], Taken, 8500),
+            ("a takeover from a dead node",   [0,     20, 100,   NEVER, NEVER, NEVER], Free, 100),
+            ("a cut link, or a far return",   [0,     20, 6000,  6000,  7500,  NEVER], Taken, 7500),
+            ("a link that is replaced",       [0,     0,  0,     0,     500,   200],   Taken, 300),
+            ("a dial that never ends",        [0,     0,  NEVER, NEVER, NEVER, NEVER], Unknown, 15_000),
+            ("a peer that never sends names", [0,     0,  100,   100,   NEVER, NEVER], Unknown, 15_000),
+        ];
+        for (case, [answer, loss_known, tried, link, names, cut], result, end) in table {
+            let times = Times {
+                answer,
+                loss_known,
+                tried,
+                link,
+                names,
+                cut,
+            };
+            let node = Scripted(Instant::now(), times);
+            let is_taken = || result == Taken && node.is_past(node.names());
+            let found = meet(&node, node.at(5000), is_taken).await;
+            let expected = (result, Duration::from_millis(end));
+            assert_eq!((found, node.0.elapsed()), expected, "{case}");
+        }
+    }
+}
