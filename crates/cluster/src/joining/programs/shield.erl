@@ -20,15 +20,25 @@ Alone = fun() ->
     [Node || {Node, Call} <- Calls, (catch erpc:receive_response(Call)) =:= Node] =:= []
 end,
 
+%% Opens and closes a connection to the peer's distribution port.
+Knock = fun(Peer) ->
+    [Name, Host] = string:split(atom_to_list(Peer), "@"),
+    Family = case init:get_argument(proto_dist) of {ok, [["inet6" ++ _ | _] | _]} -> inet6; _ -> inet end,
+    {ok, Address} = case inet:parse_address(Host) of {error, _} -> inet:getaddr(Host, Family, 1000); Parsed -> Parsed end,
+    {port, Port, _} = (net_kernel:epmd_module()):port_please(Name, Address, 1000),
+    {ok, Socket} = gen_tcp:connect(Address, Port, [], 1000),
+    gen_tcp:close(Socket)
+end,
+
 %% Whether the lost peer still accepts connections. One that doesn't has stopped, so its names will not come back.
+%% The limit of `port_please` doesn't cover EPMD's answer, so the knock has a process and a limit of its own.
 Listens = fun(Peer) ->
-    try
-        [Name, Host] = string:split(atom_to_list(Peer), "@"),
-        Address = case inet:parse_address(Host) of {ok, Ip} -> Ip; _ -> Host end,
-        {port, Port, _} = (net_kernel:epmd_module()):port_please(Name, Address, 1000),
-        {ok, Socket} = gen_tcp:connect(Address, Port, [], 1000),
-        gen_tcp:close(Socket) =:= ok
-    catch _:_ -> false
+    {Knocker, Knocked} = spawn_monitor(fun() -> exit(catch Knock(Peer)) end),
+    receive
+        {'DOWN', Knocked, _, _, Result} -> Result =:= ok
+    after 3000 ->
+        exit(Knocker, kill),
+        false
     end
 end,
 
