@@ -173,7 +173,9 @@ impl Subscribers {
             of,
             state: Mutex::default(),
         });
-        lock(&self.inboxes).push(Arc::downgrade(&inbox));
+        let mut inboxes = lock(&self.inboxes);
+        inboxes.retain(|inbox| inbox.strong_count() > 0);
+        inboxes.push(Arc::downgrade(&inbox));
         NodeEvents(inbox)
     }
 

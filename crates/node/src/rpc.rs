@@ -73,6 +73,13 @@ impl Node {
     pub fn last_failure(&self, peer: &NodeName) -> Option<Reason> {
         self.router.last_failure(peer)
     }
+
+    /// From now on a dial that fails for a passing reason, and a link that `global` ends, are no
+    /// warnings. No part of the promise of compatibility.
+    #[doc(hidden)]
+    pub fn leave_warnings_to_engine(&self) {
+        self.router.leave_warnings_to_engine();
+    }
 }
 
 async fn call_here(

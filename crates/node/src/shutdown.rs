@@ -72,7 +72,7 @@ impl Node {
     /// Ends the node without loss. It makes no new connections, gives its name back to the port
     /// mapper, ends its processes for the reason `shutdown`, sends everything that is queued, and
     /// closes its connections. At half the limit it closes them even if a process has not ended. At
-    /// the limit it cuts them.
+    /// the limit it cuts them. A server's reply that waits for a dial is dropped after 1 s.
     ///
     /// Returns at most about 1 s after the limit, or 4 s if a waker does not return. The result and
     /// the log name what was cut or still runs.
@@ -103,10 +103,17 @@ impl Node {
     }
 }
 
+/// How long a shutdown waits for the dials that replies wait for. The host may be dead.
+const LAST_DIALS: Duration = Duration::from_secs(1);
+
 async fn end(router: Arc<Router>, limit: Instant) -> Shutdown {
     let life = &router.life;
     // First, so that signals count as lost that wait for a node that is being dialled.
     router.end_processes();
+    let quarter = limit.saturating_duration_since(Instant::now()) / 4;
+    timeout(quarter.min(LAST_DIALS), router.finish_deferred())
+        .await
+        .ok();
     life.closing.cancel();
     router.close();
     // The result also covers connections that are lost from now on.

@@ -15,9 +15,11 @@ use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::remote::own_name::probe;
 
-/// Callers have their own, shorter limit. They need it for a greeting, which a node with TLS never
-/// answers.
+/// Callers have their own, shorter limit.
 const LIMIT: Duration = Duration::from_secs(30);
+
+/// A greeting takes two round trips. A node with TLS never answers it.
+const GREETING: Duration = Duration::from_secs(1);
 
 /// Implements the protocol of EPMD.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,7 +32,12 @@ impl PortMapper for Epmd {
         port: u16,
     ) -> BoxFuture<'static, Result<Vec<Registered>, MapperFailure>> {
         async move {
-            let entries = names(SocketAddr::new(ip, port), LIMIT).await;
+            let ask = || names(SocketAddr::new(ip, port), LIMIT);
+            let entries = match ask().await {
+                // The port mapper of a Rust node ends with it, also in the middle of a request.
+                Err(QueryError::Closed) => ask().await,
+                answer => answer,
+            };
             let entries = entries.map_err(|why| failure(why, port))?;
             let registered = entries.into_iter().map(|entry| Registered {
                 alive: entry.alive,
@@ -54,7 +61,7 @@ impl PortMapper for Epmd {
         async move {
             let config = ProbeConfig {
                 depth: Depth::Greeting,
-                timeout: LIMIT,
+                timeout: GREETING,
                 ..ProbeConfig::new(probe_name.parse().ok()?)
             };
             let result = match probe(&config, &target).await.result {
@@ -75,8 +82,7 @@ impl PortMapper for Epmd {
 
 fn failure(why: QueryError, port: u16) -> MapperFailure {
     match why {
-        // The port mapper of a Rust node ends with it, also in the middle of a request.
-        QueryError::Refused | QueryError::Closed => MapperFailure::Refused(port),
+        QueryError::Refused => MapperFailure::Refused(port),
         QueryError::Silent => MapperFailure::Silent(port),
         QueryError::FileLimit(limit) => MapperFailure::FileLimit(limit),
         other => MapperFailure::NotEpmd {

@@ -169,11 +169,14 @@ async fn answers_without_an_end_and_slow_ones_are_given_up() {
 }
 
 #[tokio::test]
-async fn mapper_that_ends_during_a_request_is_away_and_no_other_program() {
-    let port = mapper(vec![Says::Bytes(Vec::new())]).await;
-    let mapper = epmd_client();
-    let names = mapper.names(HERE, port).await;
-    assert_eq!(names, Err(MapperFailure::Refused(port)));
+async fn only_a_mapper_that_closes_twice_is_another_program() {
+    let (closes, client) = (Says::Bytes(Vec::new()), epmd_client());
+    let restarts = mapper(vec![closes.clone(), Says::Bytes(list(&["app"]))]).await;
+    assert_eq!(client.names(HERE, restarts).await.unwrap().len(), 1);
+
+    let other = mapper(vec![closes; 2]).await;
+    let names = client.names(HERE, other).await;
+    assert!(matches!(names, Err(MapperFailure::NotEpmd { .. })));
 }
 
 #[tokio::test]

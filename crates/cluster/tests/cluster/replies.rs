@@ -57,7 +57,7 @@ async fn server_answers_others_while_replies_wait_for_a_silent_host() {
 }
 
 #[tokio::test]
-async fn replies_to_forwarded_calls_reach_a_node_without_a_link() {
+async fn replies_to_forwarded_calls_reach_a_node_without_a_link_also_at_a_stop() {
     let epmd = Server::bind(&[SocketAddr::from((Ipv4Addr::LOCALHOST, 0))]).unwrap();
     let start = async |name| {
         let node = Node::builder(format!("{name}@127.0.0.1")).cookie("secret");
@@ -69,6 +69,8 @@ async fn replies_to_forwarded_calls_reach_a_node_without_a_link() {
     for number in 0..30 {
         forward(&server, &caller.pid(), number).await;
     }
+    // The dial has barely begun.
+    server.shutdown(LIMIT).await;
 
     let mut replies = Vec::new();
     while replies.len() < 30 {

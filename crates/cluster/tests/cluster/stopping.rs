@@ -7,7 +7,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{Instant, sleep, timeout};
-use trunkline::{Context, Error, GenServer, Node, NodeName, Reply, Restart, Term, atom, term};
+use trunkline::{
+    Context, Error, GenServer, Node, NodeName, Reply, Restart, Term, Topology, atom, term,
+};
 use trunkline_node::Target;
 
 use crate::logs::Logs;
@@ -159,7 +161,7 @@ async fn run_until_fails_without_waiting_for_its_work() {
 }
 
 #[tokio::test]
-async fn failed_dial_is_no_warning_if_that_peer_has_announced_its_stop() {
+async fn failed_dial_is_no_warning_if_that_peer_has_announced_its_stop_or_the_engine_warns() {
     let logs = Logs::start();
     let node = alone().await;
     let [stopped, crashed]: [NodeName; 2] =
@@ -169,16 +171,20 @@ async fn failed_dial_is_no_warning_if_that_peer_has_announced_its_stop() {
     // Nothing listens on this port, and no other test can take it.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    for peer in [stopped, crashed] {
-        let target = Target {
-            port: Some(socket.local_addr().unwrap().port()),
-            ..Target::new(peer)
-        };
+    let dial = async |peer| {
+        let target = Target::new(peer).on_port(socket.local_addr().unwrap().port());
         node.core().connect(&target).await.unwrap_err();
-    }
+    };
+    dial(stopped).await;
+    dial(crashed).await;
     let warnings = logs.with("cannot connect to");
     assert!(
-        matches!(&warnings[..], [only] if only.contains("crashed@")),
+        matches!(&warnings[..], [only] if only.contains("crashed@") && only.contains("WARN")),
         "{warnings:?}"
     );
+
+    node.join(Topology::nodes([node.name()])).await.unwrap();
+    dial("gone@127.0.0.1".parse().unwrap()).await;
+    let line = logs.wait_for("cannot connect to gone@").await;
+    assert!(line.contains("INFO"), "{line}");
 }

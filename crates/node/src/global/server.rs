@@ -1,5 +1,6 @@
 //! Runs [`State`] as the process `global_name_server`, and carries out its effects.
 
+use std::fmt;
 use std::mem;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -176,10 +177,18 @@ impl Server {
     async fn warn_of_exclusion(self: Arc<Self>, node: Atom) {
         let announced = self.wait(|state| state.stopping.contains(&node).then_some(()));
         if timeout(STOP_NOTICE, announced).await.is_err() {
-            tracing::warn!(
+            self.warn_of_peer(format_args!(
                 "global disconnects from {node} to prevent overlapping partitions · two nodes of the cluster lost \
                  their connection"
-            );
+            ));
+        }
+    }
+
+    /// The same lines follow each drop of a dead host, and only an engine can tell that from a fault.
+    fn warn_of_peer(&self, line: fmt::Arguments<'_>) {
+        match self.node.router.has_engine() {
+            true => tracing::info!("{line}"),
+            false => tracing::warn!("{line}"),
         }
     }
 
@@ -200,9 +209,9 @@ impl Server {
         };
         let connected = self.node.connect(&Target::new(name)).await;
         if let Err(why) = &connected {
-            tracing::warn!(
+            self.warn_of_peer(format_args!(
                 "global cannot connect to {node}: {why} · every visible node has to reach all others"
-            );
+            ));
         }
         connected.is_ok()
     }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
+use tokio_util::task::TaskTracker;
 use trunkline_etf::{Atom, Pid, Reference, Term};
 
 use super::{Dest, Router};
@@ -19,7 +20,10 @@ const MAX_NODES: usize = 64;
 
 /// The messages for each node that is being dialled.
 #[derive(Debug, Default)]
-pub(super) struct Deferred(Mutex<HashMap<Atom, Waiting>>);
+pub(super) struct Deferred {
+    nodes: Mutex<HashMap<Atom, Waiting>>,
+    deliveries: TaskTracker,
+}
 
 #[derive(Debug, Default)]
 struct Waiting {
@@ -60,16 +64,24 @@ impl Router {
         let is_first = self.deferred.add(&node, from, to.into(), message)?;
         if is_first {
             let task = format!("sending to {node} after a dial");
-            self.life.spawn(task, Arc::clone(self).deliver(node));
+            let delivery = Arc::clone(self).deliver(node);
+            self.life
+                .spawn(task, self.deferred.deliveries.track_future(delivery));
         }
         Ok(())
+    }
+
+    /// For the shutdown: returns when no message waits for a dial.
+    pub(crate) async fn finish_deferred(&self) {
+        self.deferred.deliveries.close();
+        self.deferred.deliveries.wait().await;
     }
 
     /// Dials the node, and sends or drops all that waits for it.
     async fn deliver(self: Arc<Self>, node: Atom) {
         let system = self.processes.group_leader();
         let connection = self.connection_for(&node, &system).await;
-        let waiting = lock(&self.deferred.0).remove(&node).unwrap_or_default();
+        let waiting = lock(&self.deferred.nodes).remove(&node).unwrap_or_default();
         let Ok(connection) = connection else {
             return tracing::debug!(%node, "messages that waited for a dial are dropped");
         };
@@ -95,7 +107,7 @@ impl Deferred {
         message: &Term,
     ) -> Result<bool, SendError> {
         let bytes = message.encoded_len();
-        let mut nodes = lock(&self.0);
+        let mut nodes = lock(&self.nodes);
         if nodes.len() >= MAX_NODES && !nodes.contains_key(node) {
             return Err(SendError::NotConnected);
         }

@@ -25,6 +25,8 @@ pub(super) struct Failures {
     window: Option<(Instant, usize)>,
     /// When peers have announced their stop.
     stops: BTreeMap<NodeName, Instant>,
+    /// Whether an engine warns of lost and unreachable peers. It knows which ones are gone for good.
+    has_engine: bool,
 }
 
 impl Failures {
@@ -65,6 +67,14 @@ impl Router {
         found.map(|(_, reason)| reason.clone())
     }
 
+    pub(crate) fn leave_warnings_to_engine(&self) {
+        self.lock_peers().failures.has_engine = true;
+    }
+
+    pub(crate) fn has_engine(&self) -> bool {
+        self.lock_peers().failures.has_engine
+    }
+
     /// A dial can begin just before the end of a peer that stops.
     pub(crate) fn expect_stop(&self, peer: &NodeName) {
         let stops = &mut self.lock_peers().failures.stops;
@@ -90,8 +100,11 @@ impl Router {
             return;
         }
         match (self.processes.is_serving(), before) {
+            (true, ..NAMED) if self.has_engine() && !reason.is_lasting() => {
+                tracing::info!("cannot connect to {peer}: {reason}");
+            }
             (true, ..NAMED) => tracing::warn!("cannot connect to {peer}: {reason}"),
-            (true, NAMED) => tracing::warn!(
+            (true, NAMED) if !self.has_engine() || reason.is_lasting() => tracing::warn!(
                 "cannot connect to {peer}: {reason} · more than {NAMED} nodes failed within a minute, \
                  and the rest is logged at the level debug"
             ),

@@ -193,6 +193,8 @@ fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
     let is_loss = names_host && line.contains("connection lost");
     let blames_dead_host = line.contains("a member's host has just died");
     match cue.action {
+        // Its processes outlive its network for a moment.
+        Action::Vanish | Action::Delete if on == cue.host => true,
         Action::Kill => is_loss,
         Action::Vanish => is_loss || blames_dead_host,
         Action::Delete => {

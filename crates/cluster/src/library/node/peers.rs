@@ -41,6 +41,7 @@ impl Node {
             change.set.push(topology.build(*count, &cx)?);
             *count += 1;
         }
+        self.core().leave_warnings_to_engine();
         let cluster = self.shared.cluster.get_or_init(|| self.start_cluster());
         cluster.change(change).await;
         *lock(&self.shared.waited) = CancellationToken::new();

@@ -59,8 +59,10 @@ impl Node {
     /// its `init` may still be running.
     ///
     /// Before each claim a node meets the listed peers that it can reach, and gets their names. That
-    /// takes at most 15 s, so on a node that is far from its peers calls can fail after this has
-    /// returned. A listed host that is dead costs a lone node 1.3 s. It costs that again for each
+    /// takes at most 15 s, or a minute more at a boot beside a dead member that still has links. So
+    /// calls can fail after this has returned, also on a node that is far from its peers.
+    ///
+    /// A listed host that is dead costs a lone node 1.3 s. It costs that again for each
     /// further singleton, and after the program's own `wait_for_first_round`. A node whose sources
     /// give no answer waits 5 s for a peer's dial. One whose topology is off doesn't wait.
     ///

@@ -113,7 +113,8 @@ impl Node {
         let servers = &self.shared.servers;
         servers.stop_all(self.process(), left / 2).await;
         if servers.has_stopped_singleton.load(Ordering::Relaxed) && !self.list().is_empty() {
-            sleep(HANDOVER.min(limit / 4)).await;
+            let spare = limit.saturating_sub(begun.elapsed() + left / 4);
+            sleep(HANDOVER.min(limit / 4).min(spare)).await;
         }
 
         let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);

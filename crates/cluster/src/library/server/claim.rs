@@ -46,7 +46,10 @@ impl Claimant {
                             tracing::warn!("a singleton may start twice: {why} · {name}");
                         }
                     }
-                    Name::Free | Name::Unknown => {}
+                    Name::Unknown => {
+                        tracing::info!("claiming a singleton before all peers are met · {name}");
+                    }
+                    Name::Free => {}
                 }
 
                 match global.register(name.clone(), pid).await {
