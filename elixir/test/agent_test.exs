@@ -94,6 +94,7 @@ defmodule Trunkline.AgentTest do
       end)
 
     assert log =~ "cannot start the agent: :eacces"
+    assert log =~ "chmod +x"
   end
 
   test "an agent that blocks costs the timeout, and is killed at the stop" do

@@ -32,7 +32,9 @@ defmodule Trunkline.Agent do
 
   @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
   @spec call(:start | :status | :await | :round | :round_trip, timeout()) ::
-          :ok | {:ok, map() | atom()} | {:error, :no_agent | :other_system | :timeout | {:refused, String.t()}}
+          :ok
+          | {:ok, map() | atom()}
+          | {:error, :no_agent | :other_system | :not_executable | :timeout | {:refused, String.t()}}
   def call(request, timeout) do
     # Also with a timeout of 0 the server needs a moment to answer.
     GenServer.call(__MODULE__, {request, timeout}, if(timeout == 0, do: 1_000, else: timeout))
@@ -134,6 +136,15 @@ defmodule Trunkline.Agent do
     if "--topologies" in args, do: write(port, Topologies.line())
     %__MODULE__{launch: launch, port: port}
   catch
+    :error, :eacces ->
+      if Launch.not_executable(binary) == :ok do
+        Logger.error(
+          "trunkline: cannot start the agent: :eacces · this node goes on without it · #{Launch.make_executable(binary)}"
+        )
+      end
+
+      %__MODULE__{launch: launch, start: {:error, :not_executable}}
+
     :error, reason ->
       Logger.error("trunkline: cannot start the agent: #{inspect(reason)} · #{binary} · this node goes on without it")
       %__MODULE__{launch: launch}

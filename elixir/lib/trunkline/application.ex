@@ -52,6 +52,7 @@ defmodule Trunkline.Application do
     case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
       {:error, {:refused, mistake}} -> refuse(mistake)
       {:error, :other_system} -> Launch.without_binary()
+      {:error, :not_executable} -> Launch.not_executable(binary)
       _ when limit == 0 -> :ok
       _ -> await_first_round(max(deadline - System.monotonic_time(:millisecond), 0), limit, binary)
     end

@@ -93,13 +93,13 @@ defmodule Trunkline.Binary do
   @spec install(atom()) :: Path.t()
   def install(target), do: if(from_cargo?(target), do: build(target), else: fetch(target))
 
-  # A node finds the binary there. The compiler replaces or removes it when the commit changes.
+  # A node finds the binary there.
   defp build(target) do
     path = Application.app_dir(:trunkline, "priv/trunkline")
 
-    unless File.exists?(path) do
+    unless built?(path, target) do
       case Cargo.build(checkout(), target) do
-        {:ok, binary} -> copy!(binary, path)
+        {:ok, binary} -> copy_built!(binary, path, target)
         {:error, why} -> Mix.raise("trunkline: cannot build the binary: #{why}")
       end
     end
@@ -120,7 +120,7 @@ defmodule Trunkline.Binary do
       end
 
       write!(path, binary)
-      Mix.shell().info("trunkline: installed #{Path.relative_to_cwd(path)}")
+      IO.puts(:stderr, "trunkline: installed #{Path.relative_to_cwd(path)}")
     end
 
     path
@@ -129,6 +129,41 @@ defmodule Trunkline.Binary do
   @doc "Copies a binary. The one at `to` may be running."
   @spec copy!(Path.t(), Path.t()) :: :ok
   def copy!(from, to), do: write!(to, File.read!(from))
+
+  @doc "Copies the binary that cargo has built from this commit, and records that."
+  @spec copy_built!(Path.t(), Path.t(), atom()) :: :ok
+  def copy_built!(binary, copy, target) do
+    content = File.read!(binary)
+    write!(copy, content)
+    File.write!(record_path(copy), record(content, target))
+  end
+
+  @doc """
+  Whether `copy` is the binary of this commit for `target`, and can be run. A `_build` may come from another commit
+  or machine: Elixir 1.14 doesn't empty it.
+  """
+  @spec built?(Path.t(), atom()) :: boolean()
+  def built?(copy, target) do
+    with {:ok, recorded} <- File.read(record_path(copy)),
+         {:ok, content} <- File.read(copy),
+         true <- recorded == record(content, target) do
+      # A CI cache may lose the execute bit.
+      Bitwise.band(File.stat!(copy).mode, 0o100) != 0 or File.chmod(copy, 0o755) == :ok
+    else
+      _ -> false
+    end
+  end
+
+  # Beside priv/, so that no release contains it.
+  defp record_path(copy), do: Path.expand("../../binary.built", copy)
+
+  # It has the checksum because an older package replaces the copy and leaves the record.
+  defp record(content, target) do
+    case Cargo.key(checkout(), target) do
+      {:ok, key} -> "#{key} #{sha256(content)}\n"
+      {:error, _} -> nil
+    end
+  end
 
   # The binary's URL or path, and its checksum. mix.lock pins the binary of a package.
   defp source(target, file) do

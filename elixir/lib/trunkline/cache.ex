@@ -17,7 +17,7 @@ defmodule Trunkline.Cache do
     folder = Path.join(root(), key)
     [binary, work, lock] = for name <- ~w(trunkline target lock), do: Path.join(folder, name)
     File.mkdir_p!(folder)
-    if File.exists?(lock), do: Mix.shell().info("trunkline: waiting for another build of the binary · #{folder}")
+    if File.exists?(lock), do: IO.puts(:stderr, "trunkline: waiting for another build of the binary · #{folder}")
 
     with_lock(lock, fn ->
       unless File.exists?(binary) do

@@ -34,11 +34,17 @@ defmodule Trunkline.Cargo do
     end
   end
 
-  defp key(checkout, target) do
-    case output("git", ["--git-dir=.git", "rev-parse", "HEAD"], checkout) do
+  @doc "The commit and the target, which name a binary."
+  @spec key(Path.t(), atom()) :: {:ok, String.t()} | {:error, String.t()}
+  def key(checkout, target) do
+    case commit(checkout) do
       nil -> {:error, "git can't read the commit of #{checkout} · run `mix deps.get`"}
-      commit -> {:ok, "#{String.trim(commit)}-#{target}"}
+      commit -> {:ok, "#{commit}-#{target}"}
     end
+  end
+
+  defp commit(checkout) do
+    if text = output("git", ["--git-dir=.git", "rev-parse", "HEAD"], checkout), do: String.trim(text)
   end
 
   defp needed_version(checkout) do
@@ -55,7 +61,9 @@ defmodule Trunkline.Cargo do
   defp toolchain(checkout, needed) do
     case Regex.run(~r/^release: (\d+\.\d+).*^host: (\S+)/ms, output("cargo", ["-vV"], checkout) || "") do
       nil ->
-        {:error, "no working cargo is on the PATH · install Rust #{needed} or newer (https://rustup.rs)"}
+        {:error,
+         "no working cargo is on the PATH · install Rust #{needed} or newer (https://rustup.rs), or " <>
+           Trunkline.Launch.add_to_dockerfile()}
 
       [_, version, triple] ->
         if Version.compare(version <> ".0", needed <> ".0") == :lt,
@@ -66,13 +74,18 @@ defmodule Trunkline.Cargo do
     end
   end
 
-  # The arguments and this variable take precedence over the user's variables and .cargo/config.toml.
+  # The arguments and these variables take precedence over the user's variables and .cargo/config.toml.
   # Cargo writes its progress to stderr, which it shares with Mix.
   defp run(checkout, triple, folder) do
-    Mix.shell().info("trunkline: building the binary with cargo, once for this commit; that takes several minutes")
+    IO.puts(:stderr, "trunkline: building the binary with cargo, once for this commit; that takes several minutes")
     args = ~w(build --locked --profile mix --package trunkline-cli --target #{triple} --target-dir) ++ [folder]
     flags = if triple =~ "linux", do: @static, else: []
-    env = [{"CARGO_ENCODED_RUSTFLAGS", Enum.join(flags, "\x1F")}, {"CARGO_BUILD_BUILD_DIR", folder}]
+
+    env = [
+      {"CARGO_ENCODED_RUSTFLAGS", Enum.join(flags, "\x1F")},
+      {"CARGO_BUILD_BUILD_DIR", folder},
+      {"TRUNKLINE_BUILD_COMMIT", commit(checkout)}
+    ]
 
     case System.cmd("cargo", args, cd: checkout, env: env, into: IO.stream()) do
       {_, 0} ->

@@ -10,10 +10,13 @@ defmodule Trunkline.Launch do
                        "checksum to vendor/trunkline/dist/release, or name its folder by an absolute path in " <>
                        "TRUNKLINE_RELEASE or `config :trunkline, release:`"
 
+  @add_to_dockerfile "in a Dockerfile add the lines of deps/trunkline/docs/install.md#if-you-build-an-image"
+
   @by_source %{
     Mix.SCM.Git =>
       "the git dependency builds it with cargo: on such a system, install Rust, run " <>
-        "`MIX_ENV=prod mix deps.compile trunkline --force`, follow what it says, and build the release again; " <>
+        "`MIX_ENV=prod mix deps.compile trunkline --force`, follow what it says, and build the release again, " <>
+        "or #{@add_to_dockerfile}; " <>
         "in development, run `mix trunkline version` once",
     Hex.SCM => "the Hex package brings the binary of the system that builds, so build on such a system"
   }
@@ -43,11 +46,20 @@ defmodule Trunkline.Launch do
 
   @doc "Fails the start of a child in a release, because a deploy must not replace a cluster by lone nodes."
   @spec without_binary() :: :ok | {:error, String.t()}
-  def without_binary do
+  def without_binary, do: stop_boot("Trunkline has no binary for this system, #{architecture()}", @get_binary)
+
+  @doc "The same for a binary that has lost its execute bit."
+  @spec not_executable(Path.t()) :: :ok | {:error, String.t()}
+  def not_executable(binary), do: stop_boot("Trunkline's binary can't be executed", make_executable(binary))
+
+  @doc "The fix for such a binary."
+  @spec make_executable(Path.t()) :: String.t()
+  def make_executable(binary), do: "run `chmod +x #{binary}`, and keep the release off a noexec mount"
+
+  defp stop_boot(what, fix) do
     if Topologies.of_children() != %{} and release_root() != nil and not booted?() do
       {:error,
-       "Trunkline has no binary for this system, #{architecture()}, so this node would join no cluster; " <>
-         "#{@get_binary}; `config :trunkline, agent: false` boots without an agent"}
+       "#{what}, so this node would join no cluster; #{fix}; `config :trunkline, agent: false` boots without an agent"}
     else
       :ok
     end
@@ -56,6 +68,10 @@ defmodule Trunkline.Launch do
   @doc "How a path dependency gets its binary."
   @spec add_release_files() :: String.t()
   def add_release_files, do: @add_release_files
+
+  @doc "How an image's build gets Rust."
+  @spec add_to_dockerfile() :: String.t()
+  def add_to_dockerfile, do: @add_to_dockerfile
 
   @doc "Whether only a `Trunkline.Child` starts the agent."
   @spec by_child?() :: boolean()

@@ -15,7 +15,7 @@ use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, line};
 
 /// It logs its calls, and its binary is a script that runs the one under test.
 const CARGO: &str = r#"#!/bin/sh -e
-echo "$* $CARGO_ENCODED_RUSTFLAGS" >>"$0.log"
+echo "$* $CARGO_ENCODED_RUSTFLAGS commit=$TRUNKLINE_BUILD_COMMIT" >>"$0.log"
 if [ "$1" = -vV ]; then
     printf 'cargo\nrelease: %s.0\nhost: some-linux-gnu\n' "${RUST:-1.200}"
     exit
@@ -27,6 +27,10 @@ mkdir -p "$folder/some-linux-gnu/mix"
 printf '#!/bin/sh\n# elixir-port\nexec %s "$@"\n' "$BINARY" >"$folder/some-linux-gnu/mix/trunkline"
 "#;
 
+const DOCKERFILE: &str = "docs/install.md#if-you-build-an-image";
+
+const COMMIT: &str = "git -c user.name=test -c user.email=test@example.org commit -qm test";
+
 const AGAIN: &str = "MIX_ENV=prod mix deps.compile trunkline --force";
 
 #[test]
@@ -34,13 +38,14 @@ fn release_warns_without_cargo_fails_with_it_and_clusters_after_one_build() {
     let desk = Desk::with_a_small_repository();
     let said = desk.ok("mix deps.get && MIX_ENV=prod mix release --path bare");
     assert!(said.contains("install Rust 1."), "{said}");
+    assert!(said.contains(DOCKERFILE), "{said}");
     assert!(said.contains(&format!("{AGAIN}\n")), "{said}");
     let host = desk.lab.host(9).unwrap();
     let mut boot = desk.project.built("bare").install(&host).bin("server");
     boot.envs([("HOST_IP", "10.20.0.9"), ("DNS_CLUSTER_QUERY", "localhost")]);
     let Said { code, out, err } = Said::of(&mut boot).unwrap();
     assert!(
-        code != 0 && out.contains("the git dependency builds"),
+        code != 0 && out.contains("the git dependency builds") && out.contains(DOCKERFILE),
         "{out}{err}"
     );
 
@@ -64,9 +69,35 @@ fn release_warns_without_cargo_fails_with_it_and_clusters_after_one_build() {
         "{calls}"
     );
 
+    let commit = desk.ok("git -C deps/trunkline rev-parse HEAD");
+    assert!(calls.ends_with(&format!("commit={commit}")), "{calls}");
+
     desk.ok("mix do deps.clean --all + deps.get");
     desk.step_and_child_form_a_cluster();
     assert_eq!(desk.calls(), calls);
+}
+
+/// A CI job restores `deps/` and `_build/`, but not the user's cache.
+#[test]
+fn restored_build_keeps_the_binary_of_its_own_commit_only() {
+    let desk = Desk::with_a_small_repository();
+    desk.install_cargo();
+    desk.ok("mix deps.get && MIX_ENV=prod mix deps.compile");
+    let (calls, copy) = (desk.calls(), "_build/prod/lib/trunkline/priv/trunkline");
+
+    let restore = format!("rm -r ../cache && chmod -x {copy}");
+    let said = desk.sh(&format!(
+        "{restore} && MIX_ENV=prod mix deps.compile && test -x {copy}"
+    ));
+    assert_eq!((said.code, &*said.out), (0, ""), "{said:?}");
+    assert_eq!(desk.calls(), calls);
+
+    desk.ok(&format!(
+        "(cd ../trunkline && {COMMIT} --allow-empty) && mix deps.update trunkline"
+    ));
+    desk.ok("MIX_ENV=prod mix deps.compile");
+    let commit = desk.ok("git -C ../trunkline rev-parse HEAD");
+    assert!(desk.calls().ends_with(&format!("commit={commit}")));
 }
 
 #[test]
@@ -98,8 +129,9 @@ fn only_a_build_that_needs_the_binary_warns_or_calls_cargo() {
     assert!(is_quiet(
         "mkdir test && echo 'ExUnit.start()' >test/test_helper.exs && mix deps.get && mix test"
     ));
-    let said = desk.ok("TRUNKLINE_RELEASE=http://127.0.0.1:1 MIX_ENV=prod mix compile");
-    assert!(said.contains("only a release with the step"), "{said}");
+    assert!(is_quiet(
+        "TRUNKLINE_RELEASE=http://127.0.0.1:1 MIX_ENV=prod mix compile"
+    ));
     desk.project.replace(config, with_agent, "agent: false");
     assert!(is_quiet(AGAIN));
     desk.project.replace(config, "agent: false", with_agent);
@@ -131,6 +163,15 @@ fn vendored_binary_survives_a_global_ignore_and_its_lack_is_a_warning() {
         said.contains("this build has no binary") && said.contains("cargo xtask dist"),
         "{said}"
     );
+
+    // Mix runs the compilers of a path dependency before each task, and scripts read the task's output.
+    desk.ok("MIX_ENV=prod mix compile");
+    for release in ["", "http://127.0.0.1:1", "vendor/files"] {
+        let task = "mix run --no-start -e 'IO.puts(1)'";
+        let said = desk.sh(&format!("TRUNKLINE_RELEASE={release} MIX_ENV=prod {task}"));
+        assert_eq!(said.out, "1\n", "{said:?}");
+        assert_eq!(said.err.contains("no binary"), release.is_empty());
+    }
 }
 
 /// It builds the last commit, for a user with a Rust project and settings of their own.
@@ -150,7 +191,9 @@ fn cargo_builds_a_static_binary_whose_releases_form_a_cluster() {
     println!("{}", run(&mut build).unwrap());
 
     let said = desk.ok("/usr/sbin/chroot _build/prod/lib/trunkline/priv /trunkline version");
-    assert!(said.contains(env!("CARGO_PKG_VERSION")), "{said}");
+    let commit = desk.ok("git -C deps/trunkline rev-parse HEAD");
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(said, format!("trunkline {version} ({})\n", &commit[..8]));
     desk.step_and_child_form_a_cluster();
 }
 
@@ -177,10 +220,9 @@ impl Desk {
         fs::create_dir_all(repository.join("crates/cli")).unwrap();
         let manifest = "crates/cli/Cargo.toml";
         fs::copy(workspace::root().join(manifest), repository.join(manifest)).unwrap();
-        desk.ok(
-            "cd ../trunkline && git init -q && git add elixir crates && \
-                 git -c user.name=test -c user.email=test@example.org commit -qm test",
-        );
+        desk.ok(&format!(
+            "cd ../trunkline && git init -q && git add elixir crates && {COMMIT}"
+        ));
         desk.depend_on(&repository);
         desk
     }

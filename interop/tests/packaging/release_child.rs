@@ -1,6 +1,7 @@
 //! A release without the step that has `{Trunkline, …}` in its tree, and its wait for `global`.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -198,20 +199,26 @@ fn needs_a_binary_for_this_system(project: &Path, release: &Release<'_>) -> Resu
     let host = release.lab.host(9)?;
     let children = child_that_lists(&host);
     let child = (CHILDREN, children.as_str());
-    let assert_fails = || -> Result<()> {
+    let assert_fails = |what: &str, fix: &str| -> Result<()> {
         let mut node = release.start(&host, &[child])?;
-        let reason = line(&node, "Trunkline has no binary for this system");
-        assert!(reason.contains("cargo xtask dist"), "{reason}");
+        let reason = line(&node, what);
+        assert!(reason.contains(fix), "{reason}");
         assert!(!node.wait(PATIENCE).success());
         assert!(!node.output().contains("init: peers"), "{}", node.output());
         Ok(())
     };
 
+    let set_mode = |mode| fs::set_permissions(release.binary(), fs::Permissions::from_mode(mode));
+    set_mode(0o644)?;
+    assert_fails("Trunkline's binary can't be executed", "chmod +x /")?;
+    set_mode(0o755)?;
+
+    let no_binary = "Trunkline has no binary for this system";
     // A program for macOS begins with these bytes.
     fs::write(release.binary(), b"\xcf\xfa\xed\xfe")?;
-    assert_fails()?;
+    assert_fails(no_binary, "cargo xtask dist")?;
     fs::remove_file(release.binary())?;
-    assert_fails()?;
+    assert_fails(no_binary, "cargo xtask dist")?;
 
     release.log_of_boot(10, &[child, ("NO_AGENT", "1")])?;
     release.log_of_boot(11, &[child, ("TRUNKLINE_EXEC", "1")])?;

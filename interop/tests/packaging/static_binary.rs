@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use serde_json::Value;
 use trunkline_interop::certificates::Certificates;
 use trunkline_interop::digitalocean::{Api, Droplet};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
+use trunkline_interop::process::run;
 use trunkline_interop::workspace;
 
 /// A root with the binary and these files.
@@ -34,6 +35,22 @@ fn stdout(output: &Output) -> String {
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}\n{text}\n{said}", output.status);
     text
+}
+
+#[test]
+fn version_names_the_commit() {
+    let mut git = Command::new("git");
+    git.args(["--git-dir=.git", "rev-parse", "HEAD"]);
+    let commit = run(git.current_dir(workspace::root()));
+    let commit = commit.map_or_else(|_| String::new(), |it| format!(" ({})", &it[..8]));
+    for word in ["version", "--version"] {
+        assert_eq!(
+            run(Command::new(workspace::dist()).arg(word))
+                .unwrap()
+                .trim(),
+            format!("trunkline {}{commit}", env!("CARGO_PKG_VERSION"))
+        );
+    }
 }
 
 #[test]

@@ -42,9 +42,17 @@ pub(crate) fn compile(profile: Profile) -> Result<PathBuf> {
         .args(["build", "--profile", profile, "--package", "trunkline-cli"])
         .args(["--target", &target, "--target-dir"])
         .arg(&folder)
-        .env("RUSTFLAGS", flags);
+        .env("RUSTFLAGS", flags)
+        .env("TRUNKLINE_BUILD_COMMIT", commit().unwrap_or_default());
     shown(&mut build)?;
     Ok(folder.join(&target).join(binary))
+}
+
+/// The commit for `--version`. A copy in another project's `vendor/` must not get that project's.
+fn commit() -> Option<String> {
+    let mut git = Command::new("git");
+    git.args(["--git-dir=.git", "rev-parse", "HEAD"]);
+    Some(output(git.current_dir(root())).ok()?.trim().to_owned())
 }
 
 /// Where cargo builds. A relative `CARGO_TARGET_DIR` starts at the working directory.

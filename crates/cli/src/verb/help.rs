@@ -1,6 +1,7 @@
 //! `trunkline help [COMMAND]`: the same as `trunkline COMMAND --help`.
 
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::CommandFactory as _;
 
@@ -24,8 +25,17 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     }
 }
 
+/// `cargo xtask dist` and the Elixir package name the commit that they build.
+pub(super) static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let version = env!("CARGO_PKG_VERSION");
+    match option_env!("TRUNKLINE_BUILD_COMMIT").and_then(|commit| commit.get(..8)) {
+        Some(commit) => format!("{version} ({commit})"),
+        None => version.to_owned(),
+    }
+});
+
 /// `trunkline version`: the same as `trunkline --version`.
 pub(crate) fn version() -> Result<ExitCode, crate::console::failure::Failure> {
-    output::text(concat!("trunkline ", env!("CARGO_PKG_VERSION"), "\n"))?;
+    output::text(&format!("trunkline {}\n", *VERSION))?;
     output::done()
 }

@@ -46,7 +46,7 @@ Exit codes: 0 done, 1 the operation failed, 2 usage or configuration error.";
 /// Finds the nodes of your Elixir, Erlang or Gleam cluster, keeps them connected, and says why when
 /// it can't.
 #[derive(clap::Parser)]
-#[command(name = "trunkline", version, propagate_version = false)]
+#[command(name = "trunkline", version = help::VERSION.as_str(), propagate_version = false)]
 #[command(disable_help_subcommand = true, arg_required_else_help = true)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Cli {

@@ -2,13 +2,11 @@ defmodule Mix.Tasks.Compile.Trunkline do
   @moduledoc false
   # Only Hex has a package with the binary. This compiler puts one into the application's priv/, where a release
   # without the step and `iex -S mix` find it. It takes the local release files, or builds a git dependency.
+  # It writes only to stderr, and not through `Mix.shell/0`, which prints a heading to stdout: scripts read that.
 
   use Mix.Task.Compiler
 
   alias Trunkline.{Binary, Cargo}
-
-  # A dependency can't see whether the release has the step.
-  @needs_step "trunkline: the binary is at a URL or a relative path, so only a release with the step gets it"
 
   @builds_here "build on such a machine, without `config :trunkline, release:` and TRUNKLINE_RELEASE"
 
@@ -16,23 +14,27 @@ defmodule Mix.Tasks.Compile.Trunkline do
   def run(_args) do
     copy = Path.join(Mix.Project.app_path(), "priv/trunkline")
 
-    if source = Binary.local(Binary.here()) do
-      if stamp(source) != stamp(copy), do: update(copy, source)
-    else
-      File.rm(copy)
-      target = Application.get_env(:trunkline, :target)
-      without_files(copy, if(target, do: :"#{target}", else: Binary.here()))
+    cond do
+      source = Binary.local(Binary.here()) -> if stamp(source) != stamp(copy), do: update(copy, source)
+      Binary.from_cargo?(target()) and Binary.built?(copy, target()) -> :ok
+      true -> without_files(copy, target())
     end
 
     {:noop, []}
   end
 
+  defp target do
+    target = Application.get_env(:trunkline, :target)
+    if target && for_production?(), do: :"#{target}", else: Binary.here()
+  end
+
   defp without_files(copy, target) do
+    File.rm(copy)
+
     cond do
-      not for_production?() -> take_cached(copy)
+      not for_production?() -> take_cached(copy, target)
       Binary.from_cargo?(target) -> build(copy, target)
-      target == nil or Binary.local(target) != nil -> :ok
-      Binary.fetched_by_step?() -> Mix.shell().info(@needs_step)
+      target == nil or Binary.local(target) != nil or Binary.fetched_by_step?() -> :ok
       Cargo.git_dependency?() -> warn("there is no trunkline-#{target} · " <> @builds_here)
       true -> warn("there is no trunkline-#{target} · " <> Trunkline.Launch.add_release_files())
     end
@@ -49,9 +51,9 @@ defmodule Mix.Tasks.Compile.Trunkline do
     if name not in ["", "dev", "test"], do: name
   end
 
-  defp take_cached(copy) do
-    binary = Binary.from_cargo?(Binary.here()) && Cargo.cached(Binary.checkout(), Binary.here())
-    if binary, do: Binary.copy!(binary, copy)
+  defp take_cached(copy, target) do
+    binary = Binary.from_cargo?(target) && Cargo.cached(Binary.checkout(), target)
+    if binary, do: Binary.copy_built!(binary, copy, target)
   end
 
   defp build(copy, target) do
@@ -59,14 +61,15 @@ defmodule Mix.Tasks.Compile.Trunkline do
     File.rm(Path.join(Mix.Project.compile_path(), "trunkline.app"))
 
     case Cargo.build(Binary.checkout(), target) do
-      {:ok, binary} -> Binary.copy!(binary, copy)
+      {:ok, binary} -> Binary.copy_built!(binary, copy, target)
       {:error, why} -> warn(why)
     end
   end
 
   # Mix compiles a git dependency only once.
   defp warn(why) do
-    Mix.shell().error(
+    IO.puts(
+      :stderr,
       "warning: trunkline: this build has no binary, so its nodes will join no cluster: #{why}; " <>
         "then run: MIX_ENV=#{mix_env() || "prod"} mix deps.compile trunkline --force"
     )
@@ -80,7 +83,7 @@ defmodule Mix.Tasks.Compile.Trunkline do
     File.touch!(copy, File.stat!(source, time: :posix).mtime)
   rescue
     # The project must compile without the binary.
-    error in Mix.Error -> Mix.shell().error(error.message)
+    error in Mix.Error -> IO.puts(:stderr, error.message)
   end
 
   defp stamp(path) do
