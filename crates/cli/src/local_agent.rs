@@ -48,7 +48,7 @@ fn failure(error: &LocalError) -> Failure {
         LocalError::NoSocket { .. } => Failure::usage(
             what,
             place,
-            "run this as the agent's user or as root; if the agent has no writable folder, set XDG_RUNTIME_DIR for it",
+            "unless you are root, run this as the agent's user; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it",
         ),
         LocalError::Silent { .. } => Failure::operation(
             what,

@@ -116,6 +116,50 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
     Ok(())
 }
 
+/// Real start scripts set the cookie from a variable of their own, and make the certificates.
+#[test]
+fn start_script_with_its_own_cookie_and_certificates_is_told_a_way_that_works() -> Result<()> {
+    let site = Site::new("gleam")?;
+    let authority = site.desk.dir().display().to_string();
+    site.sh(&site.desk, "trunkline tls init")?;
+    let config = site.block("[topologies.")? + "node_basename = 'my_app'\n";
+    let start = site.block("$APP_COOKIE")?;
+    let mut nodes = Vec::new();
+
+    for host in &site.hosts {
+        let (address, tls) = (host.private(), host.dir().join("tls"));
+        let tls = tls.display();
+        let certificates = format!(
+            "cd {authority}; trunkline tls add {address} --install-dir {tls}; mv tls/{address} {tls}"
+        );
+        let node = "exec erl -noshell +S 1 -setcookie \"$APP_COOKIE\"";
+        for (name, text) in [("make-certificates.sh", &*certificates), ("start.sh", node)] {
+            fs::write(host.dir().join(name), format!("#!/bin/sh -e\n{text}\n"))?;
+        }
+        fs::write(host.dir().join("trunkline.toml"), &config)?;
+        let variables = format!(
+            "chmod +x *.sh; export APP_COOKIE={} ERL_FLAGS='-proto_dist inet_tls -ssl_dist_optfile {tls}/ssl_dist.conf'",
+            site.cookie
+        );
+
+        for (cookie, fix) in [
+            ("", "give RELEASE_COOKIE the same value"),
+            (
+                "RELEASE_COOKIE=$APP_COOKIE",
+                "make it before trunkline exec",
+            ),
+        ] {
+            let script = format!("{variables}\n{cookie} trunkline exec --for erl -- ./start.sh");
+            let said = Said::of(&mut site.shell(host, &script))?;
+            assert!(said.code != 0 && said.err.contains(fix), "{said:?}");
+        }
+        nodes.push(site.start(host, &format!("{variables}\n{start}"))?);
+    }
+
+    let joined = site.sh(&site.hosts[0], "trunkline wait --min-peers 1 --timeout 3m");
+    joined.map(drop).with_context(|| nodes[0].output())
+}
+
 /// Asserts that `exec` had nothing to warn of before it started the node. Later warnings are about
 /// the peer that isn't up yet.
 fn has_no_warning(exec: &Process) {

@@ -206,6 +206,21 @@ fn packaged_unit_starts_when_its_configuration_is_right() -> Result<()> {
     order("stop")?;
     let log = until_logged("", "configuration reloaded")?;
     ensure!(!log.out.contains(" WARN "), "{log:?}");
+
+    // Without its folder the unit's socket is in a private /tmp.
+    let without = unit.replace("RuntimeDirectory=trunkline\n", "");
+    for (text, is_found) in [(without, false), (unit, true)] {
+        systemd.write("/etc/systemd/system/trunkline.service", &text)?;
+        succeeds(
+            &systemd,
+            "systemctl daemon-reload && systemctl restart trunkline",
+        )?;
+        for verb in ["status", "events app@127.0.0.1"] {
+            let said = systemd.sh(&format!("trunkline {verb}"))?;
+            let has_advice = said.err.contains("RuntimeDirectory=");
+            assert_eq!(has_advice, !is_found, "{verb}: {said:?}");
+        }
+    }
     Ok(())
 }
 

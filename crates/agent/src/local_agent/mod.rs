@@ -141,7 +141,7 @@ impl LocalError {
                 "check whether its process is stopped or short of CPU, restart it, or name the node"
             }
             Self::NoSocket { .. } => {
-                "run this as the agent's user or as root, or name the node; if the agent has no writable folder, set XDG_RUNTIME_DIR for it"
+                "unless you are root, run this as the agent's user, or name the node; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it"
             }
         }
     }

@@ -103,11 +103,18 @@ pub(crate) async fn of_agent(agent: &LocalAgent) -> Option<CookiePair> {
     Some(CookiePair::new(new, Some(found(old, old_source))))
 }
 
+const NONE: &str = "there is no cookie";
+const MAKE_ONE: &str = "make one (trunkline cookie generate) and give every node the same";
+
 /// The failure when there is no cookie.
 pub(crate) fn none() -> Failure {
-    Failure::operation(
-        "there is no cookie",
-        COOKIE_PLACES,
-        "make one (trunkline cookie generate) and give every node the same",
-    )
+    Failure::operation(NONE, COOKIE_PLACES, MAKE_ONE)
+}
+
+/// The same for `exec`, which can't see a cookie that a start script sets.
+pub(crate) fn none_for_exec() -> Failure {
+    let fix = format!(
+        "if CMD passes -setcookie from a variable of its own, give RELEASE_COOKIE the same value; else {MAKE_ONE}"
+    );
+    Failure::operation(NONE, COOKIE_PLACES, fix)
 }

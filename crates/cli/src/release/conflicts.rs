@@ -88,7 +88,7 @@ pub(crate) fn warn_of_bare_erl(cookie: &FoundCookie, env: &Env) {
     if !same && !matches!(cookie.source, CookieSource::Command(_)) {
         tracing::warn!(
             "erl reads its own file and will not use the cookie in {} · $HOME/.erlang.cookie · \
-             write the same one there, with mode 0400",
+             write the same one there, with mode 0400, unless CMD passes it with -setcookie",
             cookie.source
         );
     }

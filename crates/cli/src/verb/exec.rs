@@ -215,7 +215,9 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
             );
             None
         }
-        Ok(None) if typed.is_none() && naming != Naming::CmdOrOff => return Err(cookies::none()),
+        Ok(None) if typed.is_none() && naming != Naming::CmdOrOff => {
+            return Err(cookies::none_for_exec());
+        }
         found => found?,
     };
 

@@ -45,9 +45,9 @@ fn release_starts_on_a_read_only_root() {
     stdout: runs
     stderr: WARN status, nodes and ping on this host will not find this agent, it has no unix socket: Read-only file system (os error 30) · /run/trunkline, /tmp/trunkline-0 · make one of them writable for this user (systemd: give the unit its own RuntimeDirectory=), or set XDG_RUNTIME_DIR
     stderr: WARN the exports are not written: Read-only file system (os error 30) · /run/trunkline/env · set RELEASE_TMP to a folder of this user (systemd: that of the unit's RuntimeDirectory=)
-    stderr: trunkline: no NODE given, and the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · run this as the agent's user or as root, or name the node; if the agent has no writable folder, set XDG_RUNTIME_DIR for it
-    stderr: trunkline: no NODE given, and the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · run this as the agent's user or as root, or name the node; if the agent has no writable folder, set XDG_RUNTIME_DIR for it
-    stderr: trunkline: the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · run this as the agent's user or as root; if the agent has no writable folder, set XDG_RUNTIME_DIR for it
+    stderr: trunkline: no NODE given, and the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · unless you are root, run this as the agent's user, or name the node; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it
+    stderr: trunkline: no NODE given, and the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · unless you are root, run this as the agent's user, or name the node; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it
+    stderr: trunkline: the agent of NODE on this host has no socket that this user can open · no socket in /run/trunkline, /tmp/trunkline-0 · unless you are root, run this as the agent's user; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it
     stderr: trunkline: another agent already serves NODE · trunkline-agent/1/NODE · stop that one first: a node can have only one agent
     ");
 }
