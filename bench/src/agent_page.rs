@@ -49,7 +49,7 @@ struct Cost {
     binary_bytes: f64,
 }
 
-/// The processor time of an idle minute on one host.
+/// The CPU time of an idle minute on one host.
 #[derive(Debug, Deserialize)]
 struct Idle {
     hosts: u8,
@@ -108,7 +108,7 @@ fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String 
             median_and_spread(&resident),
         ],
         vec![
-            format!("processor time in an idle minute {sizes}, ms"),
+            format!("CPU time in an idle minute {sizes}, ms"),
             format!("{} / {}", few.agent_ms, many.agent_ms),
         ],
         vec![
@@ -129,7 +129,7 @@ fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String 
         ],
         vec![
             format!(
-                "one reading of {} links, the node's processor time, ms",
+                "one reading of {} links, the node's CPU time, ms",
                 sampler.links
             ),
             median_and_spread(&sampler.cpu_ms),
@@ -195,9 +195,9 @@ mod tests {
         for line in [
             "| own memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
             "| resident memory, with the pages of its file, MiB | 8.00 |",
-            "| processor time in an idle minute with 3 / 12 hosts, ms | 4 / 6 |",
+            "| CPU time in an idle minute with 3 / 12 hosts, ms | 4 / 6 |",
             "| that of its node, ms | 5 / 7 |",
-            "| one reading of 100 links, the node's processor time, ms | 2.50 |",
+            "| one reading of 100 links, the node's CPU time, ms | 2.50 |",
             "| size of the stripped binary, MiB | 1.0 |",
             "| 5 nodes form a cluster, polling every 5 s (default), s | 0.30 (0.20–0.40) |",
             "| `--version` (`erl -version`), ms | lower | 1.10 | 11.0 | 0.10 |",

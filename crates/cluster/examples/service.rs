@@ -54,7 +54,7 @@ async fn main() -> Result<()> {
     tracing_subscriber::fmt().init();
     let mut sigterm = signal(SignalKind::terminate())?;
     let mut sigint = signal(SignalKind::interrupt())?;
-    let node = Node::from_env()?.strict().port(9100).start().await?;
+    let node = Node::from_env()?.strict().port(9370).start().await?;
 
     // Subscribe before the join, so that no peer's broadcast is missed.
     let mut visits = node.subscribe::<(String, u64)>(PUBSUB, "visits").await?;
@@ -66,7 +66,7 @@ async fn main() -> Result<()> {
         }
     });
 
-    // `singleton` waits for the peers, so the port opens when the node is in the cluster.
+    // `singleton` waits for the peers, so the port normally opens when the node is in the cluster.
     node.join(topology()?).await?;
     let counter = node.singleton("counter", Restart::default(), Counter::default);
     let peers = async |State((node, _)): App| Json(node.list());

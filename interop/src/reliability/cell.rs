@@ -44,7 +44,7 @@ impl Figure {
     /// This figure as the cell shows it; `None` when the cell has none.
     pub(super) fn read(self, cell: &str) -> Option<&str> {
         let label = match self {
-            Self::SecondStarts => "second starts ",
+            Self::SecondStarts => "duplicate singletons ",
             Self::WithTwo => "two ",
             Self::WithNone => "none ",
             Self::Start => "start ",
@@ -56,7 +56,7 @@ impl Figure {
 fn text(fault: &Fault, outcome: &Outcome) -> String {
     let mut parts = vec![if let Some(impact) = outcome.impact {
         format!(
-            "second starts {}; two {} s; none {} s; lost {} of {}",
+            "duplicate singletons {}; two {} s; none {} s; lost {} of {}",
             impact.second_starts,
             seconds(impact.with_two),
             seconds(impact.with_none),

@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
         let name = "app-host-deleted";
-        let cell = |starts: u8, none: u8| format!("second starts {starts}; none {none}.0 s");
+        let cell = |starts: u8, none: u8| format!("duplicate singletons {starts}; none {none}.0 s");
         let (table, fault) = (Table::Application, fault(name).unwrap());
         let libraries = [cell(3, 2), cell(0, 30)];
         let all = [[cell(0, 1), cell(0, 1)], libraries.clone()].concat();

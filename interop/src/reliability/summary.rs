@@ -96,7 +96,7 @@ impl Line {
 
 const fn title(figure: Figure) -> &'static str {
     match figure {
-        Figure::SecondStarts => "second starts",
+        Figure::SecondStarts => "duplicate singletons",
         Figure::WithTwo => "time with two singletons",
         Figure::WithNone => "time without a singleton",
         Figure::Start => "time to start",

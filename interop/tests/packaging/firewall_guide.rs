@@ -29,7 +29,7 @@ fn command_of_a_release_gets_the_variables_that_runtime_exs_needs() -> Result<()
     systemd.copy(&project.root.join("my_app"), "/opt/my_app")?;
     systemd.write("/etc/trunkline/secrets", &format!("DATABASE_URL={URL}"))?;
 
-    let command = "trunkline firewall nftables --port 9100-9110";
+    let command = "trunkline firewall nftables --port 9370-9380";
     let plain = systemd.sh(&format!("/opt/my_app/bin/{command}"))?;
     assert!(!plain.out.contains("10.0.0.6"), "{plain:?}");
     let function = block("docs/guides/firewall.md", "systemd-run");

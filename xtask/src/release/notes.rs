@@ -6,19 +6,20 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-/// The words that begin each note.
-const NOTE: &str = "Nothing is published yet";
+/// Each note has one of these phrases.
+const NOTES: [&str; 2] = ["Nothing is published yet", "on Hex yet"];
 
 /// All pages, except the one that quotes the words.
 const PAGES: [&str; 2] = ["*.md", ":!RELEASING.md"];
 
 /// One obstacle to publishing for each page of this checkout that has a note.
 pub(super) fn obstacles(checkout: &Path) -> Result<Vec<String>> {
-    let obstacle = |page| format!("{page} says {NOTE:?}: see step 6 for the owner in RELEASING.md");
-    Ok(pages_with(NOTE, checkout)?
-        .into_iter()
-        .map(obstacle)
-        .collect())
+    let mut found = Vec::new();
+    for note in NOTES {
+        let say = |page| format!("{page} says {note:?}: see step 6 for the owner in RELEASING.md");
+        found.extend(pages_with(note, checkout)?.into_iter().map(say));
+    }
+    Ok(found)
 }
 
 fn pages_with(words: &str, checkout: &Path) -> Result<Vec<String>> {
@@ -50,13 +51,10 @@ mod tests {
         let checkout = folder.path();
         fs::create_dir_all(checkout.join("docs/guides")).unwrap();
         let pages = ["README.md", "docs/guides/rust.md"];
-        for page in pages.into_iter().chain(["RELEASING.md"]) {
-            fs::write(
-                checkout.join(page),
-                "Nothing is published yet, so clone it.",
-            )
-            .unwrap();
+        for (page, note) in pages.into_iter().zip(NOTES) {
+            fs::write(checkout.join(page), format!("{note}, so clone it.")).unwrap();
         }
+        fs::write(checkout.join("RELEASING.md"), NOTES.join("\n")).unwrap();
         for args in [["init", "."], ["add", "."]] {
             output(Command::new("git").args(args).current_dir(checkout)).unwrap();
         }
@@ -71,15 +69,16 @@ mod tests {
     #[test]
     fn checklist_has_the_same_search() {
         let checklist = fs::read_to_string(root().join("RELEASING.md")).unwrap();
-        let search = format!("git grep -n -F '{NOTE}' -- '{}'\n", PAGES.join("' '"));
+        let (notes, pages) = (NOTES.join("' -e '"), PAGES.join("' '"));
+        let search = format!("git grep -n -F -e '{notes}' -- '{pages}'\n");
         assert!(checklist.contains(&search), "{search}");
     }
 
     #[test]
     fn page_that_takes_the_crate_from_a_clone_has_the_note() {
-        let noted = pages_with(NOTE, root()).unwrap();
+        let noted = pages_with(NOTES[0], root()).unwrap();
         for page in pages_with("path = \"../trunkline/", root()).unwrap() {
-            assert!(noted.contains(&page), "{page} must say {NOTE:?}");
+            assert!(noted.contains(&page), "{page} must say {:?}", NOTES[0]);
         }
     }
 }

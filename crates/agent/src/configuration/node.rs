@@ -35,7 +35,7 @@ pub const FIELDS: &[Field] = &[
         "a port, 1 to 65535",
         "where the node listens, for a node that no EPMD knows (-start_epmd false -erl_epmd_port N); by default taken from its flags, else from the EPMD on its host",
     )
-    .example("9100"),
+    .example("9370"),
     Field::new(
         "tls",
         "{ optfile = \"/path\" }, or { cacertfile = \"/path\" } with certfile and keyfile",

@@ -47,7 +47,7 @@ impl FromStr for PortRange {
                 Err("a range below 1024 could close SSH: name such ports one by one")
             }
             (Ok(first @ 1..), Ok(last)) if first <= last => Ok(Self { first, last }),
-            _ => Err("write a port from 1 to 65535, or a range like 9100-9110"),
+            _ => Err("write a port from 1 to 65535, or a range like 9370-9380"),
         }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Args {
     /// [default: a dry run, which prints the rules]
     #[arg(long)]
     apply: bool,
-    /// An additional distribution port, or a range: 9100, 9100-9110
+    /// An additional distribution port, or a range: 9370, 9370-9380
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
     port: Vec<PortRange>,
     /// An additional address or network that may connect: 10.0.0.9, 10.0.0.0/24

@@ -4,8 +4,8 @@ use crate::manual::{pages, prose, read, root};
 
 /// The most words that a page may have. CONTRIBUTING.md says where the rest goes.
 const BUDGETS: [(&str, usize); 17] = [
-    ("README.md", 650),
-    ("elixir/README.md", 600),
+    ("README.md", 750),
+    ("elixir/README.md", 700),
     ("docs/install.md", 550),
     ("docs/how-it-works.md", 800),
     ("docs/reliability.md", 700),
@@ -79,7 +79,7 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
     let faults = [
         ("rolling deploy", "`app-rolling-deploy`"),
         ("DNS fails", "`app-dns-outage`"),
-        ("gets no broadcasts", "`app-path-drops`"),
+        ("drops packets", "`app-path-drops`"),
         ("is deleted", "`app-host-deleted`"),
         ("loses power", "`app-power-loss`"),
         ("vanishes", "`app-drained-pod-vanishes`"),

@@ -57,7 +57,7 @@ fn rules_are_added_only_to_a_covering_firewall() -> Result<()> {
         let after = api.all().remove(200);
         assert_eq!(
             after["inbound_rules"],
-            json!([wide, rule("4369"), rule("9100-9110")])
+            json!([wide, rule("4369"), rule("9370-9380")])
         );
         assert_eq!(
             after["outbound_rules"][1]["destinations"],

@@ -17,7 +17,7 @@ use crate::firewall::{configure, firewall, guide};
 const COOKIE: &str = "firewall-0123456789-abcdefghij";
 const PATIENCE: Duration = Duration::from_secs(60);
 /// EPMD, and a port of the guide's range.
-const CLUSTER: [u16; 2] = [4369, 9105];
+const CLUSTER: [u16; 2] = [4369, 9375];
 
 #[test]
 fn nftables_admits_members_only() -> Result<()> {
@@ -41,10 +41,10 @@ fn ufw_admits_members_only() -> Result<()> {
     fs::write(etc.join("sysctl.conf"), "# private")?;
     ensure!(host.run("cat", &["/etc/ufw/sysctl.conf"])?.trim() == "# private");
 
-    let fixed = "ufw --port 9100 --no-discovery --allow 10.20.0.0/24 --apply";
+    let fixed = "ufw --port 9370 --no-discovery --allow 10.20.0.0/24 --apply";
     assert!(firewall(&host, 1, fixed)?.err.contains("inactive"));
     host.run("ufw", &["allow", "1:65535/tcp"])?;
-    host.run("ufw", &["allow", "4369,9100/tcp"])?;
+    host.run("ufw", &["allow", "4369,9370/tcp"])?;
     host.run("ufw", &["--force", "enable"])?;
     assert!(firewall(&host, 1, fixed)?.err.contains("another rule"));
     admits_members_only(&lab, &host, "ufw", || host.run("ufw", &["status"]))
@@ -58,7 +58,7 @@ fn mistakes_in_flags_change_nothing() -> Result<()> {
     for flags in [
         "--port 0",
         "--port 9-1",
-        "--port 10-9110",
+        "--port 10-9380",
         "--port 1 --allow 10.0.0.1/8",
         "--port 1 --allow ::/0",
         "--port 1 --no-discovery",
@@ -80,7 +80,7 @@ fn port_of_another_node_is_not_covered() -> Result<()> {
     let off = "\n[topologies.off]\nstrategy = 'local_epmd'\nenabled = false";
     let file = host.dir().join("trunkline.toml");
     fs::write(&file, fs::read_to_string(&file)? + off)?;
-    let said = firewall(&host, 0, "nftables --port 9100")?;
+    let said = firewall(&host, 0, "nftables --port 9370")?;
     assert!(
         !said.out.contains("25672") && said.err.contains("port 25672 of rabbit"),
         "{said:?}"
@@ -105,7 +105,7 @@ fn admits_members_only(
         )
     };
     let (own, peer) = (node(host)?, node(&member)?);
-    let _listeners = [22, 80, 9105]
+    let _listeners = [22, 80, 9375]
         .into_iter()
         .map(|port| host.listen((Ipv6Addr::UNSPECIFIED, port)))
         .collect::<Result<Vec<_>>>()?;
@@ -128,7 +128,7 @@ fn admits_members_only(
     expect(&member, host, &CLUSTER, true)?;
     expect(host, host, &CLUSTER, true)?;
     expect(&outsider, host, &[22, 80], true)?;
-    expect(&outsider, host, &[4369, 9105, live], false)?;
+    expect(&outsider, host, &[4369, 9375, live], false)?;
 
     let applied = rules()?;
     assert!(firewall(host, 0, &apply)?.out.starts_with("unchanged"));
