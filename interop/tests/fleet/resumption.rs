@@ -194,7 +194,8 @@ fn repeat(
     let mut left = times;
     while left > 0 {
         let mut mesh = Mesh::start(setup.clone())?;
-        for round in 0..left {
+        let rounds = 0..left;
+        for round in rounds {
             left -= 1;
             let begun = mesh.events().last().map_or(0, |it| it.at);
             let back = fault(&mut mesh, round)?;

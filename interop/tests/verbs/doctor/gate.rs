@@ -223,7 +223,8 @@ fn healthy_deploys(deploy: impl Fn(&mut Fleet, u8) -> Result<()>) -> Result<()> 
         });
         let deployed = (0..5).try_for_each(|round| deploy(&mut fleet, round));
         is_over.store(true, Ordering::Relaxed);
-        deployed.and(watcher.join().unwrap())
+        let runs = watcher.join().unwrap();
+        deployed.and(runs)
     })?;
 
     let failed = Vec::from_iter(runs.iter().filter(|said| said.code != 0));

@@ -35,7 +35,7 @@ enum Seen {
     /// It accepts this command.
     Reachable,
     /// The first check that fails on the route to it.
-    Fault(Finding, Option<Reason>),
+    Fault(Box<Finding>, Option<Reason>),
     /// The listed name leads to the node itself.
     Itself,
     /// A tunnel reaches only its own node.
@@ -146,7 +146,7 @@ async fn look(
     }
 
     if let Some(fault) = lister.cannot_dial(node) {
-        return Seen::Fault(fault, None);
+        return Seen::Fault(fault.into(), None);
     }
     let Some(target) = first.other(node) else {
         return Seen::BehindTunnel;
@@ -168,7 +168,7 @@ async fn look(
     match dialled.failure().cloned() {
         Some(mut fault) => {
             fault.text = format!("from this host, {}", fault.text);
-            Seen::Fault(fault, dialled.result.err())
+            Seen::Fault(fault.into(), dialled.result.err())
         }
         None => Seen::Reachable,
     }

@@ -38,7 +38,9 @@ fn findings(node: &str, lists: &str, connected: &str, why: Option<&Reason>) -> V
         let fault = fault.or_else(|| lister.cannot_dial(peer));
         (
             peer.clone(),
-            fault.map_or(Seen::Reachable, |it| Seen::Fault(it, why.cloned())),
+            fault.map_or(Seen::Reachable, |it| {
+                Seen::Fault(Box::new(it), why.cloned())
+            }),
         )
     });
     lister.judge(&seen.collect(), |_| false)
