@@ -72,7 +72,7 @@ impl Node {
     /// Ends the node without loss. It makes no new connections, gives its name back to the port
     /// mapper, ends its processes for the reason `shutdown`, sends everything that is queued, and
     /// closes its connections. At half the limit it closes them even if a process has not ended. At
-    /// the limit it cuts them. A server's reply that waits for a dial is dropped after 1 s.
+    /// the limit it cuts them. If a server's reply waits for a dial, the node first stays open for up to 1 s.
     ///
     /// Returns at most about 1 s after the limit, or 4 s if a waker does not return. The result and
     /// the log name what was cut or still runs.

@@ -139,7 +139,7 @@ defmodule Trunkline.Binary do
   end
 
   @doc """
-  Whether `copy` is the binary of this commit for `target`, and can be run. A `_build` may come from another commit
+  Whether `copy` is the binary of this commit for `target`. A `_build` may come from another commit
   or machine: Elixir 1.14 doesn't empty it.
   """
   @spec built?(Path.t(), atom()) :: boolean()
@@ -148,7 +148,8 @@ defmodule Trunkline.Binary do
          {:ok, content} <- File.read(copy),
          true <- recorded == record(content, target) do
       # A CI cache may lose the execute bit.
-      Bitwise.band(File.stat!(copy).mode, 0o100) != 0 or File.chmod(copy, 0o755) == :ok
+      File.chmod(copy, 0o755)
+      true
     else
       _ -> false
     end

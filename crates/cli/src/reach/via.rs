@@ -38,7 +38,7 @@ impl FromStr for Via {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const FORM: &str = "write it as HOST:PORT, like localhost:9100 or [::1]:9100";
+        const FORM: &str = "write it as HOST:PORT, like localhost:9370 or [::1]:9370";
         let (host, port) = text.rsplit_once(':').ok_or(FORM)?;
         let port = port.parse().ok().filter(|port| *port > 0).ok_or(FORM)?;
         let is_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);

@@ -15,7 +15,7 @@ defmodule Mix.Tasks.Compile.Trunkline do
     copy = Path.join(Mix.Project.app_path(), "priv/trunkline")
 
     cond do
-      source = Binary.local(Binary.here()) -> if stamp(source) != stamp(copy), do: update(copy, source)
+      source = Binary.local(Binary.here()) -> unless current?(copy, source), do: update(copy, source)
       Binary.from_cargo?(target()) and Binary.built?(copy, target()) -> :ok
       true -> without_files(copy, target())
     end
@@ -86,7 +86,12 @@ defmodule Mix.Tasks.Compile.Trunkline do
     error in Mix.Error -> IO.puts(:stderr, error.message)
   end
 
-  defp stamp(path) do
-    with {:ok, stat} <- File.stat(path, time: :posix), do: {stat.size, stat.mtime}
+  # A restored `_build` may have lost the execute bit.
+  defp current?(copy, source) do
+    with {:ok, old} <- File.stat(copy, time: :posix), {:ok, new} <- File.stat(source, time: :posix) do
+      {old.size, old.mtime} == {new.size, new.mtime} and Bitwise.band(old.mode, 0o100) != 0
+    else
+      _ -> false
+    end
   end
 end
