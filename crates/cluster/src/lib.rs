@@ -70,6 +70,9 @@ mod lock;
 mod remote;
 
 #[doc(hidden)]
+pub mod phrases;
+
+#[doc(hidden)]
 pub mod member;
 
 mod beam;

@@ -23,7 +23,8 @@ pub(crate) use bind::bind_except;
 pub use bind::{AdminError, DEFAULT_LISTEN, bind};
 pub use guard::Guard;
 
-use crate::health::{ADDRESS_GONE, Health, NODE_SILENT};
+use crate::health::Health;
+use crate::health::code::{ADDRESS_GONE, NODE_SILENT};
 use crate::http;
 use crate::metrics;
 use crate::status::{AgentStatus, FullStatus, duration};

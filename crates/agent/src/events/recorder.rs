@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trunkline::attached::Sampler;
 use trunkline::eval::Route;
+use trunkline::phrases::ENDED_WITH;
 use trunkline::planned::{End, LATE, is_closed};
 use trunkline::{Cluster, ClusterEvent, MemberEvent, Term};
 use trunkline_node::DownReason;
@@ -34,8 +35,6 @@ const FACTS_LIMIT: Duration = Duration::from_secs(2);
 const ECHO_MS: u64 = 15_000;
 /// Longer texts are cut.
 const MAX_CHARS: usize = 1000;
-/// How `exec` begins its alert about a crash.
-const CRASH: &str = "the node ended with ";
 
 enum Input {
     /// A change of a visible link, listed or not.
@@ -390,7 +389,7 @@ fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers
             }
             (record.event, record.code) = (Kind::Detached, reason.code().into());
         }
-        ClusterEvent::Alert(text) if text.starts_with(CRASH) => record.event = Kind::Crashed,
+        ClusterEvent::Alert(text) if text.starts_with(ENDED_WITH) => record.event = Kind::Crashed,
         ClusterEvent::PeerExited { peer, exit } => {
             (record.event, record.peer) = (Kind::PeerExited, peer.as_str().into());
             record.warning = !exit.is_success();

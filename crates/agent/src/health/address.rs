@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::alarms::ADDRESS_GONE;
+use super::code::ADDRESS_GONE;
 use super::{ActiveAlarm, LiveHealth};
 use crate::status::millis;
 

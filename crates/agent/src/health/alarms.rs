@@ -8,28 +8,8 @@ use tokio::time::Instant;
 use trunkline::{Cluster, ClusterEvent};
 use trunkline_proto::control_chars::escape;
 
-use super::ActiveAlarm;
+use super::{ActiveAlarm, code};
 use crate::status::{duration, millis};
-
-pub(crate) const ADDRESS_GONE: &str = "address_gone";
-pub(crate) const DUPLICATE_NAME: &str = "duplicate_name";
-pub(crate) const NODE_SILENT: &str = "node_silent";
-pub(super) const NODE_OVERLOADED: &str = "node_overloaded";
-pub(super) const LINK_STALLED: &str = "link_stalled";
-pub(super) const LINK_SATURATED: &str = "link_saturated";
-
-/// Every code, the most urgent first.
-pub(crate) const CODES: [&str; 9] = [
-    ADDRESS_GONE,
-    NODE_SILENT,
-    DUPLICATE_NAME,
-    "mnesia_partitioned",
-    super::global_names::CODE,
-    NODE_OVERLOADED,
-    LINK_STALLED,
-    LINK_SATURATED,
-    "certificate_expires",
-];
 
 /// When more alarms of one code begin or end at once, the log counts the others.
 const MAX_LINES: usize = 5;
@@ -51,7 +31,7 @@ impl Alarms {
         }
     }
 
-    /// Replaces the alarms of `code`, one of [`CODES`]. An alarm goes on while its `peer` stays
+    /// Replaces the alarms of `code`, one of [`code::ALL`]. An alarm goes on while its `peer` stays
     /// among the causes: a new text is shown and not reported. `lasted_ms` is counted on from the
     /// given value, which may be 0.
     pub(crate) fn set(&self, code: &'static str, causes: Vec<ActiveAlarm>) {
@@ -71,7 +51,7 @@ impl Alarms {
     /// The most urgent first.
     pub(crate) fn active(&self) -> Vec<ActiveAlarm> {
         let raised = self.raised.lock().unwrap_or_else(PoisonError::into_inner);
-        let each = CODES.iter().filter_map(|code| raised.get(code));
+        let each = code::ALL.iter().filter_map(|code| raised.get(code));
         each.flat_map(Raised::now).collect()
     }
 }

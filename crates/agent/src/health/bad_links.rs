@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use trunkline::health::{LinkHealth, LinkState, Links};
 
 use super::ActiveAlarm;
-use super::alarms::{LINK_SATURATED, LINK_STALLED};
+use super::code::{LINK_SATURATED, LINK_STALLED};
 use super::figures::bytes;
 use crate::status::millis;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::sync::watch::Receiver;
 use trunkline_proto::{NodeName, Reason};
 
-use super::alarms::DUPLICATE_NAME;
+use super::code::DUPLICATE_NAME;
 use super::{ActiveAlarm, LiveHealth};
 
 /// Runs until the member is dropped.

@@ -1,13 +1,11 @@
 //! How the node and its links are doing. An alarm is a task here that calls `Alarms::set` with a
-//! code of `CODES`. For Trunkline's own crates: the JSON is stable, these types are not.
-
-// Each alarm also has a rule in `packaging/monitoring/rules.yml` and a row in
-// `docs/guides/alarms.md`.
+//! constant of [`code`]. For Trunkline's own crates: the JSON is stable, these types are not.
 
 mod address;
 mod alarms;
 mod bad_links;
 pub mod certificates;
+pub mod code;
 mod duplicate_names;
 pub mod figures;
 pub mod global_names;
@@ -32,7 +30,6 @@ use trunkline_node::Tls;
 use trunkline_proto::NodeName;
 
 use self::alarms::Alarms;
-pub(crate) use self::alarms::{ADDRESS_GONE, CODES, DUPLICATE_NAME, NODE_SILENT};
 pub(crate) use self::readings::farthest_peer;
 use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;

@@ -14,7 +14,7 @@ use trunkline_node::RpcError;
 use trunkline_proto::{Reason, Step};
 
 use super::LiveHealth;
-use super::alarms::{NODE_OVERLOADED, NODE_SILENT};
+use super::code::{NODE_OVERLOADED, NODE_SILENT};
 use super::overload::Waits;
 use super::{ActiveAlarm, UNTIL_ANSWERED};
 use crate::status::{duration, millis};

@@ -4,14 +4,16 @@ use std::fmt;
 use std::time::Duration;
 
 use super::Lines;
-use crate::health::{CODES, Health};
+use crate::health::{Health, code};
 
 pub(super) fn encode(health: &Health, lines: &mut Lines<'_>) -> fmt::Result {
     let raised = |code: &str| health.alarms.iter().filter(|it| it.code == code).count();
     lines.gauges(
         "trunkline_alarms",
         "Alarms with this code that are raised now",
-        CODES.iter().map(|code| ([("code", *code)], raised(code))),
+        code::ALL
+            .iter()
+            .map(|code| ([("code", *code)], raised(code))),
     )?;
     lines.gauge(
         "trunkline_node_silent_seconds",

@@ -63,8 +63,7 @@ pub struct CertificateEnds {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ActiveAlarm {
-    /// `node_silent`, `node_overloaded`, `address_gone`, `duplicate_name`, `link_saturated`,
-    /// `link_stalled`, `mnesia_partitioned`, `global_disagrees` or `certificate_expires`.
+    /// The kind of alarm, such as `node_silent`. `docs/guides/alarms.md` lists them.
     pub code: String,
     /// The peer that it is about, if any.
     pub peer: Option<String>,

@@ -70,15 +70,14 @@ impl Session<'_> {
             sleep(pause).await;
             let why = match Tunnel::open(self.peer).await {
                 Ok(tunnel) => return tunnel,
-                Err(why) => why.to_string(),
+                Err(why) => why,
             };
-            // The line begins with the reason's code.
-            let code = why.split(':').next().unwrap_or_default().to_owned();
-            let is_refusal = matches!(code.as_str(), "cookie_mismatch" | "not_allowed");
+            let is_refusal = matches!(why.reason(), Some("cookie_mismatch" | "not_allowed"));
             pause = if is_refusal { AFTER_REFUSAL } else { STEP };
-            if !said.contains(&code) {
+            let kind = why.reason().map_or_else(|| why.to_string(), str::to_owned);
+            if !said.contains(&kind) {
                 say(why);
-                said.push(code);
+                said.push(kind);
             }
         }
     }

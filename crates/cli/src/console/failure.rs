@@ -4,6 +4,7 @@ use std::fmt;
 use std::process::ExitCode;
 
 use tracing::Level;
+use trunkline_proto::Reason;
 use trunkline_proto::control_chars::escape;
 
 use super::logging::prefix;
@@ -16,6 +17,8 @@ pub(crate) struct Failure {
     what: String,
     place: String,
     cure: String,
+    /// The code of the reason, if a connection has failed.
+    reason: Option<&'static str>,
 }
 
 impl Failure {
@@ -49,7 +52,19 @@ impl Failure {
             what: what.into(),
             place: place.into(),
             cure: cure.into(),
+            reason: None,
         }
+    }
+
+    /// The same failure, for a connection that has failed for this reason.
+    pub(crate) fn because(self, why: &Reason) -> Self {
+        let reason = Some(why.code());
+        Self { reason, ..self }
+    }
+
+    /// The code of that reason.
+    pub(crate) const fn reason(&self) -> Option<&'static str> {
+        self.reason
     }
 
     /// The same failure in another place, with the fix that fits there.

@@ -1,5 +1,7 @@
 //! The short text of a report: the problems with their fixes, and one line for what has passed.
 
+use trunkline_agent::health::code::{ADDRESS_GONE, DUPLICATE_NAME};
+
 use super::finding::{Finding, Status};
 use super::report::{Report, Subject};
 use crate::console::output::{counted, list, visible};
@@ -96,7 +98,7 @@ fn problems(report: &Report) -> Vec<Problem<'_>> {
 /// A finding can cause those of a higher rank. The last rank explains no other finding.
 fn rank(subject: &Subject, finding: &Finding) -> u8 {
     match (subject, finding.check.0) {
-        (_, "alarm") if matches!(finding.code, Some("address_gone" | "duplicate_name")) => 0,
+        (_, "alarm") if matches!(finding.code, Some(ADDRESS_GONE | DUPLICATE_NAME)) => 0,
         _ if matches!(finding.code, Some("weak_cookie" | "quota_low")) => 5,
         // A list that has not come may be why the node has no peer.
         (_, "source" | "peers") if finding.code == Some("not_checked") => 3,

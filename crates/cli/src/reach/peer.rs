@@ -248,7 +248,7 @@ impl Peer {
     /// The failure when the node can't be connected.
     pub(crate) fn unreachable(&self, why: &Reason) -> Failure {
         let what = format!("{}: {}", why.code(), self.describe(why));
-        Failure::operation(what, self.node.to_string(), self.cure(why))
+        Failure::operation(what, self.node.to_string(), self.cure(why)).because(why)
     }
 
     /// Why the connection failed, in words.

@@ -10,6 +10,19 @@ use serde_json::Value;
 use crate::support::{stdout, trunkline};
 
 #[test]
+fn each_alarm_has_an_alerting_rule_and_a_row() {
+    for code in trunkline_agent::health::code::ALL {
+        let rule = format!("expr: trunkline_alarms{{code=\"{code}\"}} > 0");
+        for (file, text) in [
+            ("packaging/monitoring/rules.yml", rule),
+            ("docs/guides/alarms.md", format!("\n| `{code}` |")),
+        ] {
+            assert!(read(&root().join(file)).contains(&text), "{file}: {code}");
+        }
+    }
+}
+
+#[test]
 fn relative_links_and_anchors_resolve() {
     let (mut checked, mut broken) = (0, Vec::new());
     for page in pages(&root()) {

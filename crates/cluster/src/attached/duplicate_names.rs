@@ -200,6 +200,10 @@ async fn check_suspects(
     }
 }
 
+pub(crate) fn duplicate_is_over(name: &NodeName) -> String {
+    format!("two nodes no longer answer with this name · {name}")
+}
+
 async fn check(
     session: &Session,
     name: &NodeName,
@@ -220,10 +224,7 @@ async fn check(
         }
         (Some(_), Some(_)) => (Some(0), None),
         (None, Some(0)) => (Some(1), None),
-        (None, Some(_)) => {
-            let line = format!("two nodes no longer answer with this name · {name}");
-            (None, Some(MemberEvent::AlertOver(line)))
-        }
+        (None, Some(_)) => (None, Some(MemberEvent::AlertOver(duplicate_is_over(name)))),
         (None, None) => (None, None),
     };
 

@@ -6,7 +6,7 @@
 
 mod config;
 mod connect;
-mod duplicate_names;
+pub(crate) mod duplicate_names;
 mod entry;
 mod environment;
 mod link_changes;
@@ -18,7 +18,7 @@ mod resolver;
 mod retries;
 mod rust_service;
 mod sampler;
-mod session;
+pub(crate) mod session;
 mod watcher;
 mod way;
 

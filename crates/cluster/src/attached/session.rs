@@ -163,8 +163,7 @@ impl Keeper {
             }
 
             if !said {
-                let name = &self.target.name;
-                let text = format!("waiting for the node to start · {name}");
+                let text = waiting_for_start(&self.target.name);
                 say(&self.events, MemberEvent::Note(text));
                 said = true;
             }
@@ -441,4 +440,8 @@ impl Keeper {
     fn set(&self, session: Option<Session>) {
         *self.session.write().unwrap_or_else(PoisonError::into_inner) = session;
     }
+}
+
+pub(crate) fn waiting_for_start(name: &trunkline_proto::NodeName) -> String {
+    format!("waiting for the node to start · {name}")
 }

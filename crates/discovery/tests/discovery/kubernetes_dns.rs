@@ -55,7 +55,10 @@ async fn service_that_is_not_headless_is_named() {
         let [note] = &answer.notes[..] else {
             panic!("{answer:?}");
         };
-        assert!(note.contains(FRONT) && note.ends_with("clusterIP: None"));
+        let (what, fix) = note
+            .split_once(" · ")
+            .expect("crates/cli/src/doctor/checks/sources.rs takes the fix from after the dot");
+        assert!(what.contains(FRONT) && fix.ends_with("clusterIP: None"));
     }
 }
 

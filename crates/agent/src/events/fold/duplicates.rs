@@ -4,16 +4,14 @@
 //! again. Only an agent's alarm names the cause. Older agents have the same words in a line of the
 //! log.
 
+use trunkline::phrases::{DUPLICATE, DUPLICATE_OVER};
+
 use super::causes::{bare_draft, outcome};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{Kind, REPLACED};
-use crate::health::DUPLICATE_NAME;
+use crate::health::code::DUPLICATE_NAME;
 
-/// How the report begins.
-const BEGINS: &str = "two nodes have the name ";
-/// What stands before the name when it ends.
-const ENDS: &str = "two nodes no longer answer with this name · ";
 /// An agent reports the name within this time after the first link was replaced.
 const REPORTED: u64 = 60_000;
 
@@ -68,7 +66,7 @@ fn reported(seen: Seen<'_>) -> Option<&str> {
     let text = &seen.record.text;
     match seen.record.event {
         Kind::Alarm if seen.is_alarm(DUPLICATE_NAME) => Some(seen.peer()),
-        Kind::Log if text.starts_with(BEGINS) => text.split(" · ").nth(1),
+        Kind::Log if text.starts_with(DUPLICATE) => text.split(" · ").nth(1),
         _ => None,
     }
 }
@@ -78,7 +76,7 @@ impl<'a> Overlap<'a> {
     fn follow(&mut self, seen: Seen<'a>) {
         let is_end = match seen.record.event {
             Kind::AlarmOver => seen.is_alarm(DUPLICATE_NAME) && seen.peer() == self.name,
-            Kind::Log => seen.record.text.strip_prefix(ENDS) == Some(self.name),
+            Kind::Log => seen.record.text.strip_prefix(DUPLICATE_OVER) == Some(self.name),
             _ => false,
         };
         if is_end {
@@ -124,7 +122,7 @@ impl<'a> Overlap<'a> {
         }
 
         let line = &*self.first.record.text;
-        let line = line.find(BEGINS).map_or(line, |start| &line[start..]);
+        let line = line.find(DUPLICATE).map_or(line, |start| &line[start..]);
         let mut parts = line.splitn(3, " · ");
         let (what, fix) = (parts.next().unwrap_or_default(), parts.nth(1));
         let text = format!("{what}, so {} fell", words::links(fallen.len(), ""));

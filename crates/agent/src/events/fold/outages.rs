@@ -7,13 +7,14 @@
 
 use std::collections::BTreeMap;
 
+use trunkline::phrases::WAITING;
+
 use super::causes::{bare_draft, consequence, leaver, outcome};
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{Kind, REPLACED};
+use crate::health::code::{LINK_STALLED, NODE_SILENT};
 
-/// How the agent's note begins when it starts before its node.
-const WAITING: &str = "waiting for the node to start";
 /// An agent records a restart within this time after it has attached. Both ends record a new link
 /// within it.
 const SOON: u64 = 5000;
@@ -79,7 +80,7 @@ fn boots(all: All<'_>) -> Vec<Boot<'_>> {
 /// Whether the agent's last record shows that it stopped, or outlived its node.
 fn tells_more(last: Seen<'_>) -> bool {
     let ends = [Kind::AgentStopped, Kind::Detached, Kind::Crashed];
-    ends.contains(&last.record.event) || last.is(Kind::Alarm) && last.is_alarm("node_silent")
+    ends.contains(&last.record.event) || last.is(Kind::Alarm) && last.is_alarm(NODE_SILENT)
 }
 
 impl Boot<'_> {
@@ -132,7 +133,7 @@ fn alarms<'a>(loss: &Loss<'a>, after: u64, all: All<'a>) -> impl Iterator<Item =
     let before = loss.tick().unwrap_or(BOOT).max(end.record.silent_ms);
     let from = end.at.saturating_sub(before).max(loss.since());
     all.during(from..=end.at + after).filter(move |it| {
-        it.is_alarm("link_stalled") && it.node == end.node && it.peer() == end.peer()
+        it.is_alarm(LINK_STALLED) && it.node == end.node && it.peer() == end.peer()
     })
 }
 

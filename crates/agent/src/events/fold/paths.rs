@@ -5,29 +5,14 @@
 
 use std::collections::BTreeMap;
 
+use trunkline::phrases::{AND, BROKEN, EFFECTS, HELD_BACK, REFUSED, REPAIRED};
+
 use super::absence::AFTERMATH;
 use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::Kind;
 
-/// What follows the pairs in the line about broken paths.
-const BROKEN: &str = " can't connect, so the nodes can't all be in one cluster";
-/// The same for repaired paths.
-const REPAIRED: &str = " can connect again";
-/// What follows the pair in a line about a failed handshake, which makes `global` cut links too.
-const REFUSED: [&str; 2] = [
-    " have different cookies for each other",
-    " reach each other, but their dial fails",
-];
-/// What stands before the pair in such a line.
-const HELD_BACK: &str = "a join is held back: ";
-/// How the lines about the effects of a broken path begin.
-const EFFECTS: [&str; 3] = [
-    "cannot connect (kept_out)",
-    "a join is held back: the name of ",
-    "this node was connected although ",
-];
 /// The agents report a path within this time after its cuts, or after its repair.
 const REPORTED: u64 = 15_000;
 /// Cuts that are further apart are separate incidents. An agent forgets a path after this time.
@@ -189,7 +174,7 @@ fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
     let Some((list, _)) = parts.filter(|_| line.is(Kind::Log)) else {
         return Vec::new();
     };
-    let ends = list.split(", ").filter_map(|it| it.split_once(" and "));
+    let ends = list.split(", ").filter_map(|it| it.split_once(AND));
     ends.map(|(one, other)| pair(one, other)).collect()
 }
 
@@ -197,7 +182,7 @@ fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
 fn refused(line: Seen<'_>) -> Option<Pair<'_>> {
     let cause = line.record.text.strip_prefix(HELD_BACK)?;
     let (ends, _) = REFUSED.iter().find_map(|it| cause.split_once(it))?;
-    let (one, other) = ends.split_once(" and ")?;
+    let (one, other) = ends.split_once(AND)?;
     line.is(Kind::Log).then(|| pair(one, other))
 }
 

@@ -3,11 +3,14 @@
 //! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in
 //! the log names the cause.
 
+use trunkline::phrases::{ASKED_TO_LEAVE, DISCONNECTED, WAS_DROPPED, old_drop};
+
 use super::absence::{AFTERMATH, Absence};
 use super::causes::{add_cuts, bare_draft, leaver};
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, rest, words};
 use crate::events::record::Kind;
+use crate::health::code::LINK_STALLED;
 
 /// The first link ends within this time after the line.
 const ACTS: u64 = 5000;
@@ -65,14 +68,12 @@ impl<'a> Removal<'a> {
 
         let (what, place) = line.record.text.split_once(" · ")?;
         let (act, node) = match (line.record.event, what) {
-            (Kind::Log, "unlisted, disconnected as configured (on_removed)") => {
-                (Act::Disconnected, place)
-            }
-            (Kind::Log, "unlisted and without an agent, asked to leave") => (Act::Asked, place),
+            (Kind::Log, DISCONNECTED) => (Act::Disconnected, place),
+            (Kind::Log, ASKED_TO_LEAVE) => (Act::Asked, place),
             (Kind::Note, _) => {
-                let rest = what.strip_prefix("disconnected ")?;
-                let unlisted = rest.split_once(": it has left the list");
-                let (node, _) = unlisted.or_else(|| rest.split_once(": dead_after has passed"))?;
+                let rest = what.strip_prefix(old_drop::BEGINS)?;
+                let unlisted = rest.split_once(old_drop::UNLISTED);
+                let (node, _) = unlisted.or_else(|| rest.split_once(old_drop::LISTED))?;
                 let is_listed = unlisted.is_none();
                 (Act::Dropped { is_listed }, node)
             }
@@ -146,7 +147,7 @@ impl<'a> Removal<'a> {
 
         let alarms = all.around(ALARMS, draft.at, ALARMS);
         let is_its = |seen: &Seen<'_>| {
-            seen.is_alarm("link_stalled") && [seen.peer(), seen.node].contains(&node)
+            seen.is_alarm(LINK_STALLED) && [seen.peer(), seen.node].contains(&node)
         };
         draft.explained.extend(alarms.filter(is_its));
 
@@ -182,7 +183,7 @@ impl<'a> Removal<'a> {
             // The log has whole seconds too.
             return Some(dropped.silent_ms / 1000 * 1000);
         }
-        let (_, rest) = self.line.record.text.split_once("has been silent for ")?;
+        let (_, rest) = self.line.record.text.split_once(old_drop::SILENT_FOR)?;
         let seconds: u32 = rest.split_once(" s")?.0.parse().ok()?;
         Some(u64::from(seconds) * 1000)
     }
@@ -199,9 +200,5 @@ impl<'a> Removal<'a> {
 
 /// Whether the node of this record left, because the others had dropped it.
 fn is_leave(seen: &Seen<'_>) -> bool {
-    seen.is(Kind::Note)
-        && seen
-            .record
-            .text
-            .starts_with("the others had dropped this node")
+    seen.is(Kind::Note) && seen.record.text.starts_with(WAS_DROPPED)
 }

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use trunkline::phrases::ABOUT_PEER;
+
 use super::routine::{Routine, found, newcomers};
 use super::{All, Draft, Seen, words};
 use crate::events::record::Kind;
+use crate::health::code::NODE_SILENT;
 
 /// The links of one join come up at most this far apart.
 const JOIN: u64 = 5000;
@@ -24,7 +27,7 @@ pub(super) fn of_pause<'a>(pause: Seen<'a>, all: All<'a>) -> impl Iterator<Item 
     let during = all.around(pause.record.ms, pause.at, WAKING);
     during.filter(move |it| {
         let is_lost = it.is(Kind::Detached) || it.is(Kind::Attached);
-        let follows = it.index == pause.index || is_lost || it.is_alarm("node_silent");
+        let follows = it.index == pause.index || is_lost || it.is_alarm(NODE_SILENT);
         it.node == pause.node && follows
     })
 }
@@ -190,10 +193,11 @@ fn describe_lines(draft: &mut Draft<'_>) {
 
 /// Names the peer before a line that begins with a verb. The reporter would seem to be its subject.
 fn with_subject(line: &str) -> String {
-    let verbs = ["calls itself ", "fails its ", "passes its "];
     let place = line.split(" · ").nth(1);
     match place.and_then(|place| place.split(' ').next()) {
-        Some(peer) if verbs.iter().any(|verb| line.starts_with(verb)) => format!("{peer} {line}"),
+        Some(peer) if ABOUT_PEER.iter().any(|verb| line.starts_with(verb)) => {
+            format!("{peer} {line}")
+        }
         _ => line.to_owned(),
     }
 }

@@ -4,6 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use trunkline::phrases::{
+    CANNOT_CONNECT, LEAVING, NODES_LISTED, ONE_LISTED, RIGHT_AGAIN, UNREADY, WITHOUT_SELF,
+};
+
 use super::{All, Draft, SKEW, Seen};
 use crate::events::record::Kind;
 
@@ -11,24 +15,6 @@ use crate::events::record::Kind;
 const LEAD: u64 = 60_000;
 /// A new node joins at most this long after its agent has started.
 const START: u64 = 300_000;
-
-/// How the lines about a node that is being taken out begin.
-const LEAVING: [&str; 6] = [
-    "not connected and no longer listed",
-    "unlisted and without an agent",
-    "unlisted, disconnected as configured",
-    "our own node is no longer listed, it",
-    "our own node is draining",
-    "our own node was taken out",
-];
-/// The same about a node that is not ready yet, or not any more.
-const UNREADY: [&str; 3] = [
-    "cannot connect",
-    "fails its health check",
-    "passes its health check",
-];
-const WITHOUT_SELF: &str = "the source lists other nodes, but not our own node";
-const RIGHT_AGAIN: &str = "the answers look right again";
 
 /// The nodes of one deploy.
 pub(super) struct Routine<'a, 'b> {
@@ -120,7 +106,7 @@ impl<'a, 'b> Routine<'a, 'b> {
         let is_going = |node: &&str| self.is_going(node, seen.at, LEAD / 4);
         let begins = |starts: &[&str]| starts.iter().any(|it| what.starts_with(it));
 
-        if what.ends_with(" nodes listed") || what == "1 node listed" {
+        if what.ends_with(NODES_LISTED) || what == ONE_LISTED {
             named.iter().all(is_part)
         } else if begins(&LEAVING) {
             named.iter().all(is_going)
@@ -130,7 +116,7 @@ impl<'a, 'b> Routine<'a, 'b> {
                 None => is_going(node) && seen.at + LEAD / 4 >= self.first_stop,
             };
             // A failed dial has a `peer` only if its reason passes by itself.
-            let is_lasting = begins(&UNREADY[..1]) && seen.peer().is_empty();
+            let is_lasting = begins(&[CANNOT_CONNECT]) && seen.peer().is_empty();
             !is_lasting && named.iter().all(is_unready)
         } else if what == WITHOUT_SELF {
             let mut later = self.own_lines(seen.node, seen.at..=*self.times.end());

@@ -7,6 +7,7 @@ use super::causes::{consequence, draft};
 use super::losses::Loss;
 use super::{All, Draft, Seen, rest, words};
 use crate::events::record::{Kind, TIMEOUT};
+use crate::health::code::{LINK_STALLED, NODE_SILENT};
 
 /// The end of a pause is looked for until this long after the time-out.
 const MAX_PAUSE: u64 = 24 * 3_600_000;
@@ -40,7 +41,7 @@ pub(super) fn explain<'a>(losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
             .any(|it| it.has(seen.node) && it.has(seen.peer()))
     };
     let alarms = all.around(tick + tick / 4, at, tick);
-    let alarms = alarms.filter(|it| it.is_alarm("link_stalled") && is_between(it));
+    let alarms = alarms.filter(|it| it.is_alarm(LINK_STALLED) && is_between(it));
     draft.explained.extend(alarms);
     draft
 }
@@ -56,7 +57,7 @@ fn pause_among<'a>(nodes: &BTreeSet<&str>, at: u64, tick: u64, all: All<'a>) -> 
         })
     };
     let goes_on = || {
-        let is_own = |it: &Seen<'_>| it.is_alarm("node_silent") && nodes.contains(it.node);
+        let is_own = |it: &Seen<'_>| it.is_alarm(NODE_SILENT) && nodes.contains(it.node);
         let alarms: Vec<_> = all.around(2 * tick, at, 0).filter(is_own).collect();
         let is_last = |it: &Seen<'_>| {
             !alarms

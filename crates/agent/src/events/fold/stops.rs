@@ -1,6 +1,8 @@
 //! What the records show of how a node stopped or exited. They never show why: a deploy and
 //! `System.stop(1)` look alike to the peers.
 
+use trunkline::phrases::THE_NODE;
+
 use super::causes::leaver;
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
@@ -52,7 +54,7 @@ pub(super) fn describe(
     let exit = exit.map(|it| {
         let what = it.record.text.split(" · ").next().unwrap_or_default();
         let has_failed = it.is(Kind::Crashed) || it.record.warning;
-        (what.strip_prefix("the node ").unwrap_or(what), has_failed)
+        (what.strip_prefix(THE_NODE).unwrap_or(what), has_failed)
     });
 
     Some(match (unfinished, exit) {

@@ -14,6 +14,7 @@ use trunkline_proto::NodeName;
 
 use super::{Earliest, expiring, is_soon, read, time};
 use crate::health::LiveHealth;
+use crate::health::code::CERTIFICATE_EXPIRES;
 use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
 use crate::health::{ActiveAlarm, CertificateEnds};
 
@@ -53,7 +54,7 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
         }
         let alarms = known.alarms(SystemTime::now());
         health.certificates.send_replace(Some(known.summary()));
-        health.alarms.set("certificate_expires", alarms);
+        health.alarms.set(CERTIFICATE_EXPIRES, alarms);
         sleep(ROUND).await;
     }
 }

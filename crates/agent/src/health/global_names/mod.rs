@@ -18,9 +18,6 @@ pub use self::disagreement::Disagreement;
 pub use self::table::{MAX_NAMES, Table, Unread, is_alive, read};
 pub(super) use self::watch::{Returns, watch};
 
-/// The code of the alarm and of the finding.
-pub const CODE: &str = "global_disagrees";
-
 /// Names come and go all the time. A difference counts only if it is the same after this time.
 const SECOND_LOOK: Duration = Duration::from_secs(3);
 

@@ -12,7 +12,8 @@ use trunkline::attached::Sampler;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::is_helper;
 
-use super::{CODE, Comparison, Tables, Unread, compare, is_alive, read};
+use super::{Comparison, Tables, Unread, compare, is_alive, read};
+use crate::health::code::GLOBAL_DISAGREES;
 use crate::health::questions::{AT_ONCE, Answer, Questions};
 use crate::health::{ActiveAlarm, LiveHealth};
 
@@ -102,7 +103,7 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
             cure: CURE.to_owned(),
             ..ActiveAlarm::default()
         });
-        health.alarms.set(CODE, Vec::from_iter(alarm));
+        health.alarms.set(GLOBAL_DISAGREES, Vec::from_iter(alarm));
 
         let comparison = async {
             let (at, peer) = due?;

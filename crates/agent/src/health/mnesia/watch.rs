@@ -15,6 +15,7 @@ use trunkline_proto::NodeName;
 use super::{Apart, Database, apart, describe, read};
 use crate::health::ActiveAlarm;
 use crate::health::LiveHealth;
+use crate::health::code::MNESIA_PARTITIONED;
 use crate::health::questions::{AFTER_SILENCE, AT_ONCE, Answer, Questions};
 
 const ROUND: Duration = Duration::from_secs(5);
@@ -35,7 +36,7 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
         let answered = look(&mut known, &Questions::new(&health, &sampler)).await;
         known.end_round(&answered, health.silence.ms().is_some());
         let alarms = Vec::from_iter(known.alarm());
-        health.alarms.set("mnesia_partitioned", alarms);
+        health.alarms.set(MNESIA_PARTITIONED, alarms);
         sleep(match answered {
             Answer::Silence => AFTER_SILENCE,
             _ => ROUND,

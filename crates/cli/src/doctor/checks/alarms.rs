@@ -1,5 +1,9 @@
 //! The alarms of an agent on this host that no other check has found.
 
+use trunkline_agent::health::code::{
+    self, CERTIFICATE_EXPIRES, DUPLICATE_NAME, GLOBAL_DISAGREES, LINK_SATURATED, LINK_STALLED,
+    MNESIA_PARTITIONED, NODE_OVERLOADED, NODE_SILENT,
+};
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_proto::NodeName;
 
@@ -9,23 +13,22 @@ use crate::doctor::report::{Report, Subject};
 
 const ALARM: Check = Check("alarm");
 
-/// An alarm's code, and the checks and codes that say the same.
-const KNOWN: [(&str, &[(&str, &str)]); 9] = [
-    ("address_gone", &[]),
+/// The alarms that other checks find too, with those checks and their codes.
+const FOUND_BY: &[(&str, &[(&str, &str)])] = &[
     (
-        "duplicate_name",
-        &[("name", "duplicate_name"), ("alarm", "duplicate_name")],
+        DUPLICATE_NAME,
+        &[("name", DUPLICATE_NAME), ("alarm", DUPLICATE_NAME)],
     ),
     (
-        "node_silent",
+        NODE_SILENT,
         &[("members", "no_answer"), ("members", "overloaded")],
     ),
-    ("node_overloaded", &[("members", "overloaded")]),
-    ("link_saturated", LINK),
-    ("link_stalled", LINK),
-    ("mnesia_partitioned", &[("mnesia", "")]),
-    ("global_disagrees", &[("global", "global_disagrees")]),
-    ("certificate_expires", &[("tls", "certificate_expire")]),
+    (NODE_OVERLOADED, &[("members", "overloaded")]),
+    (LINK_SATURATED, LINK),
+    (LINK_STALLED, LINK),
+    (MNESIA_PARTITIONED, &[("mnesia", "")]),
+    (GLOBAL_DISAGREES, &[("global", GLOBAL_DISAGREES)]),
+    (CERTIFICATE_EXPIRES, &[("tls", "certificate_expire")]),
 ];
 
 /// The links to a frozen node stall, too.
@@ -45,15 +48,18 @@ pub(super) fn review(exam: &Examination, report: &mut Report) {
 fn judge(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
     let mut findings = Vec::new();
     for alarm in &health.alarms {
-        let known = KNOWN.into_iter().find(|(code, _)| *code == alarm.code);
-        let (code, same) = known.unwrap_or(("alarm", &[]));
+        // A newer agent may have further codes.
+        let code = code::ALL.into_iter().find(|code| *code == alarm.code);
+        let code = code.unwrap_or("alarm");
+        let same = FOUND_BY.iter().find(|(it, _)| *it == code);
+        let same = same.map_or(&[][..], |(_, same)| same);
         if !is_reported(alarm, node, same, report) {
             let finding = ALARM.fail(
                 code,
                 format!("the agent of {node}: {}", alarm.text),
                 &alarm.cure,
             );
-            findings.push(finding.warning_if(code == "certificate_expires"));
+            findings.push(finding.warning_if(code == CERTIFICATE_EXPIRES));
         }
     }
     findings

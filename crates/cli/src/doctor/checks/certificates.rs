@@ -6,6 +6,7 @@ use std::time::SystemTime;
 use futures_util::FutureExt as _;
 use trunkline::eval::Program;
 use trunkline_agent::health::certificates::{expiring, read};
+use trunkline_agent::health::code::CERTIFICATE_EXPIRES;
 use trunkline_node::Tls;
 
 use super::tls::TLS;
@@ -34,13 +35,13 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let found = expiring(ends.clone(), SystemTime::now());
     let mut findings = Vec::new();
     for one in found.iter().take(LINES) {
-        let finding = TLS.fail("certificate_expires", &one.text, one.cure);
+        let finding = TLS.fail(CERTIFICATE_EXPIRES, &one.text, one.cure);
         findings.push(finding.warning_if(!(one.has_ended && is_verified)));
     }
     if let Some(more @ [next, ..]) = found.get(LINES..) {
         let nodes = list(more.iter().flat_map(|one| &one.nodes));
         let text = format!("certificates of {nodes} expire within 14 days, too");
-        findings.push(TLS.warn("certificate_expires", text, next.cure));
+        findings.push(TLS.warn(CERTIFICATE_EXPIRES, text, next.cure));
     }
     if let (true, Some(first)) = (
         found.is_empty(),

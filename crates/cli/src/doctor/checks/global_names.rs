@@ -6,8 +6,9 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use trunkline::Pid;
 use trunkline::eval::Route;
+use trunkline_agent::health::code::GLOBAL_DISAGREES;
 use trunkline_agent::health::global_names::{
-    CODE, Comparison, MAX_NAMES, Table, Tables, Unread, compare, is_alive, read,
+    Comparison, MAX_NAMES, Table, Tables, Unread, compare, is_alive, read,
 };
 use trunkline_proto::NodeName;
 
@@ -68,8 +69,9 @@ fn findings(found: &Comparison) -> Vec<Finding> {
     let unasked = unasked.map_or_else(String::new, |nodes| format!("; could not ask {nodes}"));
 
     let failures = found.disagreements.iter();
-    let mut findings =
-        Vec::from_iter(failures.map(|it| GLOBAL.fail(CODE, it.text() + &unasked, it.cure())));
+    let mut findings = Vec::from_iter(
+        failures.map(|it| GLOBAL.fail(GLOBAL_DISAGREES, it.text() + &unasked, it.cure())),
+    );
     if let Some(nodes) = unread(&[Unread::TooLarge]) {
         let text = format!(
             "the names on {nodes} are not compared: they exceed {MAX_NAMES} names or 2 MiB"

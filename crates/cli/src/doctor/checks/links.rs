@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use trunkline_agent::health::code::{LINK_SATURATED, LINK_STALLED};
 use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Term;
 
@@ -63,19 +64,19 @@ const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
             "unless a node was stopped, look for the reason in trunkline events or in the nodes' logs, and run this again",
         ),
         Kind::Blocked => (
-            "link_stalled",
+            LINK_STALLED,
             "check the firewalls and routes in that direction: the nodes close the link after net_ticktime",
         ),
         Kind::Stalled => (
-            "link_stalled",
+            LINK_STALLED,
             "check that both hosts are up, and the firewalls, routes and MTU between them: the nodes close the link after net_ticktime",
         ),
         Kind::DataBlocked => (
-            "link_stalled",
+            LINK_STALLED,
             "this is usually an MTU black hole: lower the MTU of the hosts, or let ICMP through between them",
         ),
         Kind::Unread => (
-            "link_stalled",
+            LINK_STALLED,
             "the receiving node is overloaded or stuck: look at it with trunkline top",
         ),
         Kind::Loses { .. } | Kind::Retransmits { .. } => (
@@ -83,11 +84,11 @@ const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
             "look for drops on that path: ip -s link on both hosts, rate limits, the provider's network",
         ),
         Kind::Saturated { .. } if is_traced => (
-            "link_saturated",
+            LINK_SATURATED,
             "send less over it, or give it more bandwidth",
         ),
         Kind::Saturated { .. } => (
-            "link_saturated",
+            LINK_SATURATED,
             "trunkline doctor --senders names the process that fills it",
         ),
         Kind::BlackHole => (

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
+use trunkline_agent::health::code::MNESIA_PARTITIONED;
 use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, read};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
@@ -43,7 +44,7 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
         return without_partition(cluster, &second);
     };
     let may_be_starting = lasting.iter().all(|(why, _)| *why == Apart::NotJoined);
-    let finding = MNESIA.fail("mnesia_partitioned", text, cure);
+    let finding = MNESIA.fail(MNESIA_PARTITIONED, text, cure);
     vec![finding.warning_if(may_be_starting)]
 }
 

@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use trunkline_agent::health::certificates::SOON;
+use trunkline_agent::health::code::CERTIFICATE_EXPIRES;
 use trunkline_node::Target;
 use trunkline_node::probe::{Names, ProbeConfig, certificate};
 use trunkline_proto::Reason;
@@ -34,9 +35,7 @@ pub(crate) fn expiry(which: &str, names: &Names) -> Finding {
             text,
             "renew it: nodes that verify it refuse it",
         ),
-        Ok(end) if end < now + SOON => {
-            TLS.warn("certificate_expires", text, "renew it before then")
-        }
+        Ok(end) if end < now + SOON => TLS.warn(CERTIFICATE_EXPIRES, text, "renew it before then"),
         _ => TLS.ok(text),
     }
 }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use trunkline::health::LinkState;
+use trunkline_agent::health::code::{ADDRESS_GONE, DUPLICATE_NAME, GLOBAL_DISAGREES};
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus, duration};
 
@@ -119,7 +120,7 @@ fn head(
         let time = duration(ms);
         format!("the node has not answered for {time}, so its links are unknown")
     });
-    let says = match health.alarms.iter().find(|it| it.code == "address_gone") {
+    let says = match health.alarms.iter().find(|it| it.code == ADDRESS_GONE) {
         // The silence, the reason and the missing peers all follow from it.
         Some(alarm) => alarm.text.clone(),
         None => says,
@@ -155,11 +156,11 @@ fn peers_connected(
         count.push_str(&format!(", {away} more away as planned"));
     }
 
-    if let Some(alarm) = health.alarms.iter().find(|it| it.code == "duplicate_name") {
+    if let Some(alarm) = health.alarms.iter().find(|it| it.code == DUPLICATE_NAME) {
         let name = syntax.node(alarm.peer.as_deref().unwrap_or_default());
         return format!("{count}, but two nodes have the name {name}");
     }
-    if health.alarms.iter().any(|it| it.code == "global_disagrees") {
+    if health.alarms.iter().any(|it| it.code == GLOBAL_DISAGREES) {
         return format!("{count}, but the nodes disagree about global names");
     }
 

@@ -1,0 +1,34 @@
+//! The code of each alarm. `crates/cli/tests/cli/manual.rs` requires a rule in
+//! `packaging/monitoring/rules.yml` and a row in `docs/guides/alarms.md` for each.
+
+/// The host has lost the address in the node's name.
+pub const ADDRESS_GONE: &str = "address_gone";
+/// The node doesn't answer its agent.
+pub const NODE_SILENT: &str = "node_silent";
+/// Two nodes answer under one name.
+pub const DUPLICATE_NAME: &str = "duplicate_name";
+/// Mnesia runs on a connected member, apart from ours.
+pub const MNESIA_PARTITIONED: &str = "mnesia_partitioned";
+/// Linked nodes name different owners of a `global` name.
+pub const GLOBAL_DISAGREES: &str = "global_disagrees";
+/// Processes wait long for a scheduler.
+pub const NODE_OVERLOADED: &str = "node_overloaded";
+/// A link carries nothing.
+pub const LINK_STALLED: &str = "link_stalled";
+/// A link carries less than is sent.
+pub const LINK_SATURATED: &str = "link_saturated";
+/// A certificate ends soon.
+pub const CERTIFICATE_EXPIRES: &str = "certificate_expires";
+
+/// Every code, the most urgent first. An alarm whose code is missing here is never shown.
+pub const ALL: [&str; 9] = [
+    ADDRESS_GONE,
+    NODE_SILENT,
+    DUPLICATE_NAME,
+    MNESIA_PARTITIONED,
+    GLOBAL_DISAGREES,
+    NODE_OVERLOADED,
+    LINK_STALLED,
+    LINK_SATURATED,
+    CERTIFICATE_EXPIRES,
+];
