@@ -127,9 +127,10 @@ impl Engine {
         let beat = Instant::at(now.since_start().saturating_add(beat));
         let next = graces.chain(step).min().map(|at| at.min(beat));
 
-        let news = held > 0 && !topology.step.said;
-        topology.step.said = held > 0;
+        // A single node waits only because others went shortly before it.
         let missing = topology.missing();
+        let news = held > 0 && missing > 1 && !topology.step.said;
+        topology.step.said = news || held > 0 && topology.step.said;
         let size = topology.size();
 
         let timer = Timer::Removal(id.clone());

@@ -210,6 +210,27 @@ async fn source_may_drop_stopping_nodes_early_but_no_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn pod_that_drains_in_a_second_deploy_blames_the_source_only_for_unplanned_losses() {
+    for is_planned in [true, false] {
+        let mut scene = Scene::whole().await;
+        let old = ["c@h", "d@h", "e@h", "f@h", "g@h"];
+        scene.warnings(10, &[&ALL[..], &old].concat()).await;
+        for node in old {
+            if is_planned {
+                scene.says(node, Word::Stopping);
+            }
+            scene.goes(node, "connection_closed");
+        }
+
+        // Our node leaves the list just before the grace of the first deploy's pods ends.
+        scene.warnings(25, &ALL).await;
+        let warnings = scene.warnings(12, &ALL[1..]).await;
+        let blames_source = warnings.iter().any(|it| it.ends_with(" of"));
+        assert_eq!(blames_source, !is_planned, "{warnings:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn own_node_that_stopped_is_a_warning_only_after_five_minutes() {
     let mut scene = Scene::whole().await;
     scene.says("me@h", Word::Stopping);

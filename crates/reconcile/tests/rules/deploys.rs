@@ -52,6 +52,21 @@ fn service(kind: Kind, config: Config, listed: &[u8]) -> World {
 }
 
 #[test]
+fn dial_that_is_closed_is_a_warning_only_if_the_next_one_fails_too() {
+    for is_back in [true, false] {
+        let mut world = World::fleet(3);
+        let step = Step::Connect;
+        world.set(2, Behaviour::Fails(Reason::Closed { step }));
+        world.run(0);
+        if is_back {
+            world.set(2, Behaviour::Lives);
+        }
+        world.run(5);
+        assert_eq!(warnings(&world).len(), usize::from(!is_back));
+    }
+}
+
+#[test]
 fn peer_that_starts_together_with_our_node_has_40_s() {
     let closed_port = Reason::PortUnreachable {
         addr: SocketAddr::from(([10, 0, 0, 2], 9100)),
@@ -167,6 +182,14 @@ fn machine_that_answers_before_it_is_listed_again_has_40_s() {
                 assert_warns_after_40_s(&world, 100 + away);
                 let is_note = |event: &Event| event.to_string().contains("another cluster");
                 assert_eq!(world.count(is_note), 1);
+
+                let (_, note) = world.said.iter().find(|(_, it)| is_note(it)).unwrap();
+                let note = note.to_string();
+                let first = note.split(' ').next().unwrap();
+                assert!(
+                    first.parse::<NodeName>().is_ok(),
+                    "crates/cluster/src/cluster/planned/held.rs takes the node from the first word of {note:?}"
+                );
             }
         }
     }

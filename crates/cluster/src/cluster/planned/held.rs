@@ -122,7 +122,7 @@ impl Held {
             Event::Unhealthy { peer, .. } => plans.excuses(peer),
             Event::UnlistedButConnected { peer } => plans.excuses(peer),
             Event::Left { .. } | Event::LeaveFailed { .. } => plans.excuses(&status.me),
-            Event::Guarded { topology, .. } => only_planned_are_missing(topology, plans, status),
+            Event::Guarded { topology, .. } => only_planned_are_gone(topology, plans, status),
             Event::Alarm { topology, alarm } => match alarm {
                 Alarm::WithoutSelf => plans.excuses(&status.me),
                 Alarm::Empty | Alarm::Shrunk { .. } => {
@@ -217,6 +217,18 @@ fn only_planned_are_missing(id: &TopologyId, plans: &Plans, status: &Status) -> 
     let own = (!lists_self).then_some(&status.me);
     let mut missing = missing.map(|it| &it.node).chain(own).peekable();
     missing.peek().is_some() && missing.all(|node| plans.excuses(node))
+}
+
+/// The same for those without a link. The others, our own node included, may drain before their
+/// stop. If they don't, they get warnings of their own.
+fn only_planned_are_gone(id: &TopologyId, plans: &Plans, status: &Status) -> bool {
+    let is_gone =
+        |it: &&PeerStatus| it.missing && it.connected_for.is_none() && it.topologies.contains(id);
+    let mut gone = status.peers.iter().filter(is_gone).peekable();
+    match gone.peek() {
+        Some(_) => gone.all(|it| plans.excuses(&it.node)),
+        None => only_planned_are_missing(id, plans, status),
+    }
 }
 
 /// How many nodes the topology would list with those that went on purpose.
