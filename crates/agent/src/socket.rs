@@ -31,7 +31,7 @@ use crate::admin::routes;
 use crate::http;
 use crate::identity::rotation::NodeCookie;
 pub use crate::local_agent::{Claim, ClaimError, LocalAgent, LocalError, all_use_defaults, served};
-pub use crate::os::Folders;
+pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
 use crate::state::LiveStatus;
 #[doc(hidden)]

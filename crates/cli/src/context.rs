@@ -283,6 +283,9 @@ fn find(globals: &Globals, env: &Env) -> Option<(PathBuf, Place)> {
     if let Some(path) = in_own_release().filter(|path| path.exists()) {
         return Some((path, Place::Release));
     }
+    if trunkline_agent::socket::is_isolated() {
+        return None;
+    }
     // On an error assume that the file exists: without it the agent would join another cluster.
     let mut system = SYSTEM.iter().map(|path| env.system_path(path));
     let found = system.find(|path| path.try_exists().unwrap_or(true));

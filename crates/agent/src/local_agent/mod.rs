@@ -186,7 +186,7 @@ impl LocalAgent {
             let node = node_of(&socket);
             return Err(LocalError::Silent { node, socket });
         }
-        all.pop().ok_or_else(|| none(served(), folders))
+        all.pop().ok_or_else(|| none(served_here(), folders))
     }
 
     /// The agent on this host that serves `node`.
@@ -206,7 +206,7 @@ impl LocalAgent {
         if let Some(socket) = silent.iter().find(is_its).cloned() {
             return Err(LocalError::Silent { node, socket });
         }
-        let mut served = served();
+        let mut served = served_here();
         if served.contains(&node) {
             served.retain(|other| *other == node);
             return Err(none(served, folders));
@@ -380,6 +380,14 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(serde::Deserialize)]
 struct Refused {
     error: String,
+}
+
+/// As [`served`], without the agents that an [isolated](crate::os::is_isolated) test must not see.
+fn served_here() -> Vec<String> {
+    match crate::os::is_isolated() {
+        true => Vec::new(),
+        false => served(),
+    }
 }
 
 /// The error when no socket answers. `nodes` have an agent all the same.

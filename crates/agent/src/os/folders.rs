@@ -109,6 +109,10 @@ impl Folders {
                 .filter(is_allowed)
                 .map(Path::to_owned),
         );
+        if is_isolated() {
+            let runtime = std::env::var_os("XDG_RUNTIME_DIR");
+            dirs.retain(|dir| runtime.as_ref().is_some_and(|it| dir.starts_with(it)));
+        }
         dirs.sort();
         dirs.dedup();
         let mut found: Vec<_> = dirs.iter().flat_map(|dir| list(dir)).collect();
@@ -116,6 +120,14 @@ impl Folders {
         found.sort();
         found
     }
+}
+
+/// The tests of the command set this, because a developer's own agent may run beside them. The
+/// command then finds agents only in `$XDG_RUNTIME_DIR`, and reads no configuration in `/etc`. No
+/// part of the stable API.
+#[doc(hidden)]
+pub fn is_isolated() -> bool {
+    std::env::var_os("TRUNKLINE_TEST_ISOLATED").is_some()
 }
 
 /// The first folder of systemd's `RuntimeDirectory=` that isn't the shared one.

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use rustix::fs::{FlockOperation, flock};
 
-pub use self::folders::Folders;
+pub use self::folders::{Folders, is_isolated};
 pub(crate) use self::folders::{is_foreign, path_in};
 pub(crate) use self::imp::*;
 

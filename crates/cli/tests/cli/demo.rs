@@ -130,6 +130,7 @@ fn killed_node_returns_and_no_process_outlives_the_demo() {
     let mut demo = trunkline(&["demo", "--json"])
         // Variables of this machine may look like a cookie.
         .env_clear()
+        .envs([crate::support::ISOLATED])
         .stdout(Stdio::piped())
         .spawn()
         .expect("it starts");

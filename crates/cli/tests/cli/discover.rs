@@ -135,6 +135,7 @@ fn health_of_2000_peers_needs_no_2000_descriptors() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("trunkline.toml"), text).unwrap();
     let mut command = sh("ulimit -n 1024 && exec trunkline discover --json");
+    command.env("ERL_EPMD_PORT", free_port().to_string());
     let said = stdout(command.current_dir(dir.path()));
     let said: serde_json::Value = serde_json::from_str(&said).unwrap();
     let peers = said["topologies"][0]["peers"].as_array().unwrap();

@@ -83,7 +83,11 @@ impl Release {
             fs::hard_link(TRUNKLINE, &program).unwrap();
         }
         let mut command = Command::new(program);
-        command.args(args.split(' ')).env_clear().current_dir("/");
+        command
+            .args(args.split(' '))
+            .env_clear()
+            .envs([crate::support::ISOLATED])
+            .current_dir("/");
         command
     }
 }

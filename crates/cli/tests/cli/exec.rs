@@ -547,7 +547,7 @@ fn bare_erl_has_its_name_in_flags_and_its_cookie_in_a_file() {
     assert_snapshot!(host.seen(&mut command), @r"
     exit 0
     stdout: -name NODE
-    stderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · $HOME/.erlang.cookie · write the same one there, with mode 0400
+    stderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · $HOME/.erlang.cookie · write the same one there, with mode 0400, unless CMD passes it with -setcookie
     ");
     fs::write(host.path(".erlang.cookie"), SECRET).unwrap();
     let seen = host.seen(&mut command);
@@ -610,7 +610,10 @@ fn nohup_applies_to_cmd_too() {
     command
         .args(["-c", "trap '' HUP; exec \"$@\"", "sh"])
         .args(line);
-    command.env_clear().current_dir(host.dir.path());
+    command
+        .env_clear()
+        .envs([support::ISOLATED])
+        .current_dir(host.dir.path());
     host.surroundings(&mut command);
     assert_eq!(host.seen(&mut command), "exit 0\nstdout: on\n");
 }

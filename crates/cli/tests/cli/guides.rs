@@ -295,7 +295,10 @@ impl Host {
         let binary = Path::new(TRUNKLINE).parent().unwrap();
         let path = format!("{}:/usr/bin:/bin", binary.display());
         let mut command = Command::new(program);
-        command.env_clear().current_dir(self.dir.path());
+        command
+            .env_clear()
+            .envs([crate::support::ISOLATED])
+            .current_dir(self.dir.path());
         command
             .envs(self.vars.iter().copied())
             .env("PATH", path)

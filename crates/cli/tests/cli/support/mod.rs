@@ -16,6 +16,9 @@ use std::sync::{Arc, Mutex};
 /// The binary under test.
 pub(crate) const TRUNKLINE: &str = env!("CARGO_BIN_EXE_trunkline");
 
+/// Hides the developer's own agents and `/etc/trunkline` from the command.
+pub(crate) const ISOLATED: (&str, &str) = ("TRUNKLINE_TEST_ISOLATED", "1");
+
 /// The five lines of Fly's guide, unchanged.
 pub(crate) const FLY_GUIDE: &str = r#"
 # configure node for distributed erlang with IPV6 support
@@ -26,7 +29,7 @@ export RELEASE_DISTRIBUTION="name"
 export RELEASE_NODE="${FLY_APP_NAME}-${FLY_IMAGE_REF##*-}@${FLY_PRIVATE_IP}"
 "#;
 
-/// A command with an empty environment but for `PATH`.
+/// A command with an empty environment but for `PATH` and [`ISOLATED`].
 pub(crate) fn trunkline(args: &str) -> Command {
     let mut command = Command::new(TRUNKLINE);
     command.args(args.split_whitespace());
@@ -53,6 +56,7 @@ fn bare(command: &mut Command) {
     let dir = Path::new(TRUNKLINE).parent().unwrap();
     let path = format!("{}:/usr/bin:/bin", dir.display());
     command.env_clear().env("PATH", path).current_dir("/");
+    command.envs([ISOLATED]);
 }
 
 /// Exit code, stdout and stderr as one text, for a snapshot.
