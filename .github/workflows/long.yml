@@ -12,9 +12,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [crates, topics, repeats, dist, platforms, sim, soak, quiet, cookies]
+        part: [crates, topics, repeats, days, dist, platforms, sim, soak, quiet, cookies]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    # The three days run one after the other, because they judge times.
+    timeout-minutes: ${{ matrix.part == 'days' && 210 || 120 }}
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm

@@ -20,10 +20,11 @@ type Step = (
 const STEPS: &[Step] = &[
     ("crates", &[], "test --no-fail-fast"),
     ("topics", &[], "xtask test"),
-    ("repeats", &[], "xtask test fleet --run-ignored only"),
+    ("repeats", &[], "xtask test fleet --run-ignored only -- --skip day::hundred"),
     ("repeats", &[], "xtask test verbs --run-ignored only"),
     ("repeats", &[], "xtask test strategies --run-ignored only"),
     ("repeats", &[], "xtask test packaging --run-ignored only"),
+    ("days", &[], "xtask test fleet --run-ignored only day::hundred"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),
     ("platforms", &[], "xtask platforms"),

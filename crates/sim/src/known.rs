@@ -19,8 +19,8 @@ pub const KNOWN: &[Known] = &[
     Known {
         subject: Subject::Row(Trouble::Laptop, Source::Samples),
         rules: &[Rule::Auto],
-        miss: "nodedowns",
-        ceiling: None,
+        miss: "% more nodedowns",
+        ceiling: Some(3.0),
         reason: "The laptop makes `global` cut links again after each repair, with or without \
                  agents. Agents have 2 % more nodedowns.",
     },

@@ -105,15 +105,17 @@ pub struct Comparison {
 
 impl Comparison {
     /// The figures in which the agents are worse than plain dialling and its margin.
-    pub fn misses(&self) -> Vec<&'static str> {
+    pub fn misses(&self) -> Vec<String> {
         let Self { agents, plain, .. } = self;
+        let excess = 100.0 * agents.nodedowns as f64 / plain.nodedowns as f64 - 100.0;
+        let nodedowns = format!("{excess:.1} % more nodedowns");
         let figures = [
-            ("nodedowns", agents.nodedowns > plain.nodedowns),
+            (&*nodedowns, agents.nodedowns > plain.nodedowns),
             ("apart", agents.apart > plain.apart + self.apart_margin),
             ("names", agents.names > plain.names + self.names_margin),
         ];
         let missed = figures.into_iter().filter(|(_, missed)| *missed);
-        missed.map(|(name, _)| name).collect()
+        missed.map(|(name, _)| name.to_owned()).collect()
     }
 }
 

@@ -171,7 +171,7 @@ impl Day {
                 .map(|why| (Surprise::Unsettled, format!("{why:#}"))),
         );
         found.retain(|(kind, facts)| match kind {
-            Surprise::NoSingleton | Surprise::Stall => self.judges_times,
+            Surprise::NoSingleton | Surprise::LateSingleton | Surprise::Stall => self.judges_times,
             Surprise::Warning => self.judges_times || facts.contains("connection lost"),
             _ => true,
         });

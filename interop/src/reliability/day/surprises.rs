@@ -27,7 +27,13 @@ pub enum Surprise {
     Unsettled,
     /// A singleton of a Rust service ran, and answered nobody for 2 s.
     Stall,
+    /// As `NoSingleton`, across regions and within [`LATE_CEILING`]. The manual lists it, so it is
+    /// counted and fails no test.
+    LateSingleton,
 }
+
+/// Across regions a singleton may start this long after the last drained pod has vanished.
+const LATE_CEILING: u64 = 14_000;
 
 /// What happened in one step.
 pub(super) struct Timeline<'a> {
@@ -109,12 +115,13 @@ impl Timeline<'_> {
     fn of_gap(&self, gap: Range<u64>) -> Option<(Surprise, String)> {
         let earlier = self.actions.iter().rev().filter(|(at, _)| *at < gap.end);
         let mut losses = earlier.filter_map(|(at, cue)| match (cue.action, self.network) {
-            (Action::Vanish, _) => Some((*at, 13_000)),
-            (Action::Delete, Network::Lan) => Some((*at, 5000)),
-            (Action::Delete, Network::Regions) => Some((*at, 7000)),
+            (Action::Vanish, Network::Lan) => Some((*at, 13_000, 13_000)),
+            (Action::Vanish, Network::Regions) => Some((*at, 13_000, LATE_CEILING)),
+            (Action::Delete, Network::Lan) => Some((*at, 5000, 5000)),
+            (Action::Delete, Network::Regions) => Some((*at, 7000, 7000)),
             _ => None,
         });
-        let (lost, mut limit) = losses.next()?;
+        let (lost, limit, ceiling) = losses.next()?;
 
         let began = gap.start.max(lost);
         let late = self
@@ -124,15 +131,14 @@ impl Timeline<'_> {
         let late = late.map(|(at, _)| at - LATE..*at);
         let delays = self.blips().map(|(_, time)| time).chain(late);
         let delays = delays.filter(|it| it.start < gap.end && began < it.end);
-        limit += delays.map(|it| it.end - it.start).sum::<u64>();
+        let delay: u64 = delays.map(|it| it.end - it.start).sum();
 
-        let lasted = gap.end - began;
-        (lasted > limit).then(|| {
-            (
-                Surprise::NoSingleton,
-                format!("for {lasted} ms, of {limit}"),
-            )
-        })
+        let (lasted, limit) = (gap.end - began, limit + delay);
+        let kind = match lasted > ceiling + delay {
+            true => Surprise::NoSingleton,
+            false => Surprise::LateSingleton,
+        };
+        (lasted > limit).then(|| (kind, format!("for {lasted} ms, of {limit}")))
     }
 
     /// A peer counts if its own boot had ended when this one began, and it stayed listed. No source
@@ -193,8 +199,10 @@ fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
     let is_loss = names_host && line.contains("connection lost");
     let blames_dead_host = line.contains("a member's host has just died");
     match cue.action {
-        // Its processes outlive its network for a moment.
-        Action::Vanish | Action::Delete if on == cue.host => true,
+        // In the laboratory a host's processes outlive its network for a moment.
+        Action::Vanish | Action::Delete if on == cue.host => {
+            line.contains("the network is unreachable")
+        }
         Action::Kill => is_loss,
         Action::Vanish => is_loss || blames_dead_host,
         Action::Delete => {
@@ -214,6 +222,15 @@ mod tests {
     /// The hosts 1 and 2 have booted, and 1 has the singleton. The step begins at 1000 with these
     /// actions on host 1.
     fn judge(actions: &[Action], more: &[(u64, u8, Kind)], warning: &str) -> Vec<Surprise> {
+        judge_in(Network::Lan, actions, more, warning)
+    }
+
+    fn judge_in(
+        network: Network,
+        actions: &[Action],
+        more: &[(u64, u8, Kind)],
+        warning: &str,
+    ) -> Vec<Surprise> {
         let boot =
             |on| [Kind::Listed(true), Kind::Responds(true), Kind::Booted].map(|it| (0, on, it));
         let events = [
@@ -238,7 +255,7 @@ mod tests {
         };
         let timeline = Timeline {
             step: &step,
-            network: Network::Lan,
+            network,
             window: 1000..30_000,
             actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
             events: &Vec::from_iter(events),
@@ -250,6 +267,37 @@ mod tests {
             ),
         };
         timeline.surprises().into_iter().map(|it| it.0).collect()
+    }
+
+    #[test]
+    fn only_vanished_pods_across_regions_have_a_ceiling() {
+        for (network, action, ms, expected) in [
+            (
+                Network::Regions,
+                Action::Vanish,
+                14_000,
+                Surprise::LateSingleton,
+            ),
+            (
+                Network::Regions,
+                Action::Vanish,
+                14_001,
+                Surprise::NoSingleton,
+            ),
+            (
+                Network::Regions,
+                Action::Delete,
+                7001,
+                Surprise::NoSingleton,
+            ),
+            (Network::Lan, Action::Vanish, 13_001, Surprise::NoSingleton),
+        ] {
+            let events = [
+                (1000, 1, Kind::Responds(false)),
+                (1000 + ms, 2, Kind::Singleton(true)),
+            ];
+            assert_eq!(judge_in(network, &[action], &events, ""), [expected]);
+        }
     }
 
     #[test]
