@@ -101,6 +101,7 @@ const CLUSTER: Layers = Layers {
     root: "crates/cluster/src/lib.rs",
     modules: &[
         // What keeps a member connected. It begins with other nodes and how to reach them.
+        "phrases",
         "lock",
         "remote/own_name",
         "remote/hidden_nodes",

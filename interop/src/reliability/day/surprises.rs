@@ -27,7 +27,7 @@ pub enum Surprise {
     Unsettled,
     /// A singleton of a Rust service ran, and answered nobody for 2 s.
     Stall,
-    /// As `NoSingleton`, across regions and within [`LATE_CEILING`]. The manual lists it, so it is
+    /// As `NoSingleton`, across regions and within a ceiling. The manual lists it, so it is
     /// counted and fails no test.
     LateSingleton,
 }
