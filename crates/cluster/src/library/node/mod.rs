@@ -53,8 +53,8 @@ pub(crate) struct Shared {
     topologies: Mutex<usize>,
     /// Cancelled when the program has waited for the first round. Each `join` puts a new one here.
     waited: Mutex<CancellationToken>,
-    /// Until then singletons wait for a link, if no source has answered.
-    alone_until: OnceLock<tokio::time::Instant>,
+    /// Until then singletons wait for their peers' dials, if no source has answered.
+    blind_until: OnceLock<tokio::time::Instant>,
     exports: exports::Exports,
     pub(crate) servers: Servers,
     pub(crate) pubsubs: PubSubs,
@@ -97,7 +97,7 @@ impl Node {
             cluster: OnceLock::new(),
             topologies: Mutex::default(),
             waited: Mutex::default(),
-            alone_until: OnceLock::new(),
+            blind_until: OnceLock::new(),
             exports: exports::Exports::default(),
             pubsubs: PubSubs::default(),
             given_up: watch::Sender::new(None),

@@ -15,14 +15,11 @@ use super::Shared;
 use crate::cluster::change::Change;
 use crate::cluster::epmd::build_cx;
 use crate::cluster::{Cluster, ClusterConfig};
-use crate::library::server::meeting::{Peers, View};
+use crate::library::server::meeting::{FIRST_ROUND_LIMIT, Peers, View};
 use crate::lock::lock;
 use crate::member::{Member as _, MemberEvents};
 use crate::rust_node::RustNode;
 use crate::{Error, Node, Topology};
-
-/// How long a program waits to meet its peers, as with the Elixir package.
-pub(super) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Keeps this node connected to the nodes of a topology from now on. A node can join several.

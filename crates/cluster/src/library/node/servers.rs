@@ -7,9 +7,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use trunkline_etf::{Atom, Pid, Term};
 
-use super::peers::FIRST_ROUND_LIMIT;
 use crate::cluster::Cluster;
 use crate::library::convert;
+use crate::library::server::meeting::{Deadlines, FIRST_ROUND_LIMIT};
 use crate::library::server::{Claimant, Restarts};
 use crate::{Error, GenServer, Node, Restart, ServerRef, To};
 
@@ -59,8 +59,9 @@ impl Node {
     /// its `init` may still be running.
     ///
     /// Before each claim a node meets the listed peers that it can reach, and gets their names. That
-    /// takes at most 15 s, or a minute more at a boot beside a dead member that still has links. So
-    /// calls can fail after this has returned, also on a node that is far from its peers.
+    /// takes at most 15 s. At a boot it tries twice, and between the tries a dead member that still
+    /// has links can hold it up for a minute. So calls can fail after this has returned, also on a
+    /// node that is far from its peers.
     ///
     /// A listed host that is dead costs a lone node 1.3 s. It costs that again for each
     /// further singleton, and after the program's own `wait_for_first_round`. A node whose sources
@@ -72,7 +73,7 @@ impl Node {
     /// | its node is lost | starts on another node when that [link has ended](crate::guide::operating#dead-hosts). If the lost node is still listed, it is first dialled once |
     /// | it exits | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
     /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When this node has spent a minute on them, `run` fails |
-    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again |
+    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again. If it reaches none, it waits 5 s for their dials |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
     /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
@@ -128,7 +129,10 @@ impl Node {
         let returns = self.cluster().and_then(Cluster::returns);
         Claimant {
             peers: Box::new(Arc::downgrade(&self.shared)),
-            alone_until: *self.shared.alone_until.get_or_init(|| deadline),
+            until: Deadlines {
+                blind: *self.shared.blind_until.get_or_init(|| deadline),
+                alone: Instant::now(),
+            },
             returns: returns.unwrap_or_else(|| watch::channel(0).1),
             has_had_names: false,
         }

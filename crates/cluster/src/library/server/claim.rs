@@ -5,13 +5,12 @@ use tokio::time::Instant;
 use trunkline_etf::{Pid, Term};
 use trunkline_node::global::{Global, GlobalError};
 
-use super::meeting::{Name, Peers, meet};
+use super::meeting::{Deadlines, FIRST_ROUND_LIMIT, Name, Peers, meet};
 
 /// What a claim needs to know of the node's links.
 pub(crate) struct Claimant {
     pub(crate) peers: Box<dyn Peers>,
-    /// Until then a node whose sources have not answered waits for a link.
-    pub(crate) alone_until: Instant,
+    pub(crate) until: Deadlines,
     /// Above zero while a dropped node ends its stale links.
     pub(crate) returns: watch::Receiver<usize>,
     /// Whether the node has had the names of its peers before.
@@ -36,16 +35,18 @@ impl Claimant {
 
                 // The owner may still run: `global` also cuts healthy links.
                 let is_taken = || global.whereis(name).is_some();
-                let found = meet(&*self.peers, self.alone_until, is_taken).await;
+                let found = meet(&*self.peers, self.until, is_taken).await;
                 let is_first = !std::mem::replace(&mut self.has_had_names, true);
                 match found {
                     Name::Taken => continue,
                     // A dead member blocks a newcomer's first names for up to a minute.
-                    Name::Unknown if is_first => {
-                        if let Err(why @ GlobalError::NotSynced(_)) = global.sync().await {
+                    Name::Unknown if is_first => match global.sync().await {
+                        Err(why @ GlobalError::NotSynced(_)) => {
                             tracing::warn!("a singleton may start twice: {why} · {name}");
                         }
-                    }
+                        // A sync also ends when `global` cuts its link.
+                        _ => continue,
+                    },
                     Name::Unknown => {
                         tracing::info!("claiming a singleton before all peers are met · {name}");
                     }
@@ -60,9 +61,14 @@ impl Claimant {
         };
         let claimed = tokio::select! {
             biased;
-            Ok(()) = self.returns.changed() => return None,
-            claimed = claim => claimed,
+            Ok(()) = self.returns.changed() => None,
+            claimed = claim => Some(claimed),
         };
-        (*self.returns.borrow() == 0).then_some(claimed)
+
+        let claimed = claimed.filter(|_| *self.returns.borrow() == 0);
+        if claimed.is_none() {
+            self.until.alone = Instant::now() + FIRST_ROUND_LIMIT;
+        }
+        claimed
     }
 }

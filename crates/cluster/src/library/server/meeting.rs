@@ -6,6 +6,9 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::time::{Instant, sleep, timeout};
 
+/// How long a program waits to meet its peers, as with the Elixir package.
+pub(crate) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
+
 /// A dial at a round trip of 300 ms takes about 7 s, with its probe and the exchange of names.
 const LIMIT: Duration = Duration::from_secs(15);
 
@@ -38,6 +41,15 @@ pub(crate) struct View {
     pub(crate) is_stale: bool,
 }
 
+/// Until when a node that can't dial its peers waits for their dials, which come at their next poll.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Deadlines {
+    /// At a boot, while its sources have not answered. A first link may be another newcomer's.
+    pub(crate) blind: Instant,
+    /// After a drop, while it has no link. Its own first dials may fail.
+    pub(crate) alone: Instant,
+}
+
 /// What the wait has found out about a name.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Name {
@@ -48,14 +60,7 @@ pub(super) enum Name {
 }
 
 /// Waits until the node has met its peers and has their names, or until the name `is_taken`.
-///
-/// A node whose sources have not answered waits until `alone_until` for a link. Its peers' sources
-/// may work, and then they dial it at their next poll.
-pub(super) async fn meet(
-    peers: &dyn Peers,
-    alone_until: Instant,
-    is_taken: impl Fn() -> bool,
-) -> Name {
+pub(super) async fn meet(peers: &dyn Peers, until: Deadlines, is_taken: impl Fn() -> bool) -> Name {
     let met = async {
         loop {
             let (change, before) = (peers.link_change(), peers.view());
@@ -69,7 +74,9 @@ pub(super) async fn meet(
 
             // The name was free at that look only if no link has changed until after it.
             let is_settled = peers.view() == before && change.now_or_never().is_none();
-            let awaits_dial = before.is_blind && before.is_alone && Instant::now() < alone_until;
+            let now = Instant::now();
+            let awaits_dial =
+                before.is_blind && now < until.blind || before.is_alone && now < until.alone;
             if is_settled && !before.is_stale && !awaits_dial {
                 return Name::Free;
             }
@@ -176,6 +183,9 @@ mod tests {
             ("a silent name server",          [NEVER, 0,  NEVER, NEVER, NEVER, NEVER], Free, 5000),
             ("the same, and a peer dials",    [NEVER, 0,  NEVER, 3000,  6000,  NEVER], Taken, 6000),
             ("a late answer",                 [4000,  0,  8000,  8000,  8500,  NEVER], Taken, 8500),
+            ("the same beside a newcomer",    [2000,  0,  3000,  100,   200,   NEVER], Free, 3000),
+            ("a return whose dials fail",     [0,     0,  10,    3000,  3100,  NEVER], Taken, 3100),
+            ("a return to no peer",           [0,     0,  10,    NEVER, NEVER, NEVER], Free, 5000),
             ("a takeover from a dead node",   [0,     20, 100,   NEVER, NEVER, NEVER], Free, 100),
             ("a cut link, or a far return",   [0,     20, 6000,  6000,  7500,  NEVER], Taken, 7500),
             ("a link that is replaced",       [0,     0,  0,     0,     500,   200],   Taken, 300),
@@ -193,7 +203,15 @@ mod tests {
             };
             let node = Scripted(Instant::now(), times);
             let is_taken = || result == Taken && node.is_past(node.names());
-            let found = meet(&node, node.at(5000), is_taken).await;
+            let until = Deadlines {
+                blind: node.at(5000),
+                alone: node.at(if case.starts_with("a return") {
+                    5000
+                } else {
+                    0
+                }),
+            };
+            let found = meet(&node, until, is_taken).await;
             let expected = (result, Duration::from_millis(end));
             assert_eq!((found, node.0.elapsed()), expected, "{case}");
         }
