@@ -361,7 +361,7 @@ impl Member for Attached {
         async move {
             if let Ok(session) = self.session()
                 && session.joining.is_some()
-                && self.board.is_watching()
+                && self.board.is_watch_on()
             {
                 crate::joining::end_dials_after_stop(&session.beam, &peer).await;
             }
