@@ -74,7 +74,7 @@ impl Node {
         self.router.last_failure(peer)
     }
 
-    /// From now on a dial that fails for a passing reason, and a link that `global` ends, are no
+    /// From now on a dial's temporary failure, and a link that `global` ends, are no
     /// warnings. No part of the promise of compatibility.
     #[doc(hidden)]
     pub fn leave_warnings_to_engine(&self) {

@@ -72,7 +72,8 @@ impl Node {
     /// Ends the node without loss. It makes no new connections, gives its name back to the port
     /// mapper, ends its processes for the reason `shutdown`, sends everything that is queued, and
     /// closes its connections. At half the limit it closes them even if a process has not ended. At
-    /// the limit it cuts them. If a server's reply waits for a dial, the node first stays open for up to 1 s.
+    /// the limit it cuts them. If a server's reply waits for a dial, the node first stays open for up
+    /// to 1 s, and then drops that reply.
     ///
     /// Returns at most about 1 s after the limit, or 4 s if a waker does not return. The result and
     /// the log name what was cut or still runs.
@@ -108,12 +109,11 @@ const LAST_DIALS: Duration = Duration::from_secs(1);
 
 async fn end(router: Arc<Router>, limit: Instant) -> Shutdown {
     let life = &router.life;
-    // First, so that signals count as lost that wait for a node that is being dialled.
-    router.end_processes();
     let quarter = limit.saturating_duration_since(Instant::now()) / 4;
-    timeout(quarter.min(LAST_DIALS), router.finish_deferred())
-        .await
-        .ok();
+    router.finish_deferred(quarter.min(LAST_DIALS)).await;
+
+    // Before the dials end, so that the signals that wait for them count as lost.
+    router.end_processes();
     life.closing.cancel();
     router.close();
     // The result also covers connections that are lost from now on.

@@ -9,6 +9,7 @@ use trunkline::{Atom, Context, GenServer, Message, Node, Pid, Reply, Term, atom,
 use trunkline_node::Resolve;
 use trunkline_node::epmd::server::Server;
 
+use crate::logs::Logs;
 use crate::node::{LIMIT, builder};
 
 struct Echo;
@@ -40,6 +41,7 @@ async fn forward(node: &Node, caller: &Pid, number: i64) {
 
 #[tokio::test(start_paused = true)]
 async fn server_answers_others_while_replies_wait_for_a_silent_host() {
+    let logs = Logs::start();
     let node = builder("server").resolver(Arc::new(Hangs));
     let node = node.start().await.unwrap();
     node.start_server("echo", Echo).await.unwrap();
@@ -54,6 +56,9 @@ async fn server_answers_others_while_replies_wait_for_a_silent_host() {
     let echo = node.server::<Echo>(atom!("echo"));
     let answer = echo.call::<Term>(term!(here), LIMIT / 2).await;
     assert_eq!(answer.unwrap(), term!(here));
+
+    node.shutdown(LIMIT).await;
+    assert_eq!(logs.with("wait for a dial · 30 to ").len(), 1);
 }
 
 #[tokio::test]

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use trunkline_etf::{Atom, Pid, Reference, Term};
 
@@ -71,10 +73,15 @@ impl Router {
         Ok(())
     }
 
-    /// For the shutdown: returns when no message waits for a dial.
-    pub(crate) async fn finish_deferred(&self) {
+    /// For the shutdown: returns when no message waits for a dial, or logs those that still do
+    /// after `limit`.
+    pub(crate) async fn finish_deferred(&self, limit: Duration) {
         self.deferred.deliveries.close();
-        self.deferred.deliveries.wait().await;
+        timeout(limit, self.deferred.deliveries.wait()).await.ok();
+        for (node, waiting) in &*lock(&self.deferred.nodes) {
+            let count = waiting.messages.len();
+            tracing::info!("the shutdown drops replies that wait for a dial · {count} to {node}");
+        }
     }
 
     /// Dials the node, and sends or drops all that waits for it.
