@@ -67,6 +67,24 @@ fn dial_that_is_closed_is_a_warning_only_if_the_next_one_fails_too() {
 }
 
 #[test]
+fn peer_that_is_killed_while_it_boots_may_close_one_dial() {
+    let mut world = World::fleet(3);
+    let (addr, refused) = ("10.0.0.2:4369".parse().unwrap(), true);
+    world.set(
+        2,
+        Behaviour::Fails(Reason::EpmdUnreachable { addr, refused }),
+    );
+    world.run(0);
+
+    let step = Step::Connect;
+    world.set(2, Behaviour::Fails(Reason::Closed { step }));
+    world.run(1);
+    assert_eq!(warnings(&world).len(), 0);
+    world.run(3);
+    assert_eq!(warnings(&world).len(), 1);
+}
+
+#[test]
 fn peer_that_starts_together_with_our_node_has_40_s() {
     let closed_port = Reason::PortUnreachable {
         addr: SocketAddr::from(([10, 0, 0, 2], 9100)),
