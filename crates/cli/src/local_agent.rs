@@ -45,11 +45,7 @@ fn failure(error: &LocalError) -> Failure {
             place,
             "start one with trunkline exec or run; trunkline discover and trunkline nodes NODE work without an agent",
         ),
-        LocalError::NoSocket { .. } => Failure::usage(
-            what,
-            place,
-            "unless you are root, run this as the agent's user; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it",
-        ),
+        LocalError::NoSocket { .. } => Failure::usage(what, place, NO_SOCKET),
         LocalError::Silent { .. } => Failure::operation(
             what,
             place,
@@ -58,3 +54,6 @@ fn failure(error: &LocalError) -> Failure {
         _ => Failure::usage(what, place, error.cure()),
     }
 }
+
+/// The fix for an agent whose socket this user can't find or open.
+pub(crate) const NO_SOCKET: &str = "unless you are root, run this as the agent's user; if that doesn't help, give the agent's systemd unit a RuntimeDirectory=, or set XDG_RUNTIME_DIR to a writable folder for it";

@@ -1,7 +1,7 @@
 //! Collects what the checks read: the routes to the nodes, the members' facts, their links, and the
 //! sources.
 
-use trunkline_agent::socket::{Folders, LocalAgent};
+use trunkline_agent::socket::{Folders, LocalAgent, served};
 use trunkline_discovery::Env;
 use trunkline_proto::NodeName;
 
@@ -63,7 +63,8 @@ impl Examination {
             for agent in agents.iter().filter(|it| targets.has_node_of(it, request)) {
                 elsewhere.retain(|node| node.canonical() != agent.node.canonical());
             }
-            sources.note_agents_elsewhere(&elsewhere, &cluster);
+            let served = request.connection.via.is_none().then(served);
+            sources.note_agents_elsewhere(&elsewhere, &served.unwrap_or_default(), &cluster);
         }
 
         let mut exam = Self {

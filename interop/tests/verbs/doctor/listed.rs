@@ -128,6 +128,41 @@ fn host_without_the_agent_dials_no_listed_peer_and_says_where_to_run() -> Result
 }
 
 #[test]
+fn agent_without_a_socket_is_not_said_to_be_on_another_host() -> Result<()> {
+    let mut site = Site::new()?;
+    site.desk = site.server.clone();
+    let node = site.node("app", "")?;
+    let agent = agent(&site.server, "10.20.0.1\n10.20.0.9\n")?;
+    until_status(&site.server, &agent, "0 of 1 peers connected");
+
+    // As with systemd's `PrivateTmp=true`, the command sees another folder than the agent.
+    let elsewhere = site.server.dir().join("other").display().to_string();
+    site.env = vec![
+        ("XDG_RUNTIME_DIR", elsewhere),
+        ("TRUNKLINE_TEST_ISOLATED", "1".to_owned()),
+    ];
+    site.finds(&[node.name()], &[], &["source/not_checked"])?
+        .says("source", "RuntimeDirectory=");
+    Ok(())
+}
+
+#[test]
+fn misnamed_peer_of_another_application_is_no_fault() -> Result<()> {
+    let mut site = Site::new()?;
+    site.desk = site.server.clone();
+    let _b = exec(&site.server, "b@10.20.0.1", COOKIE, &["b@10.20.0.1"])?;
+    let _short = exec(&site.server, "c@localhost", COOKIE, &["c@localhost"])?;
+    let a = exec(&site.server, "a@10.20.0.1", COOKIE, &["c@localhost"])?;
+    wait::until("the failed dial", PATIENCE, || {
+        wait::seen(a.output()).find("name_form")
+    });
+
+    assert_eq!(site.doctor(&["a@10.20.0.1"])?.code, 1);
+    site.fails(&["b@10.20.0.1"], &[])?;
+    Ok(())
+}
+
+#[test]
 fn open_connection_is_no_public_listener() -> Result<()> {
     let site = Site::new()?;
     let start = |host: &Host| {

@@ -30,6 +30,7 @@ use crate::context::Context;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
+use crate::local_agent::NO_SOCKET;
 use crate::other_image::Apart;
 
 const SOURCE: Check = Check("source");
@@ -102,7 +103,10 @@ impl Sources {
     ) -> Self {
         let mut sources = Self::new(cx);
         for agent in agents {
-            sources.read_agent(agent, is_examined(agent), planned);
+            sources.read_agent(&agent.status, planned);
+            if is_examined(agent) {
+                sources.read_peers(agent, planned);
+            }
         }
         sources
     }
@@ -156,19 +160,28 @@ impl Sources {
         }
     }
 
-    /// Says that no listed peer is dialled, if one of `nodes` has an agent on another host. Only
-    /// that agent hears of planned stops.
+    /// Says that no listed peer is dialled, if one of `nodes` has an agent that can't be asked. Only
+    /// that agent hears of planned stops. `served` has the nodes with an agent on this host.
     pub(in crate::doctor) fn note_agents_elsewhere(
         &mut self,
         nodes: &BTreeSet<NodeName>,
+        served: &[String],
         cluster: &Cluster,
     ) {
+        let is_served = |node: &&NodeName| served.contains(&node.to_string());
         let has_agent = |node: &&NodeName| cluster.facts(node).is_some_and(|it| it.has_agent);
-        if let Some(node) = nodes.iter().find(has_agent) {
+        if let Some(node) = nodes.iter().find(is_served) {
+            let text = format!(
+                "the agent of {node} runs here, but answers on no socket that this user can open, \
+                 so its unconnected peers are not dialled"
+            );
+            self.findings
+                .push(SOURCE.warn("not_checked", text, NO_SOCKET));
+        } else if let Some(node) = nodes.iter().find(has_agent) {
             self.findings.push(Finding {
                 is_always_shown: true,
                 ..SOURCE.ok(format!(
-                    "the agent of {node} is not here, so the peers that it misses are not dialled: \
+                    "the agent of {node} is not here, so its unconnected peers are not dialled: \
                      for that, run trunkline doctor on its host"
                 ))
             });
@@ -274,8 +287,7 @@ impl Sources {
         self.listed.extend(listed);
     }
 
-    fn read_agent(&mut self, agent: &LocalAgent, is_examined: bool, draining: &BTreeSet<String>) {
-        let status = &agent.status;
+    fn read_agent(&mut self, status: &AgentStatus, draining: &BTreeSet<String>) {
         if !status.node.attached && draining.contains(&status.node.name) {
             self.findings.push(of_stopped(&status.node.name));
         } else if let (false, Some(why)) = (status.node.attached, &status.node.reason) {
@@ -291,13 +303,17 @@ impl Sources {
             .topologies
             .iter()
             .for_each(|topology| self.read_topology(topology));
+    }
 
+    /// Takes the unconnected peers of an examined node.
+    fn read_peers(&mut self, agent: &LocalAgent, draining: &BTreeSet<String>) {
+        let status = &agent.status;
         let mut absent = status.absent();
         self.apart.take_from(&mut absent);
 
         let mut misnamed = BTreeMap::new();
         for peer in absent {
-            let is_expected = is_examined && must_have_link(status, peer);
+            let is_expected = must_have_link(status, peer);
             match &peer.reason {
                 Some(why)
                     if !is_expected && why.code != "left" && draining.contains(&peer.node) =>
