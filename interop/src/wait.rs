@@ -10,8 +10,11 @@ use std::time::{Duration, Instant};
 
 use crate::folder;
 
-/// The polling interval. It is short because tests measure how long a change takes.
+/// The shortest polling interval. Tests measure how long a change takes.
 const STEP: Duration = Duration::from_millis(20);
+
+/// The longest one, after a look that has run a command.
+const LONG_STEP: Duration = Duration::from_millis(500);
 
 /// How long a state has to become right when the pauses of `cargo xtask stress --pause` have ended.
 const AFTER_PAUSES: Duration = Duration::from_secs(20);
@@ -77,13 +80,20 @@ pub fn seen<T: Debug>(value: T) -> T {
 }
 
 fn poll<T>(limit: Duration, mut look: impl FnMut() -> Option<T>) -> Result<T, String> {
-    let mut wait = Wait::new(limit);
+    let (mut wait, begun) = (Wait::new(limit), Instant::now());
     loop {
-        match wait.look(&mut look) {
-            ControlFlow::Break(result) => return result,
-            ControlFlow::Continue(()) => std::thread::sleep(STEP),
+        let looked = Instant::now();
+        if let ControlFlow::Break(result) = wait.look(&mut look) {
+            return result;
         }
+        std::thread::sleep(interval(looked.elapsed(), begun.elapsed()));
     }
+}
+
+/// A test that waits for a command's output would keep a core busy. So a slow `look` is followed by
+/// a longer pause, which adds at most a twentieth to the time that the test has `waited`.
+fn interval(look: Duration, waited: Duration) -> Duration {
+    (look * 9).min(waited / 20).clamp(STEP, LONG_STEP)
 }
 
 struct Wait {
