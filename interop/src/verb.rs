@@ -69,6 +69,8 @@ impl Desk {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", self.dir())
             .env("XDG_RUNTIME_DIR", self.dir())
+            // The developer's own agent may run on this machine.
+            .env("TRUNKLINE_TEST_ISOLATED", "1")
             .env("RELEASE_TMP", self.dir())
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())
             .current_dir(self.dir());

@@ -220,7 +220,7 @@ fn unusable(error: &TlsError, place: &str) -> ConfigError {
     ConfigError::new(
         format!("TLS cannot be used: {error}"),
         place,
-        "correct the file, or name another; if a start script makes it, make it before trunkline exec",
+        "correct the file, or name another; if your start script creates this file, create it before you run trunkline exec",
     )
 }
 

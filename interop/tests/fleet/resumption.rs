@@ -200,13 +200,7 @@ fn repeat(
             let begun = mesh.events().last().map_or(0, |it| it.at);
             let back = fault(&mut mesh, round)?;
             let whole = mesh.until_whole(PATIENCE);
-            whole.with_context(|| {
-                format!(
-                    "no whole mesh:
-{}",
-                    mesh.report()
-                )
-            })?;
+            whole.with_context(|| format!("no whole mesh:\n{}", mesh.report()))?;
 
             let stayed =
                 |it: &Event| !matches!(it.kind, Kind::Down(n, _) if n == back || it.on == back);

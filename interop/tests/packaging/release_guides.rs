@@ -146,7 +146,7 @@ fn start_script_with_its_own_cookie_and_certificates_is_told_a_way_that_works() 
             ("", "give RELEASE_COOKIE the same value"),
             (
                 "RELEASE_COOKIE=$APP_COOKIE",
-                "make it before trunkline exec",
+                "create it before you run trunkline exec",
             ),
         ] {
             let script = format!("{variables}\n{cookie} trunkline exec --for erl -- ./start.sh");

@@ -10,7 +10,7 @@ use trunkline_discovery::strategies::{self, COMMON, TABLE};
 use crate::support::cx;
 
 const REWRITE: &str = "TRUNKLINE_WRITE_PAGES";
-const COMMAND: &str = "cargo test -p trunkline-discovery --test discovery pages::tables";
+const COMMAND: &str = "cargo test --test discovery pages::tables";
 const END: &str = "<!-- end of the generated part -->";
 
 fn path(name: &str) -> PathBuf {

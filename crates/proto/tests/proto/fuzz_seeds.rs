@@ -29,8 +29,8 @@ fn every_seed_passes_its_target() {
     }
 }
 
-/// Writes the seeds from the recordings: `cargo test -p trunkline-proto --test proto fuzz_seeds --
-/// --ignored`. Keeps those that the fuzzer found.
+/// Writes the seeds from the recordings: `cargo test --test proto fuzz_seeds -- --ignored`.
+/// Keeps those that the fuzzer found.
 #[test]
 #[ignore = "writes files"]
 fn write_the_seeds() {

@@ -158,8 +158,11 @@ fn login_goes_only_where_and_how_psql_sends_it_or_there_is_a_warning() -> Result
     for (name, version) in [("p521", "1.3"), ("p521", "1.2"), ("pss", "1.3")] {
         db.serve(name, version)?;
         let said = warnings(&db, "postgres");
-        let parts = ["sent as plain text", "P-521, RSA-PSS"];
-        assert!(parts.iter().all(|it| said.contains(it)), "{name}: {said}");
+        let (what, fix) = said
+            .split_once(" · ")
+            .expect("crates/cli/src/doctor/checks/sources.rs takes the fix from after the dot");
+        assert!(what.contains("sent as plain text"), "{name}: {said}");
+        assert!(fix.contains("P-521, RSA-PSS"), "{name}: {said}");
     }
     Ok(())
 }
