@@ -186,11 +186,7 @@ fn no_shield_starts_with_another_record_in_global() -> Result<()> {
         player: Player::Direct,
         ..hosts(2)
     })?;
-    let lines = SHIELD
-        .lines()
-        .filter(|it| !it.trim_start().starts_with('%'));
-    let program = Vec::from_iter(lines).join(" ");
-    let program = program.replace("global_name_server", "Server");
+    let program = program().replace("global_name_server", "Server");
     let starts = |record| {
         let server = format!(
             "spawn(fun() -> receive {{_, From, info}} -> gen_server:reply(From, {record}) end end)"
@@ -208,6 +204,38 @@ fn no_shield_starts_with_another_record_in_global() -> Result<()> {
         mesh.node_output(1)
     );
     Ok(())
+}
+
+/// This shield still sees a link that has ended, as when `global` cuts it right after the look.
+#[test]
+fn shield_does_not_dial_a_peer_whose_link_has_just_ended() -> Result<()> {
+    let mut mesh = Mesh::start(Setup {
+        player: Player::Direct,
+        ..hosts(2)
+    })?;
+    (1..=2).for_each(|n| mesh.kill_agent(n));
+    let stale = program().replace("nodes()", "Stale");
+    let stale = stale.replace("Global(get_known)", "Stale");
+    mesh.eval(
+        1,
+        &format!("Agent = whereis(init), Stale = nodes(), {stale}"),
+    )?;
+    until_shield(&mesh);
+    until_true(
+        &mesh,
+        "process_info(whereis(trunkline_shield), status) =:= {status, waiting}",
+    );
+
+    mesh.eval(1, "global:disconnect()")?;
+    registers(&mesh)?;
+    assert_eq!(mesh.eval(1, "nodes()")?, "[]");
+    Ok(())
+}
+
+/// The shield's program on one line.
+fn program() -> String {
+    let lines = SHIELD.lines().map(str::trim_start);
+    Vec::from_iter(lines.filter(|it| !it.starts_with('%'))).join(" ")
 }
 
 /// The last host has the singleton, and host 1 takes it over after `fault`. It runs `load` meanwhile.

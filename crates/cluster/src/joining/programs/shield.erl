@@ -12,12 +12,21 @@ Losses = fun More(Count) ->
     receive {nodedown, _, _} -> More(Count + 1) after 20 -> Count end
 end,
 
+%% Whether the link to `Node` answers before it ends. The request is that of `net_adm:ping/1`, but it must not dial: the link may end at
+%% any moment, and a new one would undo a cut of `global`, or wait for a dead host.
+Answers = fun(Node) ->
+    net_kernel:monitor_nodes(true),
+    Tag = make_ref(),
+    lists:member(Node, nodes())
+        andalso erlang:send({net_kernel, Node}, {'$gen_call', {self(), Tag}, {is_auth, node()}}, [noconnect]) =:= ok
+        andalso receive {Tag, _} -> true; {nodedown, Node} -> false end
+end,
+
 %% Waits until each link has answered or ended, as a registration would. Returns whether none has answered. Each call has a process of
 %% its own, because a full link suspends the sender.
 Alone = fun() ->
-    Links = [Node || Node <- Global(get_known), lists:member(Node, nodes())],
-    Calls = [{Node, erpc:send_request(node(), erpc, call, [Node, erlang, node, []])} || Node <- Links],
-    [Node || {Node, Call} <- Calls, (catch erpc:receive_response(Call)) =:= Node] =:= []
+    Calls = [erpc:send_request(node(), erlang, apply, [Answers, [Node]]) || Node <- Global(get_known)],
+    not lists:member(true, [catch erpc:receive_response(Call) || Call <- Calls])
 end,
 
 %% Opens and closes a connection to the peer's distribution port.
