@@ -31,7 +31,7 @@ fn names_that_come_and_go_pass_and_one_that_a_node_lacks_fails_on_each_release()
             "global",
             "for a@10.20.0.1, b@10.20.0.1, but unknown to c@10.20.0.1",
         )
-        .says("global", "run trunkline leave c@10.20.0.1, and then");
+        .says("global", "restart c@10.20.0.1");
     Ok(())
 }
 
