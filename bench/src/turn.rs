@@ -276,11 +276,13 @@ impl Turn {
             self.receiver.ask(&store)?;
             self.receiver.answer("serving", LIMIT)?;
         }
+        // With so few round trips there is no 99th percentile, and the run only checks the pair.
+        let transfers = if self.count < 100 { 1 } else { TRANSFERS };
         let transfer = Line::new("transfer")
             .with("to", &self.to)
             .with("count", self.count)
             .with("size", TRANSFER)
-            .with("transfers", TRANSFERS)
+            .with("transfers", transfers)
             .with("strategy", strategy)
             .with("scripts", script);
         self.sender.ask(&transfer)?;
@@ -294,7 +296,7 @@ impl Turn {
                 ("p99 µs", micros("p99")?),
                 ("p50 µs", micros("p50")?),
                 ("pings", answer.number("pings")?),
-                ("GB/s", (TRANSFERS * TRANSFER) as f64 / nanos as f64),
+                ("GB/s", (transfers * TRANSFER) as f64 / nanos as f64),
             ],
             took: Duration::from_nanos(nanos),
         })

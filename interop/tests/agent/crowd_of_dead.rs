@@ -66,8 +66,33 @@ const RECORDER: &str = "register(ups, spawn(fun() -> net_kernel:monitor_nodes(tr
     clear -> F([]); _ -> F(L) end end)([]) end)), ok";
 
 #[test]
-fn dead_addresses_delay_no_link_and_are_retried_with_backoff() {
-    let _took = wait::Took::new("295 dead of 300");
+fn dead_addresses_delay_no_link() {
+    in_a_crowd(|time_with, _| {
+        let (mut without, mut with) = (Duration::MAX, Duration::MAX);
+        for _ in 0..ROUNDS {
+            without = without.min(time_with(0, None));
+            with = with.min(time_with(DEAD.len(), None));
+        }
+        println!("five live nodes after {without:?}, among 295 dead ones after {with:?}");
+        assert!(
+            with < without + COST,
+            "{without:?} without the dead, {with:?} with them"
+        );
+    });
+}
+
+#[test]
+fn dead_addresses_are_retried_with_backoff() {
+    in_a_crowd(|time_with, graveyard| {
+        time_with(DEAD.len(), Some(graveyard));
+    });
+}
+
+/// Lists this many dead addresses, and then does what [`run`] does.
+type Round<'a> = &'a mut dyn FnMut(usize, Option<&Host>) -> Duration;
+
+/// `test` also gets the host of the dead addresses.
+fn in_a_crowd(test: impl FnOnce(Round<'_>, &Host)) {
     let lab = Lab::new().unwrap();
     let mut dns = NameServer::start(&lab.host(53).unwrap(), 1).unwrap();
     dns.host().firewall(&["tcp dport 53 counter"]).unwrap();
@@ -79,23 +104,12 @@ fn dead_addresses_delay_no_link_and_are_retried_with_backoff() {
     assert_eq!(me.eval(RECORDER).unwrap(), "ok");
     configure(&hosts[0], dns.host());
 
-    let (mut without, mut with) = (Vec::new(), Vec::new());
-    for round in 1..=ROUNDS {
-        dns.serve("internal", records(&hosts, 0)).unwrap();
-        without.push(run(&hosts[0], me, None));
-        dns.serve("internal", records(&hosts, DEAD.len())).unwrap();
-        let watched = (round == ROUNDS).then_some(&graveyard);
-        with.push(run(&hosts[0], me, watched));
-    }
-    let (without, with) = (
-        without.into_iter().min().unwrap(),
-        with.into_iter().min().unwrap(),
-    );
-    println!("five live nodes after {without:?}, among 295 dead ones after {with:?}");
-    assert!(
-        with < without + COST,
-        "{without:?} without the dead, {with:?} with them"
-    );
+    let mut round = |dead: usize, watched: Option<&Host>| {
+        dns.serve("internal", records(&hosts, dead)).unwrap();
+        run(&hosts[0], me, watched)
+    };
+    test(&mut round, &graveyard);
+
     let over_tcp = dns.host().run("nft", &["list", "table", "inet", "lab"]);
     let over_tcp = over_tcp.unwrap();
     assert!(

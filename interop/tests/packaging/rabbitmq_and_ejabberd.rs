@@ -21,6 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const PACKAGES: &str = "systemd,procps,hostname,rabbitmq-server,ejabberd";
 
 #[test]
+#[ignore = "installs two servers: cargo xtask test --all repeats"]
 fn rabbitmq_of_debian_becomes_a_cluster() -> Result<()> {
     let site = Site::new("rabbitmq-server", "rabbit")?;
     site.follow("NODENAME=", "rabbitmq", "rabbit")?;
@@ -46,6 +47,7 @@ fn rabbitmq_of_debian_becomes_a_cluster() -> Result<()> {
 }
 
 #[test]
+#[ignore = "installs two servers: cargo xtask test --all repeats"]
 fn ejabberd_of_debian_becomes_a_cluster() -> Result<()> {
     let site = Site::new("ejabberd", "ejabberd")?;
     site.follow("ERLANG_NODE=", "ejabberd", "ejabberd")?;

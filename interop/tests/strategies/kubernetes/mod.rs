@@ -16,14 +16,23 @@ use trunkline_interop::netns::Lab;
 use trunkline_interop::wait;
 
 const PATIENCE: Duration = Duration::from_secs(120);
-const PODS: u8 = 20;
-/// A Deployment replaces a quarter of its pods at a time.
-const SURGE: u8 = PODS / 4;
 /// The number of the API server's host.
 const SERVER: u8 = 200;
 
 #[test]
 fn rolling_update_loses_no_link_to_a_pod_that_serves() -> Result<()> {
+    rolling_update(8)
+}
+
+#[test]
+#[ignore = "repeats the last test: cargo xtask test --all repeats"]
+fn rolling_update_of_twenty_pods_loses_no_link() -> Result<()> {
+    rolling_update(20)
+}
+
+fn rolling_update(pods: u8) -> Result<()> {
+    // A Deployment replaces a quarter of its pods at a time.
+    let surge = pods / 4;
     let lab = Lab::new()?;
     let mut cluster = Cluster::start(lab.host(SERVER)?, "old")?;
     cluster.allow_pods()?;
@@ -33,20 +42,20 @@ fn rolling_update_loses_no_link_to_a_pod_that_serves() -> Result<()> {
         Pod::start(host, address, cluster)
     };
     let mut old: Vec<Pod> = Vec::new();
-    for n in 1..=PODS {
+    for n in 1..=pods {
         old.push(start(&cluster, n)?);
     }
     until_meshed(&old.iter().collect::<Vec<_>>());
 
     let mut new: Vec<Pod> = Vec::new();
     let mut gone: Vec<Pod> = Vec::new();
-    for batch in 0..PODS / SURGE {
+    for batch in 0..pods / surge {
         if batch == 2 {
             cluster.kill_api();
             cluster.start_api("new")?;
         }
-        for n in 1..=SURGE {
-            new.push(start(&cluster, PODS + batch * SURGE + n)?);
+        for n in 1..=surge {
+            new.push(start(&cluster, pods + batch * surge + n)?);
         }
         let all: Vec<&Pod> = old.iter().chain(&new).collect();
         until_meshed(&all);
@@ -56,7 +65,7 @@ fn rolling_update_loses_no_link_to_a_pod_that_serves() -> Result<()> {
             pod.until_agent_reports(latest);
         }
 
-        let mut ending: Vec<Pod> = old.drain(..usize::from(SURGE)).collect();
+        let mut ending: Vec<Pod> = old.drain(..usize::from(surge)).collect();
         for pod in &ending {
             cluster.stop_pod(pod.name())?;
         }
