@@ -9,6 +9,7 @@ use super::checks::sources::Sources;
 use super::cluster::Cluster;
 use super::facts::Facts;
 use super::links::Survey;
+use super::member::Member;
 use super::process::Processes;
 use super::route::Routes;
 use super::targets::Targets;
@@ -86,11 +87,15 @@ impl Examination {
 
         exam.cluster.extend(&exam.routes.sessions).await;
         exam.cluster.confirm(&exam.routes.sessions).await;
+
+        // A stop may have begun since the agents were asked.
+        let planned = async || absent::planned_stops(&LocalAgent::all(&folders).await);
+        if exam.cluster.members.values().any(Member::is_silent) {
+            exam.cluster.draining.extend(planned().await);
+        }
         exam.survey = Survey::take(&exam.cluster, request.senders).await;
         if exam.survey.has_closed_link() {
-            // A stop may have begun since the agents were asked.
-            let planned = absent::planned_stops(&LocalAgent::all(&folders).await);
-            exam.survey.excuse_closed_links(&planned);
+            exam.survey.excuse_closed_links(&planned().await);
         }
         Ok(exam)
     }

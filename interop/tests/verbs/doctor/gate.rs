@@ -229,7 +229,9 @@ fn healthy_deploys(deploy: impl Fn(&mut Fleet, u8) -> Result<()>) -> Result<()> 
 
     let failed = Vec::from_iter(runs.iter().filter(|said| said.code != 0));
     println!("{} of {} runs failed", failed.len(), runs.len());
-    ensure!(failed.is_empty(), "{failed:#?}");
+    let checks = failed.iter().flat_map(|said| said.out.split("},{"));
+    let checks = Vec::from_iter(checks.filter(|it| it.contains(r#""status":"failed""#)));
+    ensure!(failed.is_empty(), "{}", checks.join("\n"));
     ensure!(runs.iter().any(|it| it.out.contains(r#""code":"stopped""#)));
     Ok(())
 }
