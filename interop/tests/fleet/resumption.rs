@@ -115,6 +115,7 @@ fn host_of_five_returns_from_dead_after() -> Result<()> {
                 if round == 0 {
                     mesh.applications_dial_every(200)?;
                 }
+                until_no_registration_runs(mesh, 5);
                 mesh.cut(&Vec::from_iter((1..5).map(|other| (other, 5))))?;
                 until_dropped(mesh, 5);
                 // TCP's pauses grow, so each return meets another moment.
@@ -208,7 +209,7 @@ fn repeat(
             let mut lost = wrongful(&events, &[]).into_iter();
             endings.tears += usize::from(lost.any(|it| it.at > begun && stayed(&it)));
             if wait::within(SETTLES, || is_right(&mesh).then_some(())).is_none() {
-                let events = events.iter().filter(|it| it.at > begun);
+                let events = mesh.events().into_iter().filter(|it| it.at > begun);
                 println!(
                     "wrong, with {:?}: {:?}",
                     setup.flags,
@@ -231,6 +232,14 @@ fn is_right(mesh: &Mesh) -> bool {
         let owner = mesh.eval(n, "node(global:whereis_name(singleton))");
         owner.is_ok_and(|owner| owner.trim_matches('\'') == name(host))
     })
+}
+
+/// A far node may still register after its last return, and the shield can't undo that.
+fn until_no_registration_runs(mesh: &Mesh, host: u8) {
+    let function = "process_info(element(9, global:info()), current_function)";
+    wait::until("an idle registrar", PATIENCE, || {
+        mesh.eval(host, function).ok()?.find("loop_the_registrar")
+    });
 }
 
 /// Waits until no other node has a link to this one.

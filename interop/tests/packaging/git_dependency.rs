@@ -182,7 +182,7 @@ fn cargo_builds_a_static_binary_whose_releases_form_a_cluster() {
     desk.depend_on(workspace::root());
     desk.project
         .write("Cargo.toml", "[workspace]\nmembers = ['native/*']\n");
-    let mut build = desk.shell("mix deps.get && MIX_ENV=prod mix release --path child; times");
+    let mut build = desk.shell("mix deps.get && MIX_ENV=prod mix release --path child");
     build.env("PATH", std::env::var_os("PATH").unwrap());
     build.envs([
         ("CARGO_TARGET_DIR", "/proc/none"),

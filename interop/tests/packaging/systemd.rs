@@ -215,7 +215,7 @@ fn packaged_unit_starts_when_its_configuration_is_right() -> Result<()> {
             &systemd,
             "systemctl daemon-reload && systemctl restart trunkline",
         )?;
-        for verb in ["status", "events app@127.0.0.1"] {
+        for verb in ["status", "events"] {
             let said = systemd.sh(&format!("trunkline {verb}"))?;
             let has_advice = said.err.contains("RuntimeDirectory=");
             assert_eq!(has_advice, !is_found, "{verb}: {said:?}");
