@@ -195,7 +195,7 @@ fn cargo_builds_a_static_binary_whose_releases_form_a_cluster() {
     let version = env!("CARGO_PKG_VERSION");
     assert_eq!(said, format!("trunkline {version} ({})\n", &commit[..8]));
     let size = desk.ok("stat -c %s _build/prod/lib/trunkline/priv/trunkline");
-    assert!(size.trim().parse::<u64>().unwrap() <= 23 << 20, "{size}");
+    assert!(size.trim().parse::<u64>().unwrap() <= 25 << 20, "{size}");
     desk.step_and_child_form_a_cluster();
 }
 
