@@ -173,6 +173,24 @@ fn verbs_try_both_cookies_and_doctor_follows_the_change() -> Result<()> {
 }
 
 #[test]
+fn agent_of_a_namesake_at_another_epmd_does_not_keep_the_old_cookie() -> Result<()> {
+    let (epmd, other_epmd) = (Epmd::start()?, Epmd::start()?);
+    let (host, other) = (desk(&epmd)?, desk(&other_epmd)?);
+    configure(&other, &[A])?;
+    let agent = other.start(&["run"], "run.log")?;
+    wait::until("the other agent runs", PATIENCE, || {
+        wait::seen(agent.output()).find("serving")
+    });
+
+    let _a = Otp::start(&epmd, A, NEW, &[])?;
+    configure(&host, &[A])?;
+    let report = passes(&host, &["doctor", A], &[SLOW])?;
+    assert!(!report.contains("the agent of"), "{report}");
+    assert!(report.contains("the old cookie can go"), "{report}");
+    Ok(())
+}
+
+#[test]
 fn status_shows_who_has_which_cookie_and_verbs_get_both_from_the_agent() -> Result<()> {
     let epmd = Epmd::start()?;
     let [_a, b, c] = half_way(&epmd)?;

@@ -170,7 +170,8 @@ impl Sources {
     ) {
         let is_served = |node: &&NodeName| served.contains(&node.to_string());
         let has_agent = |node: &&NodeName| cluster.facts(node).is_some_and(|it| it.has_agent);
-        if let Some(node) = nodes.iter().find(is_served) {
+        // The agent here may serve a node of the same name at another EPMD.
+        if let Some(node) = nodes.iter().filter(has_agent).find(is_served) {
             let text = format!(
                 "the agent of {node} runs here, but answers on no socket that this user can open, \
                  so its unconnected peers are not dialled"
