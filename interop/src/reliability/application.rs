@@ -195,7 +195,7 @@ impl Mesh {
             thread::sleep(Duration::from_millis(200));
             holds(&self.events()).then_some(())
         });
-        held.with_context(|| format!("{failure}:\n{}", self.report()))
+        held.with_context(|| format!("{failure}: {:?}\n{}", self.events(), self.report()))
     }
 
     fn signal_load(&self, n: u8) -> Result<()> {

@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::{Otp25, Otp27};
-use trunkline_interop::reliability::{Kind, Mesh, Setup, Transport, name};
+use trunkline_interop::otp::Release::Otp27;
+use trunkline_interop::reliability::{Setup, Transport, name};
 
 use crate::dead_hosts::{UNLISTED_AND_DUE, frozen_unlisted_nodes_stay, hosts, with_dead_after};
 use crate::drops::{Reason, Watched};
-use crate::trials::trial;
 
 const DEAD_AFTER: Duration = Duration::from_secs(5);
 
@@ -248,25 +247,4 @@ fn far(nodes: u8, far: &[u8], millis: u64) -> Setup {
         far,
         ..hosts(nodes)
     }
-}
-
-/// Prints how long the application of a machine waits that is alone in its region.
-#[test]
-#[ignore = "a measurement: cargo xtask test --all repeats"]
-fn far_boot_meets_all_members() -> Result<()> {
-    for members in [3, 6] {
-        let mut setup = trial("app-far-host-deleted", Otp25).setup;
-        (setup.nodes, setup.far) = (members, vec![(members + 1, 300)]);
-        setup.flags = &["-trunkline", "await", "30000"];
-        let mut mesh = Mesh::start(setup)?;
-        mesh.boot(members + 1)?;
-
-        let mut events = mesh.events();
-        events.retain(|it| it.on == members + 1);
-        let time = |kind| events.iter().find(|it| it.kind == kind).unwrap().at;
-        let (began, booted) = (time(Kind::Waits), time(Kind::Booted));
-        println!("{members} members: it waited {} ms", booted - began);
-        assert!((1..=members).all(|n| time(Kind::Up(n)) <= booted));
-    }
-    Ok(())
 }

@@ -11,6 +11,7 @@ mod digitalocean_stand_in;
 mod droplet_names;
 mod drops;
 mod events;
+mod far_boots;
 mod far_hosts;
 mod fly_beside_dns_cluster;
 mod fly_dns_troubles;

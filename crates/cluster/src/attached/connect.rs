@@ -1,11 +1,16 @@
 //! Makes the attached node connect to a peer, and finds out why that failed.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, Probe, ProbeConfig};
 use trunkline_proto::{Cookie, Reason, Step};
 use trunkline_reconcile::healing::joiner::{Answer, CLOSED};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
+use super::first_exchange::FirstDial;
 use super::{Session, duplicate_names};
 use crate::beam::calls::Beam;
 use crate::beam::membership::check_peer;
@@ -33,6 +38,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
     // Of two cookies, it isn't known yet which one the peer has.
     let knows_cookie = !session.two_cookies.is_on();
     let mut proved = false;
+    let began = Instant::now();
     let (mut seen, kept) = match joining {
         Some(joining) if knows_cookie && Greeter::should_connect(&session.board, proof) => {
             joining.greeter.connect(probing, &target).await
@@ -44,6 +50,7 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         }
         _ => (Seen::of(probing, &target).await, None),
     };
+    let probe_time = began.elapsed();
     if let Err(Reason::NameMismatch { actual }) = &seen.result
         && let Err(reason) = Box::pin(duplicate_names::check_listed(session, &target, actual)).await
     {
@@ -73,6 +80,11 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         Some((Answer::Dial, _)) if session.board.is_tested() => proof = Proof::No,
         _ => {}
     }
+
+    let _first_dial = match joined {
+        Some(_) => Box::pin(await_exchange(session, probe_time)).await,
+        None => None,
+    };
 
     let mut probing = probing.clone();
     if seen.result.is_ok() {
@@ -152,6 +164,14 @@ pub(super) async fn connect(session: &Session, dial: Dial, mut proof: Proof) -> 
         Err(why) => Err(unanswered(&why)),
     };
     attempt
+}
+
+/// Waits while the new link could come up during the node's first exchange of names.
+async fn await_exchange(session: &Session, probe_time: Duration) -> Option<Arc<FirstDial>> {
+    let has_links = || session.board.has_links();
+    let has_names = || async { session.beam.has_exchanged_names().await != Ok(false) };
+    let exchange = &session.first_exchange;
+    exchange.before_dial(probe_time, has_links, has_names).await
 }
 
 /// With two cookies, prepares the node for a dial without a test, and returns the peer's cookie.

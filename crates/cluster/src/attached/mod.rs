@@ -9,6 +9,7 @@ mod connect;
 pub(crate) mod duplicate_names;
 mod entry;
 mod environment;
+mod first_exchange;
 mod link_changes;
 mod local_node;
 mod loopback;
@@ -75,6 +76,7 @@ struct Session {
     two_cookies: Arc<TwoCookies>,
     /// The way to the joiner, if `global` keeps the node's mesh complete.
     joining: Option<Joining>,
+    first_exchange: Arc<first_exchange::FirstExchange>,
     board: Arc<Board>,
     local: local_node::LocalNode,
     suspects: Arc<duplicate_names::Suspects>,

@@ -283,6 +283,7 @@ impl Keeper {
             cookie: Arc::clone(&self.cookie),
             two_cookies: Arc::clone(&two_cookies),
             joining: joining.clone(),
+            first_exchange: Arc::default(),
             board: Arc::clone(&self.board),
             local,
             suspects: Arc::clone(&suspects),

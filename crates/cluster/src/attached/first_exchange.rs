@@ -1,0 +1,124 @@
+//! Keeps a lone node's later dials apart from its first exchange of `global` names.
+//!
+//! A link that comes up in the last round trip of that exchange begins a second one. `global`
+//! cancels it, and the peer's `init_connect_ack` arrives too late. OTP 27 and 29 then delete that
+//! peer's names on our node, for good. Our node's application would start a second singleton.
+
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::lock::lock;
+
+/// The exchange that follows the latest first dial, which is a dial of a node without links.
+#[derive(Debug, Default)]
+pub(super) struct FirstExchange(Mutex<Option<Exchange>>);
+
+/// Exists while a first dial runs.
+#[derive(Debug)]
+pub(super) struct FirstDial;
+
+#[derive(Debug)]
+struct Exchange {
+    dial: Weak<FirstDial>,
+    /// A dial that begins by then has its link early enough.
+    together: Instant,
+    /// A dead member blocks the exchange, and must not keep the node from the others.
+    limit: Instant,
+}
+
+impl FirstExchange {
+    /// Returns when a dial may begin: at once if it is among the first, and otherwise after the
+    /// exchange. `probe` is the duration of its probe. Keep the result until the dial has ended.
+    pub(super) async fn before_dial<F: Future<Output = bool>>(
+        &self,
+        probe: Duration,
+        has_links: impl Fn() -> bool,
+        has_names: impl Fn() -> F,
+    ) -> Option<Arc<FirstDial>> {
+        loop {
+            let now = Instant::now();
+            let limit = match &mut *lock(&self.0) {
+                Some(it) if now < it.limit && (has_links() || it.dial.strong_count() > 0) => {
+                    (now > it.together).then_some(it.limit)?
+                }
+                _ if has_links() => return None,
+                latest => {
+                    let dial = Arc::new(FirstDial);
+                    *latest = Some(Exchange::after(&dial, now, probe));
+                    return Some(dial);
+                }
+            };
+
+            if timeout_at(limit, has_names()).await == Ok(true) {
+                return None;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+impl Exchange {
+    /// A probe takes five round trips. The link comes six later, and the names after four more.
+    fn after(dial: &Arc<FirstDial>, now: Instant, probe: Duration) -> Self {
+        let round_trip = (probe / 5).min(LONGEST_ROUND_TRIP);
+        Self {
+            dial: Arc::downgrade(dial),
+            // A farther peer falls twice as far behind by the time of its link. The second half of
+            // the pause, and one round trip of the exchange, are the margin.
+            together: now + PAUSE / 4 + round_trip / 2,
+            // The first peer also locks the other members, in two steps.
+            limit: now + PAUSE + 10 * round_trip + 2 * LONGEST_ROUND_TRIP,
+        }
+    }
+}
+
+/// `global` begins the exchange this long after a node's first link.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Around the world. A slower probe shows an overloaded peer.
+const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(400);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NEVER: u64 = 60_000;
+
+    /// The times count from the first dial. All cases share one node, which is alone again each time.
+    #[tokio::test(start_paused = true)]
+    async fn later_dial_waits_only_while_an_exchange_can_be_under_way() {
+        let exchange = FirstExchange::default();
+        let ms = Duration::from_millis;
+
+        for (case, [probe, ended, link, names], wanted, begins) in [
+            ("a peer as near", [0, 5, 5, 220], 40, 40),
+            ("a farther peer", [0, 5, 5, 220], 120, 220),
+            ("one far region", [1500, 1800, 1800, 3000], 200, 200),
+            ("two far regions", [900, 1080, 1080, 2060], 360, 2060),
+            ("a node with links", [0, 5, 0, NEVER], 120, 120),
+            ("a failed dial", [0, 130, NEVER, NEVER], 120, 140),
+            ("a dial that hangs", [0, 7000, NEVER, NEVER], 120, 1000),
+            ("a dead member", [0, 5, 5, NEVER], 120, 1000),
+            ("an overloaded peer", [4000, 5, 5, NEVER], 400, 5000),
+            ("a late dial", [0, 5, 5, NEVER], 9000, 9000),
+        ] {
+            let start = Instant::now();
+            let has_links = || start.elapsed() >= ms(link);
+            let has_names = || async { start.elapsed() >= ms(names) };
+            let first = async {
+                let _dial = exchange.before_dial(ms(probe), has_links, has_names).await;
+                sleep(ms(ended)).await;
+            };
+            let later = async {
+                sleep(ms(wanted)).await;
+                exchange.before_dial(ms(probe), has_links, has_names).await;
+                assert_eq!(start.elapsed(), ms(begins), "{case}");
+            };
+            tokio::join!(first, later, sleep(ms(NEVER)));
+        }
+    }
+}
