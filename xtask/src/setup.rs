@@ -177,6 +177,8 @@ pub(crate) fn micromamba<'a>(folder: &Path, packages: impl Iterator<Item = &'a s
         fs::remove_dir_all(folder)?;
     }
     let mut create = Command::new("micromamba");
-    create.args(["create", "--quiet", "-y", "-c", "conda-forge", "-p"]);
+    // The tests import few of moto's modules, so Python compiles only those.
+    create.args(["create", "--quiet", "--no-pyc"]);
+    create.args(["-y", "-c", "conda-forge", "-p"]);
     shown(create.arg(folder).args(packages))
 }

@@ -1,4 +1,4 @@
-//! 100,000 levels on a thread with a small stack give an error or a value, never an overflow.
+//! 20,000 levels on a thread with a small stack give an error or a value, never an overflow.
 #![allow(missing_docs, clippy::unwrap_used, reason = "tests")]
 
 use std::{
@@ -11,7 +11,8 @@ use std::{
 use bytes::Bytes;
 use trunkline_etf::{DecodeError, Limits, RawTerm, Term, Token, Visit};
 
-const LEVELS: usize = 100_000;
+/// Twice the default limit. The stack has 3 bytes for each level, so any recursion overflows it.
+const LEVELS: usize = 20_000;
 
 /// The bytes before and after the content of each container.
 fn nests() -> Vec<(&'static str, Vec<u8>, Vec<u8>)> {
