@@ -10,11 +10,12 @@ use trunkline_interop::reliability::{Event, Kind, Mesh, Setup, Trial, name, wron
 use trunkline_interop::wait;
 
 use crate::dead_hosts::with_dead_after;
+use crate::shield::until_idle_on;
 use crate::trials::known;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Longer than the shield's wait, and than the longest pause of `global` between two attempts.
+/// Longer than the shield's hold and the longest pause of `global` between two attempts.
 const SETTLES: Duration = Duration::from_secs(15);
 
 const SEVERAL_SCHEDULERS: &[&str] = &["+S", "2:2"];
@@ -40,26 +41,27 @@ struct Endings {
 
 #[test]
 fn resumed_machine_leaves_one_singleton_beside_a_far_node() -> Result<()> {
-    assert_eq!(resume(&nodes(3, 80), FirstEnd::Any, 1)?.wrong, 0);
+    assert_eq!(resume(&nodes(3, 80), 2, FirstEnd::Any, 1)?.wrong, 0);
     Ok(())
 }
 
-/// With several schedulers a registration can take the lock before the shield acts.
+/// A registration first locks the node with the highest name. On that node it can get the lock
+/// before the shield does.
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn at_most_two_of_a_hundred_resumptions_end_wrong() -> Result<()> {
+fn at_most_six_of_sixty_resumptions_of_each_host_in_turn_end_wrong() -> Result<()> {
+    let setups = [&[][..], SEVERAL_SCHEDULERS].map(|flags| Setup {
+        flags,
+        ..nodes(3, 80)
+    });
     let mut wrong = 0;
-    for far in [0, 80] {
-        let setups = [&[][..], SEVERAL_SCHEDULERS].map(|flags| Setup {
-            flags,
-            ..nodes(3, far)
-        });
-        let fleets = setups.iter().cycle().take(5);
-        let endings = side_by_side(fleets, |setup| resume(setup, FirstEnd::Any, 10))?;
-        println!("50 resumptions, third node {far} ms away: {endings:?}");
+    for host in 1..=3 {
+        let fleets = setups.iter().cycle().take(4);
+        let endings = side_by_side(fleets, |setup| resume(setup, host, FirstEnd::Any, 5))?;
+        println!("20 resumptions of host {host}: {endings:?}");
         wrong += endings.wrong;
     }
-    ensure!(wrong <= 2, "{wrong} wrong endings");
+    ensure!(wrong <= 6, "{wrong} wrong endings");
     Ok(())
 }
 
@@ -95,7 +97,7 @@ fn each_kind(release: Release) -> Result<()> {
             let fleets = fleets
                 .iter()
                 .filter(|it| end != FirstEnd::Left || it.nodes > 2);
-            wrong += side_by_side(fleets, |setup| resume(setup, end, 1))?.wrong;
+            wrong += side_by_side(fleets, |setup| resume(setup, 2, end, 1))?.wrong;
         }
         println!("10 resumptions on {release:?} with {flags:?}: {wrong} wrong");
         ensure!(wrong <= allowed, "{wrong} wrong endings with {flags:?}");
@@ -116,6 +118,7 @@ fn host_of_five_returns_from_dead_after() -> Result<()> {
                     mesh.applications_dial_every(200)?;
                 }
                 until_no_registration_runs(mesh, 5);
+                until_idle_on(mesh, 5);
                 mesh.cut(&Vec::from_iter((1..5).map(|other| (other, 5))))?;
                 until_dropped(mesh, 5);
                 // TCP's pauses grow, so each return meets another moment.
@@ -134,18 +137,24 @@ fn host_of_five_returns_from_dead_after() -> Result<()> {
 fn nodes(size: u8, far: u64) -> Setup {
     Setup {
         nodes: size,
+        release: Otp29,
         far: Vec::from_iter((far > 0).then_some((size, far))),
         ..Trial::new(&known("app-machine-resumes")).setup
     }
 }
 
-/// Suspends and resumes host 2 so many times.
-fn resume(setup: &Setup, end: FirstEnd, times: usize) -> Result<Endings> {
-    repeat(setup, times, |mesh, _| {
+/// Suspends and resumes a host so many times.
+fn resume(setup: &Setup, host: u8, end: FirstEnd, times: usize) -> Result<Endings> {
+    let mut setup = setup.clone();
+    // The far node is the third party: it neither resumes nor has the singleton.
+    if host == 3 {
+        setup.far.iter_mut().for_each(|far| far.0 = 2);
+    }
+    repeat(&setup, times, |mesh, _| {
         // The agent's leave can come before a reset.
         for _ in 0..3 {
-            if resume_once(mesh, end)? {
-                return Ok(2);
+            if resume_once(mesh, host, end)? {
+                return Ok(host);
             }
             mesh.until_whole(PATIENCE);
         }
@@ -153,11 +162,29 @@ fn resume(setup: &Setup, end: FirstEnd, times: usize) -> Result<Endings> {
     })
 }
 
+/// A node that resumes with the singleton claims no name, so it would test nothing.
+fn move_singleton(mesh: &Mesh, to: u8) -> Result<()> {
+    if mesh.singletons() != [to].into() {
+        // Only the registrar of this node can share the lock, so it wins the race.
+        let kill = "global:trans({global, element(9, global:info())}, fun() ->
+            exit(global:whereis_name(singleton), kill), timer:sleep(1000) end)";
+        mesh.eval(to, kill)?;
+    }
+    wait::until("the singleton's move", PATIENCE, || {
+        (is_right(mesh) && mesh.singletons() == [to].into()).then_some(())
+    });
+    (1..=mesh.size()).for_each(|n| until_no_registration_runs(mesh, n));
+    Ok(())
+}
+
 /// Returns whether the first old link has ended as wanted.
-fn resume_once(mesh: &mut Mesh, end: FirstEnd) -> Result<bool> {
-    mesh.suspend(2)?;
-    until_dropped(mesh, 2);
-    let before = losses(mesh, 2).len();
+fn resume_once(mesh: &mut Mesh, host: u8, end: FirstEnd) -> Result<bool> {
+    let owner = if host == 1 { 2 } else { 1 };
+    move_singleton(mesh, owner)?;
+    until_idle_on(mesh, host);
+    mesh.suspend(host)?;
+    until_dropped(mesh, host);
+    let before = losses(mesh, host).len();
 
     let no_reset = ["iifname eth0 tcp flags & (rst|fin) != 0 drop"];
     let no_dial = ["iifname eth0 tcp flags & (syn|ack) == syn drop"];
@@ -168,18 +195,18 @@ fn resume_once(mesh: &mut Mesh, end: FirstEnd) -> Result<bool> {
         FirstEnd::Left => ([no_reset, no_dial].concat(), Some("disconnect")),
     };
     if end == FirstEnd::Replaced {
-        let dial = format!("net_kernel:connect_node('{}')", name(2));
-        mesh.host(2).open_firewall()?;
-        mesh.host(2).firewall(&rules)?;
-        mesh.host(1).open_firewall()?;
-        mesh.eval(1, &format!("spawn(fun() -> {dial} end)"))?;
+        let dial = format!("net_kernel:connect_node('{}')", name(host));
+        mesh.host(host).open_firewall()?;
+        mesh.host(host).firewall(&rules)?;
+        mesh.host(owner).open_firewall()?;
+        mesh.eval(owner, &format!("spawn(fun() -> {dial} end)"))?;
     }
-    mesh.resume(2, &rules)?;
+    mesh.resume(host, &rules)?;
 
     let first = wait::until("the first old link ends", PATIENCE, || {
-        losses(mesh, 2).into_iter().nth(before)
+        losses(mesh, host).into_iter().nth(before)
     });
-    mesh.host(2).open_firewall()?;
+    mesh.host(host).open_firewall()?;
     let is_staged = |why: &str| reason.is_none_or(|it| it == why);
     Ok(matches!(&first.kind, Kind::Down(_, why) if is_staged(why)))
 }

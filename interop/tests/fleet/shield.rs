@@ -1,12 +1,10 @@
-//! The shield runs at each `nodedown`, so it must delay no ordinary takeover, and block no
-//! registration for good. `resumption.rs` tests what it is for.
-//!
-//! A trace of its requests to `global` shows what it did: `get_known` begins a round of calls, and
-//! `get_synced` is the wait for the merge.
+//! The shield takes `global`'s lock at a `nodedown`, so it must block no registration for good.
+//! `resumption.rs` tests what it is for.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use trunkline_interop::otp::Release::Otp29;
 use trunkline_interop::reliability::{Mesh, Player, Setup, name};
 use trunkline_interop::wait;
 
@@ -21,18 +19,67 @@ const SINGLETON: &str = "spawn(fun Claim() -> case global:register_name(singleto
     yes -> timer:sleep(infinity);
     no -> M = monitor(process, global:whereis_name(singleton)), receive {_, M, _, _, _} -> Claim() end end end)";
 
-const STEADY_REGISTRATIONS: &str = "spawn(fun Again() ->
+pub(crate) const STEADY_REGISTRATIONS: &str = "spawn(fun Again() ->
     global:register_name(busy, self()), global:unregister_name(busy), Again() end)";
 
-const IS_SUSPENDED: &str =
-    "process_info(element(9, global:info()), status) =:= {status, suspended}";
+const HOLDS: &str = "ets:match(global_locks, {global, whereis(trunkline_shield), '_'}) =/= []";
+
+/// Ends the link to `Peer` about `Early` microseconds before a sleep of the registrar runs out.
+/// The registrar sleeps because the lock is taken, and `rand` tells for how long.
+const AIMED_LOSS: &str = "
+    (fun Dial() -> net_adm:ping(Peer) =:= pong orelse Dial() end)(),
+    Registrar = element(9, global:info()), Test = self(), Lock = {global, Test},
+    global:set_lock(Lock, [node()]),
+    {module, _} = code:ensure_loaded(rand),
+    1 = erlang:trace_pattern({rand, uniform, 1}, [{'_', [], [{return_trace}]}]),
+    erlang:trace(Registrar, true, [call, monotonic_timestamp]),
+    spawn(fun() -> Test ! global:register_name(make_ref(), self()) end),
+    End = receive {trace_ts, _, return_from, _, Sleep, Began} -> Began div 1000 + Sleep * 1000 - Early end,
+    erlang:trace(Registrar, false, [all]),
+    timer:sleep(max(0, Sleep - 5)),
+    (fun Spin() -> erlang:monotonic_time(microsecond) >= End orelse Spin() end)(),
+    disconnect_node(Peer),
+    timer:sleep(10),
+    global:del_lock(Lock, [node()]),
+    receive yes -> registered after 40000 -> hangs end";
+
+/// Since OTP 28 a process that is suspended in that moment never wakes.
+#[test]
+fn registration_goes_on_when_a_link_ends_in_the_last_millisecond_of_its_sleep() -> Result<()> {
+    let mesh = start(nodes(2))?;
+    for early in (-500..1500).step_by(50) {
+        let aimed = format!("Peer = '{}', Early = {early}, {AIMED_LOSS}", name(2));
+        assert_eq!(mesh.eval(1, &aimed)?, "registered", "{early} µs early");
+    }
+    Ok(())
+}
+
+#[test]
+fn hold_ends_beside_a_frozen_peer_and_losses_in_its_rest_start_no_other() -> Result<()> {
+    let mut mesh = start(nodes(4))?;
+    mesh.freeze(2);
+    mesh.kill_node(4);
+    until("the end of the hold", || calls(&mesh, "del_lock") == 1);
+    mesh.kill_node(3);
+    assert_eq!(mesh.eval(1, HOLDS)?, "false");
+    until_true(&mesh, &format!("nodes() =:= ['{}']", name(2)));
+
+    mesh.thaw(2);
+    registers(&mesh)?;
+    until_idle(&mesh);
+    assert_eq!(calls(&mesh, "set_lock"), 1);
+
+    mesh.kill_node(2);
+    until("the next hold", || calls(&mesh, "del_lock") == 2);
+    Ok(())
+}
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn takeover_from_a_killed_holder_of_two_waits_for_no_merge() -> Result<()> {
-    for load in ["ok", STEADY_REGISTRATIONS] {
-        takeover(hosts(2), load, |mesh| {
-            mesh.kill_node(2);
+fn takeover_follows_a_kill_also_under_steady_registrations() -> Result<()> {
+    for (size, load) in [(2, "ok"), (2, STEADY_REGISTRATIONS), (3, "ok")] {
+        takeover(nodes(size), load, |mesh| {
+            (2..=size).rev().for_each(|n| mesh.kill_node(n));
             Ok(())
         })?;
     }
@@ -41,62 +88,29 @@ fn takeover_from_a_killed_holder_of_two_waits_for_no_merge() -> Result<()> {
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn takeover_after_two_of_three_are_killed_waits_for_no_merge() -> Result<()> {
-    takeover(hosts(3), "ok", |mesh| {
-        mesh.kill_node(3);
-        mesh.kill_node(2);
-        Ok(())
-    })
-    .map(drop)
-}
+fn takeover_follows_an_orderly_stop_and_the_stop_logs_nothing() -> Result<()> {
+    takeover(nodes(2), STEADY_REGISTRATIONS, |mesh| mesh.stop_node(2))?;
 
-#[test]
-#[ignore = "the long tier: cargo xtask test --all repeats"]
-fn takeover_after_an_orderly_stop_waits_for_no_merge_and_the_stop_logs_nothing() -> Result<()> {
-    takeover(hosts(2), STEADY_REGISTRATIONS, |mesh| mesh.stop_node(2))?;
-
-    let mut mesh = start(hosts(3))?;
+    let mut mesh = start(nodes(3))?;
     mesh.begin_stop(1)?;
     mesh.stop_node(2)?;
     until("the stop", || mesh.has_ended(1));
-    assert!(
-        !mesh.node_output(1).contains("REPORT"),
-        "{}",
-        mesh.node_output(1)
-    );
+    let output = mesh.node_output(1);
+    assert!(!output.contains("REPORT"), "{output}");
     Ok(())
 }
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn takeover_beside_a_rust_peer_waits_for_no_merge() -> Result<()> {
-    let setup = Setup {
+fn answers_of_a_rust_peer_and_a_beam_end_the_hold_before_its_limit() -> Result<()> {
+    let mut mesh = start(Setup {
         rust_member: Some(2),
-        ..hosts(3)
-    };
-    // The peer still listens, so only the Rust node's answer says that this node isn't alone.
-    let mesh = start(setup)?;
-    mesh.eval(1, STEADY_REGISTRATIONS)?;
-    mesh.eval(3, "global:disconnect()")?;
-    until("a round", || requests(&mesh, "get_known") > 0);
-    registers(&mesh)?;
-    assert_eq!(requests(&mesh, "get_synced"), 0);
-    Ok(())
-}
-
-#[test]
-#[ignore = "the long tier: cargo xtask test --all repeats"]
-fn nodes_that_stop_at_once_cost_one_round_of_calls() -> Result<()> {
-    let mesh = takeover(hosts(7), "ok", |mesh| {
-        // The links end while the first round waits for them.
-        (4..=7).for_each(|n| mesh.freeze(n));
-        mesh.kill_node(3);
-        until_true(mesh, IS_SUSPENDED);
-        (4..=7).for_each(|n| mesh.kill_node(n));
-        Ok(())
+        ..nodes(4)
     })?;
-    assert_eq!(requests(&mesh, "get_known"), 1);
-    Ok(())
+    mesh.kill_node(4);
+    until("the end of the hold", || calls(&mesh, "del_lock") == 1);
+    assert_eq!(calls(&mesh, "exit"), 0);
+    registers(&mesh)
 }
 
 #[test]
@@ -119,36 +133,36 @@ fn takeover_beside_mnesia_leaves_it_writable() -> Result<()> {
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn registration_that_holds_the_lock_ends_when_the_frozen_peer_wakes() -> Result<()> {
-    let mut mesh = start(hosts(4))?;
+    let mut mesh = start(nodes(4))?;
     mesh.freeze(2);
     mesh.eval(1, SINGLETON)?;
     until_true(&mesh, "ets:member(global_locks, global)");
     mesh.kill_node(3);
-    until_true(&mesh, IS_SUSPENDED);
+    until("the shield's try", || calls(&mesh, "set_lock") == 1);
+    until_idle(&mesh);
 
     mesh.thaw(2);
     until_true(&mesh, "is_pid(global:whereis_name(singleton))");
     mesh.eval(2, "yes = global:register_name(other, self())")?;
-    assert_eq!(requests(&mesh, "get_synced"), 0);
+    assert_eq!(calls(&mesh, "del_lock"), 0);
     Ok(())
 }
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn registrations_go_on_after_the_shield_the_watcher_or_the_agent_is_killed() -> Result<()> {
-    let mut mesh = start(hosts(5))?;
+fn lock_is_freed_when_the_shield_the_watcher_or_the_agent_is_killed() -> Result<()> {
+    let mut mesh = start(nodes(5))?;
     for (lost, victim) in [(5, "trunkline_shield"), (4, "trunkline_agent"), (3, "")] {
+        until_idle(&mesh);
         let shield = until_shield(&mesh);
         mesh.freeze(2);
         mesh.kill_node(lost);
-        until_true(&mesh, IS_SUSPENDED);
+        until_true(&mesh, HOLDS);
         match victim {
             "" => mesh.kill_agent(1),
             name => drop(mesh.eval(1, &format!("exit(whereis({name}), kill)"))?),
         }
-        if victim == "trunkline_shield" {
-            until_true(&mesh, &format!("not ({IS_SUSPENDED})"));
-        }
+        until_true(&mesh, "not ets:member(global_locks, global)");
 
         // The new agent starts while the old shield still has the name.
         mesh.restart_agent(1)?;
@@ -167,10 +181,17 @@ fn registrations_go_on_after_the_shield_the_watcher_or_the_agent_is_killed() -> 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn no_shield_runs_and_nothing_warns_where_the_watch_is_off() -> Result<()> {
-    let mut setups = [hosts(2), hosts(2), hosts(2)];
+    let mut setups = [nodes(2), nodes(2), nodes(2), hosts(2)];
     setups[0].connect_all = false;
     setups[1].player = Player::Direct;
     setups[2].engine = "on_removed = 'keep'".to_owned();
+    // OTP 25.0 has only this flag, and no such parameter.
+    setups[3].flags = &[
+        "-connect_all",
+        "false",
+        "-eval",
+        "application:unset_env(kernel, connect_all)",
+    ];
     for setup in setups {
         let mesh = Mesh::start(setup)?;
         assert_eq!(mesh.eval(1, "whereis(trunkline_shield)")?, "undefined");
@@ -179,54 +200,23 @@ fn no_shield_runs_and_nothing_warns_where_the_watch_is_off() -> Result<()> {
     Ok(())
 }
 
-#[test]
-#[ignore = "the long tier: cargo xtask test --all repeats"]
-fn no_shield_starts_with_another_record_in_global() -> Result<()> {
-    let mesh = Mesh::start(Setup {
-        player: Player::Direct,
-        ..hosts(2)
-    })?;
-    let program = program().replace("global_name_server", "Server");
-    let starts = |record| {
-        let server = format!(
-            "spawn(fun() -> receive {{_, From, info}} -> gen_server:reply(From, {record}) end end)"
-        );
-        let pid = mesh.eval(1, &format!("Agent = self(), Server = {server}, {program}"));
-        pid.map(|pid| pid != "false")
-    };
-
-    assert!(!starts("erlang:append_element(global:info(), new)")?);
-    assert!(!starts("setelement(9, global:info(), new)")?);
-    assert!(starts("global:info()")?);
-    assert!(
-        !mesh.node_output(1).contains("REPORT"),
-        "{}",
-        mesh.node_output(1)
-    );
-    Ok(())
-}
-
 /// This shield still sees a link that has ended, as when `global` cuts it right after the look.
 #[test]
 fn shield_does_not_dial_a_peer_whose_link_has_just_ended() -> Result<()> {
     let mut mesh = Mesh::start(Setup {
         player: Player::Direct,
-        ..hosts(2)
+        ..nodes(2)
     })?;
     (1..=2).for_each(|n| mesh.kill_agent(n));
     let stale = program().replace("nodes()", "Stale");
-    let stale = stale.replace("Global(get_known)", "Stale");
     mesh.eval(
         1,
         &format!("Agent = whereis(init), Stale = nodes(), {stale}"),
     )?;
-    until_shield(&mesh);
-    until_true(
-        &mesh,
-        "process_info(whereis(trunkline_shield), status) =:= {status, waiting}",
-    );
+    trace(&mesh)?;
 
     mesh.eval(1, "global:disconnect()")?;
+    until("the end of the hold", || calls(&mesh, "del_lock") == 1);
     registers(&mesh)?;
     assert_eq!(mesh.eval(1, "nodes()")?, "[]");
     Ok(())
@@ -254,29 +244,44 @@ fn takeover(setup: Setup, load: &str, fault: impl Fn(&mut Mesh) -> Result<()>) -
 
     fault(&mut mesh)?;
     until_true(&mesh, &holds(1));
-    until("a round", || requests(&mesh, "get_known") > 0);
+    until("the shield's try", || calls(&mesh, "set_lock") > 0);
     registers(&mesh)?;
-    ensure!(requests(&mesh, "get_synced") == 0, "it waited for a merge");
+    ensure!(calls(&mesh, "exit") == 0, "a hold has reached its limit");
     Ok(mesh)
 }
 
-/// A mesh whose first shield is traced.
+fn nodes(size: u8) -> Setup {
+    Setup {
+        release: Otp29,
+        ..hosts(size)
+    }
+}
+
 fn start(setup: Setup) -> Result<Mesh> {
     let mesh = Mesh::start(setup)?;
-    until_shield(&mesh);
-    mesh.eval(
-        1,
-        "register(tracer, spawn(timer, sleep, [infinity])),
-         erlang:trace(whereis(trunkline_shield), true, [send, {tracer, whereis(tracer)}])",
-    )?;
+    trace(&mesh)?;
     Ok(mesh)
 }
 
-/// How often the traced shield has sent this request to `global`.
-fn requests(mesh: &Mesh, request: &str) -> usize {
+/// Traces the shield of host 1.
+fn trace(mesh: &Mesh) -> Result<()> {
+    // The shield does nothing while a merge has the lock.
+    mesh.eval(1, "rpc:multicall(global, sync, [])")?;
+    until_true(mesh, "not ets:member(global_locks, global)");
+    until_idle(mesh);
+    let trace = "register(tracer, spawn(timer, sleep, [infinity])),
+        [erlang:trace_pattern(It, [{'_', [], [{return_trace}]}])
+         || It <- [{global, set_lock, 3}, {global, del_lock, 2}, {erlang, exit, 2}]],
+        erlang:trace(whereis(trunkline_shield), true, [call, {tracer, whereis(tracer)}])";
+    mesh.eval(1, trace).map(drop)
+}
+
+/// How many calls of the traced shield have returned. `set_lock` is a try, `del_lock` the end of a
+/// hold, and `exit` a link that has not answered within the limit.
+fn calls(mesh: &Mesh, function: &str) -> usize {
     let count = format!(
         "{{_, All}} = process_info(whereis(tracer), messages),
-         length([1 || {{trace, _, send, {{_, _, {request}}}, _}} <- All])"
+         length([1 || {{trace, _, return_from, {{_, {function}, _}}, _}} <- All])"
     );
     mesh.eval(1, &count).unwrap().parse().unwrap()
 }
@@ -284,6 +289,19 @@ fn requests(mesh: &Mesh, request: &str) -> usize {
 fn registers(mesh: &Mesh) -> Result<()> {
     let register = "yes = global:register_name(make_ref(), spawn(timer, sleep, [1000]))";
     mesh.eval(1, register).map(drop)
+}
+
+/// Waits until the shield on this host is ready for a `nodedown`: it neither holds nor rests.
+pub(crate) fn until_idle_on(mesh: &Mesh, host: u8) {
+    let look = format!(
+        "false = {HOLDS}, [{{_, waiting}}, {{_, {{prim_eval, _, _}}}}] =
+         process_info(whereis(trunkline_shield), [status, current_function])"
+    );
+    until("an idle shield", || mesh.eval(host, &look).is_ok());
+}
+
+fn until_idle(mesh: &Mesh) {
+    until_idle_on(mesh, 1);
 }
 
 fn until_shield(mesh: &Mesh) -> String {

@@ -29,6 +29,18 @@ fn each_name_on_the_security_page_is_one_program() {
     }
 }
 
+/// Since OTP 28 a process that is suspended at the end of a sleep never wakes.
+#[test]
+fn no_program_and_no_file_of_the_package_suspends_a_process() {
+    let package = fs::read_dir(Path::new(ROOT).join("elixir/lib/trunkline")).unwrap();
+    let package = package.map(|entry| entry.unwrap().path().display().to_string());
+    for path in programs().into_iter().chain(package) {
+        let text = read(&path);
+        let calls = ["suspend_process", "sys:suspend", "sys.suspend"];
+        assert!(!calls.iter().any(|call| text.contains(call)), "{path}");
+    }
+}
+
 /// The names of source files that the page has in backticks.
 fn names_on_page() -> BTreeSet<String> {
     let page = read("SECURITY.md");

@@ -3,7 +3,8 @@
 %% would make a missing link. Each call has a process of its own, because a full link suspends the sender. No fun is made for a
 %% member, because `erl_eval` is slow at that.
 (fun() ->
-    Whole = application:get_env(kernel, connect_all, true) =/= false
+    %% OTP 25.0 has only the flag.
+    Whole = application:get_env(kernel, connect_all, init:get_argument(connect_all) =/= {ok, [["false"]]}) =/= false
         andalso application:get_env(kernel, prevent_overlapping_partitions, true) =/= false
         andalso init:get_argument(hidden) =:= error,
     Nodes = [node() | nodes()],
