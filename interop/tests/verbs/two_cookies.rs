@@ -259,3 +259,23 @@ fn direct_dial_joins_a_mesh_with_the_old_cookie() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn old_cookie_ends_with_the_agent_although_its_process_was_killed() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let a = Otp::start(&epmd, A, NEW, &[])?;
+    let _b = Otp::start(&epmd, B, OLD, &[])?;
+    let host = desk(&epmd)?;
+    configure(&host, &[A, B])?;
+    let agent = host.start(&["run"], "run.log")?;
+    let uses = |cookie| {
+        let look = format!("[B] = nodes(), '{cookie}' = erlang:get_cookie(B)");
+        wait::until(&look, PATIENCE, || a.eval(&look).ok());
+    };
+    uses(OLD);
+
+    a.eval("exit(whereis(trunkline_cookies), kill)")?;
+    drop(agent);
+    uses(NEW);
+    Ok(())
+}

@@ -43,4 +43,9 @@ group_leader(whereis(init), Parent),
     Wait(Server),
     logger:remove_handler(Id)
 end),
+%% The owner can be killed too.
+spawn(fun() ->
+    Wait(Owner),
+    case logger:get_handler_config(Id) of {ok, #{config := Owner}} -> logger:remove_handler(Id); _ -> ok end
+end),
 receive {Owner, Result} -> Result; {'DOWN', _, _, Owner, Reason} -> {error, Reason} end.

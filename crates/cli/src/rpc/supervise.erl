@@ -24,10 +24,15 @@ end,
 Parent = node(group_leader()),
 group_leader(self(), self()),
 {Child, _} = spawn_monitor(erl_eval, expr, Args),
+%% If this process is killed, no limit would end the evaluation.
+Owner = self(),
+Guard = spawn(fun() -> monitor(process, Owner), receive stop -> ok; {'DOWN', _, _, _, _} -> exit(Child, kill) end end),
 erlang:send_after(Limit, self(), late),
 %% A monitor of a node that is not connected would dial it.
 case lists:member(Parent, nodes(hidden)) of
     true -> monitor_node(Parent, true);
     false -> Indirect orelse exit(Child, kill)
 end,
-Handle(none, Child, <<>>).
+Result = Handle(none, Child, <<>>),
+Guard ! stop,
+Result.

@@ -105,6 +105,13 @@ fn erlang(release: Release) -> Result<()> {
     drop(command);
     // Well before its timeout.
     wait::until("it ends with the command", PATIENCE / 4, || runs("false"));
+
+    let _command = desk.start(&words, "rpc.log")?;
+    wait::until("it runs again", PATIENCE, || runs("true"));
+    otp.eval("{_, Pid} = process_info(whereis(endless), group_leader), exit(Pid, kill)")?;
+    wait::until("it ends with its supervisor", PATIENCE / 4, || {
+        runs("false")
+    });
     Ok(())
 }
 

@@ -59,6 +59,13 @@ fn shell_shows_the_log_of_its_own_processes_and_removes_its_handler(
         pty.wait()?;
         is_clean(&before);
     }
+
+    let pty = open(&site.remote(&[]))?;
+    let kill = "[_] = [exit(P, kill) || #{config := P} <- logger:get_handler_config(), is_pid(P)]";
+    site.node.eval(kill)?;
+    is_clean(&before);
+    leave(pty)?;
+
     in_iex(Site {
         node: site.node.with_elixir()?,
         ..site

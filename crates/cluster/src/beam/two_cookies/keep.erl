@@ -20,7 +20,16 @@ begin
         Own = erlang:get_cookie(),
         [erlang:set_cookie(Node, Own) || Own =/= Old, Node <- Nodes, erlang:get_cookie(Node) =:= Old]
     end,
+    %% A second process has a copy of the entries. If the first one is killed, it removes them when `Agent` ends.
+    Backup = fun Wait(Entries) ->
+        receive
+            {cookies, Copy} -> Wait(Copy);
+            {'DOWN', _, _, First, Reason} when First =/= Agent ->
+                Reason =:= normal orelse receive {'DOWN', _, _, Agent, _} -> Remove(Entries) end
+        end
+    end,
     Keep = fun Loop(Entries, Restarted) ->
+        get(backup) ! {cookies, Entries},
         receive
             {cookies, From, With, Without, Joining} ->
                 Kept = ordsets:subtract(Entries, lists:usort(Without)),
@@ -48,6 +57,8 @@ begin
     Caller = self(),
     Start = fun() ->
         put(old, Old),
+        Owner = self(),
+        put(backup, spawn(fun() -> monitor(process, Owner), monitor(process, Agent), Backup([]) end)),
         monitor(process, Agent),
         net_kernel:monitor_nodes(true),
         Caller ! {cookies, catch register(trunkline_cookies, self())},
