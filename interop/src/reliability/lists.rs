@@ -120,7 +120,10 @@ impl Mesh {
     }
 
     /// Puts a host on the list of its cluster, or takes it off.
-    pub(super) fn set_listed(&mut self, n: u8, listed: bool) -> Result<()> {
+    ///
+    /// # Errors
+    /// When a list can't be written.
+    pub fn set_listed(&mut self, n: u8, listed: bool) -> Result<()> {
         self.mark_listed(n, listed);
         self.publish()
     }

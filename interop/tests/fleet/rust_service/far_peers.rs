@@ -10,7 +10,7 @@ use super::PATIENCE;
 use crate::trials::known;
 
 /// The singleton is on host 1. These hosts are far from all others.
-fn services(nodes: u8, far: &[u8]) -> Result<Mesh> {
+pub(super) fn services(nodes: u8, far: &[u8]) -> Result<Mesh> {
     Mesh::start(Setup {
         nodes,
         far: far.iter().map(|host| (*host, 300)).collect(),
@@ -19,7 +19,7 @@ fn services(nodes: u8, far: &[u8]) -> Result<Mesh> {
     })
 }
 
-fn starts(mesh: &Mesh) -> Vec<u8> {
+pub(super) fn starts(mesh: &Mesh) -> Vec<u8> {
     let events = mesh.events().into_iter();
     let starts = events.filter(|it| it.kind == Kind::Singleton(true));
     starts.map(|it| it.on).collect()

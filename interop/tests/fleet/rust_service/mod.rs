@@ -3,6 +3,7 @@
 
 mod bad_days;
 mod far_peers;
+mod joint_return;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -171,9 +171,11 @@ impl Peers for Weak<Shared> {
         let engine = cluster.status().engine;
         let sources = Vec::from_iter(engine.topologies.iter().flat_map(|it| &it.sources));
         let connected = node.core().connected();
+        let missing = engine.peers.iter();
+        let missing = missing.filter(|it| !connected.contains(&it.node));
         View {
             is_blind: !sources.is_empty() && sources.iter().all(|it| it.age.is_none()),
-            is_alone: node.list().is_empty(),
+            is_minority: is_minority(node.list().len(), missing.count()),
             is_stale: engine.links.iter().any(|it| !connected.contains(it)),
         }
     }
@@ -212,6 +214,11 @@ impl Peers for Weak<Shared> {
     }
 }
 
+/// Takes the number of visible links, and of peers without a link.
+const fn is_minority(links: usize, missing: usize) -> bool {
+    links == 0 || links < missing
+}
+
 /// The port at which a round tests whether a peer's host answers.
 fn tested_port(probing: &ProbeConfig) -> u16 {
     probing.peer_port.unwrap_or(probing.epmd_port)
@@ -231,6 +238,16 @@ fn failures(cluster: &Cluster) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn two_of_five_are_a_minority_and_the_survivors_of_one_death_are_not() {
+        for (mesh, nodes) in [(1, 1), (1, 2), (2, 4), (2, 5), (3, 7)] {
+            assert!(is_minority(mesh - 1, nodes - mesh), "{mesh} of {nodes}");
+        }
+        for (mesh, nodes) in [(2, 2), (2, 3), (3, 4), (3, 5)] {
+            assert!(!is_minority(mesh - 1, nodes - mesh), "{mesh} of {nodes}");
+        }
+    }
 
     #[tokio::test]
     async fn dead_after_is_off_by_default_and_reaches_the_member() {

@@ -73,7 +73,7 @@ impl Node {
     /// | its node is lost | starts on another node when that [link has ended](crate::guide::operating#dead-hosts). If the lost node is still listed, it is first dialled once |
     /// | it exits | starts again on any node. That counts as a restart on the node that it ran on. Above the limit [`run`](Self::run) fails there |
     /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When this node has spent a minute on them, `run` fails |
-    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again. If it reaches none, it waits 5 s for their dials |
+    /// | another node returns from a drop | stays. That node claims no name until it has met its peers again. While its mesh has at most half of the listed nodes, it waits up to 5 s for the others |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
     /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
@@ -131,7 +131,7 @@ impl Node {
             peers: Box::new(Arc::downgrade(&self.shared)),
             until: Deadlines {
                 blind: *self.shared.blind_until.get_or_init(|| deadline),
-                alone: Instant::now(),
+                minority: Instant::now(),
             },
             returns: returns.unwrap_or_else(|| watch::channel(0).1),
             has_had_names: false,

@@ -67,7 +67,7 @@ impl Claimant {
 
         let claimed = claimed.filter(|_| *self.returns.borrow() == 0);
         if claimed.is_none() {
-            self.until.alone = Instant::now() + FIRST_ROUND_LIMIT;
+            self.until.minority = Instant::now() + FIRST_ROUND_LIMIT;
         }
         claimed
     }

@@ -35,8 +35,9 @@ pub(crate) trait Peers: Send + Sync {
 pub(crate) struct View {
     /// Whether it has sources, and none has answered yet.
     pub(crate) is_blind: bool,
-    /// Whether it has no visible link.
-    pub(crate) is_alone: bool,
+    /// Whether it is alone, or its mesh has at most half of the listed nodes. Nodes that return
+    /// together from a drop are such a minority, and their links to each other bring no names.
+    pub(crate) is_minority: bool,
     /// Whether the engine counts on a link that has ended. It learns that a moment after `global`.
     pub(crate) is_stale: bool,
 }
@@ -46,8 +47,8 @@ pub(crate) struct View {
 pub(crate) struct Deadlines {
     /// At a boot, while its sources have not answered. A first link may be another newcomer's.
     pub(crate) blind: Instant,
-    /// After a drop, while it has no link. Its own first dials may fail.
-    pub(crate) alone: Instant,
+    /// After a drop, while it is in a minority. Its own first dials may fail.
+    pub(crate) minority: Instant,
 }
 
 /// What the wait has found out about a name.
@@ -76,7 +77,7 @@ pub(super) async fn meet(peers: &dyn Peers, until: Deadlines, is_taken: impl Fn(
             let is_settled = peers.view() == before && change.now_or_never().is_none();
             let now = Instant::now();
             let awaits_dial =
-                before.is_blind && now < until.blind || before.is_alone && now < until.alone;
+                before.is_blind && now < until.blind || before.is_minority && now < until.minority;
             if is_settled && !before.is_stale && !awaits_dial {
                 return Name::Free;
             }
@@ -138,7 +139,7 @@ mod tests {
         fn view(&self) -> View {
             View {
                 is_blind: !self.is_past(self.1.answer),
-                is_alone: !self.has_link(),
+                is_minority: !self.has_link(),
                 is_stale: !self.is_past(self.1.loss_known),
             }
         }
@@ -205,7 +206,7 @@ mod tests {
             let is_taken = || result == Taken && node.is_past(node.names());
             let until = Deadlines {
                 blind: node.at(5000),
-                alone: node.at(if case.starts_with("a return") {
+                minority: node.at(if case.starts_with("a return") {
                     5000
                 } else {
                     0
