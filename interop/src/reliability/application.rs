@@ -165,7 +165,10 @@ impl Mesh {
     }
 
     /// Waits until `small_app.erl` has started on this host.
-    pub(super) fn await_application(&self, n: u8) -> Result<()> {
+    ///
+    /// # Errors
+    /// When that takes two minutes.
+    pub fn await_application(&self, n: u8) -> Result<()> {
         self.await_events("an application does not start", |events| {
             events.iter().any(|it| it.on == n && it.kind == Kind::Name)
         })

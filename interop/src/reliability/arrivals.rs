@@ -40,6 +40,26 @@ impl Mesh {
         self.start_listed(&[n], false)
     }
 
+    /// Only the node of a new member starts. If it is `listed`, that precedes its start, and its
+    /// peers dial it.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn start_without_application(&mut self, n: u8, listed: bool) -> Result<()> {
+        self.add(n, Role::Passive)?;
+        self.set_listed(n, listed)?;
+        self.start_listed(&[n], listed)
+    }
+
+    /// Begins the rest of the boot after [`Mesh::start_without_application`].
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn start_application(&mut self, n: u8) -> Result<()> {
+        self.prepare(n)?;
+        self.start_players(&[n])
+    }
+
     /// A new member starts, and this returns when its application would start. The trial reports
     /// that time like the wait for a name.
     ///

@@ -1,6 +1,9 @@
 //! A node with the package boots far from some or all members.
 
-use anyhow::Result;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
 use trunkline_interop::reliability::{Kind, Mesh};
@@ -45,6 +48,83 @@ fn keeps_the_name(release: Release, nearer: u64, holder: u64) -> Result<()> {
     assert_eq!(owner.trim_matches('\''), mesh.name(1), "{case}");
     assert_eq!(mesh.singletons(), [1].into(), "{case}");
     Ok(())
+}
+
+/// Each of three members has a singleton, and dials the new node as soon as that listens.
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn hundred_boots_of_listed_nodes_leave_no_duplicate() -> Result<()> {
+    let regions = [
+        [0, 0, 0],
+        [20, 0, 40],
+        [110, 70, 0],
+        [0, 80, 150],
+        [250, 180, 70],
+    ];
+    let fleets = thread::scope(|scope| {
+        let fleets = regions.map(|far| scope.spawn(move || twenty_boots(far)));
+        fleets.map(|fleet| fleet.join().unwrap())
+    });
+    let logs = Result::<Vec<_>>::from_iter(fleets)?.concat();
+    let count = |text| logs.iter().filter(|log| log.contains(text)).count();
+    let (restored, late) = (count("restored"), count("starts anyway"));
+    println!("names were restored in {restored} boots, and the wait ran out in {late}");
+    Ok(())
+}
+
+/// The members are this far away. Returns the log of each new node.
+fn twenty_boots(far: [u64; 3]) -> Result<Vec<String>> {
+    let mut setup = trial("app-far-host-deleted", Otp29).setup;
+    setup.far = (1..).zip(far).collect();
+    // Of two copies that meet, `global` keeps that on the lower name, which is a member's.
+    let hosts = 40..60;
+    let distances = hosts.clone().map(|n| (n, u64::from(n) * 37 % 120));
+    setup.far.extend(distances);
+    let mut mesh = Mesh::start(setup)?;
+    // `small_app.erl` has the first singleton. It joins this group when the boot's wait has ended.
+    let claim = |names: &str| {
+        format!(
+            "[register(Name, spawn(fun Claim() -> case pg:get_local_members(broadcasts) of
+                 [] -> timer:sleep(10), Claim();
+                 _ -> global:register_name(Name, self()) =:= yes andalso timer:sleep(infinity) end end))
+              || Name <- [{names}]]"
+        )
+    };
+    mesh.eval(2, &claim("second"))?;
+    mesh.eval(3, &claim("third"))?;
+    until_three_singletons(&mesh, &[1, 2, 3])?;
+
+    let boot = |n| {
+        mesh.start_without_application(n, true)?;
+        mesh.eval(n, &claim("second, third"))?;
+        // Other applications start before the package.
+        thread::sleep(Duration::from_millis(u64::from(n) * 700 % 3000));
+        mesh.start_application(n)?;
+        mesh.await_application(n)?;
+        until_three_singletons(&mesh, &[1, 2, 3, n])?;
+
+        let log = mesh.log_of(n);
+        mesh.stop_node(n)?;
+        mesh.set_listed(n, false)?;
+        Ok(log)
+    };
+    hosts.map(boot).collect()
+}
+
+/// Waits until only the first three hosts run a singleton, and these hosts have their names.
+fn until_three_singletons(mesh: &Mesh, hosts: &[u8]) -> Result<()> {
+    let look = format!(
+        "Names = [singleton, second, third], ['{}', '{}', '{}'] = [node(global:whereis_name(It)) || It <- Names],
+         [Pid = global:whereis_name(It) || It <- Names, Pid <- [whereis(It)], is_pid(Pid)]",
+        mesh.name(1),
+        mesh.name(2),
+        mesh.name(3)
+    );
+    let is_right = wait::within(PATIENCE, || {
+        let have_names = hosts.iter().all(|n| mesh.eval(*n, &look).is_ok());
+        (have_names && mesh.singletons() == [1].into()).then_some(())
+    });
+    is_right.with_context(|| format!("a duplicate among {hosts:?}:\n{}", mesh.report()))
 }
 
 /// Prints how long the application of a machine waits that is alone in its region.

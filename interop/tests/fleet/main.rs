@@ -25,6 +25,7 @@ mod grows;
 mod ipv6;
 mod lab;
 mod leaves;
+mod lost_names;
 mod new_cookie;
 mod one_cause;
 mod other_vpc;

@@ -1,8 +1,9 @@
 //! Keeps a lone node's later dials apart from its first exchange of `global` names.
 //!
 //! A link that comes up in the last round trip of that exchange begins a second one. `global`
-//! cancels it, and the peer's `init_connect_ack` arrives too late. OTP 27 and 29 then delete that
+//! cancels it, and the peer's `init_connect_ack` arrives too late. OTP 27 to 29 then delete that
 //! peer's names on our node, for good. Our node's application would start a second singleton.
+//! The Elixir package restores such names, but other nodes have only this wait (ADR 18).
 
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
