@@ -187,6 +187,7 @@ fn node_stops_while_the_child_restarts(release: &Release<'_>) -> Result<()> {
     );
     let mut node = release.start(&host, &[(CHILDREN, &children)])?;
     line(&node, "init: peers []");
+    line(&node, "boot: the application runs");
 
     node.signal(Signal::TERM);
     line(&node, "stop: the worker has restarted");
