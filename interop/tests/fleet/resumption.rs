@@ -143,7 +143,7 @@ fn nodes(size: u8, far: u64) -> Setup {
     }
 }
 
-/// Suspends and resumes a host so many times.
+/// Suspends and resumes `host` in each of `times` rounds.
 fn resume(setup: &Setup, host: u8, end: FirstEnd, times: usize) -> Result<Endings> {
     let mut setup = setup.clone();
     // The far node is the third party: it neither resumes nor has the singleton.
