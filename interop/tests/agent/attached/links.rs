@@ -37,8 +37,11 @@ async fn listed_nodes_are_connected_and_the_application_sees_no_agent() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn link_changes_made_by_others_reach_the_agent() -> Result<()> {
     let epmd = Epmd::start()?;
-    let a = start(&epmd, 1, NO_MESH)?;
-    let _b = start(&epmd, 2, NO_MESH)?;
+    // OTP 25's `rex` asks each new peer for its features. If the disconnect comes first, that message
+    // or its answer would dial again.
+    let args = [NO_MESH, &["-kernel", "dist_auto_connect", "never"]].concat();
+    let a = start(&epmd, 1, &args)?;
+    let _b = start(&epmd, 2, &args)?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.until_said("attached").await;
     until("it is up", || agent.cluster.status().engine.up).await;
