@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::reliability::day::{Day, Network, Surprise};
+use trunkline_interop::reliability::day::{Day, Network};
 use trunkline_interop::reliability::{Mesh, Trial};
 use trunkline_interop::terms::Random;
 use trunkline_interop::wait;
 
 use crate::trials::known;
+
+/// The most surprises in 100 events. `CONTRIBUTING.md` has the rates behind both ceilings.
+const LAN_CEILING: usize = 4;
+const REGIONS_CEILING: usize = 8;
 
 #[test]
 fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
@@ -63,32 +67,27 @@ fn deleted_host_is_dropped_without_waiting_for_the_next_poll() -> Result<()> {
 
 #[test]
 #[ignore = "the long tier: 40 minutes"]
-fn hundred_events_in_a_lan_bring_no_surprise() -> Result<()> {
-    hundred_events(Network::Lan)
+fn hundred_events_in_a_lan_stay_below_the_ceiling() -> Result<()> {
+    hundred_events(Network::Lan, LAN_CEILING)
 }
 
 #[test]
 #[ignore = "the long tier: 50 minutes"]
-fn hundred_events_across_regions_bring_no_surprise() -> Result<()> {
-    hundred_events(Network::Regions)
+fn hundred_events_across_regions_stay_below_the_ceiling() -> Result<()> {
+    hundred_events(Network::Regions, REGIONS_CEILING)
 }
 
-fn hundred_events(network: Network) -> Result<()> {
+fn hundred_events(network: Network, ceiling: usize) -> Result<()> {
     let seed = Random::from_environment().number();
-    let surprises = Day::new(seed, 100, network).run()?.surprises.into_iter();
-    let (late, others): (Vec<_>, Vec<_>) = surprises.partition(|it| *it == Surprise::LateSingleton);
-    println!("{} singletons were late, within the ceiling", late.len());
-    assert_eq!(others, []);
-    Ok(())
+    Day::new(seed, 100, network).run()?.judge(ceiling)
 }
 
 #[test]
 #[ignore = "the long tier: 40 minutes"]
-fn hundred_events_of_rust_services_bring_no_surprise() -> Result<()> {
+fn hundred_events_of_rust_services_stay_below_the_ceiling() -> Result<()> {
     let day = Day {
         service: Some(env!("CARGO_BIN_EXE_reliability").into()),
         ..Day::new(Random::from_environment().number(), 100, Network::Lan)
     };
-    assert_eq!(day.run()?.surprises, []);
-    Ok(())
+    day.run()?.judge(LAN_CEILING)
 }

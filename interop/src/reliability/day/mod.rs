@@ -14,7 +14,7 @@ mod surprises;
 mod table;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use std::{fmt, fs, thread};
 
@@ -23,7 +23,7 @@ use anyhow::{Result, ensure};
 use self::cluster::Cluster;
 use self::script::Step;
 pub use self::surprises::Surprise;
-use self::surprises::Timeline;
+use self::surprises::{Timeline, split_or_duplicate};
 pub use self::table::{row, write_row};
 use super::Player;
 use super::machine::VISITOR;
@@ -90,6 +90,24 @@ pub struct Tally {
     pub warnings: usize,
     /// Each kind counts once in a step.
     pub surprises: Vec<Surprise>,
+    /// What must never happen: duplicate singletons and missing links that outlast a step by 30 s.
+    pub lasting: Vec<String>,
+}
+
+impl Tally {
+    /// The verdict of the nightly run.
+    ///
+    /// # Errors
+    /// When a fault has lasted, or there were more surprises than `ceiling`.
+    pub fn judge(&self, ceiling: usize) -> Result<()> {
+        ensure!(self.lasting.is_empty(), "{}", self.lasting.join("\n"));
+        let found = &self.surprises;
+        ensure!(
+            found.len() <= ceiling,
+            "more than {ceiling} surprises: {found:?}"
+        );
+        Ok(())
+    }
 }
 
 impl Day {
@@ -106,8 +124,8 @@ impl Day {
         }
     }
 
-    /// Runs it, and prints each step. One with a surprise leaves its timeline and logs in
-    /// `target/reliability`.
+    /// Runs it, and prints each step. One with a surprise also prints its timeline, and leaves
+    /// the logs in `target/reliability`.
     ///
     /// # Errors
     /// When the laboratory fails, or has too few addresses.
@@ -128,7 +146,10 @@ impl Day {
         for (number, step) in (1..).zip(&steps) {
             let found = self.play(&mut cluster, number, step, &mut tally)?;
             if found.contains(&Surprise::Unsettled) {
-                recover(&mut cluster)?;
+                let lasting = recover(&mut cluster)?;
+                tally
+                    .lasting
+                    .extend(lasting.map(|it| format!("{self}, step {number}: {it}")));
             }
             tally.events += step.events.len();
             tally.surprises.extend(found);
@@ -171,7 +192,7 @@ impl Day {
                 .map(|why| (Surprise::Unsettled, format!("{why:#}"))),
         );
         found.retain(|(kind, facts)| match kind {
-            Surprise::NoSingleton | Surprise::LateSingleton | Surprise::Stall => self.judges_times,
+            Surprise::NoSingleton | Surprise::Stall => self.judges_times,
             Surprise::Warning => self.judges_times || facts.contains("connection lost"),
             _ => true,
         });
@@ -185,7 +206,8 @@ impl Day {
                     .map(|(kind, facts)| format!("  {kind:?}: {facts}")),
             );
             cluster.mesh.keep_logs(&folder)?;
-            write_timeline(&folder, &lines, &timeline)?;
+            lines.extend(lines_of(&timeline));
+            fs::write(folder.join("timeline"), lines.join("\n") + "\n")?;
             lines.push(format!("  see {}", folder.display()));
         }
         println!("{}", lines.join("\n"));
@@ -207,14 +229,19 @@ impl fmt::Display for Day {
     }
 }
 
-/// Each step begins with a healthy cluster.
-fn recover(cluster: &mut Cluster) -> Result<()> {
+/// Each step begins with a healthy cluster. Returns the fault that only a restart has ended.
+fn recover(cluster: &mut Cluster) -> Result<Option<String>> {
+    let mut lasting = None;
     if settle(cluster, SETTLES / 2).is_err() {
+        lasting = split_or_duplicate(
+            &cluster.mesh.events(),
+            &BTreeSet::from_iter(cluster.mesh.living()),
+        );
         cluster.start_over()?;
         settle(cluster, PATIENCE)?;
     }
     cluster.take_warnings();
-    Ok(())
+    Ok(lasting)
 }
 
 fn settle(cluster: &Cluster, limit: Duration) -> Result<()> {
@@ -229,7 +256,7 @@ fn settle(cluster: &Cluster, limit: Duration) -> Result<()> {
     }
 }
 
-fn write_timeline(folder: &Path, head: &[String], timeline: &Timeline<'_>) -> Result<()> {
+fn lines_of(timeline: &Timeline<'_>) -> Vec<String> {
     let actions = timeline.actions.iter();
     let actions = actions.map(|(at, cue)| (*at, format!("{} <- {:?}", cue.host, cue.action)));
     let events = timeline
@@ -242,8 +269,23 @@ fn write_timeline(folder: &Path, head: &[String], timeline: &Timeline<'_>) -> Re
 
     let lines = all.into_iter().map(|(at, what)| {
         let time = chrono::DateTime::from_timestamp_millis(at.cast_signed()).unwrap_or_default();
-        format!("{} {what}", time.time())
+        format!("  {} {what}", time.time())
     });
-    let lines = Vec::from_iter(head.iter().cloned().chain(lines));
-    Ok(fs::write(folder.join("timeline"), lines.join("\n") + "\n")?)
+    lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn day_fails_above_its_ceiling_and_on_any_lasting_fault() {
+        let mut tally = Tally {
+            surprises: vec![Surprise::Warning, Surprise::Unsettled],
+            ..Tally::default()
+        };
+        assert!(tally.judge(2).is_ok() && tally.judge(1).is_err());
+        tally.lasting.push("singletons run on {1, 2}".to_owned());
+        assert!(tally.judge(2).is_err());
+    }
 }

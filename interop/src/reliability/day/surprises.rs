@@ -7,6 +7,7 @@ use chrono::DateTime;
 
 use super::Network;
 use super::script::{Action, Cue, LATE, Step};
+use crate::reliability::impact::singletons;
 use crate::reliability::{Break, Event, Kind, name, wrongful};
 
 /// A kind of surprise.
@@ -27,13 +28,7 @@ pub enum Surprise {
     Unsettled,
     /// A singleton of a Rust service ran, and answered nobody for 2 s.
     Stall,
-    /// As `NoSingleton`, across regions and within a ceiling. The manual lists it, so it is
-    /// counted and fails no test.
-    LateSingleton,
 }
-
-/// Across regions a singleton may start this long after the last drained pod has vanished.
-const LATE_CEILING: u64 = 14_000;
 
 /// What happened in one step.
 pub(super) struct Timeline<'a> {
@@ -115,13 +110,12 @@ impl Timeline<'_> {
     fn of_gap(&self, gap: Range<u64>) -> Option<(Surprise, String)> {
         let earlier = self.actions.iter().rev().filter(|(at, _)| *at < gap.end);
         let mut losses = earlier.filter_map(|(at, cue)| match (cue.action, self.network) {
-            (Action::Vanish, Network::Lan) => Some((*at, 13_000, 13_000)),
-            (Action::Vanish, Network::Regions) => Some((*at, 13_000, LATE_CEILING)),
-            (Action::Delete, Network::Lan) => Some((*at, 5000, 5000)),
-            (Action::Delete, Network::Regions) => Some((*at, 7000, 7000)),
+            (Action::Vanish, _) => Some((*at, 13_000)),
+            (Action::Delete, Network::Lan) => Some((*at, 5000)),
+            (Action::Delete, Network::Regions) => Some((*at, 7000)),
             _ => None,
         });
-        let (lost, limit, ceiling) = losses.next()?;
+        let (lost, limit) = losses.next()?;
 
         let began = gap.start.max(lost);
         let late = self
@@ -134,11 +128,12 @@ impl Timeline<'_> {
         let delay: u64 = delays.map(|it| it.end - it.start).sum();
 
         let (lasted, limit) = (gap.end - began, limit + delay);
-        let kind = match lasted > ceiling + delay {
-            true => Surprise::NoSingleton,
-            false => Surprise::LateSingleton,
-        };
-        (lasted > limit).then(|| (kind, format!("for {lasted} ms, of {limit}")))
+        (lasted > limit).then(|| {
+            (
+                Surprise::NoSingleton,
+                format!("for {lasted} ms, of {limit}"),
+            )
+        })
     }
 
     /// A peer counts if its own boot had ended when this one began, and it stayed listed. No source
@@ -187,6 +182,30 @@ impl Timeline<'_> {
                 _ => None,
             })
     }
+}
+
+/// Names two singletons or a missing link among these hosts, at the end of `events`. A link to a dead
+/// host is neither.
+pub(super) fn split_or_duplicate(events: &[Event], hosts: &BTreeSet<u8>) -> Option<String> {
+    let holders = &singletons(events) & hosts;
+    if holders.len() > 1 {
+        return Some(format!("singletons still run on {holders:?}"));
+    }
+
+    let is_linked = |host, peer| {
+        let mut own = events.iter().rev().filter(|it| it.on == host);
+        own.find_map(|it| match it.kind {
+            Kind::Up(other) if other == peer => Some(true),
+            Kind::Down(other, _) if other == peer => Some(false),
+            Kind::Start => Some(false),
+            _ => None,
+        }) == Some(true)
+    };
+    let mut pairs = hosts
+        .iter()
+        .flat_map(|a| hosts.iter().map(move |b| (*a, *b)));
+    let (host, peer) = pairs.find(|&(a, b)| a != b && !is_linked(a, b))?;
+    Some(format!("host {host} still has no link to {peer}"))
 }
 
 /// How the package and a Rust node say that a boot goes on without the peers.
@@ -270,18 +289,12 @@ mod tests {
     }
 
     #[test]
-    fn only_vanished_pods_across_regions_have_a_ceiling() {
+    fn singleton_just_past_its_limit_is_a_surprise() {
         for (network, action, ms, expected) in [
             (
                 Network::Regions,
                 Action::Vanish,
-                14_000,
-                Surprise::LateSingleton,
-            ),
-            (
-                Network::Regions,
-                Action::Vanish,
-                14_001,
+                13_001,
                 Surprise::NoSingleton,
             ),
             (
@@ -355,5 +368,27 @@ mod tests {
         assert_eq!(judge(&[Action::Kill], &[], &lost(1)), []);
         assert_eq!(judge(&[Action::Kill], &[], &lost(11)), [Surprise::Warning]);
         assert_eq!(judge(&[Action::Stop], &[], &lost(1)), [Surprise::Warning]);
+    }
+
+    #[test]
+    fn duplicate_and_missing_link_are_lasting_and_a_link_to_a_dead_host_is_not() {
+        let after = |last: Kind| {
+            let events = [
+                (1, Kind::Singleton(true)),
+                (1, Kind::Up(2)),
+                (2, Kind::Up(1)),
+                (2, last),
+            ];
+            let events = events.map(|(on, kind)| Event { at: 0, on, kind });
+            split_or_duplicate(&events, &[1, 2].into())
+        };
+        assert_eq!(after(Kind::Up(3)), None);
+        assert_eq!(
+            after(Kind::Singleton(true)).unwrap(),
+            "singletons still run on {1, 2}"
+        );
+        for end in [Kind::Start, Kind::Down(1, "disconnect".to_owned())] {
+            assert_eq!(after(end).unwrap(), "host 2 still has no link to 1");
+        }
     }
 }

@@ -23,10 +23,7 @@ pub fn row(day: &Day, seeds: &str, days: &[Tally]) -> String {
     let counts = COLUMNS.map(|(kind, _)| match kind {
         Surprise::Warning if day.player.is_library() => "not checked".to_owned(),
         Surprise::Stall if day.service.is_none() => "not checked".to_owned(),
-        _ => surprises()
-            .filter(|it| column(**it) == kind)
-            .count()
-            .to_string(),
+        _ => surprises().filter(|it| **it == kind).count().to_string(),
     });
     let network = day.network.name();
     let player = match day.service {
@@ -37,14 +34,6 @@ pub fn row(day: &Day, seeds: &str, days: &[Tally]) -> String {
         "| {network} | {player} | {seeds} | {events} | {} |",
         counts.join(" | ")
     )
-}
-
-/// The ceiling decides whether a test fails, and changes no figure.
-const fn column(kind: Surprise) -> Surprise {
-    match kind {
-        Surprise::LateSingleton => Surprise::NoSingleton,
-        other => other,
-    }
 }
 
 /// The page with this row, in place of the one with the same network and player.
