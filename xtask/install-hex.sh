@@ -8,16 +8,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-# shellcheck disable=SC2016 # apt expands it
-mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m1 '/debian/$' || echo http://deb.debian.org/debian)
-echo "deb-src $mirror trixie main" > sources.list
-mkdir -p lists/partial source
-for verb in update 'source --download-only erlang-hex'; do
-    # shellcheck disable=SC2086 # several words
-    apt-get -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
-        -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work" -o APT::Sandbox::User="$(id -un)" $verb
-done
-
+sh "$(dirname "$0")/download-debian.sh" deb-src trixie erlang-hex
+mkdir source
 tar -xf erlang-hex_*.orig.tar.* -C source --strip-components=1
 cd source
 # This is Hex 2.0, whose limit of 8 MiB is too small for the binary. It gets the limit of Hex 2.2.0 and of hex.pm.

@@ -8,11 +8,19 @@ permissions:
   contents: read
 jobs:
   linux:
-    name: ${{ matrix.part }}
+    name: ${{ matrix.part }} on OTP ${{ matrix.otp }}
     strategy:
       fail-fast: false
       matrix:
         part: [crates, topics, repeats, days, dist, platforms, sim, soak, quiet, cookies]
+        otp: [28]
+        include:
+          - { part: topics, otp: 25 }
+          - { part: topics, otp: 26 }
+          - { part: topics, otp: 27 }
+          - { part: topics, otp: 29 }
+    env:
+      TEST_OTP: ${{ matrix.otp }}
     runs-on: ubuntu-24.04
     # The three days run one after the other, because they judge times.
     timeout-minutes: ${{ matrix.part == 'days' && 210 || 120 }}

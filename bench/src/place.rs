@@ -165,7 +165,13 @@ fn compile(pairs: &[Pair], folder: &Path) -> Result<()> {
         )?;
     }
     if any(Peer::Libei) || any(Peer::Raw) {
+        let print = "io:put_chars(code:lib_dir(erl_interface)), halt().";
+        let ei = Command::new("erl")
+            .args(["-noshell", "-eval", print])
+            .output();
+        let ei = String::from_utf8(ei.context("erl: cargo xtask setup node")?.stdout)?;
         let mut cc = Command::new("cc");
+        cc.args([format!("-I{ei}/include"), format!("-L{ei}/lib")]);
         cc.args(["-O2", "-D_REENTRANT", "-o"])
             .args([folder.join("libei"), source("libei.c")])
             .args(["-lei", "-lpthread"]);

@@ -6,8 +6,8 @@
 
 cases() ->
     [
-        {subject_resolves_for_itself_and_for_otp, with([subject, 25, 29, subject], fun joins/1)},
-        {otp_resolves_for_itself_and_for_subject, with([27, subject, subject, 25], fun joins/1)}
+        {subject_resolves_for_itself_and_for_otp, with([subject, oldest, newest, subject], fun joins/1)},
+        {otp_resolves_for_itself_and_for_subject, with([middle, subject, subject, oldest], fun joins/1)}
     ].
 
 %% A and B have conflicts with C and D. Resolving one connects its two nodes before the join ends. Two OTP nodes can lose

@@ -6,8 +6,8 @@
 
 cases() ->
     [
-        {names_and_locks_hold_on_all_releases, with([subject, 25, 27, 29, subject], fun shared/1)},
-        {peer_without_connect_all_shares_locks_only, with([subject, {alone, 27}, subject], fun alone/1)}
+        {names_and_locks_hold_on_all_releases, with([subject, oldest, middle, newest, subject], fun shared/1)},
+        {peer_without_connect_all_shares_locks_only, with([subject, {alone, middle}, subject], fun alone/1)}
     ].
 
 shared([A, B, C, D, E] = Nodes) ->

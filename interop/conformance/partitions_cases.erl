@@ -5,9 +5,9 @@
 -include("check.hrl").
 
 cases() ->
-    [{netsplit_leaves_no_overlap_and_heals, with([subject, 25, subject, 27, 29, subject], fun netsplit/1)}].
+    [{netsplit_leaves_no_overlap_and_heals, with([subject, oldest, subject, middle, newest, subject], fun netsplit/1)}].
 
-netsplit([A, Otp25, C, Otp27, Otp29, F] = Nodes) ->
+netsplit([A, Otp25, C, Middle, Otp29, F] = Nodes) ->
     %% OTP 29 crashes a scope that OTP 25 runs too.
     Scopes = [{old, Nodes -- [Otp29]}, {new, Nodes -- [Otp25]}],
     Groups = [{Scope, [begin ask(Node, {pg, start, Scope}), mesh:member(Node, Scope, all) end || Node <- Running]}
@@ -15,7 +15,7 @@ netsplit([A, Otp25, C, Otp27, Otp29, F] = Nodes) ->
     [mesh:named(Node, Node) || Node <- Nodes],
     mesh:join(Nodes),
     partition(Nodes, Groups),
-    [split(Pair, Nodes, Groups) || Pair <- [[A, Otp25], [C, F], [Otp27, Otp29]]],
+    [split(Pair, Nodes, Groups) || Pair <- [[A, Otp25], [C, F], [Middle, Otp29]]],
     ?is(Nodes -- [C], ask(C, {global, disconnect})),
     partition(Nodes -- [C], Groups),
     partition([C], Groups),

@@ -5,7 +5,7 @@
 -include("check.hrl").
 
 cases() ->
-    [{"groups_are_shared_with_otp" ++ integer_to_list(Release), with([subject, Release], fun shared/1)} || Release <- [25, 27, 29]].
+    [{"groups_are_shared_with_" ++ atom_to_list(Release) ++ "_otp", with([subject, Release], fun shared/1)} || Release <- [oldest, middle, newest]].
 
 shared([Subject, Otp] = Nodes) ->
     mesh:join(Nodes),

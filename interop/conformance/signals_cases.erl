@@ -15,7 +15,7 @@ cases() ->
         {every_form_of_an_exit, fun exits/1},
         {every_form_of_a_down, fun downs/1},
         {answers_to_nothing_are_ignored, fun nothing/1},
-        {spawn_requests_have_one_answer, fun spawn/1},
+        {spawn_requests_have_one_answer, fun spawns/1},
         {a_down_after_its_demonitor_is_ignored, fun late_down/1},
         {a_call_that_was_given_up_is_answered_late, fun late_answer/1},
         {links_end_with_the_connection, fun lost/1}
@@ -263,7 +263,7 @@ nothing(Node) ->
     ?is([], wire:ask(Socket, Me, Pid, {take, 1, 20})),
     wire:close(Socket).
 
-spawn(Node) ->
+spawns(Node) ->
     {Socket, Me} = peer(Node),
     Mine = wire:pid(Me),
     [begin

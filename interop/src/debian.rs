@@ -39,8 +39,6 @@ pub(crate) fn unpack(suite: &str, packages: &str, to: &Path) -> Result<()> {
     let mut unpack = Command::new("mmdebstrap");
     unpack
         .args(["--variant=extract", "--include", packages])
-        // The index of unstable expires after a week, and a mirror may be older.
-        .arg("--aptopt=Acquire::Check-Valid-Until \"false\"")
         // Creates the links of a merged /usr before the files are unpacked. Also links `awk`, which
         // mawk's install script would do.
         .args(["--setup-hook", "for d in bin sbin lib lib64; do mkdir -p \"$1/usr/$d\"; [ -e \"$1/$d\" ] || ln -s usr/$d \"$1/$d\"; done; \

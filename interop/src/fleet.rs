@@ -14,7 +14,7 @@ use crate::digitalocean::metadata::{Ipv6Form, Metadata};
 use crate::digitalocean::{Api, Droplet};
 use crate::netns::{API_HOST, Host, Lab};
 use crate::process::Process;
-use crate::release::{Otp, Release};
+use crate::release::Release;
 use crate::turn::Turn;
 
 pub use crate::member::{Member, PATIENCE};
@@ -26,8 +26,6 @@ pub const COOKIE: &str = "interop-0123456789-abcdefghij";
 /// The settings of a test's fleet. [`Settings::default`] is the setup that the README describes.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Which Erlang.
-    pub otp: Otp,
     /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every
     /// link.
     pub connect_all: bool,
@@ -48,7 +46,6 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            otp: Otp::System,
             connect_all: true,
             ipv6: false,
             tick: None,
@@ -145,7 +142,7 @@ impl Fleet {
         } else {
             Ipv6Form::Canonical
         };
-        let release = Release::install(&host, self.settings.otp, &self.env_sh(naming))?;
+        let release = Release::install(&host, &self.env_sh(naming))?;
         fs::write(host.dir().join("trunkline.toml"), self.config())?;
         let node = self.node_name(&host, naming);
         self.api.put(droplet.clone());

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::otp::Release;
 use crate::process::run;
 use crate::release::text_of;
 use crate::workspace;
@@ -43,7 +44,7 @@ pub fn release(project: &str) -> Result<PathBuf> {
         text_of(&workspace::root().join("elixir/lib"))?,
         fs::read_to_string(files.join("SHA256SUMS"))?,
     ];
-    let folder = workspace::target().join("interop").join(project);
+    let folder = Release::default().folder().join("built").join(project);
     let release = folder.join("release");
     workspace::once(&folder.join("source"), &stamp.concat(), || {
         let mut mix = Command::new("mix");

@@ -2,8 +2,8 @@
 //!
 //! Start with [`netns::Lab`]: hosts with their own network namespaces and addresses. On them run
 //! the stand-in for DigitalOcean's API and metadata service ([`digitalocean`]), real name servers
-//! ([`dns`]), real `mix release`s ([`release`]) under OTP 25 of this system or OTP 27 and 29 from
-//! later Debian suites ([`newer_otp`]), and the `trunkline` binary. [`fleet`] combines them into a
+//! ([`dns`]), real `mix release`s ([`release`]) under the release of OTP that the run has
+//! chosen ([`otp::Release`]), and the `trunkline` binary. [`fleet`] combines them into a
 //! fleet of Droplets, and [`fly`] into a network of Fly Machines. [`reliability`] breaks paths,
 //! nodes and sources of a fleet and counts what that costs.
 //!
@@ -26,7 +26,6 @@ pub mod member;
 pub mod members;
 pub mod memory;
 pub mod netns;
-pub mod newer_otp;
 pub mod otp;
 pub mod podman;
 pub mod process;

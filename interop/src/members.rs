@@ -18,9 +18,16 @@ const TURN: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub struct Members {
     list: Vec<Member>,
+    is_embedded: bool,
 }
 
 impl Members {
+    /// Makes the releases load all modules at their boot, as they do in production. Otherwise they
+    /// load each at its first use, which halves the CPU time of a boot.
+    pub fn boot_embedded(&mut self) {
+        self.is_embedded = true;
+    }
+
     /// Adds one.
     pub fn add(&mut self, member: Member) {
         self.list.push(member);
@@ -60,7 +67,10 @@ impl Members {
     /// When a command cannot be started.
     pub fn start(&mut self, turn: Turn, commands: Vec<(u8, Command)>) -> Result<()> {
         let mut started: Vec<u8> = Vec::new();
-        for (n, command) in commands {
+        for (n, mut command) in commands {
+            if !self.is_embedded {
+                command.env("RELEASE_MODE", "interactive");
+            }
             self.member_mut(n).start(command)?;
             started.push(n);
         }

@@ -2,12 +2,13 @@
 //! separate EPMD port for each test.
 
 mod calls;
+mod release;
 
 use std::fs::Permissions;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -19,12 +20,12 @@ use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
 use crate::netns::{Host, is_zombie};
-use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{Process, run};
 use crate::turn::Turn;
 use crate::{folder, wait};
 
 pub use self::calls::Evaluator;
+pub use self::release::Release;
 
 /// How long an Erlang VM may take to start while others compile.
 const START: Duration = Duration::from_secs(180);
@@ -43,7 +44,7 @@ const EVAL: Duration = Duration::from_secs(120);
 const CONTROL: &str = r#"spawn(fun() ->
     {ok, L} = gen_tcp:listen(0, [{ip, {127,0,0,1}}, binary, {packet, line}, {active, false}, {recbuf, 65536}]),
     {ok, P} = inet:port(L),
-    io:format("control ~b~n", [P]),
+    io:format("control ~b ~s~n", [P, erlang:system_info(otp_release)]),
     Serve = fun(S) ->
         Answer = try
             {ok, Line} = gen_tcp:recv(S, 0),
@@ -68,34 +69,6 @@ const LINKS: &str = r#"os:getenv("INTEROP_LINKS") =:= false orelse begin
     spawn(fun() ->
         net_kernel:monitor_nodes(true, [nodedown_reason]),
         (fun Record() -> receive Event -> Write(Event), Record() end end)() end) end."#;
-
-/// Which OTP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Release {
-    /// The system's: OTP 25, with Elixir 1.14.
-    Otp25,
-    /// With Elixir 1.18.
-    Otp27,
-    /// With Elixir 1.20.
-    Otp29,
-}
-
-impl Release {
-    /// Every release that tests run.
-    pub const ALL: [Self; 3] = [Self::Otp25, Self::Otp27, Self::Otp29];
-
-    /// A command for one of its programs. The files below `shared` are visible to it.
-    ///
-    /// # Errors
-    /// When the release that is not the system's cannot be unpacked.
-    pub fn command(self, program: &str, shared: &[PathBuf]) -> Result<Command> {
-        match self {
-            Self::Otp25 => Ok(Command::new(program)),
-            Self::Otp27 => OTP27.command(program, shared),
-            Self::Otp29 => OTP29.command(program, shared),
-        }
-    }
-}
 
 /// OTP's port mapper.
 #[derive(Debug)]
@@ -145,6 +118,7 @@ impl Epmd {
 #[derive(Debug)]
 pub struct Otp {
     name: String,
+    release: Release,
     control: SocketAddr,
     host: Option<Host>,
     process: Process,
@@ -157,7 +131,7 @@ impl Otp {
     ///
     /// # Errors When there is no `erl`, or the node does not come up. The message includes its output.
     pub fn start(epmd: &Epmd, name: &str, cookie: &str, args: &[&str]) -> Result<Self> {
-        Self::of_release(Release::Otp25, epmd, name, cookie, args)
+        Self::of_release(Release::default(), epmd, name, cookie, args)
     }
 
     /// Like [`Otp::start`], with a given release of OTP.
@@ -171,13 +145,13 @@ impl Otp {
         cookie: &str,
         args: &[&str],
     ) -> Result<Self> {
-        // Certificates and option files of a test.
-        let mut command = release.command("erl", &[std::env::temp_dir()])?;
+        let mut command = release.command("erl");
         command.args(args).args(["-eval", LINKS, "-eval", CONTROL]);
-        Self::on_loopback(command, epmd, name, cookie, folder::new("node-")?)
+        Self::on_loopback(release, command, epmd, name, cookie, folder::new("node-")?)
     }
 
     fn on_loopback(
+        release: Release,
         mut command: Command,
         epmd: &Epmd,
         name: &str,
@@ -191,13 +165,13 @@ impl Otp {
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("LC_ALL", "C.UTF-8")
             .env("HOME", "/")
-            // A folder that is visible to every release.
             .current_dir("/");
         let _turn = Turn::of_erl()?;
         let mut process = start(command, "erl", &dir.path().join("erl.log"))?;
         Ok(Self {
             name: name.to_owned(),
-            control: control(name, &mut process)?,
+            release,
+            control: control(release, name, &mut process)?,
             host: None,
             process,
             dir,
@@ -210,9 +184,17 @@ impl Otp {
     ///
     /// # Errors
     /// As [`Otp::start`].
-    pub fn on(
-        host: &Host,
+    pub fn on(host: &Host, name: &str, cookie: &str, args: &[&str]) -> Result<Self> {
+        Self::of_release_on(Release::default(), host, name, cookie, args)
+    }
+
+    /// As [`Otp::on`], with a given release of OTP.
+    ///
+    /// # Errors
+    /// As [`Otp::start`].
+    pub fn of_release_on(
         release: Release,
+        host: &Host,
         name: &str,
         cookie: &str,
         args: &[&str],
@@ -226,8 +208,8 @@ impl Otp {
     /// # Errors
     /// As [`Otp::start`].
     pub fn at_once_on(
-        host: &Host,
         release: Release,
+        host: &Host,
         name: &str,
         cookie: &str,
         args: &[&str],
@@ -250,11 +232,7 @@ impl Otp {
         std::fs::write(&file, cookie)?;
         // OTP refuses a cookie file that others can read.
         std::fs::set_permissions(&file, Permissions::from_mode(0o400))?;
-        let mut command = match release {
-            Release::Otp25 => host.command("erl"),
-            Release::Otp27 => OTP27.command_on(host, "erl")?,
-            Release::Otp29 => OTP29.command_on(host, "erl")?,
-        };
+        let mut command = release.command_on(host, "erl");
         command
             .args([form(name), name, "-noinput", "-start_epmd", "false"])
             .args(args)
@@ -268,7 +246,8 @@ impl Otp {
         let mut process = start(command, "erl", &dir.path().join("erl.log"))?;
         Ok(Self {
             name: name.to_owned(),
-            control: control(name, &mut process)?,
+            release,
+            control: control(release, name, &mut process)?,
             host: Some(host.clone()),
             process,
             dir,
@@ -280,11 +259,11 @@ impl Otp {
     /// # Errors
     /// When Elixir is not installed.
     pub fn with_elixir(self) -> Result<Self> {
-        self.eval(
-            r#"code:add_pathsa(filelib:wildcard("/usr/lib/{elixir,erlang}/lib/{elixir,iex,logger}*/ebin")),
-               {ok, _} = application:ensure_all_started(elixir)"#,
-        )
-        .context("when Elixir is missing: apt-get install -y --no-install-recommends elixir")?;
+        let folder = self.release.elixir_libraries()?;
+        self.eval(&format!(
+            r#"code:add_pathsa(filelib:wildcard({folder:?} "/{{elixir,iex,logger}}/ebin")),
+               {{ok, _}} = application:ensure_all_started(elixir)"#
+        ))?;
         Ok(self)
     }
 
@@ -403,21 +382,23 @@ fn form(name: &str) -> &'static str {
     }
 }
 
-/// The control port of a node that has just been started.
-fn control(name: &str, process: &mut Process) -> Result<SocketAddr> {
-    let said = wait::within(START, || match control_port(&process.output()) {
-        Some(port) => Some(Some(port)),
+/// The control port of a node that has just been started, if it runs `release`.
+fn control(release: Release, name: &str, process: &mut Process) -> Result<SocketAddr> {
+    let said = wait::within(START, || match port_and_release(&process.output()) {
+        Some(said) => Some(Some(said)),
         None => process.ended().map(|_| None),
     });
-    let Some(Some(port)) = said else {
+    let Some(Some((port, reported))) = said else {
         bail!("{name} does not come up: {}", process.output());
     };
+    release.check(&reported)?;
     Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
 }
 
-fn control_port(output: &str) -> Option<u16> {
+fn port_and_release(output: &str) -> Option<(u16, String)> {
     let line = output.lines().find_map(|l| l.strip_prefix("control "))?;
-    line.parse().ok()
+    let (port, release) = line.split_once(' ')?;
+    Some((port.parse().ok()?, release.to_owned()))
 }
 
 #[cfg(test)]

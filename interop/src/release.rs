@@ -10,26 +10,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 
 use crate::netns::Host;
-use crate::newer_otp::{OTP27, OTP29};
 use crate::process::{read_lossy, run};
-use crate::{wait, workspace};
-
-/// Which Erlang runs a release.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Otp {
-    /// The one installed here: OTP 25 with Elixir 1.14 on Debian 12.
-    System,
-    /// OTP 27 with Elixir 1.18.
-    Otp27,
-    /// OTP 29 with Elixir 1.20.
-    Otp29,
-}
+use crate::{otp, wait, workspace};
 
 /// A host's copy of the release: its own `env.sh`, `tmp` and cookie; code shared with all others.
 #[derive(Debug, Clone)]
 pub struct Release {
     host: Host,
-    otp: Otp,
     root: PathBuf,
 }
 
@@ -59,12 +46,11 @@ pub enum Event {
 
 impl Release {
     /// Puts a copy on `host`, whose `env.sh` is this text.
-    pub fn install(host: &Host, otp: Otp, env_sh: &str) -> Result<Self> {
+    pub fn install(host: &Host, env_sh: &str) -> Result<Self> {
         let root = host.dir().join("app");
-        copy(&build(otp)?, &root)?;
+        copy(&build()?, &root)?;
         let release = Self {
             host: host.clone(),
-            otp,
             root,
         };
         release.set_env_sh(env_sh)?;
@@ -86,12 +72,13 @@ impl Release {
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Result<Command> {
         let binary = workspace::trunkline();
         let folder = binary.parent().context("a program is in a folder")?;
-        let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", folder.display());
-        let mut command = match self.otp {
-            Otp::System => self.host.command(program),
-            Otp::Otp27 => OTP27.command_on(&self.host, program)?,
-            Otp::Otp29 => OTP29.command_on(&self.host, program)?,
-        };
+        let otp = otp::Release::default().programs();
+        let path = format!(
+            "{}:{}:/usr/sbin:/usr/bin:/sbin:/bin",
+            folder.display(),
+            otp.display()
+        );
+        let mut command = self.host.command(program);
         command.env("PATH", path);
         Ok(command)
     }
@@ -191,28 +178,17 @@ pub fn copy(built: &Path, root: &Path) -> Result<()> {
 }
 
 /// Builds the release once for each Erlang, and again when its source changes.
-fn build(otp: Otp) -> Result<PathBuf> {
+fn build() -> Result<PathBuf> {
     let source = workspace::root().join("interop/fixtures/fleet_app");
-    let name = match otp {
-        Otp::System => "fleet_app",
-        Otp::Otp27 => "fleet_app_otp27",
-        Otp::Otp29 => "fleet_app_otp29",
-    };
-    let folder = workspace::target().join("interop");
-    let release = folder.join(name);
-    let stamp = folder.join(format!("{name}.source"));
-    workspace::once(&stamp, &text_of(&source)?, || {
-        let shared = [workspace::target(), workspace::root().to_owned()];
-        let mut mix = match otp {
-            Otp::System => Command::new("mix"),
-            Otp::Otp27 => OTP27.command("mix", &shared)?,
-            Otp::Otp29 => OTP29.command("mix", &shared)?,
-        };
+    let folder = otp::Release::default().folder().join("built/fleet_app");
+    let release = folder.join("release");
+    workspace::once(&folder.join("source"), &text_of(&source)?, || {
+        let mut mix = Command::new("mix");
         mix.args(["release", "--overwrite", "--path"])
             .arg(&release)
             .current_dir(&source)
             .env("MIX_ENV", "prod")
-            .env("MIX_BUILD_PATH", folder.join(format!("{name}_build")))
+            .env("MIX_BUILD_PATH", folder.join("prod"))
             .env("LANG", "C.UTF-8");
         run(&mut mix)?;
         Ok(())

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use anyhow::{Result, bail};
 
-use crate::run::{cargo, output, root, shown};
-use crate::{dist, setup};
+use crate::run::{self, output, root, shown};
+use crate::{dist, otp, setup};
 
 /// Every table, or the one that is named. `counted` only prints.
 pub(crate) fn run(rest: &[String]) -> Result<()> {
@@ -69,6 +69,12 @@ fn built(profile: &str) -> Command {
     bench.args(["run", "--quiet", "--profile", profile]);
     bench.args(["--package", "trunkline-bench", "--"]);
     bench
+}
+
+fn cargo() -> Command {
+    let mut cargo = run::cargo();
+    otp::set_variables(&mut cargo);
+    cargo
 }
 
 fn report(name: &str) -> Result<PathBuf> {

@@ -9,6 +9,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::dist::Profile;
+use crate::otp;
 use crate::release::{REPOSITORY, VERSION};
 use crate::run::{output, root};
 
@@ -53,11 +54,11 @@ pub(crate) fn pack(profile: Profile) -> Result<Vec<PathBuf>> {
     Ok(packages)
 }
 
-/// `mix` in `folder`, with the Hex of `cargo xtask setup` if that is there.
+/// `mix` in `folder`, with the Elixir and Hex of `cargo xtask setup` if they are there.
 pub(crate) fn mix(folder: &Path) -> Command {
     let mut mix = Command::new("mix");
     if archives().exists() {
-        mix.env("MIX_ARCHIVES", archives());
+        otp::set_variables(&mut mix).env("MIX_ARCHIVES", archives());
     }
     mix.current_dir(folder).env("MIX_ENV", "prod");
     mix
@@ -70,7 +71,7 @@ pub(crate) fn is_installed() -> bool {
 
 /// Where `cargo xtask setup` installs Hex.
 pub(crate) fn archives() -> PathBuf {
-    root().join("target/hex")
+    otp::folder().join("hex")
 }
 
 /// Writes the files that make a platform's package a project for Mix and for rebar3.

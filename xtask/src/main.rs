@@ -8,6 +8,7 @@ mod hex;
 mod layers;
 mod lint;
 mod long_tier;
+mod otp;
 mod pauses;
 mod platforms;
 mod release;

@@ -3,12 +3,13 @@
 use anyhow::Result;
 
 use crate::run::{cargo, shown};
-use crate::setup;
+use crate::{otp, setup};
 
 /// Runs these faults, or all. It needs root, as the tests do.
 pub(crate) fn run(faults: &[String]) -> Result<()> {
     setup::run()?;
     let mut laboratory = cargo();
+    otp::set_variables(&mut laboratory);
     laboratory.args(["run", "--quiet", "--package", "trunkline-interop"]);
     shown(laboratory.args(["--bin", "reliability", "--"]).args(faults))
 }

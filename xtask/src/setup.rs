@@ -7,8 +7,8 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::hex;
 use crate::run::{find, root, shown};
+use crate::{hex, otp};
 
 /// A program in PATH or a file, the Debian package that has it, and the topics that need it.
 type Need = (&'static str, &'static str, &'static str);
@@ -22,7 +22,6 @@ const PODMAN: &str = "packaging strategies";
 const DEBIAN: &[Need] = &[
     ("erl", "erlang-nox", OTP),
     ("elixir", "elixir", OTP),
-    // It unpacks newer releases of OTP.
     ("mmdebstrap", "mmdebstrap", OTP),
     ("/usr/bin/prove", "perl", OTP),
     ("curl", "curl", OTP),
@@ -102,19 +101,30 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
         Some(topic) => topics == "all" || topics.split(' ').any(|it| it == topic),
         None => topics != "bench",
     })?;
+    let mut skipped = match topic {
+        Some("system") => Vec::new(),
+        _ => otp::install()?,
+    };
+
     // A pruned cache leaves the folder without its files.
     let has_hex = || hex::archives().exists() && hex::is_installed();
     if matches!(topic, None | Some("packaging")) && !has_hex() {
         let mut install = Command::new("sh");
         let script = root().join("xtask/install-hex.sh");
-        shown(install.arg(script).arg(hex::archives()))?;
+        shown(
+            otp::set_variables(&mut install)
+                .arg(script)
+                .arg(hex::archives()),
+        )?;
     }
-    conda(topic)
+    skipped.extend(conda(topic)?);
+    Ok(skipped)
 }
 
 /// Installs what the bench and the reliability lab need.
 pub(crate) fn run() -> Result<()> {
-    debian(|topics| ["all", "bench", "node", OTP, DNS].contains(&topics))
+    debian(|topics| ["all", "bench", "node", OTP, DNS].contains(&topics))?;
+    otp::install().map(drop)
 }
 
 fn debian(wanted: impl Fn(&str) -> bool) -> Result<()> {

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::dist::{self, Profile};
 use crate::run::{cargo, output, report_not_run, shown};
-use crate::{setup, test_runner};
+use crate::{otp, setup, test_runner};
 
 /// `system` is the ignored tests of the crates, `lab` the unit tests of `interop/`. Each other
 /// topic is a program in `interop/tests/`.
@@ -77,7 +77,7 @@ pub(crate) fn topic(args: &[String]) -> Result<(Option<&str>, &[String])> {
 
 fn system(rest: &[String]) -> Result<()> {
     let mut test = cargo();
-    test.args(["test", "--no-fail-fast", "--test", "*", "--", "--ignored"]);
+    test.args(["test", "--no-fail-fast", "--tests", "--", "--ignored"]);
     match rest {
         [] => shown(test.arg("system::")),
         _ => shown(test.args(rest)),
@@ -120,7 +120,7 @@ pub(crate) fn nextest(verb: &str) -> Command {
 
 /// Sets the environment of a test.
 pub(crate) fn set_variables(command: &mut Command) -> &mut Command {
-    command.env("ERL_ZFLAGS", NO_BUSY_WAIT);
+    otp::set_variables(command).env("ERL_ZFLAGS", NO_BUSY_WAIT);
     // With this variable the Hex package would download a release, and not take the binary under
     // test.
     command.env_remove(dist::RELEASE_SETTING)

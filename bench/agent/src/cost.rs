@@ -62,6 +62,7 @@ pub(crate) fn measure() -> Result<Cost> {
 /// Also returns the memory of each agent at the end.
 fn idle_minute(hosts: u8) -> Result<(Idle, Vec<Memory>)> {
     let mut fleet = Fleet::new(Settings::default())?;
+    fleet.boot_embedded();
     fleet.up(hosts)?;
     let (mut agents, mut nodes) = (Vec::new(), Vec::new());
     for n in 1..=hosts {

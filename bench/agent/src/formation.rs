@@ -40,6 +40,7 @@ fn form(polling: Option<&'static str>) -> Result<Duration> {
         polling,
         ..Settings::default()
     })?;
+    fleet.boot_embedded();
     let all: Vec<u8> = (1..=HOSTS).collect();
     for n in &all {
         fleet.create(*n, Naming::Trunkline)?;

@@ -9,7 +9,7 @@ use anyhow::Result;
 use rustix::fs::{Advice, fadvise};
 use serde::Serialize;
 use trunkline_interop::netns::Lab;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::{process, wait, workspace};
 
 const NODE: &str = "fleet_app@127.0.0.1";
@@ -32,7 +32,7 @@ pub(crate) fn measure() -> Result<Rpc> {
     let host = lab.host(1)?;
     let env_sh =
         format!("export RELEASE_DISTRIBUTION=name RELEASE_NODE={NODE} RELEASE_COOKIE={COOKIE}\n");
-    let release = Release::install(&host, Otp::System, &env_sh)?;
+    let release = Release::install(&host, &env_sh)?;
     let mut start = release.command(release.script())?;
     start.arg("start");
     let _app = host.start(start, "app.log")?;
@@ -51,7 +51,7 @@ pub(crate) fn measure() -> Result<Rpc> {
     let ours = |args: &[&str]| command(workspace::trunkline(), &[&["rpc", NODE], args].concat());
     let erl_call = |args: &[&str]| {
         let args = [&["-name", NODE, "-c", COOKIE], args].concat();
-        command(Path::new("/usr/bin/erl_call"), &args)
+        command(Path::new("erl_call"), &args)
     };
     let call = || {
         [

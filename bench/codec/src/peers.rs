@@ -83,13 +83,10 @@ fn compile_libei(root: &Path, target: &Path) -> Result<PathBuf> {
     gcc.args(["-O2", "-o"])
         .arg(&program)
         .arg(root.join("peers/libei.c"));
-    // Where Debian's erlang-dev has ei.h and libei.a.
-    gcc.args([
-        "-I/usr/lib/erlang/usr/include",
-        "-L/usr/lib/erlang/usr/lib",
-        "-lei",
-        "-lpthread",
-    ]);
+    let print = "io:put_chars(code:lib_dir(erl_interface)), halt().";
+    let ei = run(Command::new("erl").args(["-noshell", "-eval", print]))?;
+    gcc.args([format!("-I{ei}/include"), format!("-L{ei}/lib")]);
+    gcc.args(["-lei", "-lpthread"]);
     run(&mut gcc).context("libei: apt-get install erlang-dev gcc")?;
     Ok(program)
 }

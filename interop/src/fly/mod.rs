@@ -19,7 +19,7 @@ use crate::dns::{NameServer, Recursor};
 use crate::member::Member;
 use crate::members::Members;
 use crate::netns::{Host, Lab};
-use crate::release::{Event, Otp, Record, Release};
+use crate::release::{Event, Record, Release};
 use crate::turn::Turn;
 use machine::{App, Machine, REGIONS};
 use stop::Stop;
@@ -53,8 +53,6 @@ pub const TRUNKLINE: &str = "#!/bin/sh\neval \"$(trunkline env)\"\n";
 /// The settings of a test's network.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Which Erlang.
-    pub otp: Otp,
     /// OTP's default: nodes connect to their peers' peers. Without it Trunkline has to make every
     /// link.
     pub connect_all: bool,
@@ -71,7 +69,6 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            otp: Otp::System,
             connect_all: true,
             env_sh: GUIDE,
             unbound: false,
@@ -152,7 +149,7 @@ impl Fly {
             machine.ip
         ))?;
         host.resolve_with(&[DNS.into()], &[])?;
-        let release = Release::install(&host, self.settings.otp, self.settings.env_sh)?;
+        let release = Release::install(&host, self.settings.env_sh)?;
         if let Some(text) = self.settings.config {
             std::fs::write(host.dir().join("trunkline.toml"), text)?;
         }

@@ -19,14 +19,13 @@ pub enum Evaluator {
 }
 
 impl Otp {
-    /// A node like that of [`Otp::of_release`], but [`Otp::eval`] takes calls only:
+    /// A node like that of [`Otp::start`], but [`Otp::eval`] takes calls only:
     /// `mod:fun(args)`, whose arguments are terms or calls again. `calls:recorded()` are the links
     /// that came and went.
     ///
     /// # Errors
     /// As [`Otp::start`]; and when there is no `erlc`.
     pub fn of_calls(
-        release: Release,
         evaluator: Evaluator,
         epmd: &Epmd,
         name: &str,
@@ -38,14 +37,14 @@ impl Otp {
         std::fs::create_dir(&without)?;
         compile("calls", dir.path())?;
         compile("erl_eval", &without)?;
-        let mut command = release.command("erl", &[std::env::temp_dir()])?;
+        let mut command = Command::new("erl");
         command.args(args).arg("-pa").arg(dir.path());
         if evaluator == Evaluator::Absent {
             // It precedes OTP's own module in the code path.
             command.args(["-nostick", "-pa"]).arg(without);
         }
         command.args(["-s", "calls"]);
-        Self::on_loopback(command, epmd, name, cookie, dir)
+        Self::on_loopback(Release::default(), command, epmd, name, cookie, dir)
     }
 
     /// Removes `erl_eval` from a running node of [`Otp::of_calls`]. Processes that run its code are

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -33,14 +32,13 @@ pub(super) const fn name(player: Player) -> &'static str {
 /// The value of `ERL_LIBS` for the nodes of a trial. Compiles the library if its source has
 /// changed.
 pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
-    let build = workspace::target().join("interop/reliability-libraries");
-    let mut build = build.join(name(setup.player));
+    let build = setup
+        .release
+        .folder()
+        .join("built")
+        .join(name(setup.player));
     match setup.player {
-        Player::Agents | Player::DeadAfter => {
-            // OTP 29 loads no module that OTP 25 has compiled from Elixir.
-            build = build.join(format!("{:?}", setup.release).to_lowercase());
-            compile_package(&build, setup.release)?;
-        }
+        Player::Agents | Player::DeadAfter => compile_package(&build, setup.release)?,
         Player::Libcluster => compile_checkout(&build, setup, "3.5.0", LIBCLUSTER)?,
         Player::DnsCluster => compile_checkout(&build, setup, "0.2.0", &["dns_cluster.ex"])?,
         Player::Tested | Player::Direct => bail!("the package runs only with the default joins"),
@@ -60,8 +58,7 @@ fn compile_package(build: &Path, release: Release) -> Result<()> {
 
         // The package's own compiler would look for release files. The binary under test is linked
         // in their place.
-        let shared = [workspace::target(), workspace::root().to_owned()];
-        let mut mix = release.command("mix", &shared)?;
+        let mut mix = release.command("mix");
         mix.args(["do", "loadpaths", "+", "compile.elixir", "+", "compile.app"]);
         mix.env("MIX_ENV", "prod").env("MIX_BUILD_PATH", build);
         run(mix.current_dir(&source))?;
@@ -92,7 +89,7 @@ fn compile_checkout(build: &Path, setup: &Setup, version: &str, files: &[&str]) 
         let modules = build.join("lib").join(name).join("ebin");
         fs::create_dir_all(&modules)?;
 
-        let mut elixirc = Command::new("elixirc");
+        let mut elixirc = setup.release.command("elixirc");
         elixirc.arg("-o").arg(modules).args(files);
         run(elixirc.current_dir(&source)).map(drop)
     })

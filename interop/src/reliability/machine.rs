@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::Result;
 use rustix::process::Signal;
@@ -18,7 +17,7 @@ use super::service;
 use super::setup::{Player, Setup, Transport};
 use crate::agent::{Agent, Place};
 use crate::netns::{Host, is_zombie};
-use crate::otp::Otp;
+use crate::otp::{Otp, Release};
 use crate::process::{Process, read_lossy, run};
 use crate::workspace;
 
@@ -116,7 +115,8 @@ pub(super) fn compiled_modules() -> Result<PathBuf> {
     let sources = ["recorder", "plain_dialling", "small_app", "telemetry"].map(source);
     let stamp: String = sources.iter().map(|file| read_lossy(file)).collect();
     workspace::once(&folder.join("sources"), &stamp, || {
-        let mut erlc = Command::new("erlc");
+        // Newer releases load its modules, but not the other way round.
+        let mut erlc = Release::oldest().command("erlc");
         erlc.args(["-Wall", "-Werror", "-o"]).arg(&folder);
         run(erlc.args(&sources)).map(drop)
     })?;
@@ -187,8 +187,12 @@ impl Machine {
             args.extend(["-env", "ERL_LIBS", folder]);
         }
 
-        let start = if at_once { Otp::at_once_on } else { Otp::on };
-        let mut node = start(&self.host, setup.release, &self.name, COOKIE, &args)?;
+        let start = if at_once {
+            Otp::at_once_on
+        } else {
+            Otp::of_release_on
+        };
+        let mut node = start(setup.release, &self.host, &self.name, COOKIE, &args)?;
         if setup.application {
             let library = libraries::name(setup.player);
             let log = self.dir.join(LOG);

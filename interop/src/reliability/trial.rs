@@ -66,14 +66,14 @@ pub struct Outcome {
 }
 
 impl Trial {
-    /// The fault in its own fleet, on OTP 25 with agents of the default settings.
+    /// The fault in its own fleet, with agents of the default settings.
     pub fn new(fault: &Fault) -> Self {
         Self {
             fault: *fault,
             setup: Setup {
                 nodes: fault.nodes,
                 one_host: fault.cold_start,
-                release: Release::Otp25,
+                release: Release::default(),
                 rust_member: fault.rust_member,
                 connect_all: true,
                 player: Player::Agents,
@@ -168,8 +168,8 @@ impl Trial {
 impl fmt::Display for Trial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let setup = &self.setup;
-        let release = format!("{:?}", setup.release).to_lowercase();
-        write!(f, "{}-{}-{release}", self.fault.name, setup.nodes)?;
+        let release = setup.release;
+        write!(f, "{}-{}-otp{release}", self.fault.name, setup.nodes)?;
         if !setup.connect_all {
             f.write_str("-connect_all-false")?;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::Place;
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::Process;
 use trunkline_interop::wait;
 
@@ -89,7 +89,7 @@ fn page_among_pinned_ports_is_named_in_the_log_and_for_a_missing_node() -> Resul
     let place = place(&lab, 1)?;
     let pinned = |name, port| {
         let flags = ["-kernel", "inet_dist_listen_min", port];
-        Otp::on(&place.host, Release::Otp25, name, COOKIE, &flags)
+        Otp::on(&place.host, name, COOKIE, &flags)
     };
     let doctor = || anyhow::Ok(place.say(&["doctor", "--json", "shop@127.0.0.1"])?.out);
 

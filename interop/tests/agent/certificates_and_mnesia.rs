@@ -26,7 +26,7 @@ fn place(host: &Host) -> Place {
 fn start(host: &Host, release: Release, flags: &str) -> Result<Otp> {
     let flags = format!("+S 1 +sbwt none +sbwtdcpu none +sbwtdio none {flags}");
     let flags: Vec<_> = flags.split_whitespace().collect();
-    Otp::on(host, release, &name(host.n()), COOKIE, &flags)
+    Otp::of_release_on(release, host, &name(host.n()), COOKIE, &flags)
 }
 
 fn until_true(node: &Otp, expression: &str) {
@@ -96,9 +96,9 @@ fn certificates_with_one_day_left_raise_alarms_until_they_are_renewed() -> Resul
         ca.path("9.pem").display()
     );
     let nodes = [
-        start(&hosts[0], Release::Otp25, &optfile("1")?)?,
-        start(&hosts[1], Release::Otp27, &words)?,
-        start(&hosts[2], Release::Otp29, &both)?,
+        start(&hosts[0], Release::oldest(), &optfile("1")?)?,
+        start(&hosts[1], Release::within(27..), &words)?,
+        start(&hosts[2], Release::newest(), &both)?,
     ];
     // The peers dial, and their links are older than the agent.
     for node in &nodes[1..] {
@@ -173,7 +173,7 @@ fn mnesia_split_that_the_agent_reconnects_raises_an_alarm_until_it_is_repaired()
     let lab = Lab::new()?;
     let hosts = [1, 2, 3, 9].map(|n| lab.host(n).unwrap());
     let mut nodes = Vec::new();
-    for (host, release) in hosts.iter().zip(Release::ALL) {
+    for (host, release) in hosts.iter().zip(Release::mixed()) {
         let dir = host.dir().join("mnesia");
         // Only the agents reconnect, and `global` cuts no further link.
         let kernel = "-kernel dist_auto_connect once prevent_overlapping_partitions false";

@@ -13,7 +13,7 @@ use trunkline_interop::agent::Place;
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::Process;
 use trunkline_interop::wait;
 
@@ -121,7 +121,7 @@ fn in_a_crowd(test: impl FnOnce(Round<'_>, &Host)) {
 
 fn node(host: &Host) -> Otp {
     let name = format!("app@{}", host.fly6());
-    Otp::on(host, Release::Otp25, &name, COOKIE, &ARGS).unwrap()
+    Otp::on(host, &name, COOKIE, &ARGS).unwrap()
 }
 
 fn configure(host: &Host, dns: &Host) {

@@ -8,7 +8,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait::{self, Took};
 
 const COOKIE: &str = "dials-after-a-drop";
@@ -24,28 +24,13 @@ const NO_CA: &str = "-ssl_dist_opt client_verify verify_none";
 
 const UNDIAL: &str = include_str!("../../../crates/cluster/src/joining/programs/undial.erl");
 
-#[test]
-fn drop_ends_dials_but_no_handshake_on_otp_25() -> Result<()> {
-    drop_and_restart(Release::Otp25)
-}
-
-#[test]
-fn drop_ends_dials_but_no_handshake_on_otp_27() -> Result<()> {
-    drop_and_restart(Release::Otp27)
-}
-
-#[test]
-fn drop_ends_dials_but_no_handshake_on_otp_29() -> Result<()> {
-    drop_and_restart(Release::Otp29)
-}
-
 /// Such a node has booted beside the dead host, and its `global` would wait for the dial.
 #[test]
 fn drop_ends_the_dial_of_a_node_that_never_had_the_link() -> Result<()> {
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
     let args = Vec::from_iter(KERNEL.split(' '));
-    let start = |host, name| Otp::on(host, Release::Otp25, name, COOKIE, &args);
+    let start = |host, name| Otp::on(host, name, COOKIE, &args);
     let app = start(&here, APP)?;
     let _peer = start(&there, PEER)?;
     let newcomer = start(&here, "new@10.20.0.1")?;
@@ -59,13 +44,14 @@ fn drop_ends_the_dial_of_a_node_that_never_had_the_link() -> Result<()> {
     Ok(())
 }
 
-fn drop_and_restart(release: Release) -> Result<()> {
+#[test]
+fn drop_ends_dials_but_no_handshake() -> Result<()> {
     let lab = Lab::new()?;
     let here = lab.host(1)?;
     let there = lab.host(2)?;
     let start = |host, name: &str, args: &str| {
         let args = Vec::from_iter(KERNEL.split(' ').chain(args.split_whitespace()));
-        Otp::on(host, release, name, COOKIE, &args)
+        Otp::on(host, name, COOKIE, &args)
     };
 
     let app = start(&here, APP, "")?;

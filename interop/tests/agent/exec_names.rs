@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::Epmd;
 use trunkline_interop::process::Process;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::{wait, workspace};
@@ -36,7 +36,7 @@ fn releases_whose_env_sh_computes_the_name_meet() -> Result<()> {
              export ELIXIR_ERL_OPTIONS=\"-start_epmd false -erl_epmd_port $((6000 + 789))\"\n",
             host.private()
         );
-        let release = Release::install(host, Otp::System, &env_sh)?;
+        let release = Release::install(host, &env_sh)?;
         fs::write(host.dir().join("trunkline.toml"), &list)?;
         let mut exec = release.command(workspace::trunkline())?;
         exec.args(["exec", flags, "--"]).arg(release.script());

@@ -13,7 +13,7 @@ use trunkline_interop::agent::Place;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::Epmd;
 use trunkline_interop::process::Process;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::verb::Desk;
 use trunkline_interop::wait;
@@ -110,7 +110,7 @@ fn erl_is_stopped_at_every_moment_of_its_start() -> Result<()> {
 fn a_release_is_stopped_at_every_moment_of_its_start() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let release = Release::install(&host, Otp::System, "")?;
+    let release = Release::install(&host, "")?;
     let name = format!("app@{}", host.private());
     let script = release.script();
     configure(host.dir(), &name, &[&name])?;

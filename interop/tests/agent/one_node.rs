@@ -11,7 +11,7 @@ use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::fleet::{COOKIE, Fleet, Member, Naming, PATIENCE, Settings};
 use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{self, Otp};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::Process;
 use trunkline_interop::release::{Event, Record};
 use trunkline_interop::turn::Turn;
@@ -36,7 +36,7 @@ fn second_agent_exits_while_verbs_run() -> Result<()> {
     let nodes: Vec<Otp> = thread::scope(|scope| {
         let started = hosts.each_ref().map(|host| {
             let name = format!("app@{}", host.private());
-            scope.spawn(move || Otp::on(host, otp::Release::Otp25, &name, COOKIE, &[]).unwrap())
+            scope.spawn(move || Otp::on(host, &name, COOKIE, &[]).unwrap())
         });
         started.map(|node| node.join().unwrap()).into()
     });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
@@ -27,7 +27,7 @@ fn bridge_address_is_named_and_dead_peers_are_counted() -> Result<()> {
     let (here, there, twin) = (lab.host(1)?, lab.host(2)?, lab.host(3)?);
     // Our own node is in the second container of its host.
     here.add_addresses([[172, 17, 0, 3].into()])?;
-    let start = |host, name| Otp::on(host, Release::Otp25, name, COOKIE, &["+S", "1"]);
+    let start = |host, name| Otp::on(host, name, COOKIE, &["+S", "1"]);
     let own = start(&here, "app@172.17.0.3")?;
     let _twin = start(&twin, "app@172.17.0.3")?;
     let peer = start(&there, "app@172.17.0.2")?;
@@ -65,8 +65,8 @@ fn address_in_the_name_that_no_peer_reaches_comes_before_the_firewall() -> Resul
     const FIX: &str = "name that node after 10.20.0.2 (RELEASE_NODE), or open 192.168.7.2";
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
-    let own = Otp::on(&here, Release::Otp25, "app@10.20.0.1", COOKIE, &[])?;
-    let _peer = Otp::on(&there, Release::Otp25, "app@192.168.7.2", COOKIE, &[])?;
+    let own = Otp::on(&here, "app@10.20.0.1", COOKIE, &[])?;
+    let _peer = Otp::on(&there, "app@192.168.7.2", COOKIE, &[])?;
     let place = Place::new(&here, own.name(), COOKIE);
     place.list(&[own.name(), LISTED])?;
 

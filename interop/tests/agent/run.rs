@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use rustix::process::Signal;
 use serde_json::Value;
-use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release, free_port};
+use trunkline_interop::otp::{Epmd, Evaluator, Otp, free_port};
 use trunkline_interop::process::Process;
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
@@ -208,8 +208,8 @@ fn agent_attaches_again_after_the_node_restarts() -> Result<()> {
 fn node_without_erl_eval_is_served() -> Result<()> {
     let epmd = Epmd::start()?;
     let args = ["-kernel", "connect_all", "false"];
-    let (release, absent) = (Release::Otp25, Evaluator::Absent);
-    let a = Otp::of_calls(release, absent, &epmd, NODES[0], COOKIE, &args)?;
+    let absent = Evaluator::Absent;
+    let a = Otp::of_calls(absent, &epmd, NODES[0], COOKIE, &args)?;
     let b = node(&epmd, NODES[1])?;
     let (desk, port) = desk(&epmd, NODES[0])?;
     let agent = desk.start(&["run"], "run.log")?;

@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
-use trunkline_interop::release::Otp;
 use trunkline_interop::wait::{self, Took};
 
 /// The default of `polling_interval`.
@@ -17,7 +16,6 @@ const MEMBERS: u8 = 8;
 fn one_agent_asks_and_the_next_takes_over() {
     let _took = Took::new("one agent asks and the next takes over");
     let mut fleet = Fleet::new(Settings {
-        otp: Otp::System,
         ..Settings::default()
     })
     .unwrap();

@@ -171,7 +171,7 @@ fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -
         anyhow::Ok(())
     };
     let hangs = "global:disconnect(), timer:sleep(infinity)";
-    let (a, _agent, _desk) = peer.member(Release::Otp25, "a@127.0.0.1", hangs)?;
+    let (a, _agent, _desk) = peer.member(Release::default(), "a@127.0.0.1", hangs)?;
     until_planned(&a, "a@127.0.0.1")?;
     peer.until_told(&["a@127.0.0.1 disconnected itself during a stop; back after"]);
     let hooked = peer.hooked("a@127.0.0.1", 3);
@@ -180,11 +180,11 @@ fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -
     drop(a);
 
     let ends = "[disconnect_node(N) || N <- nodes()], timer:sleep(50)";
-    let (b, _agent, _desk) = peer.member(Release::Otp29, "b@127.0.0.1", ends)?;
+    let (b, _agent, _desk) = peer.member(Release::newest(), "b@127.0.0.1", ends)?;
     until_planned(&b, "b@127.0.0.1")?;
 
     // Without a stop the same call is a warning.
-    let (c, _agent, _desk) = peer.member(Release::Otp25, "c@127.0.0.1", "ok")?;
+    let (c, _agent, _desk) = peer.member(Release::default(), "c@127.0.0.1", "ok")?;
     c.eval("global:disconnect()")?;
     until_logged(&peer.agent, "WARN connection lost: connection_closed · c@");
     let hooked = peer.hooked("c@127.0.0.1", 3);
@@ -197,7 +197,7 @@ fn node_that_disconnects_in_prep_stop_causes_no_warning_and_is_dialled_again() -
 fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     let peer = Peer::start()?;
     let (slow, mut agent, _desk) =
-        peer.member(Release::Otp29, "a@127.0.0.1", "timer:sleep(4000)")?;
+        peer.member(Release::newest(), "a@127.0.0.1", "timer:sleep(4000)")?;
     slow.eval("timer:apply_after(100, init, stop, [1])")?;
     // As with the hex package, the agent ends during the stop.
     peer.until_draining("a@");
@@ -206,7 +206,7 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     peer.until_told(&["a@127.0.0.1 stopped in order"]);
 
     let prep_stop = r#"timer:sleep(5000), io:format(user, "hangs~n", []), timer:sleep(infinity)"#;
-    let (hung, agent, _desk) = peer.member(Release::Otp25, "b@127.0.0.1", prep_stop)?;
+    let (hung, agent, _desk) = peer.member(Release::default(), "b@127.0.0.1", prep_stop)?;
     hung.signal(Signal::TERM);
     wait::until("a long stop", PATIENCE, || hung.output().find("hangs"));
     // A platform kills the whole container.
@@ -227,7 +227,7 @@ fn stop_is_noticed_while_messages_keep_coming() -> Result<()> {
     let notice = "{trunkline_plan, 'b@127.0.0.1', hello, []}";
     let send = format!("timer:send_interval(50, trunkline_agent, {notice})");
     let prep_stop = format!("{send}, timer:sleep(infinity)");
-    let (node, _agent, _desk) = peer.member(Release::Otp29, "a@127.0.0.1", &prep_stop)?;
+    let (node, _agent, _desk) = peer.member(Release::newest(), "a@127.0.0.1", &prep_stop)?;
     node.eval("timer:apply_after(100, init, stop, [])")?;
     peer.until_draining("a@");
     Ok(())

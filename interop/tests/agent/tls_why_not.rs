@@ -10,14 +10,13 @@ use std::time::Duration;
 use anyhow::Result;
 use tracing_subscriber::fmt::MakeWriter;
 use trunkline_interop::certificates::{Certificates, arguments};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::wait;
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Node, Target, Tls, TlsBuilder};
 use trunkline_proto::{Cookie, NodeName, Reason, TlsFault};
 
 const SOON: Duration = Duration::from_secs(120);
-const RELEASES: [Release; 2] = [Release::Otp25, Release::Otp27];
 const HOST: &str = "127.0.0.1";
 
 fn name(text: &str) -> NodeName {
@@ -28,10 +27,10 @@ fn monster() -> Cookie {
     Cookie::new("monster").expect("a cookie")
 }
 
-fn otp(release: Release, epmd: &Epmd, who: &str, file: Option<&Path>) -> Result<Otp> {
+fn otp(epmd: &Epmd, who: &str, file: Option<&Path>) -> Result<Otp> {
     let arguments = file.map_or_else(Vec::new, |file| arguments("inet_tls", file));
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    Otp::of_release(release, epmd, who, "monster", &arguments)
+    Otp::start(epmd, who, "monster", &arguments)
 }
 
 /// What a probe of `app@127.0.0.1` ends with.
@@ -73,25 +72,22 @@ async fn bad_peer_certificate_is_explained() -> Result<()> {
     let (ca, other) = (Certificates::new("ours")?, Certificates::new("another")?);
     ca.issue("app", "elsewhere.example.com")?;
     let file = ca.one_sided("app")?;
-    for release in RELEASES {
-        let epmd = Epmd::start()?;
-        let otp = otp(release, &epmd, "app@127.0.0.1", Some(&file))?;
-        // It would read the files again by itself after two minutes.
-        let forget =
-            "gen_server:call(ssl_pem_cache_dist, {unconditionally_clear_pem_cache, self()})";
-        let renewed = || otp.eval(forget);
-        ca.issue("app", "elsewhere.example.com")?;
-        renewed()?;
-        assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::TheirHost);
-        ca.issue_expired("app", HOST)?;
-        renewed()?;
-        assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::TheirExpired);
-        ca.issue("app", HOST)?;
-        renewed()?;
-        let stranger = fault(&epmd, trusting(&other)).await?;
-        assert_eq!(stranger, TlsFault::TheirAuthority);
-        assert_eq!(why(&epmd, None).await?, Reason::TlsRequired);
-    }
+    let epmd = Epmd::start()?;
+    let otp = otp(&epmd, "app@127.0.0.1", Some(&file))?;
+    // It would read the files again by itself after two minutes.
+    let forget = "gen_server:call(ssl_pem_cache_dist, {unconditionally_clear_pem_cache, self()})";
+    let renewed = || otp.eval(forget);
+    ca.issue("app", "elsewhere.example.com")?;
+    renewed()?;
+    assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::TheirHost);
+    ca.issue_expired("app", HOST)?;
+    renewed()?;
+    assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::TheirExpired);
+    ca.issue("app", HOST)?;
+    renewed()?;
+    let stranger = fault(&epmd, trusting(&other)).await?;
+    assert_eq!(stranger, TlsFault::TheirAuthority);
+    assert_eq!(why(&epmd, None).await?, Reason::TlsRequired);
     Ok(())
 }
 
@@ -105,15 +101,13 @@ async fn refusal_of_our_certificate_is_explained() -> Result<()> {
     ca.take("stranger", &other)?;
     for versions in ["", ", {versions, ['tlsv1.3']}"] {
         let file = ca.mutual("app", versions)?;
-        for release in RELEASES {
-            let epmd = Epmd::start()?;
-            let _otp = otp(release, &epmd, "app@127.0.0.1", Some(&file))?;
-            assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::OurNone);
-            let old = fault(&epmd, showing(&ca, "old")).await?;
-            assert_eq!(old, TlsFault::OurExpired);
-            let stranger = fault(&epmd, showing(&ca, "stranger")).await?;
-            assert_eq!(stranger, TlsFault::OurAuthority);
-        }
+        let epmd = Epmd::start()?;
+        let _otp = otp(&epmd, "app@127.0.0.1", Some(&file))?;
+        assert_eq!(fault(&epmd, trusting(&ca)).await?, TlsFault::OurNone);
+        let old = fault(&epmd, showing(&ca, "old")).await?;
+        assert_eq!(old, TlsFault::OurExpired);
+        let stranger = fault(&epmd, showing(&ca, "stranger")).await?;
+        assert_eq!(stranger, TlsFault::OurAuthority);
     }
     Ok(())
 }
@@ -127,29 +121,27 @@ async fn version_mismatch_and_plain_peer_are_explained() -> Result<()> {
         "newer.conf",
         &format!("[{{client, [{}, {{versions, ['tlsv1.3']}}]}}].", ca.ca()),
     )?;
-    for release in RELEASES {
-        let epmd = Epmd::start()?;
-        let file = ca.one_sided("app")?;
-        let tls_node = otp(release, &epmd, "app@127.0.0.1", Some(&file))?;
-        let config = ProbeConfig {
-            epmd_port: epmd.port,
-            timeout: SOON,
-            tls: Some(Tls::from_optfile(&newer)?),
-            ..ProbeConfig::new(name("trunkline-probe-test@127.0.0.1"))
-        };
-        let found = probe(&config, &Target::new(name("app@127.0.0.1"))).await;
-        match found.result {
-            Err(Reason::TlsFailed { fault, .. }) => assert_eq!(fault, TlsFault::Version),
-            other => panic!("{other:?}"),
-        }
-        drop(tls_node);
-
-        let epmd = Epmd::start()?;
-        let plain = otp(release, &epmd, "app@127.0.0.1", None)?;
-        let reason = why(&epmd, Some(trusting(&ca))).await?;
-        assert_eq!(reason, Reason::TlsNotSpoken);
-        assert_eq!(plain.eval("nodes(connected)")?, "[]");
+    let epmd = Epmd::start()?;
+    let file = ca.one_sided("app")?;
+    let tls_node = otp(&epmd, "app@127.0.0.1", Some(&file))?;
+    let config = ProbeConfig {
+        epmd_port: epmd.port,
+        timeout: SOON,
+        tls: Some(Tls::from_optfile(&newer)?),
+        ..ProbeConfig::new(name("trunkline-probe-test@127.0.0.1"))
+    };
+    let found = probe(&config, &Target::new(name("app@127.0.0.1"))).await;
+    match found.result {
+        Err(Reason::TlsFailed { fault, .. }) => assert_eq!(fault, TlsFault::Version),
+        other => panic!("{other:?}"),
     }
+    drop(tls_node);
+
+    let epmd = Epmd::start()?;
+    let plain = otp(&epmd, "app@127.0.0.1", None)?;
+    let reason = why(&epmd, Some(trusting(&ca))).await?;
+    assert_eq!(reason, Reason::TlsNotSpoken);
+    assert_eq!(plain.eval("nodes(connected)")?, "[]");
     Ok(())
 }
 
@@ -209,50 +201,48 @@ async fn failed_incoming_handshake_is_explained() -> Result<()> {
     ca.take("stranger", &other)?;
     let one_sided = ca.one_sided("app")?;
     let mut failures = String::new();
-    for release in RELEASES {
-        let epmd = Epmd::start()?;
-        let caller = otp(release, &epmd, "app@127.0.0.1", Some(&one_sided))?;
-        let plain = otp(release, &epmd, "plain@127.0.0.1", None)?;
-        for (nth, (tls, caller, said)) in [
-            (
-                Some(showing(&ca, "elsewhere")),
-                &caller,
-                "the other node refuses this node's certificate",
-            ),
-            (Some(showing(&ca, "old")), &caller, "(certificate_expired)"),
-            (Some(showing(&ca, "stranger")), &caller, "(unknown_ca)"),
-            (
-                Some(showing(&ca, "app").mutual(true)),
-                &caller,
-                "the caller sent no certificate",
-            ),
-            (
-                Some(showing(&ca, "app")),
-                &plain,
-                "the node does not use TLS",
-            ),
-            (None, &caller, "the node speaks TLS only"),
-        ]
-        .into_iter()
-        .enumerate()
-        {
-            let me = format!("rust{nth}@127.0.0.1");
-            let mut builder = Node::builder(name(&me))
-                .cookie(monster())
-                .epmd_port(epmd.port)
-                .listen([Ipv4Addr::LOCALHOST.into()], 0);
-            if let Some(tls) = tls {
-                builder = builder.tls(tls.build()?);
-            }
-            let node = builder.start().await?;
-            let pang = caller.eval(&format!("net_adm:ping('{me}')"))?;
-            assert_eq!(pang, "pang", "{said}");
-            let line = log.failure();
-            if !line.contains(said) {
-                writeln!(failures, "{release:?}: {line} instead of {said}")?;
-            }
-            drop(node);
+    let epmd = Epmd::start()?;
+    let caller = otp(&epmd, "app@127.0.0.1", Some(&one_sided))?;
+    let plain = otp(&epmd, "plain@127.0.0.1", None)?;
+    for (nth, (tls, caller, said)) in [
+        (
+            Some(showing(&ca, "elsewhere")),
+            &caller,
+            "the other node refuses this node's certificate",
+        ),
+        (Some(showing(&ca, "old")), &caller, "(certificate_expired)"),
+        (Some(showing(&ca, "stranger")), &caller, "(unknown_ca)"),
+        (
+            Some(showing(&ca, "app").mutual(true)),
+            &caller,
+            "the caller sent no certificate",
+        ),
+        (
+            Some(showing(&ca, "app")),
+            &plain,
+            "the node does not use TLS",
+        ),
+        (None, &caller, "the node speaks TLS only"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let me = format!("rust{nth}@127.0.0.1");
+        let mut builder = Node::builder(name(&me))
+            .cookie(monster())
+            .epmd_port(epmd.port)
+            .listen([Ipv4Addr::LOCALHOST.into()], 0);
+        if let Some(tls) = tls {
+            builder = builder.tls(tls.build()?);
         }
+        let node = builder.start().await?;
+        let pang = caller.eval(&format!("net_adm:ping('{me}')"))?;
+        assert_eq!(pang, "pang", "{said}");
+        let line = log.failure();
+        if !line.contains(said) {
+            writeln!(failures, "{line} instead of {said}")?;
+        }
+        drop(node);
     }
     assert!(failures.is_empty(), "{failures}");
     Ok(())

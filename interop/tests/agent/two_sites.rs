@@ -10,7 +10,7 @@ use trunkline_interop::certificates::Certificates;
 use trunkline_interop::digitalocean::{Api, Droplet, Trouble};
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 const COOKIE: &str = "two-sites-0123456789-abcdefghij";
@@ -35,19 +35,19 @@ const CONFIG: &str = "[engine]\nremoval_grace = \"1s\"\naudit_interval = \"3s\"\
 const NOT_OURS: &str = "the source lists other nodes, but not our own node";
 
 #[test]
-fn otp_25_every_edge_ours() {
-    let _took = wait::Took::new("two sites, OTP 25, connect_all false");
-    each_forgets_only_its_own(Release::Otp25, false);
+fn every_edge_ours() {
+    let _took = wait::Took::new("two sites, connect_all false");
+    each_forgets_only_its_own(false);
 }
 
 #[test]
-fn otp_27() {
-    let _took = wait::Took::new("two sites, OTP 27");
-    each_forgets_only_its_own(Release::Otp27, true);
+fn connect_all() {
+    let _took = wait::Took::new("two sites");
+    each_forgets_only_its_own(true);
 }
 
-fn each_forgets_only_its_own(otp: Release, connect_all: bool) {
-    let mut sites = Sites::new(otp, connect_all);
+fn each_forgets_only_its_own(connect_all: bool) {
+    let mut sites = Sites::new(connect_all);
     for n in ALL {
         sites.boot(n);
     }
@@ -163,7 +163,6 @@ fn listed_by_both(sites: &mut Sites) {
 }
 
 struct Sites {
-    otp: Release,
     connect_all: bool,
     live: BTreeMap<u8, (Agent, Otp)>,
     /// How often each node was lost so far.
@@ -176,7 +175,7 @@ struct Sites {
 }
 
 impl Sites {
-    fn new(otp: Release, connect_all: bool) -> Self {
+    fn new(connect_all: bool) -> Self {
         let lab = Lab::new().unwrap();
         let authority = Certificates::new("api").unwrap();
         let ca = lab.dir().join("ca.pem");
@@ -195,7 +194,6 @@ impl Sites {
             hosts.insert(n, host);
         }
         let mut sites = Self {
-            otp,
             connect_all,
             live: BTreeMap::new(),
             deaths: BTreeMap::new(),
@@ -237,7 +235,7 @@ impl Sites {
             "net_ticktime",
             "4",
         ];
-        let node = Otp::on(host, self.otp, &name(n), COOKIE, &args).unwrap();
+        let node = Otp::on(host, &name(n), COOKIE, &args).unwrap();
         let agent = Place::new(host, &name(n), COOKIE).run("run.log").unwrap();
         self.live.insert(n, (agent, node));
     }

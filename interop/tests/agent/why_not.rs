@@ -148,7 +148,7 @@ fn agent_says(agent: &Agent, cases: &[Case]) -> Vec<String> {
 fn start_all<const N: usize>(specs: [(&Host, Release, &str, &str, &[&str]); N]) -> [Otp; N] {
     thread::scope(|scope| {
         let nodes = specs.map(|(host, otp, name, cookie, args)| {
-            scope.spawn(move || Otp::on(host, otp, name, cookie, args).unwrap())
+            scope.spawn(move || Otp::of_release_on(otp, host, name, cookie, args).unwrap())
         });
         nodes.map(|node| node.join().unwrap())
     })
@@ -172,7 +172,7 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
 
     let (_authority, tls) = requiring_tls(&host(10).private().to_string())?;
     let tls: Vec<&str> = tls.iter().map(String::as_str).collect();
-    let (os, newer) = (Release::Otp25, Release::Otp27);
+    let (usual, older) = (Release::default(), Release::oldest());
     let fixed_port = [
         "-kernel",
         "inet_dist_listen_min",
@@ -196,36 +196,36 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
         _six_node,
         _tls_node,
         picky,
-        cookie27,
-        _tls27,
-        picky27,
+        cookie25,
+        _tls25,
+        picky25,
     ] = start_all([
         (
             host(1),
-            os,
+            usual,
             &at("app", 1),
             COOKIE,
             &["-kernel", "net_setuptime", "3"],
         ),
-        (host(2), os, &at("cookie", 2), OTHER_COOKIE, &[]),
-        (host(2), os, &at("differs", 2), COOKIE, &[]),
-        (host(5), os, &at("app", 5), COOKIE, &fixed_port),
-        (host(6), os, &at("app", 6), COOKIE, &fixed_port),
-        (host(8), os, "brief@host-8", COOKIE, &[]),
-        (host(8), os, "short@host-8", COOKIE, &[]),
-        (host(8), os, &moved, COOKIE, &[]),
+        (host(2), usual, &at("cookie", 2), OTHER_COOKIE, &[]),
+        (host(2), usual, &at("differs", 2), COOKIE, &[]),
+        (host(5), usual, &at("app", 5), COOKIE, &fixed_port),
+        (host(6), usual, &at("app", 6), COOKIE, &fixed_port),
+        (host(8), usual, "brief@host-8", COOKIE, &[]),
+        (host(8), usual, "short@host-8", COOKIE, &[]),
+        (host(8), usual, &moved, COOKIE, &[]),
         // Named by an IPv6 address, and started without -proto_dist inet6_tcp.
-        (host(9), os, &four, COOKIE, &[]),
-        (host(9), os, &six, COOKIE, &["-proto_dist", "inet6_tcp"]),
-        (host(10), os, &at("tls", 10), COOKIE, &tls),
-        (host(10), os, &at("picky", 10), COOKIE, &[]),
-        (host(11), newer, &at("cookie", 11), OTHER_COOKIE, &[]),
-        (host(11), newer, &at("tls", 11), COOKIE, &tls),
-        (host(11), newer, &at("picky", 11), COOKIE, &[]),
+        (host(9), usual, &four, COOKIE, &[]),
+        (host(9), usual, &six, COOKIE, &["-proto_dist", "inet6_tcp"]),
+        (host(10), usual, &at("tls", 10), COOKIE, &tls),
+        (host(10), usual, &at("picky", 10), COOKIE, &[]),
+        (host(11), older, &at("cookie", 11), OTHER_COOKIE, &[]),
+        (host(11), older, &at("tls", 11), COOKIE, &tls),
+        (host(11), older, &at("picky", 11), COOKIE, &[]),
     ]);
 
     // The faults that don't come from a node's flags.
-    for picky in [&picky, &picky27] {
+    for picky in [&picky, &picky25] {
         picky.eval("net_kernel:allow(['friend@10.20.0.77'])")?;
     }
     app.eval(&format!("erlang:set_cookie('{}', stale)", at("differs", 2)))?;
@@ -304,7 +304,7 @@ fn ping_and_agent_report_each_reason_from_a_real_fault() -> Result<()> {
     // dial, the agent's cookie check and the two pings. It logs a second dial of the node if the
     // cookie check succeeds.
     let lines = || agent.lines().len();
-    let marks = || [rejected(&cookie), rejected(&cookie27)];
+    let marks = || [rejected(&cookie), rejected(&cookie25)];
     let (said, before) = (lines(), marks());
     wait::stays("quiet", QUIET, || match (lines(), marks()) {
         (now, marks) if now == said && marks == before => Ok(()),

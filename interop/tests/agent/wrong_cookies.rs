@@ -11,8 +11,8 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{self, Otp};
-use trunkline_interop::release::{self, Release};
+use trunkline_interop::otp::Otp;
+use trunkline_interop::release::Release;
 use trunkline_interop::wait::{self, Took};
 
 const COOKIE: &str = "cookies-0123456789-abcdefghij";
@@ -26,7 +26,7 @@ const ENV_SH: &str = "#!/bin/sh\neval \"$(trunkline env)\"\n";
 
 fn node(host: &Host, cookie: &str) -> Result<Otp> {
     let name = format!("app@{}", host.private());
-    Otp::on(host, otp::Release::Otp25, &name, cookie, &[])
+    Otp::on(host, &name, cookie, &[])
 }
 
 /// The agent logs the mismatch once, and the peer refuses only a few handshakes. `ping` gives the
@@ -49,7 +49,7 @@ fn wrong_cookie_under_exec_is_reported_for_each_source() -> Result<()> {
     let _took = Took::new("wrong cookies of exec");
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
-    let release = Release::install(&here, release::Otp::System, ENV_SH)?;
+    let release = Release::install(&here, ENV_SH)?;
     let peer = node(&there, COOKIE)?;
     let mut place = Place::new(&here, &format!("app@{}", here.private()), "");
     place.list(&[&place.node, peer.name()])?;
@@ -135,7 +135,7 @@ fn second_setcookie_flag_is_reported() -> Result<()> {
     let _took = Took::new("a cookie in vm.args");
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
-    let release = Release::install(&here, release::Otp::System, ENV_SH)?;
+    let release = Release::install(&here, ENV_SH)?;
     let peer = node(&there, COOKIE)?;
     let place = Place::new(&here, &format!("app@{}", here.private()), "");
     place.list(&[&place.node, peer.name()])?;

@@ -9,7 +9,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release, epmd_on};
+use trunkline_interop::otp::{Otp, epmd_on};
 use trunkline_interop::{process, wait, workspace};
 
 const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
@@ -17,7 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 fn node(host: &Host, name: &str, flags: &[&str]) -> Result<Otp> {
     let flags = [&["+S", "1"], flags].concat();
-    Otp::on(host, Release::Otp25, name, COOKIE, &flags)
+    Otp::on(host, name, COOKIE, &flags)
 }
 
 fn serve(host: &Host, node: &str, listed: &[&str]) -> Result<(Place, Agent)> {
@@ -406,24 +406,22 @@ fn names_that_do_not_resolve_yet_are_reported_and_join_later() -> Result<()> {
 
 #[test]
 fn epmd_module_that_knows_the_ports_needs_no_epmd() -> Result<()> {
-    for release in [Release::Otp25, Release::Otp27] {
-        let lab = Lab::new()?;
-        let [here, there, third] = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
-        for host in [&there, &third] {
-            host.firewall(&["iif != lo tcp dport 4369 drop"])?;
-        }
-        let folder = known_ports(&lab)?;
-        let flags = ["+S", "1", "-pa", &folder, "-epmd_module", "known_ports"];
-        let own = Otp::on(&here, release, "app@10.20.0.1", COOKIE, &flags)?;
-        let peer = Otp::on(&there, release, "app@10.20.0.2", COOKIE, &flags)?;
-        let (place, agent) = serve(&here, own.name(), &[peer.name()])?;
-        until_logged(&agent, "INFO connected", peer.name());
-        // Before a third node joins, the nodes test the paths between them.
-        let last = Otp::on(&third, release, "app@10.20.0.3", COOKIE, &flags)?;
-        place.list(&[peer.name(), last.name()])?;
-        assert_eq!(place.say(&["reload"])?.code, 0);
-        until_logged(&agent, "INFO connected", last.name());
-        assert_eq!(agent.count("broken_path", ""), 0, "{}", agent.output());
+    let lab = Lab::new()?;
+    let [here, there, third] = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    for host in [&there, &third] {
+        host.firewall(&["iif != lo tcp dport 4369 drop"])?;
     }
+    let folder = known_ports(&lab)?;
+    let flags = ["+S", "1", "-pa", &folder, "-epmd_module", "known_ports"];
+    let own = Otp::on(&here, "app@10.20.0.1", COOKIE, &flags)?;
+    let peer = Otp::on(&there, "app@10.20.0.2", COOKIE, &flags)?;
+    let (place, agent) = serve(&here, own.name(), &[peer.name()])?;
+    until_logged(&agent, "INFO connected", peer.name());
+    // Before a third node joins, the nodes test the paths between them.
+    let last = Otp::on(&third, "app@10.20.0.3", COOKIE, &flags)?;
+    place.list(&[peer.name(), last.name()])?;
+    assert_eq!(place.say(&["reload"])?.code, 0);
+    until_logged(&agent, "INFO connected", last.name());
+    assert_eq!(agent.count("broken_path", ""), 0, "{}", agent.output());
     Ok(())
 }

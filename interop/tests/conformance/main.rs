@@ -1,4 +1,4 @@
-//! OTP is the judge: one suite in Erlang (`interop/conformance`) runs on OTP 25 and 27 against our
+//! OTP is the judge: one suite in Erlang (`interop/conformance`) runs on OTP against our
 //! node, and the same suite against OTP nodes in its place. One test per pair; with `--no-capture`
 //! each prints its cases with their durations.
 //!
@@ -10,7 +10,7 @@ mod subject;
 mod world;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::{Otp25, Otp27};
+use trunkline_interop::otp::Release;
 
 use subject::Kind;
 use world::{run, run_visible};
@@ -22,40 +22,17 @@ fn visible_rust_in_mixed_meshes() -> Result<()> {
 
 #[test]
 #[ignore = "checks the suite, not our node"]
-fn visible_otp27_in_mixed_meshes() -> Result<()> {
-    run_visible(Kind::Otp(Otp27))
+fn visible_otp_in_mixed_meshes() -> Result<()> {
+    run_visible(Kind::Otp(Release::default()))
 }
 
 #[test]
-fn rust_judged_by_otp25() -> Result<()> {
-    run(Kind::Rust, Otp25)
-}
-
-#[test]
-fn rust_judged_by_otp27() -> Result<()> {
-    run(Kind::Rust, Otp27)
+fn rust_judged_by_otp() -> Result<()> {
+    run(Kind::Rust)
 }
 
 #[test]
 #[ignore = "checks the suite, not our node"]
-fn otp25_judged_by_otp25() -> Result<()> {
-    run(Kind::Otp(Otp25), Otp25)
-}
-
-#[test]
-#[ignore = "checks the suite, not our node"]
-fn otp25_judged_by_otp27() -> Result<()> {
-    run(Kind::Otp(Otp25), Otp27)
-}
-
-#[test]
-#[ignore = "checks the suite, not our node"]
-fn otp27_judged_by_otp25() -> Result<()> {
-    run(Kind::Otp(Otp27), Otp25)
-}
-
-#[test]
-#[ignore = "checks the suite, not our node"]
-fn otp27_judged_by_otp27() -> Result<()> {
-    run(Kind::Otp(Otp27), Otp27)
+fn otp_judged_by_otp() -> Result<()> {
+    run(Kind::Otp(Release::default()))
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use trunkline_interop::otp::Release;
 
 /// What is under test.
@@ -46,9 +46,9 @@ impl Kind {
     /// The option `otp` asks for a node of that release instead of a subject.
     pub(crate) fn or_ordered(self, order: Order<'_>) -> Self {
         match order.get("otp") {
-            Some("25") => Self::Otp(Release::Otp25),
-            Some("27") => Self::Otp(Release::Otp27),
-            Some("29") => Self::Otp(Release::Otp29),
+            Some("oldest") => Self::Otp(Release::oldest()),
+            Some("middle") => Self::Otp(Release::mixed()[1]),
+            Some("newest") => Self::Otp(Release::newest()),
             _ => self,
         }
     }
@@ -101,11 +101,7 @@ fn ours(order: Order<'_>, epmd_port: u16) -> Command {
 
 /// An `erl` command that finds the suite and the port mapper.
 pub(crate) fn erl(release: Release, beams: &Path, epmd_port: u16) -> Result<Command> {
-    let shared = [
-        std::env::temp_dir(),
-        trunkline_interop::workspace::root().to_owned(),
-    ];
-    let mut command = release.command("erl", &shared).context("an erl")?;
+    let mut command = release.command("erl");
     command
         .args(["-noinput", "-start_epmd", "false"])
         .arg("-pa")

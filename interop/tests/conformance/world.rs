@@ -1,7 +1,6 @@
 //! One run of the suite: a port mapper, a launcher for subjects, and the driver.
 
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -19,24 +18,24 @@ use crate::subject::{Kind, erl};
 /// The time limit for the whole suite. Most of the time is spent waiting for tick timeouts.
 const SUITE: Duration = Duration::from_secs(1200);
 
-/// Runs the suite on `driver` against `kind`.
-pub(crate) fn run(kind: Kind, driver: Release) -> Result<()> {
-    run_lanes("start", kind, driver)
+/// Runs the suite against `kind`.
+pub(crate) fn run(kind: Kind) -> Result<()> {
+    run_lanes("start", kind)
 }
 
 /// Runs the groups for visible nodes. They start nodes of all releases themselves.
 pub(crate) fn run_visible(kind: Kind) -> Result<()> {
-    run_lanes("start_visible", kind, Release::Otp25)
+    run_lanes("start_visible", kind)
 }
 
-fn run_lanes(function: &str, kind: Kind, driver: Release) -> Result<()> {
+fn run_lanes(function: &str, kind: Kind) -> Result<()> {
     let start = Instant::now();
     let epmd = Epmd::start()?;
     let launcher = launcher::start(kind, beams()?, epmd.port)?;
     let certificates = option_files()?;
     let dir = trunkline_interop::folder::new("suite-")?;
     let log = dir.path().join("driver.log");
-    let mut command = erl(driver, &beams()?, epmd.port)?;
+    let mut command = erl(Release::default(), &beams()?, epmd.port)?;
     command
         .args(["-name", "driver@127.0.0.1", "-setcookie", "monster"])
         .args(["-connect_all", "false", "-s", "conform", function])
@@ -53,7 +52,7 @@ fn run_lanes(function: &str, kind: Kind, driver: Release) -> Result<()> {
     let output = process.output();
     let report = Report::read(&output);
     let took = start.elapsed().as_secs_f32();
-    let title = format!("{kind:?} judged by {driver:?}, {took:.1} s");
+    let title = format!("{kind:?} judged by OTP, {took:.1} s");
     if ended.is_some() && report.passed() {
         println!("{title}\n{report}");
         return Ok(());
@@ -115,7 +114,7 @@ fn compile(dir: &TempDir) -> Result<()> {
     let files = std::fs::read_dir(&source).context("the suite")?;
     let modules = files.filter_map(|file| Some(file.ok()?.path()));
     let modules = modules.filter(|path| path.extension().is_some_and(|found| found == "erl"));
-    let mut erlc = Command::new("erlc");
+    let mut erlc = Release::oldest().command("erlc");
     erlc.args(["-Wall", "-Werror", "-o"]).arg(dir.path());
     process::run(erlc.args(modules))?;
     Ok(())

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::read_lossy;
 use trunkline_interop::wait;
 
@@ -41,8 +41,8 @@ impl Pair {
             "+sbwtdio",
             "none",
         ];
-        let a = Otp::on(&host, Release::Otp25, A, COOKIE, &flags)?;
-        let b = Otp::on(&other, Release::Otp25, B, COOKIE, &flags)?;
+        let a = Otp::on(&host, A, COOKIE, &flags)?;
+        let b = Otp::on(&other, B, COOKIE, &flags)?;
         let place = Place::new(&host, A, COOKIE);
         configure(&place, "")?;
         let pair = Self {

@@ -6,17 +6,16 @@ use std::time::Duration;
 use trunkline_interop::digitalocean::{Droplet, Status, Trouble};
 use trunkline_interop::fleet::{Fleet, PATIENCE, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 use trunkline_interop::wait;
 
-in_worlds!(api_troubles: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
+in_worlds!(api_troubles: connect_all, every_edge_ours);
 
 /// Longer than this fleet's `removal_misses` and `removal_grace` together.
 const WHILE: Duration = Duration::from_secs(4);
 
-fn api_troubles(otp: Otp, connect_all: bool) {
+fn api_troubles(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         polling: Some("500ms"),
         engine: "removal_grace = \"1s\"",

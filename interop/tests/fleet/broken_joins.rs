@@ -6,7 +6,6 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::Otp25;
 use trunkline_interop::reliability::{Fault, Kind, Mesh, Outcome, Player, Trial, name};
 use trunkline_interop::wait;
 
@@ -62,7 +61,7 @@ fn two_arrivals_that_cannot_reach_a_member_form_no_second_cluster_and_both_paths
 #[test]
 fn two_broken_paths_without_a_common_end_are_named_without_gaps() {
     const PATHS: &[(u8, u8)] = &[(2, 3), (4, 5)];
-    let mut trial = trial("two-broken-paths", Otp25);
+    let mut trial = trial("two-broken-paths");
     (trial.setup.nodes, trial.fault.lasts) = (5, Duration::ZERO);
     finish(&trial, |mesh| {
         until("both paths are named", mesh, || are_named(mesh, PATHS));
@@ -173,7 +172,7 @@ fn arrival_with_a_broken_path(player: Player) -> (Outcome, bool) {
 }
 
 fn first_host_out(player: Player) -> Outcome {
-    let mut trial = trial("first-host-out", Otp25);
+    let mut trial = trial("first-host-out");
     trial.setup.player = player;
     let (outcome, status) = finish(&trial, |mesh| {
         // The last restart is 6 s old, or less when a busy machine has let the timetable slip.
@@ -186,7 +185,7 @@ fn first_host_out(player: Player) -> Outcome {
 }
 
 fn start_with_a_broken_path(player: Player) -> Outcome {
-    let mut trial = trial("start-with-broken-path", Otp25);
+    let mut trial = trial("start-with-broken-path");
     trial.setup.player = player;
     let (outcome, ()) = finish(&trial, |mesh| {
         until_one_is_held(mesh, &[(2, 3)]);

@@ -5,7 +5,6 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
 use trunkline_interop::process::read_lossy;
 use trunkline_interop::reliability::{Fault, Player, Setup, Source, Transport, Trial, name};
 use trunkline_interop::{wait, workspace};
@@ -87,7 +86,7 @@ fn rust_member_is_judge_and_witness_of_a_drop() -> Result<()> {
 
 #[test]
 fn dead_hosts_that_leave_the_list_are_dropped_before_the_tick() {
-    assert_eq!(links_ended_by_the_tick(&trial("dead-hosts", Otp25)), 0);
+    assert_eq!(links_ended_by_the_tick(&trial("dead-hosts")), 0);
 }
 
 #[test]
@@ -128,51 +127,39 @@ fn dead_host_is_dropped_before_the_tick_after_a_readiness_flap_under_dns() {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn dead_zone_with_the_agent_that_asks_is_dropped_before_the_tick() {
-    assert_eq!(links_ended_by_the_tick(&trial("dead-zone", Otp25)), 0);
+    assert_eq!(links_ended_by_the_tick(&trial("dead-zone")), 0);
 }
 
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn dead_host_that_is_listed_is_left_to_the_tick() {
-    let trial = trial("dead-and-listed-tick-10", Otp25);
+    let trial = trial("dead-and-listed-tick-10");
     assert_eq!(links_ended_by_the_tick(&trial), 3);
 }
 
 #[test]
 #[ignore = "a repeat: cargo xtask test --all repeats"]
-fn watch_keeps_its_rules_on_otp_27() -> Result<()> {
-    watch_keeps_its_rules(Otp27, Transport::Tcp)
-}
-
-#[test]
-#[ignore = "a repeat: cargo xtask test --all repeats"]
-fn watch_keeps_its_rules_on_otp_29() -> Result<()> {
-    watch_keeps_its_rules(Otp29, Transport::Tcp)
-}
-
-#[test]
-#[ignore = "a repeat: cargo xtask test --all repeats"]
-fn watch_keeps_its_rules_over_tls_on_otp_25() -> Result<()> {
-    watch_keeps_its_rules(Otp25, Transport::Tls)
+fn watch_keeps_its_rules_over_tcp() -> Result<()> {
+    watch_keeps_its_rules(Transport::Tcp)
 }
 
 /// The way from a TLS link to its socket depends on the release.
 #[test]
 #[ignore = "a repeat: cargo xtask test --all repeats"]
-fn watch_keeps_its_rules_over_tls_on_otp_29() -> Result<()> {
-    watch_keeps_its_rules(Otp29, Transport::Tls)
+fn watch_keeps_its_rules_over_tls() -> Result<()> {
+    watch_keeps_its_rules(Transport::Tls)
 }
 
 #[test]
 #[ignore = "a repeat: cargo xtask test --all repeats"]
 fn watch_keeps_its_rules_over_ipv6() -> Result<()> {
-    watch_keeps_its_rules(Otp25, Transport::Ipv6)
+    watch_keeps_its_rules(Transport::Ipv6)
 }
 
 #[test]
 #[ignore = "a repeat: cargo xtask test --all repeats"]
 fn watch_keeps_its_rules_without_epmd() -> Result<()> {
-    watch_keeps_its_rules(Otp25, Transport::NoEpmd)
+    watch_keeps_its_rules(Transport::NoEpmd)
 }
 
 /// Hosts 2 and 4 have the old agent, which knows no `dead_after` and learns no reason.
@@ -256,7 +243,7 @@ fn ten_of_thirty_nodes_stay_while_they_drain_and_are_dropped_when_they_vanish() 
 #[test]
 #[ignore = "a large fleet: cargo xtask test --all repeats"]
 fn cold_starts_of_64_lose_no_link_with_and_without_dead_after() -> Result<()> {
-    let mut trial = trial("cold-start-64", Otp25);
+    let mut trial = trial("cold-start-64");
     trial.setup.agent = Some(workspace::optimized());
     for player in [Player::Agents, Player::DeadAfter].repeat(5) {
         trial.setup.player = player;
@@ -315,7 +302,7 @@ fn host_that_is_back_before_the_next_retransmission_stays() -> Result<()> {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn host_that_is_cut_off_and_lists_only_itself_loses_only_its_own_links() {
-    let trial = trial("cut-off-and-unlisted", Otp25);
+    let trial = trial("cut-off-and-unlisted");
     let (outcome, log) = finish(&trial, |mesh| Ok(mesh.log()));
     let drops = |n| log.matches(&format!(" disconnected {}", name(n))).count();
     assert_eq!([1, 2, 3, 4].map(drops), [1, 1, 1, 3], "{log}");
@@ -323,9 +310,8 @@ fn host_that_is_cut_off_and_lists_only_itself_loses_only_its_own_links() {
     assert!(outcome.apart <= trial.fault.lasts + SOON, "{outcome:?}");
 }
 
-fn watch_keeps_its_rules(release: Release, transport: Transport) -> Result<()> {
+fn watch_keeps_its_rules(transport: Transport) -> Result<()> {
     let setup = Setup {
-        release,
         transport,
         ..hosts(4)
     };
@@ -390,7 +376,7 @@ fn drop_beside_a_frozen_member() -> Result<Watched> {
 pub(crate) fn hosts(nodes: u8) -> Setup {
     Setup {
         nodes,
-        ..trial("dead-hosts", Otp25).setup
+        ..trial("dead-hosts").setup
     }
 }
 

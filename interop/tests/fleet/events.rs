@@ -26,7 +26,7 @@ fn name(n: u8) -> String {
 
 fn node(host: &Host, release: Release, name: &str) -> Result<Otp> {
     let flags = "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none".split(' ');
-    Otp::on(host, release, name, COOKIE, &Vec::from_iter(flags))
+    Otp::of_release_on(release, host, name, COOKIE, &Vec::from_iter(flags))
 }
 
 /// A whole mesh with one member for each release.
@@ -95,7 +95,7 @@ fn health(place: &Place) -> Option<Value> {
 #[test]
 fn events_name_a_frozen_node_during_and_after_and_survive_the_agent() -> Result<()> {
     let lab = Lab::new()?;
-    let mut members = cluster(&lab, &[Release::Otp25; 3])?;
+    let mut members = cluster(&lab, &[Release::default(); 3])?;
     let (here, frozen) = (members[0].place.clone(), &members[1]);
     let command = frozen.place.command(&["events", "--follow"]);
     let follow = frozen.place.host.start(command, "follow.log")?;
@@ -158,7 +158,7 @@ fn events_name_a_frozen_node_during_and_after_and_survive_the_agent() -> Result<
 #[test]
 fn events_name_a_pause_of_a_whole_host_and_a_power_loss() -> Result<()> {
     let lab = Lab::new()?;
-    let mut members = cluster(&lab, &[Release::Otp25; 2])?;
+    let mut members = cluster(&lab, &[Release::default(); 2])?;
     let (here, there) = (members[0].place.clone(), members[1].place.clone());
 
     let began = Instant::now();
@@ -185,7 +185,7 @@ fn events_name_a_pause_of_a_whole_host_and_a_power_loss() -> Result<()> {
     });
     let off = began.elapsed().as_secs();
     there.host.cable(true)?;
-    members[1].node = node(&there.host, Release::Otp25, &there.node)?;
+    members[1].node = node(&there.host, Release::default(), &there.node)?;
     members[1].agent = there.run("again.log")?;
     let outage = "app@10.20.0.2 went silent at about this time, and came back restarted after ";
     let out = until_told(&here, &[outage]);
@@ -209,7 +209,7 @@ fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<(
             "[topologies.web]\nstrategy = 'file'\npath = {path:?}\npolling_interval = 200\n"
         );
         fs::write(place.host.dir().join("trunkline.toml"), config)?;
-        let node = node(&place.host, Release::Otp25, &place.node)?;
+        let node = node(&place.host, Release::default(), &place.node)?;
         let agent = place.run("agent.log")?;
         until_logged(&agent, "attached");
         Ok(Member { place, node, agent })
@@ -224,7 +224,7 @@ fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<(
 
     // As a pod does, it connects before it is ready and listed.
     let host = lab.host(3)?;
-    let pod = node(&host, Release::Otp25, &name(3))?;
+    let pod = node(&host, Release::default(), &name(3))?;
     wait::until("a mesh", PATIENCE, || is_whole(&members).then_some(()));
     pod.eval("[net_kernel:connect_node(N) || N <- ['app@10.20.0.1', 'app@10.20.0.2']]")?;
     wait::until("the records of both links", PATIENCE, || {
@@ -239,7 +239,7 @@ fn events_name_a_member_that_leaves_the_list_and_is_killed_or_dead() -> Result<(
     pod.signal(Signal::KILL);
     until_told(here, &["app@10.20.0.3 left the list, and then closed"]);
 
-    let _again = node(&host, Release::Otp25, &name(3))?;
+    let _again = node(&host, Release::default(), &name(3))?;
     list(3)?;
     until_all_logged("3 nodes listed", 2);
     until_all_logged("connected", 2);
@@ -261,10 +261,10 @@ fn seconds_after(words: &str, out: &str) -> u64 {
 fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
     let lab = Lab::new()?;
     let releases = [
-        Release::Otp25,
-        Release::Otp25,
-        Release::Otp27,
-        Release::Otp29,
+        Release::oldest(),
+        Release::default(),
+        Release::default(),
+        Release::newest(),
     ];
     let mut members = cluster(&lab, &releases)?;
     let here = members[0].place.clone();
@@ -277,7 +277,7 @@ fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
             "ip saddr 10.20.0.9 tcp flags & (syn | ack) == syn reject with tcp reset",
         ])?;
     }
-    let guest = node(&laptop, Release::Otp25, "me@10.20.0.9")?;
+    let guest = node(&laptop, Release::default(), "me@10.20.0.9")?;
     let lost = |it: &Member| it.agent.count("connection lost", "app@");
     let losses = || members.iter().map(lost).sum::<usize>();
     let before = losses();
@@ -320,7 +320,7 @@ fn events_name_a_guest_a_cut_path_and_a_crash() -> Result<()> {
     let last = &mut members[1];
     last.node.signal(Signal::KILL);
     until_told(&here, &["app@10.20.0.2 closed its connections", "not back"]);
-    last.node = node(&last.place.host, Release::Otp25, &name(2))?;
+    last.node = node(&last.place.host, Release::default(), &name(2))?;
     until_told(
         &here,
         &["app@10.20.0.2 crashed or was stopped; restarted, and back after"],

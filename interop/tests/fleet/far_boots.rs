@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::member::PATIENCE;
-use trunkline_interop::otp::Release::{self, Otp25, Otp27, Otp29};
 use trunkline_interop::reliability::{Kind, Mesh};
 use trunkline_interop::wait;
 
@@ -13,24 +12,22 @@ use crate::trials::trial;
 
 #[test]
 fn boot_between_two_regions_keeps_the_name_of_the_farther_one() -> Result<()> {
-    keeps_the_name(Otp27, 180, 250)
+    keeps_the_name(180, 250)
 }
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn boots_at_other_distances_keep_the_name() -> Result<()> {
-    for release in [Otp27, Otp29] {
-        for (nearer, holder) in [(0, 20), (70, 110), (180, 250)] {
-            keeps_the_name(release, nearer, holder)?;
-        }
+    for (nearer, holder) in [(0, 20), (70, 110), (180, 250)] {
+        keeps_the_name(nearer, holder)?;
     }
     Ok(())
 }
 
 /// At these round trips an undelayed dial reaches the singleton's holder just before the exchange of
 /// names with the nearer member ends.
-fn keeps_the_name(release: Release, nearer: u64, holder: u64) -> Result<()> {
-    let mut setup = trial("app-far-host-deleted", release).setup;
+fn keeps_the_name(nearer: u64, holder: u64) -> Result<()> {
+    let mut setup = trial("app-far-host-deleted").setup;
     (setup.nodes, setup.far) = (2, vec![(1, holder)]);
     setup.far.extend((nearer > 0).then_some((3, nearer)));
     setup.flags = &["-trunkline", "await", "30000"];
@@ -44,7 +41,7 @@ fn keeps_the_name(release: Release, nearer: u64, holder: u64) -> Result<()> {
     });
 
     let owner = mesh.eval(3, "node(global:whereis_name(singleton))")?;
-    let case = format!("{release:?}, {nearer} and {holder} ms: {:?}", mesh.events());
+    let case = format!("{nearer} and {holder} ms: {:?}", mesh.events());
     assert_eq!(owner.trim_matches('\''), mesh.name(1), "{case}");
     assert_eq!(mesh.singletons(), [1].into(), "{case}");
     Ok(())
@@ -74,7 +71,7 @@ fn hundred_boots_of_listed_nodes_leave_no_duplicate() -> Result<()> {
 
 /// The members are this far away. Returns the log of each new node.
 fn twenty_boots(far: [u64; 3]) -> Result<Vec<String>> {
-    let mut setup = trial("app-far-host-deleted", Otp29).setup;
+    let mut setup = trial("app-far-host-deleted").setup;
     setup.far = (1..).zip(far).collect();
     // Of two copies that meet, `global` keeps that on the lower name, which is a member's.
     let hosts = 40..60;
@@ -132,7 +129,7 @@ fn until_three_singletons(mesh: &Mesh, hosts: &[u8]) -> Result<()> {
 #[ignore = "a measurement: cargo xtask test --all repeats"]
 fn far_boot_meets_all_members() -> Result<()> {
     for members in [3, 6] {
-        let mut setup = trial("app-far-host-deleted", Otp25).setup;
+        let mut setup = trial("app-far-host-deleted").setup;
         (setup.nodes, setup.far) = (members, vec![(members + 1, 300)]);
         setup.flags = &["-trunkline", "await", "30000"];
         let mut mesh = Mesh::start(setup)?;

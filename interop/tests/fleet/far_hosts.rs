@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::Otp27;
 use trunkline_interop::reliability::{Setup, Transport, name};
 
 use crate::dead_hosts::{UNLISTED_AND_DUE, frozen_unlisted_nodes_stay, hosts, with_dead_after};
@@ -192,7 +191,6 @@ fn dropped_host_with_full_tls_links_returns() -> Result<()> {
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn drop_of_a_full_tls_link_with_inet_backend_socket_leaves_net_kernel_running() -> Result<()> {
     let mut fleet = Watched::start(Setup {
-        release: Otp27,
         transport: Transport::Tls,
         flags: &["-kernel", "inet_backend", "socket"],
         ..hosts(3)

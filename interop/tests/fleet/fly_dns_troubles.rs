@@ -13,8 +13,8 @@ mod failing {
     use super::*;
 
     in_fly_worlds!(failing_answers:
-        otp_25_guide: System, true, GUIDE, false;
-        otp_27_every_edge_ours_unbound: Otp27, false, TRUNKLINE, true;
+        guide: true, GUIDE, false;
+        every_edge_ours_unbound: false, TRUNKLINE, true;
     );
 }
 
@@ -22,8 +22,8 @@ mod missing {
     use super::*;
 
     in_fly_worlds!(missing_records:
-        otp_25_every_edge_ours_unbound: System, false, GUIDE, true;
-        otp_27: Otp27, true, TRUNKLINE, false;
+        every_edge_ours_unbound: false, GUIDE, true;
+        connect_all: true, TRUNKLINE, false;
     );
 }
 

@@ -11,6 +11,7 @@ in_every_fly_world!(the_guide);
 fn the_guide(settings: Settings) {
     let app = App::hello();
     let mut fly = Fly::new(settings).unwrap();
+    fly.boot_embedded();
     fly.scale(&app, &[1]).unwrap();
     fly.until_booted(1);
     fly.scale(&app, &[2, 3]).unwrap();

@@ -9,8 +9,8 @@ use trunkline_interop::in_fly_worlds;
 use trunkline_interop::verb::Said;
 
 in_fly_worlds!(neighbours:
-    otp_25_guide: System, true, GUIDE, false;
-    otp_27_every_edge_ours_unbound: Otp27, false, TRUNKLINE, true;
+    guide: true, GUIDE, false;
+    every_edge_ours_unbound: false, TRUNKLINE, true;
 );
 
 const SHOP: App = App {

@@ -11,8 +11,8 @@ mod apart {
     use super::*;
 
     in_fly_worlds!(generations_apart:
-        otp_25_unbound: System, true, GUIDE, true;
-        otp_27_every_edge_ours: Otp27, false, TRUNKLINE, false;
+        unbound: true, GUIDE, true;
+        every_edge_ours: false, TRUNKLINE, false;
     );
 }
 
@@ -20,8 +20,8 @@ mod together {
     use super::*;
 
     in_fly_worlds!(generations_together:
-        otp_27_guide_unbound: Otp27, true, GUIDE, true;
-        otp_25_every_edge_ours: System, false, TRUNKLINE, false;
+        guide_unbound: true, GUIDE, true;
+        every_edge_ours: false, TRUNKLINE, false;
     );
 }
 

@@ -8,8 +8,8 @@ use trunkline_interop::in_fly_worlds;
 use trunkline_interop::release::Event;
 
 in_fly_worlds!(scales:
-    otp_27_every_edge_ours_unbound: Otp27, false, TRUNKLINE, true;
-    otp_25_guide: System, true, GUIDE, false;
+    every_edge_ours_unbound: false, TRUNKLINE, true;
+    guide: true, GUIDE, false;
 );
 
 fn scales(settings: Settings) {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, PATIENCE, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 use trunkline_interop::wait;
 
-in_worlds!(stands_still: otp_27, otp_25, otp_25_every_edge_ours, otp_27_every_edge_ours);
+in_worlds!(stands_still: connect_all, every_edge_ours);
 
 /// Longer than the grace period, the audit, four ticks, and every timeout of the agent's calls.
 const GAP: Duration = Duration::from_secs(25);
@@ -18,9 +18,8 @@ const GRACE: Duration = Duration::from_secs(10);
 /// The host that is stopped.
 const STILL: u8 = 1;
 
-fn stands_still(otp: Otp, connect_all: bool) {
+fn stands_still(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         tick: Some(4),
         polling: Some("500ms"),

@@ -4,14 +4,13 @@ use std::time::{Duration, SystemTime};
 
 use trunkline_interop::fleet::{Fleet, Naming, PATIENCE, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 use trunkline_interop::wait;
 
-in_worlds!(grows_and_shrinks: otp_25_every_edge_ours, otp_25, otp_27, otp_27_every_edge_ours);
+in_worlds!(grows_and_shrinks: every_edge_ours, connect_all);
 
-fn grows_and_shrinks(otp: Otp, connect_all: bool) {
+fn grows_and_shrinks(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         // A lost machine is noticed in ten seconds instead of a minute.
         tick: Some(8),
@@ -20,6 +19,7 @@ fn grows_and_shrinks(otp: Otp, connect_all: bool) {
         ..Settings::default()
     })
     .unwrap();
+    fleet.boot_embedded();
     fleet.up(5).unwrap();
     fleet.recorded("all five up", |n| ups(1..=5, n));
 
@@ -55,6 +55,7 @@ fn grows_and_shrinks(otp: Otp, connect_all: bool) {
 fn default_settings_form_a_cluster_with_few_api_requests() {
     let _took = wait::Took::new("five with every default");
     let mut fleet = Fleet::new(Settings::default()).unwrap();
+    fleet.boot_embedded();
     fleet.up(5).unwrap();
     fleet.recorded("all five up", |n| ups(1..=5, n));
     // The peers link the first node before its agent can poll for them.

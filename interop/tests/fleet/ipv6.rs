@@ -3,19 +3,19 @@
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 
-in_worlds!(over_ipv6: otp_27, otp_25, otp_25_every_edge_ours, otp_27_every_edge_ours);
+in_worlds!(over_ipv6: connect_all, every_edge_ours);
 
-fn over_ipv6(otp: Otp, connect_all: bool) {
+fn over_ipv6(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         ipv6: true,
         polling: Some("500ms"),
         ..Settings::default()
     })
     .unwrap();
+    fleet.boot_embedded();
     for n in 1..=4 {
         fleet.create(n, Naming::Trunkline).unwrap();
     }

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 
-in_worlds!(loses_its_tag: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
+in_worlds!(loses_its_tag: connect_all, every_edge_ours);
 
-fn loses_its_tag(otp: Otp, connect_all: bool) {
+fn loses_its_tag(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         polling: Some("500ms"),
         engine: "removal_grace = \"2s\"\naudit_interval = \"5s\"",

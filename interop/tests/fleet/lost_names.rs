@@ -4,8 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use trunkline_interop::otp::Release::{self, Otp27, Otp29};
-use trunkline_interop::process::run;
+use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{Mesh, Setup, Transport, name};
 use trunkline_interop::wait;
 
@@ -54,26 +53,21 @@ fn boot_after_a_late_ack_starts_no_second_singleton_and_keeps_the_resolvers() ->
 fn package_knows_the_newest_otp_of_the_lab() -> Result<()> {
     let mut source = include_str!("../../../elixir/lib/trunkline/lost_names.ex").lines();
     let last = source.find_map(|line| line.trim().strip_prefix("@last_otp "));
-    let last: u32 = last.context("no @last_otp")?.parse()?;
+    let last: u8 = last.context("no @last_otp")?.parse()?;
 
-    for release in Release::ALL {
-        let print = "io:put_chars(erlang:system_info(otp_release)), halt()";
-        let mut erl = release.command("erl", &[])?;
-        let found = run(erl.args(["-noshell", "-eval", print]).current_dir("/"))?;
-        assert!(
-            found.trim().parse::<u32>()? <= last,
-            "the package restores no names on OTP {found}: read its global.erl, and see ADR 18"
-        );
-    }
+    let newest = Release::newest().number();
+    assert!(
+        newest <= last,
+        "the package restores no names on OTP {newest}: read its global.erl, and see ADR 18"
+    );
     Ok(())
 }
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn name_is_restored_over_tls_on_otp_27() -> Result<()> {
+fn name_is_restored_over_tls() -> Result<()> {
     let mut mesh = Mesh::start(Setup {
         transport: Transport::Tls,
-        release: Otp27,
         ..members(2)
     })?;
     join_with_late_ack(&mut mesh)?;
@@ -226,7 +220,9 @@ fn members(nodes: u8) -> Setup {
     Setup {
         nodes,
         flags: &["-trunkline", "await", "30000"],
-        ..trial("app-rolling-deploy", Otp29).setup
+        // Earlier releases lose no name at a late ack.
+        release: Release::within(27..),
+        ..trial("app-rolling-deploy").setup
     }
 }
 

@@ -15,14 +15,6 @@ const PATIENCE: Duration = Duration::from_secs(180);
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 
-/// Neighbours by name differ in their release.
-const RELEASES: [Release; 4] = [
-    Release::Otp25,
-    Release::Otp29,
-    Release::Otp25,
-    Release::Otp27,
-];
-
 const ONE: &str = "{ env = 'RELEASE_COOKIE' }";
 const TWO: &str = "[{ env = 'RELEASE_COOKIE' }, { env = 'OLD_COOKIE' }]";
 
@@ -163,9 +155,9 @@ impl Cluster {
     }
 
     fn start_node(&mut self, n: usize, own: usize) -> Result<()> {
-        let node = Otp::on(
+        let node = Otp::of_release_on(
+            Release::mixed()[n % 3],
             &self.hosts[n],
-            RELEASES[n],
             &self.name(n),
             &cookie(own),
             &[],

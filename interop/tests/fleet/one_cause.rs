@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::Otp25;
 use trunkline_interop::reliability::{Mesh, Transport};
 use trunkline_interop::wait;
 
@@ -47,7 +46,7 @@ faults! {
 }
 
 fn causes_agree(fault: &str, transport: Transport, hosts: &[u8]) {
-    let mut trial = trial(fault, Otp25);
+    let mut trial = trial(fault);
     trial.setup.nodes = trial.setup.nodes.min(5);
     trial.setup.transport = transport;
     trial.fault.lasts = Duration::ZERO;

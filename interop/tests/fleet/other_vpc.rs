@@ -2,7 +2,7 @@
 
 use trunkline_interop::digitalocean::Droplet;
 use trunkline_interop::fleet::{COOKIE, Fleet, Naming, PATIENCE, Settings};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::wait;
 
@@ -16,7 +16,7 @@ fn log_status_and_doctor_name_the_vpc() {
     far.vpc_uuid = "elsewhere".into();
     fleet.api.put(far);
     let own = fleet.member(1);
-    let _node = Otp::on(&own.host, Release::Otp25, &own.node, COOKIE, &[]).unwrap();
+    let _node = Otp::on(&own.host, &own.node, COOKIE, &[]).unwrap();
 
     let names_it = |verb| {
         let said = Said::of(&mut fleet.trunkline(1, &[verb, "--json"]).unwrap()).unwrap();

@@ -38,10 +38,10 @@ fn leave_drain_and_a_rolling_update_under_load_are_quiet_and_a_kill_is_not() -> 
     };
     site.list(&[A])?;
     let mut a = site.exec(A, "first")?;
-    let b_node = site.node(Release::Otp25, B, "joins")?;
+    let b_node = site.node(Release::default(), B, "joins")?;
     site.list(&[A, B])?;
     let b = site.agent(B, &["run"])?;
-    let c_node = site.node(Release::Otp29, C, "none")?;
+    let c_node = site.node(Release::newest(), C, "none")?;
     site.list(&[A, B, C])?;
     let c = site.agent(C, &["run"])?;
     until_whole(&[&a, &b, &c]);
@@ -65,7 +65,7 @@ fn leave_drain_and_a_rolling_update_under_load_are_quiet_and_a_kill_is_not() -> 
     a.until_draining(&[B, C]);
     let doctor = b.desk.say(&["doctor", "--json", "--timeout", "120s"])?.out;
     ensure!(doctor.contains(r#""code":"stopped""#), "{doctor}");
-    let b_node = site.node(Release::Otp25, B, "joins")?;
+    let b_node = site.node(Release::default(), B, "joins")?;
     until_loaded(|| b_node.output());
     // The agent of b must hear of the next two stops, to tell the new node.
     until_whole(&[&a, &b, &c]);
@@ -81,7 +81,7 @@ fn leave_drain_and_a_rolling_update_under_load_are_quiet_and_a_kill_is_not() -> 
     d.until_draining(&[A, C]);
     stay_quiet(&[&a, &b, &c, &d], SLOW_DEPLOY);
     site.list(&[B, C, D])?;
-    let _c_node = site.node(Release::Otp29, C, "none")?;
+    let _c_node = site.node(Release::newest(), C, "none")?;
     until_whole(&[&b, &c, &d]);
     stay_quiet(&[&a, &b, &c, &d], length.saturating_sub(begun.elapsed()));
     ensure!(b.hook().contains(r#""kind":"loss""#), "{}", b.hook());

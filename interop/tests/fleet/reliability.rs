@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release::{self, Otp25, Otp29};
 use trunkline_interop::reliability::{Event, Fault, Kind, Mesh, Outcome, Player, Source, Trial};
 
 use crate::trials::{SOON, finish, known, names_pair, saw_name_soon, status_until, trial};
@@ -29,7 +28,7 @@ const DEPARTED: &[(u8, u8)] = &[(1, 4), (2, 4), (3, 4)];
 
 #[test]
 fn arrival_joins_and_costs_no_link() {
-    let outcome = join("arrival", Otp29);
+    let outcome = join("arrival");
     assert!(
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
@@ -38,7 +37,7 @@ fn arrival_joins_and_costs_no_link() {
 
 #[test]
 fn arrival_without_agent_is_taken_in() {
-    let outcome = join("arrival-without-agent", Otp25);
+    let outcome = join("arrival-without-agent");
     assert!(
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
@@ -47,7 +46,7 @@ fn arrival_without_agent_is_taken_in() {
 
 #[test]
 fn dead_unlisted_host_does_not_delay_its_replacement() {
-    let outcome = join("dead-host", Otp25);
+    let outcome = join("dead-host");
     assert!(
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
@@ -56,7 +55,7 @@ fn dead_unlisted_host_does_not_delay_its_replacement() {
 
 #[test]
 fn node_joins_while_a_member_is_frozen() {
-    let outcome = join("frozen-member", Otp29);
+    let outcome = join("frozen-member");
     assert_eq!(
         (outcome.still_apart, outcome.wrongful),
         (0, 0),
@@ -66,7 +65,7 @@ fn node_joins_while_a_member_is_frozen() {
 
 #[test]
 fn node_joins_while_a_member_is_busy() {
-    let outcome = join("busy-member", Otp25);
+    let outcome = join("busy-member");
     assert_eq!(
         (outcome.still_apart, outcome.wrongful),
         (0, 0),
@@ -89,7 +88,7 @@ fn halves_meet_while_a_member_is_frozen() {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn arrival_whose_source_lists_no_node_is_taken_in() {
-    let outcome = join("arrival-with-empty-list", Otp25);
+    let outcome = join("arrival-with-empty-list");
     assert!(
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
@@ -99,7 +98,7 @@ fn arrival_whose_source_lists_no_node_is_taken_in() {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn arrival_that_sets_its_cookie_at_run_time_joins() {
-    let outcome = join("arrival-with-late-cookie", Otp29);
+    let outcome = join("arrival-with-late-cookie");
     assert!(
         saw_name_soon(&outcome) && outcome.wrongful == 0,
         "{outcome:?}"
@@ -110,7 +109,7 @@ fn arrival_that_sets_its_cookie_at_run_time_joins() {
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn cold_start_on_one_host_costs_no_link() {
     for player in [Player::Agents, Player::Tested, Player::Direct] {
-        let mut trial = trial("cold-start-64", Otp25);
+        let mut trial = trial("cold-start-64");
         // The rule for a crowd needs 16 unread peers beside a read one. More nodes would starve the
         // other tests.
         trial.setup.nodes = 18;
@@ -126,23 +125,23 @@ fn cold_start_on_one_host_costs_no_link() {
 /// A race decides which nodes `global` throws out, so the test counts no `nodedown`s.
 #[test]
 fn visitor_that_cannot_reach_an_arrival_is_not_disconnected() {
-    no_agent_disconnects("visitor", Otp29);
+    no_agent_disconnects("visitor");
 }
 
 #[test]
 fn laptop_that_redials_makes_no_agent_disconnect() {
-    no_agent_disconnects("laptop", Otp25);
+    no_agent_disconnects("laptop");
 }
 
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn runner_with_a_late_path_is_not_disconnected() {
-    no_agent_disconnects("late-path-to-runner", Otp25);
+    no_agent_disconnects("late-path-to-runner");
 }
 
 #[test]
 fn blip_of_an_unlisted_node_with_keep_does_not_partition_mnesia() {
-    let outcome = join("blip-with-mnesia", Otp25);
+    let outcome = join("blip-with-mnesia");
     assert_eq!(
         (outcome.partitioned, outcome.wrongful),
         (Some(false), 0),
@@ -207,7 +206,7 @@ fn blip_of_another_tier_costs_no_link() {
 #[test]
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn blip_of_a_member_that_dns_lacks_costs_no_link_among_the_others() {
-    let mut trial = trial("blip-of-member-not-in-dns", Otp25);
+    let mut trial = trial("blip-of-member-not-in-dns");
     trial.fault.end = |mesh| {
         mesh.repair()?;
         mesh.until_whole(SOON);
@@ -223,7 +222,7 @@ fn blip_of_a_member_that_dns_lacks_costs_no_link_among_the_others() {
 #[ignore = "a slow fault: cargo xtask test --all repeats"]
 fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
     let [agents, plain] = [Player::Agents, Player::DnsCluster].map(|player| {
-        let mut trial = trial("link-resets", Otp25);
+        let mut trial = trial("link-resets");
         trial.setup.player = player;
         finish(&trial, |_| Ok(())).0
     });
@@ -232,7 +231,7 @@ fn link_that_is_reset_returns_about_as_soon_as_with_plain_dialling() {
 
 #[test]
 fn cookie_of_one_pair_is_named_and_stops_tearing_the_mesh() {
-    let trial = trial("cookie-of-one-pair", Otp25);
+    let trial = trial("cookie-of-one-pair");
     let (outcome, (status, log)) = finish(&trial, |mesh| {
         let status = status_until(mesh, 5, |it| names_pair(it, 2, 5))?;
         // Shown if the test fails.
@@ -250,7 +249,7 @@ fn cookie_of_one_pair_is_named_and_stops_tearing_the_mesh() {
 
 #[test]
 fn address_that_the_api_freed_does_not_merge_two_clusters() {
-    let outcome = join("address-reused", Otp25);
+    let outcome = join("address-reused");
     assert_eq!(
         (outcome.merged, outcome.wrongful),
         (Some(false), 0),
@@ -260,7 +259,7 @@ fn address_that_the_api_freed_does_not_merge_two_clusters() {
 
 #[test]
 fn address_that_dns_freed_does_not_merge_two_clusters() {
-    let outcome = join("address-reused-dns", Otp29);
+    let outcome = join("address-reused-dns");
     assert_eq!(
         (outcome.merged, outcome.wrongful),
         (Some(false), 0),
@@ -270,7 +269,7 @@ fn address_that_dns_freed_does_not_merge_two_clusters() {
 
 #[test]
 fn rust_member_with_a_broken_path_does_not_flap() {
-    let outcome = join("rust-member", Otp25);
+    let outcome = join("rust-member");
     // OTP throws it out once, which costs 4. Each further attempt would cost as many.
     assert!(outcome.wrongful <= 8, "{outcome:?}");
 }
@@ -309,12 +308,12 @@ fn replaced_host_joins_after_a_burst_limit() {
 }
 
 /// Runs a fault of a small fleet at OTP's default tick time.
-fn join(name: &str, release: Release) -> Outcome {
-    finish(&trial(name, release), |_| Ok(())).0
+fn join(name: &str) -> Outcome {
+    finish(&trial(name), |_| Ok(())).0
 }
 
 fn joins_before_the_fault_ends(name: &str) {
-    let outcome = join(name, Otp25);
+    let outcome = join(name);
     assert_eq!(
         (outcome.still_apart, outcome.wrongful),
         (0, 0),
@@ -322,19 +321,19 @@ fn joins_before_the_fault_ends(name: &str) {
     );
 }
 
-fn no_agent_disconnects(name: &str, release: Release) {
-    let (outcome, disconnects) = finish(&trial(name, release), Mesh::disconnects);
+fn no_agent_disconnects(name: &str) {
+    let (outcome, disconnects) = finish(&trial(name), Mesh::disconnects);
     assert_eq!(disconnects, 0, "{outcome:?}");
 }
 
 fn blip_costs_no_link(name: &str) {
-    let outcome = join(name, Otp25);
+    let outcome = join(name);
     assert_eq!(outcome.wrongful, 0, "{outcome:?}");
 }
 
 /// Runs a fault of four hosts that outlasts the misses after which a draining node is dropped.
 fn departure_costs_no_link(rust_member: Option<u8>, begin: fn(&mut Mesh) -> Result<()>) -> Outcome {
-    let mut trial = trial("cut-off-and-unlisted", Otp25);
+    let mut trial = trial("cut-off-and-unlisted");
     trial.setup.rust_member = rust_member;
     trial.fault.name = "departure";
     trial.fault.begin = begin;

@@ -2,14 +2,12 @@
 
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::Otp;
 use trunkline_interop::turn::Turn;
 
-in_worlds!(replaced: otp_27_every_edge_ours, otp_25, otp_25_every_edge_ours, otp_27);
+in_worlds!(replaced: every_edge_ours, connect_all);
 
-fn replaced(otp: Otp, connect_all: bool) {
+fn replaced(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         polling: Some("500ms"),
         engine: "removal_grace = \"2s\"",

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use trunkline_interop::otp::Release::Otp29;
 use trunkline_interop::reliability::{Mesh, Player, Setup, name};
 use trunkline_interop::wait;
 
@@ -251,10 +250,7 @@ fn takeover(setup: Setup, load: &str, fault: impl Fn(&mut Mesh) -> Result<()>) -
 }
 
 fn nodes(size: u8) -> Setup {
-    Setup {
-        release: Otp29,
-        ..hosts(size)
-    }
+    Setup { ..hosts(size) }
 }
 
 fn start(setup: Setup) -> Result<Mesh> {

@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use trunkline_interop::fleet::{Fleet, Settings};
 use trunkline_interop::in_worlds;
-use trunkline_interop::release::{Event, Otp};
+use trunkline_interop::release::Event;
 
-in_worlds!(short_list: otp_25, otp_25_every_edge_ours, otp_27, otp_27_every_edge_ours);
+in_worlds!(short_list: connect_all, every_edge_ours);
 
 const ALARM: &str = "of 5 nodes, which are alive";
 
-fn short_list(otp: Otp, connect_all: bool) {
+fn short_list(connect_all: bool) {
     let mut fleet = Fleet::new(Settings {
-        otp,
         connect_all,
         polling: Some("500ms"),
         engine: "removal_grace = \"2s\"\naudit_interval = \"5s\"",

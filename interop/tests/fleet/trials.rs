@@ -3,17 +3,14 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{Event, Fault, Kind, Mesh, Outcome, Trial, Wait, fault, name};
 use trunkline_interop::wait::{self, Took};
 
 /// Far more than a join takes on a busy machine, and far less than OTP takes to notice a dead host.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
-pub(crate) fn trial(name: &str, release: Release) -> Trial {
-    let mut trial = Trial::new(&known(name));
-    trial.setup.release = release;
-    trial
+pub(crate) fn trial(name: &str) -> Trial {
+    Trial::new(&known(name))
 }
 
 pub(crate) fn known(name: &str) -> Fault {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::Place;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::{process, wait, workspace};
 
 const COOKIE: &str = "resolves-0123456789-abcdefghij";
@@ -17,46 +17,42 @@ const HOSTS: [&str; 2] = ["node-one", "node-two"];
 
 #[test]
 fn hosts_of_an_inetrc_file_are_resolved_by_the_node() -> Result<()> {
-    for release in [Release::Otp25, Release::Otp27] {
-        let lab = Lab::new()?;
-        let hosts = [lab.host(1)?, lab.host(2)?];
-        let mut lines = String::from("{lookup, [file]}.\n");
-        for (host, name) in hosts.iter().zip(HOSTS) {
-            let address = host.private().to_string().replace('.', ",");
-            lines.push_str(&format!("{{host, {{{address}}}, [\"{name}\"]}}.\n"));
-        }
-        let file = lab.dir().join("inetrc");
-        fs::write(&file, lines)?;
-        let file = format!("\"{}\"", file.display());
-        agent_connects_the_nodes(&hosts, release, &["-kernel", "inetrc", &file])?;
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?];
+    let mut lines = String::from("{lookup, [file]}.\n");
+    for (host, name) in hosts.iter().zip(HOSTS) {
+        let address = host.private().to_string().replace('.', ",");
+        lines.push_str(&format!("{{host, {{{address}}}, [\"{name}\"]}}.\n"));
     }
+    let file = lab.dir().join("inetrc");
+    fs::write(&file, lines)?;
+    let file = format!("\"{}\"", file.display());
+    agent_connects_the_nodes(&hosts, &["-kernel", "inetrc", &file])?;
     Ok(())
 }
 
 #[test]
 fn hosts_of_an_epmd_module_are_resolved_by_the_node() -> Result<()> {
-    for release in [Release::Otp25, Release::Otp27] {
-        let lab = Lab::new()?;
-        let hosts = [lab.host(1)?, lab.host(2)?];
-        let mut erlc = Command::new("erlc");
-        erlc.args(["-Wall", "-Werror", "-o"]).arg(lab.dir());
-        let source = "interop/fixtures/erlang/named_hosts.erl";
-        process::run(erlc.arg(workspace::root().join(source)))?;
-        let folder = lab.dir().display().to_string();
-        let addresses = hosts.each_ref().map(|host| host.private().to_string());
-        let mut args = vec!["-pa", &folder, "-epmd_module", "named_hosts", "-hosts"];
-        for (name, address) in HOSTS.into_iter().zip(&addresses) {
-            args.extend([name, address]);
-        }
-        agent_connects_the_nodes(&hosts, release, &args)?;
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?];
+    let mut erlc = Command::new("erlc");
+    erlc.args(["-Wall", "-Werror", "-o"]).arg(lab.dir());
+    let source = "interop/fixtures/erlang/named_hosts.erl";
+    process::run(erlc.arg(workspace::root().join(source)))?;
+    let folder = lab.dir().display().to_string();
+    let addresses = hosts.each_ref().map(|host| host.private().to_string());
+    let mut args = vec!["-pa", &folder, "-epmd_module", "named_hosts", "-hosts"];
+    for (name, address) in HOSTS.into_iter().zip(&addresses) {
+        args.extend([name, address]);
     }
+    agent_connects_the_nodes(&hosts, &args)?;
     Ok(())
 }
 
 /// Starts both nodes with `args`, and an agent beside the first one.
-fn agent_connects_the_nodes(hosts: &[Host; 2], release: Release, args: &[&str]) -> Result<()> {
-    let a = Otp::on(&hosts[0], release, NODES[0], COOKIE, args)?;
-    let b = Otp::on(&hosts[1], release, NODES[1], COOKIE, args)?;
+fn agent_connects_the_nodes(hosts: &[Host; 2], args: &[&str]) -> Result<()> {
+    let a = Otp::on(&hosts[0], NODES[0], COOKIE, args)?;
+    let b = Otp::on(&hosts[1], NODES[1], COOKIE, args)?;
     let place = Place::new(&hosts[0], NODES[0], COOKIE);
     place.list(&NODES)?;
     let agent = place.run("run.log")?;

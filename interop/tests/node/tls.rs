@@ -8,13 +8,12 @@ use anyhow::{Result, ensure};
 use tokio::time::timeout;
 use trunkline_etf::{Term, atom};
 use trunkline_interop::certificates::{Certificates, arguments};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Message, Node, Target, Tls};
 use trunkline_proto::{Cookie, NodeName};
 
 const SOON: Duration = Duration::from_secs(120);
-const RELEASES: [Release; 2] = [Release::Otp25, Release::Otp27];
 
 fn name(text: &str) -> NodeName {
     text.parse().expect("a node name")
@@ -24,10 +23,10 @@ fn monster() -> Cookie {
     Cookie::new("monster").expect("a cookie")
 }
 
-fn otp(release: Release, epmd: &Epmd, who: &str, protocol: &str, file: &Path) -> Result<Otp> {
+fn otp(epmd: &Epmd, who: &str, protocol: &str, file: &Path) -> Result<Otp> {
     let arguments = arguments(protocol, file);
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    Otp::of_release(release, epmd, who, "monster", &arguments)
+    Otp::start(epmd, who, "monster", &arguments)
 }
 
 async fn rust(epmd: &Epmd, host: &str, file: &Path) -> Result<Node> {
@@ -75,12 +74,10 @@ async fn mutual_tls_works_with_one_option_file() -> Result<()> {
     for (host, protocol) in [("127.0.0.1", "inet_tls"), ("::1", "inet6_tls")] {
         ca.issue("app", host)?;
         let file = ca.mutual("app", "")?;
-        for release in RELEASES {
-            let epmd = Epmd::start()?;
-            let otp = otp(release, &epmd, &format!("app@{host}"), protocol, &file)?;
-            let node = rust(&epmd, host, &file).await?;
-            both_ways(&otp, &node).await?;
-        }
+        let epmd = Epmd::start()?;
+        let otp = otp(&epmd, &format!("app@{host}"), protocol, &file)?;
+        let node = rust(&epmd, host, &file).await?;
+        both_ways(&otp, &node).await?;
     }
     Ok(())
 }
@@ -100,12 +97,10 @@ async fn both_tls_versions_and_old_key_formats_work() -> Result<()> {
         ),
     ] {
         let file = ca.mutual(key, versions)?;
-        for release in RELEASES {
-            let epmd = Epmd::start()?;
-            let otp = otp(release, &epmd, "app@127.0.0.1", "inet_tls", &file)?;
-            let node = rust(&epmd, "127.0.0.1", &file).await?;
-            both_ways(&otp, &node).await?;
-        }
+        let epmd = Epmd::start()?;
+        let otp = otp(&epmd, "app@127.0.0.1", "inet_tls", &file)?;
+        let node = rust(&epmd, "127.0.0.1", &file).await?;
+        both_ways(&otp, &node).await?;
     }
     Ok(())
 }
@@ -116,25 +111,23 @@ async fn client_without_certificate_connects() -> Result<()> {
     let ca = Certificates::new("Trunkline interop")?;
     ca.issue("app", "127.0.0.1")?;
     let file = ca.one_sided("app")?;
-    for release in RELEASES {
-        let epmd = Epmd::start()?;
-        let otp = otp(release, &epmd, "app@127.0.0.1", "inet_tls", &file)?;
-        let node = rust(&epmd, "127.0.0.1", &file).await?;
-        both_ways(&otp, &node).await?;
-        let config = ProbeConfig {
-            cookie: Some(monster()),
-            depth: Depth::Handshake,
-            epmd_port: epmd.port,
-            timeout: SOON,
-            tls: Some(Tls::builder().cacertfile(ca.path("ca.pem")).build()?),
-            ..ProbeConfig::new(name("trunkline-probe-test@127.0.0.1"))
-        };
-        let found = probe(&config, &Target::new(name("app@127.0.0.1"))).await;
-        assert_eq!(
-            found.result.expect("reached").greeting.map(|g| g.name),
-            Some(name("app@127.0.0.1"))
-        );
-        assert_eq!(found.steps.len(), 6, "{:?}", found.steps);
-    }
+    let epmd = Epmd::start()?;
+    let otp = otp(&epmd, "app@127.0.0.1", "inet_tls", &file)?;
+    let node = rust(&epmd, "127.0.0.1", &file).await?;
+    both_ways(&otp, &node).await?;
+    let config = ProbeConfig {
+        cookie: Some(monster()),
+        depth: Depth::Handshake,
+        epmd_port: epmd.port,
+        timeout: SOON,
+        tls: Some(Tls::builder().cacertfile(ca.path("ca.pem")).build()?),
+        ..ProbeConfig::new(name("trunkline-probe-test@127.0.0.1"))
+    };
+    let found = probe(&config, &Target::new(name("app@127.0.0.1"))).await;
+    assert_eq!(
+        found.result.expect("reached").greeting.map(|g| g.name),
+        Some(name("app@127.0.0.1"))
+    );
+    assert_eq!(found.steps.len(), 6, "{:?}", found.steps);
     Ok(())
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::podman::Podman;
 use trunkline_interop::process::run;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{wait, workspace};
 
@@ -69,7 +69,7 @@ fn build(podman: &Podman) {
     };
     let host = podman.host();
     let env_sh = file("eval ");
-    let release = Release::install(host, Otp::System, &env_sh).unwrap();
+    let release = Release::install(host, &env_sh).unwrap();
     let context = host.dir().join("context");
     fs::create_dir(&context).unwrap();
     // A lab host's copy of the release has symbolic links to the shared files.

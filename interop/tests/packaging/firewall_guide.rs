@@ -4,7 +4,7 @@ use anyhow::Result;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::systemd::Systemd;
 
-use crate::release_hello::{Elixir, Project, block};
+use crate::release_hello::{Project, block};
 
 /// A shell would cut this value at the `&`, and expand `$word`.
 const URL: &str = "ecto://app:pass$word@db/app?ssl=true&pool_size=2";
@@ -12,7 +12,7 @@ const URL: &str = "ecto://app:pass$word@db/app?ssl=true&pool_size=2";
 #[test]
 fn command_of_a_release_gets_the_variables_that_runtime_exs_needs() -> Result<()> {
     let lab = Lab::new()?;
-    let project = Project::new(lab.dir(), Elixir::V1_14);
+    let project = Project::new(lab.dir());
     project.remove_dns_cluster();
     project.add_package();
     let runtime = format!(

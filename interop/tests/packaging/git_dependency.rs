@@ -7,11 +7,12 @@ use std::process::Command;
 
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::Lab;
+use trunkline_interop::otp::Release;
 use trunkline_interop::process::{read_lossy, run};
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
-use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, line};
+use crate::release_hello::{COOKIE, INSTALL, PATIENCE, Project, line};
 
 /// It logs its calls, and its binary is a script that runs the one under test.
 const CARGO: &str = r#"#!/bin/sh -e
@@ -208,7 +209,7 @@ struct Desk {
 impl Desk {
     fn new() -> Self {
         let lab = Lab::new().unwrap();
-        let project = Project::new(lab.dir(), Elixir::V1_14);
+        let project = Project::new(lab.dir());
         project.write("config/dev.exs", "import Config\n");
         project.write("config/test.exs", "import Config\n");
         project.write("config/staging.exs", "import Config\n");
@@ -292,9 +293,14 @@ impl Desk {
     fn shell(&self, script: &str) -> Command {
         let mut sh = Command::new("sh");
         sh.args(["-ec", script]).current_dir(&self.project.root);
+        let otp = Release::default().programs();
         sh.env(
             "PATH",
-            format!("{}:/usr/bin:/bin", self.lab.dir().display()),
+            format!(
+                "{}:{}:/usr/bin:/bin",
+                self.lab.dir().display(),
+                otp.display()
+            ),
         );
         sh.env("XDG_CACHE_HOME", self.lab.dir().join("cache"));
         sh.env("BINARY", workspace::trunkline())

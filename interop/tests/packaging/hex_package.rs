@@ -8,33 +8,34 @@ use std::time::Duration;
 
 use trunkline_interop::iex::remote;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::newer_otp::OTP27;
+use trunkline_interop::otp::Release;
 use trunkline_interop::process::run;
 use trunkline_interop::{wait, workspace};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[test]
-fn its_tests_pass_on_elixir_1_14() {
-    check(|| Command::new("mix"), "elixir-1.14");
+fn its_tests_pass() {
+    check(Release::default());
 }
 
 #[test]
-fn its_tests_pass_on_elixir_1_18() {
-    let shared = [workspace::target(), workspace::root().to_owned()];
-    check(|| OTP27.command("mix", &shared).unwrap(), "elixir-1.18");
+fn its_tests_pass_on_the_oldest_elixir() {
+    check(Release::oldest());
 }
 
 /// Checks the package's formatting, warnings and tests.
-fn check(mix: impl Fn() -> Command, build: &str) {
+fn check(release: Release) {
+    let build = tempfile::tempdir().unwrap();
     for task in [
         ["format", "--check-formatted"].as_slice(),
         &["compile", "--force", "--warnings-as-errors"],
         &["test"],
     ] {
-        let mut mix = mix();
+        let mut mix = release.command("mix");
         mix.args(task).current_dir(package());
-        run(mix.envs(environment(build))).unwrap();
+        mix.envs([("MIX_ENV", "test"), ("LANG", "C.UTF-8")]);
+        run(mix.env("MIX_BUILD_PATH", build.path().join("test"))).unwrap();
     }
 }
 
@@ -134,14 +135,4 @@ impl App {
 
 fn package() -> PathBuf {
     workspace::root().join("elixir")
-}
-
-/// The environment for `mix`. It builds into the target folder and leaves the source unchanged.
-fn environment(build: &str) -> [(&'static str, PathBuf); 3] {
-    let folder = workspace::target().join("interop/hex_package").join(build);
-    [
-        ("MIX_ENV", "test".into()),
-        ("MIX_BUILD_PATH", folder.join("test")),
-        ("LANG", "C.UTF-8".into()),
-    ]
 }

@@ -15,7 +15,7 @@ use trunkline_interop::fly::{self, Fly, zone};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::{Process, run};
 use trunkline_interop::turn::Turn;
-use trunkline_interop::{release, wait, workspace};
+use trunkline_interop::{otp, release, wait, workspace};
 
 const PATIENCE: Duration = Duration::from_secs(240);
 
@@ -90,6 +90,7 @@ fn has_one_binary_with_its_notices(release: &Path) -> Result<()> {
 /// `env.sh` is the one of `fly launch`, without its `DNS_CLUSTER_QUERY`.
 fn on_fly(built: &Path) -> Result<()> {
     let mut fly = Fly::new(fly::Settings::default())?;
+    fly.boot_embedded();
     let lines = fly::GUIDE.lines();
     let env_sh = Vec::from_iter(lines.filter(|it| !it.contains("DNS_CLUSTER_QUERY"))).join("\n");
     let mut nodes = Vec::new();
@@ -127,6 +128,7 @@ fn with_dns_cluster_query(built: &Path, lab: &Lab) -> Result<()> {
 /// `env.sh` is the script of libcluster-droplet's README.
 fn on_droplets(built: &Path) -> Result<()> {
     let mut fleet = Fleet::new(fleet::Settings::default())?;
+    fleet.boot_embedded();
     let (mut nodes, mut health_checks) = (Vec::new(), Vec::new());
     for n in [1, 2] {
         fleet.create(n, Naming::Seed)?;
@@ -261,7 +263,7 @@ impl Registry {
         let has_rust = |folder: &Path| ["cargo", "rustc"].iter().any(|it| folder.join(it).exists());
         let path = env::join_paths(env::split_paths(&path).filter(|it| !has_rust(it)))?;
         let mut sh = self.host.command("sh");
-        sh.env("MIX_ARCHIVES", workspace::root().join("target/hex"));
+        sh.env("MIX_ARCHIVES", otp::Release::default().folder().join("hex"));
         run(sh.env("PATH", path).args(["-ec", script]))
     }
 }

@@ -11,7 +11,7 @@ use trunkline_interop::netns::Lab;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
-use crate::release_hello::{self, App, COOKIE, Elixir, PATIENCE, Project};
+use crate::release_hello::{self, App, COOKIE, PATIENCE, Project};
 
 /// The child of `Project::move_to_child`.
 const CHILD: &str =
@@ -27,6 +27,7 @@ fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
     let built = project.build("built");
 
     let mut fly = Fly::new(Settings::default())?;
+    fly.boot_embedded();
     let mut nodes = Vec::new();
     for n in [1, 2] {
         fly.create(n, &machine::App::hello())?;
@@ -87,7 +88,7 @@ fn block(guide: &str, text: &str) -> String {
 }
 
 fn with_child(folder: &Path, child: &str) -> Project {
-    let project = Project::new(folder, Elixir::V1_14);
+    let project = Project::new(folder);
     project.move_to_child();
     project.replace("lib/hello/application.ex", CHILD, child);
     project

@@ -8,7 +8,7 @@ use trunkline_interop::netns::Lab;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
-use crate::release_hello::{App, Built, COOKIE, Elixir, PATIENCE, Project};
+use crate::release_hello::{App, Built, COOKIE, PATIENCE, Project};
 
 /// The admin token is set only for the service.
 const CONFIG: &str = "[topologies.web]\nstrategy = 'epmd'\nhosts = ['hello@10.20.0.1', 'jobs@10.20.0.9']\n\
@@ -18,7 +18,7 @@ const CONFIG: &str = "[topologies.web]\nstrategy = 'epmd'\nhosts = ['hello@10.20
 #[test]
 fn release_with_the_package_starts_alone_and_obeys_a_new_shell() {
     let lab = Lab::new().unwrap();
-    let project = Project::new(lab.dir(), Elixir::V1_14);
+    let project = Project::new(lab.dir());
     project.remove_dns_cluster();
     project.add_package();
     project.write("rel/overlays/trunkline.toml", CONFIG);

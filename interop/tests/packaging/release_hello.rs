@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use trunkline_interop::netns::Host;
-use trunkline_interop::newer_otp::OTP27;
+use trunkline_interop::otp::Release;
 use trunkline_interop::process::{Process, run};
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{hex, wait, workspace};
@@ -29,21 +29,19 @@ pub(crate) const GUIDE: &str = "docs/guides/moving-from-dns_cluster.md";
 const DNS_CLUSTER: &str =
     "{DNSCluster, query: Application.get_env(:hello, :dns_cluster_query) || :ignore}";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Elixir {
-    V1_14,
-    V1_18,
-}
-
 /// A copy of the project, beside a clone of Trunkline.
 pub(crate) struct Project {
     pub(crate) root: PathBuf,
-    elixir: Elixir,
+    otp: Release,
 }
 
 impl Project {
     /// As it is before the move: with `dns_cluster`, and an `env.sh` that names the node.
-    pub(crate) fn new(folder: &Path, elixir: Elixir) -> Self {
+    pub(crate) fn new(folder: &Path) -> Self {
+        Self::of_release(Release::default(), folder)
+    }
+
+    pub(crate) fn of_release(otp: Release, folder: &Path) -> Self {
         let (root, clone) = (folder.join("hello"), folder.join("trunkline"));
         fs::create_dir_all(clone.join("dist")).unwrap();
         let source = workspace::root();
@@ -55,7 +53,7 @@ impl Project {
             run(Command::new("cp").arg("-rL").args([from, to])).unwrap();
         }
         fs::write(clone.join("dist/release/trunkline-amd64.deb"), "").unwrap();
-        Self { root, elixir }
+        Self { root, otp }
     }
 
     /// Removes the child `DNSCluster` and the lines that name the node.
@@ -121,10 +119,7 @@ impl Project {
     }
 
     pub(crate) fn mix(&self, args: &[&str]) -> String {
-        let mut mix = match self.elixir {
-            Elixir::V1_14 => Command::new("mix"),
-            Elixir::V1_18 => OTP27.command("mix", &[std::env::temp_dir()]).unwrap(),
-        };
+        let mut mix = self.otp.command("mix");
         mix.args(args).current_dir(&self.root);
         mix.envs([("MIX_ENV", "prod"), ("LANG", "C.UTF-8")]);
         run(mix.env_remove("TRUNKLINE_RELEASE")).unwrap()
@@ -140,7 +135,6 @@ impl Project {
     pub(crate) fn built(&self, name: &str) -> Built {
         Built {
             root: self.root.join(name),
-            elixir: self.elixir,
         }
     }
 }
@@ -168,7 +162,6 @@ pub(crate) fn block(document: &str, words: &str) -> String {
 /// A release.
 pub(crate) struct Built {
     root: PathBuf,
-    elixir: Elixir,
 }
 
 impl Built {
@@ -182,7 +175,6 @@ impl Built {
         App {
             host: host.clone(),
             root,
-            elixir: self.elixir,
         }
     }
 }
@@ -191,7 +183,6 @@ impl Built {
 pub(crate) struct App {
     pub(crate) host: Host,
     pub(crate) root: PathBuf,
-    elixir: Elixir,
 }
 
 /// What the application answers on its port.
@@ -206,10 +197,7 @@ pub(crate) struct Page {
 impl App {
     /// `program` in a new shell, outside of the release's folder.
     pub(crate) fn command(&self, program: &Path) -> Command {
-        match self.elixir {
-            Elixir::V1_14 => self.host.command(program),
-            Elixir::V1_18 => OTP27.command_on(&self.host, program).unwrap(),
-        }
+        self.host.command(program)
     }
 
     pub(crate) fn bin(&self, name: &str) -> Command {

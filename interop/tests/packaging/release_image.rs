@@ -5,12 +5,13 @@ use std::fs;
 use std::process::Command;
 
 use trunkline_interop::netns::Lab;
+use trunkline_interop::otp::Release;
 use trunkline_interop::podman::Podman;
 use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
-use crate::release_hello::{COOKIE, Elixir, INSTALL, PATIENCE, Project, REFERENCE, block, line};
+use crate::release_hello::{COOKIE, INSTALL, PATIENCE, Project, REFERENCE, block, line};
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -24,7 +25,7 @@ const DOWNLOADS: [&str; 2] = ["RUN apt-get ", "RUN mix local.hex "];
 fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
     let lab = Lab::new().unwrap();
     let podman = Podman::new(&lab).unwrap();
-    let project = Project::new(lab.dir(), Elixir::V1_14);
+    let project = Project::new(lab.dir());
     project.remove_dns_cluster();
     project.add_package();
     build(&podman, &project, &dockerfile());
@@ -73,7 +74,7 @@ fn dockerfile_of_the_package_builds_containers_that_form_a_cluster() {
 fn stage_of_the_reference_gives_the_binary_to_a_release_without_the_step() {
     let lab = Lab::new().unwrap();
     let podman = Podman::new(&lab).unwrap();
-    let project = Project::new(lab.dir(), Elixir::V1_14);
+    let project = Project::new(lab.dir());
     project.move_to_child();
     let files = project.root.join("vendor/trunkline/dist/release");
     fs::rename(&files, project.root.join("prebuilt")).unwrap();
@@ -138,12 +139,42 @@ fn build(podman: &Podman, project: &Project, dockerfile: &str) {
     podman.run(&base).unwrap();
     let builder = format!("docker.io/{}", image(REFERENCE, "FROM hexpm/"));
     let elixir = debian::elixir().unwrap();
-    let import = ["import", "--quiet", elixir.to_str().unwrap(), &builder];
+    // The builder gets the release of this run, in front of Debian's.
+    let otp = Release::default();
+    let path = format!("--change=ENV=PATH={}:/usr/bin", otp.programs().display());
+    let volume = format!("--volume={0}:{0}:ro", otp.folder().display());
+    let import = [
+        "import",
+        "--quiet",
+        &path,
+        elixir.to_str().unwrap(),
+        &builder,
+    ];
     podman.run(&import).unwrap();
 
     project.write("Dockerfile", dockerfile);
-    let build = ["build", "--layers=false", "--tag", "my_app", context];
+    let build = [
+        "build",
+        "--layers=false",
+        &volume,
+        "--tag",
+        "my_app",
+        context,
+    ];
     podman.run(&build).unwrap();
+
+    let find = [
+        "run",
+        "--rm",
+        "--network=none",
+        "--entrypoint=sh",
+        "my_app",
+        "-c",
+        "cat /app/releases/start_erl.data",
+    ];
+    let erts: u8 = podman.run(&find).unwrap()[..2].parse().unwrap();
+    // OTP 25 has ERTS 13.
+    otp.check(&(erts + 12).to_string()).unwrap();
 }
 
 /// The image in the line of `document` that begins with `from`.

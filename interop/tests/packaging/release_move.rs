@@ -7,10 +7,11 @@ use std::process::Command;
 
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::otp::Release;
 use trunkline_interop::process::{Process, run};
 use trunkline_interop::{wait, workspace};
 
-use crate::release_hello::{App, Built, COOKIE, Elixir, GUIDE, PATIENCE, Project, line};
+use crate::release_hello::{App, Built, COOKIE, GUIDE, PATIENCE, Project, line};
 
 const QUERY: &str = "hello.internal";
 
@@ -36,19 +37,18 @@ const MOVES: [(usize, Way); 8] = [
 ];
 
 #[test]
-#[ignore = "repeats the next test: cargo xtask test --all repeats"]
-fn hosts_move_from_dns_cluster_to_the_package_and_to_exec_on_elixir_1_14() {
-    hosts_move(Elixir::V1_14);
+fn hosts_move_from_dns_cluster_to_the_package_and_to_exec_on_the_oldest_elixir() {
+    hosts_move(Release::oldest());
 }
 
 #[test]
-fn hosts_move_from_dns_cluster_to_the_package_and_to_exec_on_elixir_1_18() {
-    hosts_move(Elixir::V1_18);
+fn hosts_move_from_dns_cluster_to_the_package_and_to_exec() {
+    hosts_move(Release::default());
 }
 
-fn hosts_move(elixir: Elixir) {
+fn hosts_move(otp: Release) {
     let lab = Lab::new().unwrap();
-    let builds = builds(lab.dir(), elixir);
+    let builds = builds(lab.dir(), otp);
     let hosts = [1, 2, 3].map(|n| lab.host(n).unwrap());
     let mut dns = NameServer::start(&lab.host(53).unwrap(), 1).unwrap();
     let records = hosts.iter().map(|it| Record::address(QUERY, it.private()));
@@ -75,12 +75,12 @@ fn hosts_move(elixir: Elixir) {
 }
 
 /// A release for each [`Way`], in that order.
-fn builds(folder: &Path, elixir: Elixir) -> [Built; 4] {
-    let moved = Project::new(&folder.join("moved"), elixir);
+fn builds(folder: &Path, otp: Release) -> [Built; 4] {
+    let moved = Project::of_release(otp, &folder.join("moved"));
     moved.move_to_child();
     let with_child = moved.build("with_child");
 
-    let project = Project::new(folder, elixir);
+    let project = Project::of_release(otp, folder);
     let before = project.build("before");
     project.remove_dns_cluster();
     project.write("rel/env.sh.eex", &line(GUIDE, "eval "));

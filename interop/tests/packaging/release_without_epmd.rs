@@ -7,25 +7,16 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use trunkline_interop::iex::remote;
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::otp;
 use trunkline_interop::process::Process;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{wait, workspace};
 
 const SOON: Duration = Duration::from_secs(120);
 
 #[test]
-fn port_of_vm_args_is_enough_on_otp_25() -> Result<()> {
-    releases_meet(Otp::System, "-start_epmd false -erl_epmd_port 6789")
-}
-
-#[test]
-fn port_of_vm_args_is_enough_on_otp_27() -> Result<()> {
-    let flags = "-start_epmd false -kernel erl_epmd_node_listen_port 6789";
-    releases_meet(Otp::Otp27, flags)
-}
-
-fn releases_meet(otp: Otp, flags: &str) -> Result<()> {
+fn port_of_vm_args_is_enough() -> Result<()> {
     let lab = Lab::new()?;
     let hosts = [lab.host(1)?, lab.host(2)?];
     let names = hosts
@@ -35,7 +26,12 @@ fn releases_meet(otp: Otp, flags: &str) -> Result<()> {
     let mut running = Vec::new();
     for (host, name) in hosts.iter().zip(&names) {
         fs::write(host.dir().join("trunkline.toml"), &list)?;
-        running.push(start(host, otp, flags, name)?);
+        // OTP 27 added the second form.
+        let flags = match host.n() == 1 || otp::Release::default().number() < 27 {
+            true => "-start_epmd false -erl_epmd_port 6789",
+            false => "-start_epmd false -kernel erl_epmd_node_listen_port 6789",
+        };
+        running.push(start(host, flags, name)?);
     }
     for ((release, process), other) in running.iter().zip(names.iter().rev()) {
         let wanted = format!("[:\"{other}\"]");
@@ -72,8 +68,8 @@ fn releases_meet(otp: Otp, flags: &str) -> Result<()> {
 }
 
 /// A release under `exec`, which alone has the node's name and cookie.
-fn start(host: &Host, otp: Otp, flags: &str, name: &str) -> Result<(Release, Process)> {
-    let release = Release::install(host, otp, "")?;
+fn start(host: &Host, flags: &str, name: &str) -> Result<(Release, Process)> {
+    let release = Release::install(host, "")?;
     let version = release.root().join("releases/0.1.0");
     fs::write(version.join("vm.args"), flags)?;
     let remote = format!("{flags} -dist_listen false");

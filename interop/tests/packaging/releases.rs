@@ -4,27 +4,19 @@ use std::time::{Duration, Instant};
 
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::Process;
-use trunkline_interop::release::{Event, Otp, Release};
+use trunkline_interop::release::{Event, Release};
 use trunkline_interop::turn::Turn;
-use trunkline_interop::wait;
+use trunkline_interop::{otp, wait};
 
 const BOOT: Duration = Duration::from_secs(120);
 
 #[test]
-fn plain_releases_connect_on_otp_25() {
-    plain_releases_meet(Otp::System, "25");
-}
-
-#[test]
-fn plain_releases_connect_on_otp_27() {
-    plain_releases_meet(Otp::Otp27, "27");
-}
-
-fn plain_releases_meet(otp: Otp, version: &str) {
+fn plain_releases_connect() {
+    let version = otp::Release::default().to_string();
     let start = Instant::now();
     let lab = Lab::new().unwrap();
-    let (a, mut process) = boot(&lab.host(1).unwrap(), otp);
-    let (b, _b) = boot(&lab.host(2).unwrap(), otp);
+    let (a, mut process) = boot(&lab.host(1).unwrap());
+    let (b, _b) = boot(&lab.host(2).unwrap());
     let release = a.eval("System.otp_release()").unwrap();
     assert_eq!(release, format!("{version:?}"));
 
@@ -66,8 +58,8 @@ fn plain_releases_meet(otp: Otp, version: &str) {
 #[test]
 fn blocked_epmd_port_keeps_nodes_apart() {
     let lab = Lab::new().unwrap();
-    let (a, _a) = boot(&lab.host(1).unwrap(), Otp::System);
-    let (b, _b) = boot(&lab.host(2).unwrap(), Otp::System);
+    let (a, _a) = boot(&lab.host(1).unwrap());
+    let (b, _b) = boot(&lab.host(2).unwrap());
     b.host()
         .firewall(&["tcp dport 4369 reject with tcp reset"])
         .unwrap();
@@ -77,12 +69,12 @@ fn blocked_epmd_port_keeps_nodes_apart() {
     assert_eq!(a.eval(&ping).unwrap(), ":pong");
 }
 
-fn boot(host: &Host, otp: Otp) -> (Release, Process) {
+fn boot(host: &Host) -> (Release, Process) {
     let env_sh = format!(
         "export RELEASE_DISTRIBUTION=name RELEASE_NODE=app@{} RELEASE_COOKIE=plain\n",
         host.private()
     );
-    let release = Release::install(host, otp, &env_sh).unwrap();
+    let release = Release::install(host, &env_sh).unwrap();
     let mut start = release.command(release.script()).unwrap();
     start.arg("start");
     let _turn = Turn::of(1).unwrap();

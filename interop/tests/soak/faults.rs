@@ -112,7 +112,7 @@ impl<'a> Slot<'a> {
             &[&tick, "-pa", module],
         ];
         let name = self.world.peer(self.at).as_str();
-        let otp = Otp::on(self.host, self.release, name, COOKIE, &args.concat())?;
+        let otp = Otp::of_release_on(self.release, self.host, name, COOKIE, &args.concat())?;
         let rust = self.world.node().name().as_str();
         let seed = self.rng.next() >> 20;
         otp.eval(&format!("soak:start('{rust}', {seed}, {PAIRS})"))?;

@@ -1,4 +1,4 @@
-//! The soak test: one node of ours among real nodes of OTP 25 and 27.
+//! The soak test: one node of ours among real nodes of several releases.
 //!
 //! Their processes talk in pairs, with small and large messages by pid, name and alias, and with
 //! links, monitors, exit signals and calls. Meanwhile nodes are killed, restarted, suspended and
@@ -16,13 +16,11 @@ mod rng;
 mod world;
 
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::newer_otp::OTP27;
 use trunkline_interop::otp::{Otp, Release, epmd_on};
 use trunkline_interop::process::run;
 use trunkline_interop::{wait, workspace};
@@ -36,12 +34,7 @@ const SOON: Duration = Duration::from_secs(60);
 /// The host of our node. The OTP nodes have the following numbers.
 const OURS: u8 = 1;
 
-const RELEASES: [Release; 4] = [
-    Release::Otp25,
-    Release::Otp27,
-    Release::Otp25,
-    Release::Otp27,
-];
+const NODES: usize = 4;
 
 const COOKIE: &str = "soak-0123456789";
 
@@ -74,11 +67,10 @@ fn number(name: &str) -> Option<u64> {
 
 fn scenario(seed: u64, long: Duration) -> Result<()> {
     // Before there is a thread that cannot fetch it.
-    OTP27.root()?;
     let lab = Lab::new()?;
     let ours = lab.host(OURS)?;
     let hosts: Vec<Host> = (OURS + 1..)
-        .take(RELEASES.len())
+        .take(NODES)
         .map(|n| lab.host(n))
         .collect::<Result<_>>()?;
     let module = lab.dir().join("soak");
@@ -118,7 +110,14 @@ fn trouble(
     let slots: Vec<Otp> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..hosts.len())
             .map(|at| {
-                let slot = Slot::new(world, at, &hosts[at], RELEASES[at], module, seed);
+                let slot = Slot::new(
+                    world,
+                    at,
+                    &hosts[at],
+                    Release::mixed()[at % 3],
+                    module,
+                    seed,
+                );
                 scope.spawn(move || slot.run(end))
             })
             .collect();
@@ -210,7 +209,8 @@ impl Held {
 fn compile(dir: &Path) -> Result<()> {
     std::fs::create_dir(dir)?;
     let source = workspace::root().join("interop/fixtures/erlang/soak.erl");
-    run(Command::new("erlc")
+    run(Release::oldest()
+        .command("erlc")
         .args(["-Wall", "-Werror", "-o"])
         .arg(dir)
         .arg(source))?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
@@ -47,7 +47,7 @@ fn one_file_serves_two_clusters_that_differ_by_a_variable() {
         let named = Said::of(&mut trunkline(host, color, &print_name)).unwrap();
         let name = format!("shop-{color}@{}", host.private());
         assert_eq!(named.out.trim(), name, "{named:?}");
-        let node = Otp::on(host, Release::Otp25, &name, COOKIE, &[]).unwrap();
+        let node = Otp::on(host, &name, COOKIE, &[]).unwrap();
         let agent = host.start(trunkline(host, color, &["run"]), "agent.log");
         running.push((node, agent.unwrap()));
     }

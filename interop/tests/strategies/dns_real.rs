@@ -7,7 +7,7 @@ use serde_json::Value;
 use trunkline_interop::agent::Place;
 use trunkline_interop::dns::{NameServer, Record, Recursor};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
@@ -276,10 +276,7 @@ fn the_port_of_an_srv_record_needs_no_port_mapper() {
         let host = lab.host(n).unwrap();
         let name = format!("app@{}", host.private());
         let args = ["-erl_epmd_port", "9100", "-connect_all", "false"];
-        nodes.push((
-            Otp::on(&host, Release::Otp25, &name, COOKIE, &args).unwrap(),
-            host,
-        ));
+        nodes.push((Otp::on(&host, &name, COOKIE, &args).unwrap(), host));
         let host = &nodes.last().unwrap().1;
         host.firewall(&["iif != lo tcp dport 4369 drop"]).unwrap();
         host.resolve_with(&[server.host().private().into()], &[])

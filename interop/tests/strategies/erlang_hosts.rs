@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 const COOKIE: &str = "hosts-0123456789-abcdefghij";
@@ -15,13 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const ALONE: [&str; 3] = ["-kernel", "connect_all", "false"];
 
 fn node(host: &Host, name: &str, args: &[&str]) -> Result<Otp> {
-    Otp::on(
-        host,
-        Release::Otp25,
-        name,
-        COOKIE,
-        &[&ALONE[..], args].concat(),
-    )
+    Otp::on(host, name, COOKIE, &[&ALONE[..], args].concat())
 }
 
 fn until_sees(node: &Otp, expected: &str) {

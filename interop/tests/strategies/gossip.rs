@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 const COOKIE: &str = "gossip-0123456789-abcdefghij";
@@ -41,7 +41,7 @@ const HEARD: &str = "gossip ! {heard, self()}, receive {heard, Names} -> Names e
 fn node(host: &Host) -> Result<Otp> {
     let name = format!("app@{}", host.private());
     let alone = ["-kernel", "connect_all", "false"];
-    Otp::on(host, Release::Otp25, &name, COOKIE, &alone)
+    Otp::on(host, &name, COOKIE, &alone)
 }
 
 /// The agent of a node. There is no route for multicast, so the interface is configured.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::process::Process;
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::{wait, workspace};
@@ -119,7 +119,7 @@ fn the_demo_works_beside_otps_port_mapper() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let name = format!("app@{}", host.private());
-    let node = Otp::on(&host, Release::Otp25, &name, COOKIE, &[])?;
+    let node = Otp::on(&host, &name, COOKIE, &[])?;
     let mut demo = host.command(workspace::trunkline());
     let said = Said::of(demo.args(["demo", "--once", "--json"]))?;
     assert_eq!(said.code, 0, "{said:?}");
@@ -156,7 +156,7 @@ fn nodes_connect_over_ipv6() -> Result<()> {
     for ip in ["::1".to_owned(), host.fly6().to_string()] {
         let names = ["app", "web"].map(|alive| format!("{alive}@{ip}"));
         let six = [&ALONE[..], &["-proto_dist", "inet6_tcp"]].concat();
-        let start = |name: &str| Otp::on(&host, Release::Otp25, name, COOKIE, &six);
+        let start = |name: &str| Otp::on(&host, name, COOKIE, &six);
         let nodes = [start(&names[0])?, start(&names[1])?];
         let place = Place::new(&host, &names[0], COOKIE);
         let log = format!("{}.log", names[0]);
@@ -179,8 +179,8 @@ fn node_of_the_other_address_family_is_reported() -> Result<()> {
     ];
     let over_six = [&ALONE[..], &["-proto_dist", "inet6_tcp"]].concat();
     let nodes = [
-        Otp::on(&host, Release::Otp25, &four, COOKIE, &ALONE)?,
-        Otp::on(&host, Release::Otp25, &six, COOKIE, &over_six)?,
+        Otp::on(&host, &four, COOKIE, &ALONE)?,
+        Otp::on(&host, &six, COOKIE, &over_six)?,
     ];
     // EPMD doesn't store the host, so each registered node appears to have the other's.
     for ours in [&four, &six] {
@@ -210,7 +210,7 @@ fn node_with_a_foreign_address_is_found_on_loopback() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let name = "app@203.0.113.77";
-    let _app = Otp::on(&host, Release::Otp25, name, COOKIE, &ALONE)?;
+    let _app = Otp::on(&host, name, COOKIE, &ALONE)?;
     let agent = Place::new(&host, name, COOKIE).run("nat.log")?;
     wait::until("the agent is attached", PATIENCE, || {
         let attached = format!("attached · {name}");

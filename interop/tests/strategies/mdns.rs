@@ -8,7 +8,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::{Process, installed};
 use trunkline_interop::wait;
 
@@ -54,7 +54,7 @@ fn avahi(host: &Host) -> Result<[Process; 2]> {
 fn node(host: &Host) -> Result<Otp> {
     let name = format!("app@{}", host.private());
     let alone = ["-kernel", "connect_all", "false"];
-    Otp::on(host, Release::Otp25, &name, COOKIE, &alone)
+    Otp::on(host, &name, COOKIE, &alone)
 }
 
 fn agent(host: &Host, node: &Otp) -> Result<Agent> {

@@ -10,7 +10,6 @@ use anyhow::{Context as _, Result};
 use rustix::process::{Pid, Signal, kill_process};
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::newer_otp::{OTP27, OTP29};
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::process::read_lossy;
 use trunkline_interop::pty::Pty;
@@ -76,10 +75,10 @@ impl World {
             ),
             Names::Short => (format!("app@host-{n}"), "-erl_epmd_port 9100".to_owned()),
         };
-        let release = [Release::Otp27, Release::Otp25][usize::from(n % 2)];
-        let node = Otp::on(
-            &host,
+        let release = [Release::default(), Release::oldest()][usize::from(n % 2)];
+        let node = Otp::of_release_on(
             release,
+            &host,
             &name,
             COOKIE,
             &Vec::from_iter(flags.split(' ')),
@@ -111,13 +110,9 @@ impl World {
         Ok(())
     }
 
-    fn connect(&self, release: Release, cmd: &[&str]) -> Result<Command> {
+    fn connect(&self, cmd: &[&str]) -> Result<Command> {
         let program = workspace::trunkline();
-        let mut command = match release {
-            Release::Otp25 => self.laptop.command(program),
-            Release::Otp27 => OTP27.command_on(&self.laptop, program)?,
-            Release::Otp29 => OTP29.command_on(&self.laptop, program)?,
-        };
+        let mut command = self.laptop.command(program);
         let via = match self.names {
             Names::Fly => format!("[{}]:9100", self.hosts[0].fly6()),
             _ => format!("{}:9100", self.hosts[0].private()),
@@ -264,7 +259,7 @@ fn call_all(world: &World, command: &Command) -> Result<Iex> {
 #[test]
 fn iex_reaches_all_members_and_slow_readers_slow_only_their_senders() -> Result<()> {
     let world = World::new(Names::Ipv4, 4)?;
-    let mut iex = call_all(&world, &world.connect(Release::Otp27, &[])?)?;
+    let mut iex = call_all(&world, &world.connect(&[])?)?;
     iex.0
         .shows("To begin: :observer.start(:\"app@10.20.0.1\")")?;
     let slow = &world.nodes[2];
@@ -305,7 +300,7 @@ fn fly_names_return_after_a_broken_tunnel_and_a_killed_command_leaves_an_empty_f
 {
     let world = World::new(Names::Fly, 4)?;
     // The shell outlives the command, so the terminal doesn't hang up on the local node.
-    let connect = world.connect(Release::Otp25, &["iex", "--erl", "-proto_dist inet6_tcp"])?;
+    let connect = world.connect(&["iex", "--erl", "-proto_dist inet6_tcp"])?;
     let mut command = Command::new("sh");
     command
         .args(["-c", "\"$@\"; sleep 600", "sh"])
@@ -349,7 +344,7 @@ fn scripts_and_mix_reach_short_names_and_flags_of_the_user_are_checked() -> Resu
     let project =
         "defmodule P do\n use Mix.Project\n def project, do: [app: :p, version: \"0.1.0\"]\nend\n";
     fs::write(world.laptop.dir().join("mix.exs"), project)?;
-    let iex = Iex::start(&world.connect(Release::Otp25, &["iex", "-S", "mix"])?)?;
+    let iex = Iex::start(&world.connect(&["iex", "-S", "mix"])?)?;
     let screen = iex.0.shows("To begin: ")?;
     let first = screen.lines().find_map(|it| it.strip_prefix("To begin: "));
     assert_eq!(
@@ -362,21 +357,16 @@ fn scripts_and_mix_reach_short_names_and_flags_of_the_user_are_checked() -> Resu
     iex.until(ANSWERS, "3");
 
     let code = format!("IO.inspect({ANSWERS}); System.halt(7)");
-    for release in Release::ALL {
-        let mut mix = world.connect(
-            release,
-            &["mix", "run", "--no-compile", "--no-start", "-e", &code],
-        )?;
-        let said = Said::of(mix.env("ERL_AFLAGS", "-setcookie wrong -hidden"))?;
-        assert!(said.code == 7 && said.out.ends_with("3\n"), "{said:?}");
-        assert!(said.err.contains("ignoring --cookie"), "{said:?}");
-    }
+    let mut mix = world.connect(&["mix", "run", "--no-compile", "--no-start", "-e", &code])?;
+    let said = Said::of(mix.env("ERL_AFLAGS", "-setcookie wrong -hidden"))?;
+    assert!(said.code == 7 && said.out.ends_with("3\n"), "{said:?}");
+    assert!(said.err.contains("ignoring --cookie"), "{said:?}");
     for (flags, text) in [
         (["-sname", "me"], "--sname are not supported"),
         (["-dist_listen", "true"], "the local node only dials"),
     ] {
         let cmd = [&["erl", "-noinput"][..], &flags, &["-s", "erlang", "halt"]].concat();
-        let said = Said::of(&mut world.connect(Release::Otp29, &cmd)?)?;
+        let said = Said::of(&mut world.connect(&cmd)?)?;
         assert!(said.code == 2 && said.err.contains(text), "{said:?}");
     }
     // The other sessions had names of their own.

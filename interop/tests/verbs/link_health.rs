@@ -57,8 +57,8 @@ fn sampling_reads_tcp_and_tls_links_and_leaves_the_node_as_it_was() -> Result<()
     for flags in ["", &tls] {
         let epmd = Epmd::start()?;
         let args = Vec::from_iter(flags.split_whitespace());
-        let a = Otp::of_release(Release::Otp25, &epmd, A, COOKIE, &args)?;
-        let b = Otp::of_release(Release::Otp27, &epmd, B, COOKIE, &args)?;
+        let a = Otp::of_release(Release::oldest(), &epmd, A, COOKIE, &args)?;
+        let b = Otp::of_release(Release::default(), &epmd, B, COOKIE, &args)?;
         a.eval(&format!("pong = net_adm:ping('{B}'), global:sync()"))?;
         let desk = Desk::new(&epmd, COOKIE)?;
         let sample = || -> Result<()> {
@@ -150,7 +150,7 @@ fn matrix_shows_a_stalled_link_and_asks_the_node_behind_it_over_another() -> Res
     let hosts = (5..=7).map(|n| lab.host(n)).collect::<Result<Vec<_>>>()?;
     let names = Vec::from_iter(hosts.iter().map(|it| format!("app@{}", it.private())));
     let nodes = hosts.iter().zip(&names);
-    let nodes = nodes.map(|(host, name)| Otp::on(host, Release::Otp25, name, COOKIE, &[]));
+    let nodes = nodes.map(|(host, name)| Otp::on(host, name, COOKIE, &[]));
     let nodes = nodes.collect::<Result<Vec<_>>>()?;
     for node in &nodes {
         for name in &names {

@@ -93,7 +93,7 @@ fn top_shows_it_up(desk: &Desk, entry: &str) -> Result<()> {
         json!({"node": RUST, "state": "up", "rust": true, "links": [A, B], "link_health": null})
     );
     assert_eq!(member(&snapshot, B)["links"], json!([A, RUST]));
-    assert_eq!(member(&snapshot, B)["otp"], "25");
+    assert_eq!(member(&snapshot, B)["otp"], Release::default().to_string());
 
     let pty = Pty::start(&desk.command(&["top", entry, SLOW]))?;
     pty.shows("3 of 3 members up · no link missing")?;
@@ -223,7 +223,7 @@ fn verbs_for_a_beam_name_the_cause(desk: &Desk) -> Result<()> {
 }
 
 fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result<()> {
-    let _bare = Otp::of_calls(Release::Otp25, Evaluator::Absent, epmd, BARE, COOKIE, &[])?;
+    let _bare = Otp::of_calls(Evaluator::Absent, epmd, BARE, COOKIE, &[])?;
     let said = desk.say(&["rpc", BARE, "--all", "node()", SLOW])?;
     assert!(
         said.code == 1 && said.err.contains("the node cannot evaluate code"),

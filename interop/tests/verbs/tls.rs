@@ -83,8 +83,14 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
     let flags = type_on(&hosts[0], &format!("{export}echo $ERL_FLAGS"))?;
     let arguments: Vec<_> = flags.split_whitespace().collect();
     let mut nodes = Vec::new();
-    for (host, release) in hosts.iter().zip(Release::ALL) {
-        nodes.push(Otp::on(host, release, &name(host), COOKIE, &arguments)?);
+    for (host, release) in hosts.iter().zip(Release::mixed()) {
+        nodes.push(Otp::of_release_on(
+            release,
+            host,
+            &name(host),
+            COOKIE,
+            &arguments,
+        )?);
     }
     let rust = &hosts[3];
     std::fs::write(rust.dir().join("trunkline.toml"), block("toml member")?)?;
@@ -149,7 +155,7 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
     Ok(())
 }
 
-/// Runs `connect` with the guide's certificate for a laptop. The entry node has OTP 27.
+/// Runs `connect` with the guide's certificate for a laptop.
 fn connect_reaches_the_nodes(lab: &Lab, host: &Host) -> Result<()> {
     let setup = block("sh laptop")? + "echo \"$ERL_FLAGS\" > laptop.flags";
     exits(lab.dir(), 0, &setup)?;
@@ -247,70 +253,68 @@ fn verbs_find_the_tls_options() -> Result<()> {
     let dir = trunkline_interop::folder::new("tls-")?;
     let flags = issue(dir.path())?;
     let arguments: Vec<&str> = flags.split(' ').collect();
-    for release in [Release::Otp25, Release::Otp27] {
-        let epmd = Epmd::start()?;
-        let node = |name: &str| Otp::of_release(release, &epmd, name, COOKIE, &arguments);
-        let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
-        let desk = Desk::new(&epmd, COOKIE)?;
+    let epmd = Epmd::start()?;
+    let node = |name: &str| Otp::start(&epmd, name, COOKIE, &arguments);
+    let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
+    let desk = Desk::new(&epmd, COOKIE)?;
 
-        // A node loads its TLS modules during its first connections, which can take longer than the
-        // default timeout.
-        let slow = "--timeout=120s";
+    // A node loads its TLS modules during its first connections, which can take longer than the
+    // default timeout.
+    let slow = "--timeout=120s";
 
-        // Nothing configures TLS.
-        let (code, said) = desk.json(&["ping", one.name(), "--json", slow])?;
-        assert_eq!(
-            (code, said["reason"]["code"].as_str()),
-            (1, Some("tls_required"))
-        );
-        // The flags in the environment do.
-        let mut ping = desk.command(&["ping", one.name(), slow]);
-        let said = Said::of(ping.env("ELIXIR_ERL_OPTIONS", &flags))?;
-        ensure!(said.out.starts_with("pong ("), "{said:?}");
-        // So do the same options one by one.
-        let here = dir.path().display();
-        let options = format!(
-            "-proto_dist inet_tls -ssl_dist_opt client_cacertfile {here}/ca.pem client_verify verify_peer \
-             -ssl_dist_opt client_certfile {here}/cert.pem client_keyfile {here}/key.pem"
-        );
-        let mut ping = desk.command(&["ping", one.name()]);
-        let said = Said::of(ping.env("ERL_FLAGS", &options))?;
-        ensure!(said.out.starts_with("pong ("), "{said:?}");
-        // So does the configuration.
-        let section = format!(
-            "[node]\nname = \"one@127.0.0.1\"\n\n[node.tls]\noptfile = \"{}/ssl_dist.conf\"\n\n\
-             [topologies.pair]\nstrategy = \"epmd\"\nhosts = [\"one@127.0.0.1\", \"two@127.0.0.1\"]\n\n\
-             [admin]\nlisten = \"127.0.0.1:0\"\n",
-            dir.path().display()
-        );
-        let config = desk.dir().join("trunkline.toml");
-        std::fs::write(&config, section)?;
-        let said = desk.say(&["ping", one.name()])?;
-        ensure!(said.out.starts_with("pong ("), "{said:?}");
-        let said = desk.say(&["config", "check"])?;
-        ensure!(said.code == 0 && said.err.is_empty(), "{said:?}");
+    // Nothing configures TLS.
+    let (code, said) = desk.json(&["ping", one.name(), "--json", slow])?;
+    assert_eq!(
+        (code, said["reason"]["code"].as_str()),
+        (1, Some("tls_required"))
+    );
+    // The flags in the environment do.
+    let mut ping = desk.command(&["ping", one.name(), slow]);
+    let said = Said::of(ping.env("ELIXIR_ERL_OPTIONS", &flags))?;
+    ensure!(said.out.starts_with("pong ("), "{said:?}");
+    // So do the same options one by one.
+    let here = dir.path().display();
+    let options = format!(
+        "-proto_dist inet_tls -ssl_dist_opt client_cacertfile {here}/ca.pem client_verify verify_peer \
+         -ssl_dist_opt client_certfile {here}/cert.pem client_keyfile {here}/key.pem"
+    );
+    let mut ping = desk.command(&["ping", one.name()]);
+    let said = Said::of(ping.env("ERL_FLAGS", &options))?;
+    ensure!(said.out.starts_with("pong ("), "{said:?}");
+    // So does the configuration.
+    let section = format!(
+        "[node]\nname = \"one@127.0.0.1\"\n\n[node.tls]\noptfile = \"{}/ssl_dist.conf\"\n\n\
+         [topologies.pair]\nstrategy = \"epmd\"\nhosts = [\"one@127.0.0.1\", \"two@127.0.0.1\"]\n\n\
+         [admin]\nlisten = \"127.0.0.1:0\"\n",
+        dir.path().display()
+    );
+    let config = desk.dir().join("trunkline.toml");
+    std::fs::write(&config, section)?;
+    let said = desk.say(&["ping", one.name()])?;
+    ensure!(said.out.starts_with("pong ("), "{said:?}");
+    let said = desk.say(&["config", "check"])?;
+    ensure!(said.code == 0 && said.err.is_empty(), "{said:?}");
 
-        let log = desk.dir().join("agent.log");
-        let agent = Process::start(desk.command(&["run"]), &log)?;
-        wait::until("the agent connects the two", SOON, || {
-            let nodes = one.eval("nodes()").ok()?;
-            (nodes == "['two@127.0.0.1']").then_some(())
-        });
-        let said = desk.say(&["nodes", one.name()])?;
-        ensure!(said.out.contains("visible  two@127.0.0.1"), "{said:?}");
-        // The node that dials is ready first.
-        wait::until("two lists one", SOON, || {
-            (two.eval("nodes()").ok()? == "['one@127.0.0.1']").then_some(())
-        });
-        // A shell that has neither the flags nor the configuration gets the files from the agent.
-        std::fs::remove_file(&config)?;
-        let said = desk.say(&["ping", two.name()])?;
-        ensure!(said.out.starts_with("pong ("), "{said:?}");
-        let said = desk.say(&["tls", "check", "--strict"])?;
-        ensure!(said.code == 0 && said.out.contains("127.0.0.1"), "{said:?}");
-        agents_cookie_comes_before_a_stray_file(&desk, one.name(), two.name())?;
-        drop(agent);
-    }
+    let log = desk.dir().join("agent.log");
+    let agent = Process::start(desk.command(&["run"]), &log)?;
+    wait::until("the agent connects the two", SOON, || {
+        let nodes = one.eval("nodes()").ok()?;
+        (nodes == "['two@127.0.0.1']").then_some(())
+    });
+    let said = desk.say(&["nodes", one.name()])?;
+    ensure!(said.out.contains("visible  two@127.0.0.1"), "{said:?}");
+    // The node that dials is ready first.
+    wait::until("two lists one", SOON, || {
+        (two.eval("nodes()").ok()? == "['one@127.0.0.1']").then_some(())
+    });
+    // A shell that has neither the flags nor the configuration gets the files from the agent.
+    std::fs::remove_file(&config)?;
+    let said = desk.say(&["ping", two.name()])?;
+    ensure!(said.out.starts_with("pong ("), "{said:?}");
+    let said = desk.say(&["tls", "check", "--strict"])?;
+    ensure!(said.code == 0 && said.out.contains("127.0.0.1"), "{said:?}");
+    agents_cookie_comes_before_a_stray_file(&desk, one.name(), two.name())?;
+    drop(agent);
     Ok(())
 }
 
@@ -324,13 +328,9 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
         "{{server, [{ca}, {{certfile, \"{here}/cert.pem\"}}, {{keyfile, \"{here}/key.pem\"}}, \
          {{verify, verify_peer}}, {{fail_if_no_peer_cert, true}}]}}"
     );
-    for (release, sections, authority) in [
-        (Release::Otp25, server.clone(), "ca.pem"),
-        (
-            Release::Otp27,
-            format!("{server}, {{client, [{ca}]}}"),
-            "overridden.pem",
-        ),
+    for (sections, authority) in [
+        (server.clone(), "ca.pem"),
+        (format!("{server}, {{client, [{ca}]}}"), "overridden.pem"),
     ] {
         std::fs::write(dir.path().join("part.conf"), format!("[{sections}]."))?;
         let flags = format!(
@@ -338,7 +338,7 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
              client_certfile {here}/cert.pem client_keyfile {here}/key.pem client_cacertfile {here}/{authority}"
         );
         let (epmd, arguments) = (Epmd::start()?, Vec::from_iter(flags.split(' ')));
-        let node = |name: &str| Otp::of_release(release, &epmd, name, COOKIE, &arguments);
+        let node = |name: &str| Otp::start(&epmd, name, COOKIE, &arguments);
         let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
         let desk = Desk::new(&epmd, COOKIE)?;
         let config = "[node]\nname = 'one@127.0.0.1'\n[admin]\nlisten = '127.0.0.1:0'\n\

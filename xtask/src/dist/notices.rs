@@ -151,20 +151,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_released_target_has_notices() {
-        for (target, expected) in [
-            ("x86_64-unknown-linux-musl", "\nmusl (MIT)\n"),
-            ("aarch64-unknown-linux-musl", "\nmusl (MIT)\n"),
-            ("aarch64-apple-darwin", "\nobjc2-core-foundation v"),
-        ] {
-            let text = text(target).unwrap();
-            assert!(text.contains(expected), "{target}");
-            assert!(text.contains("\ntokio v"), "{target}");
-            assert!(!text.contains(GLIBC), "{target}");
-        }
-    }
-
-    #[test]
     fn crate_without_a_licence_file_gets_a_notice_from_its_manifest() {
         let folder = tempfile::tempdir().unwrap();
         let notices_with = |keys: &str| {
@@ -190,5 +176,25 @@ mod tests {
     fn markup_is_removed_and_escaped_characters_are_restored() {
         let page = "<h1>Notices</h1>\n\n  <p>A &#60;a@b&#62; &#38; <b>B</b></p>";
         assert_eq!(without_markup(page), "Notices\nA <a@b> & B");
+    }
+}
+
+#[cfg(test)]
+mod system {
+    use super::*;
+
+    #[test]
+    #[ignore = "downloads the crates of other targets: cargo xtask test system"]
+    fn every_released_target_has_notices() {
+        for (target, expected) in [
+            ("x86_64-unknown-linux-musl", "\nmusl (MIT)\n"),
+            ("aarch64-unknown-linux-musl", "\nmusl (MIT)\n"),
+            ("aarch64-apple-darwin", "\nobjc2-core-foundation v"),
+        ] {
+            let text = text(target).unwrap();
+            assert!(text.contains(expected), "{target}");
+            assert!(text.contains("\ntokio v"), "{target}");
+            assert!(!text.contains(GLIBC), "{target}");
+        }
     }
 }

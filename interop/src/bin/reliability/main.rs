@@ -14,7 +14,6 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use trunkline_interop::otp::Release;
 use trunkline_interop::reliability::{
     Fault, Outcome, Player, Table, Transport, Trial, all_faults, cells, fault, refresh, row,
     service, summarise, write_row,
@@ -32,7 +31,6 @@ usage: cargo xtask reliability [jobs=N] [table=NAME] [libraries=FOLDER] [--try [
   player=…  only agents, dead_after, tested or direct (agents with that setting), libcluster or dns_cluster
   dead_after=…  the seconds of that player; 10 without it
   runs=…    how many runs give the medians; without it 3 for application, days and joins, and 1 for the others
-  otp=…     25, 27 or 29; 25 without it
   nodes=…   how many hosts, for the faults of fleet, partial-mesh and cold-starts
   tick=…    their net_ticktime
   tls=true  distribution over TLS on all nodes; not for rust-member
@@ -86,7 +84,6 @@ struct Settings {
     player: Option<Player>,
     dead_after: Option<Duration>,
     runs: Option<NonZeroUsize>,
-    release: Option<Release>,
     nodes: Option<u8>,
     tick: Option<u32>,
     tls: bool,
@@ -123,9 +120,6 @@ impl Wanted {
                     settings.dead_after = Some(Duration::from_secs(value.parse().ok()?))
                 }
                 Some(("runs", value)) => settings.runs = Some(value.parse().ok()?),
-                Some(("otp", "25")) => settings.release = Some(Release::Otp25),
-                Some(("otp", "27")) => settings.release = Some(Release::Otp27),
-                Some(("otp", "29")) => settings.release = Some(Release::Otp29),
                 Some(("nodes", value)) => settings.nodes = Some(value.parse().ok()?),
                 Some(("tick", value)) => settings.tick = Some(value.parse().ok()?),
                 Some(("tls", value)) => settings.tls = value.parse().ok()?,
@@ -214,7 +208,6 @@ impl Wanted {
         setup.dead_after = self.settings.dead_after.unwrap_or(setup.dead_after);
         setup.libraries.clone_from(&self.libraries);
         setup.connect_all = table != Table::PartialMesh;
-        setup.release = self.settings.release.unwrap_or(setup.release);
         setup.tick = self.settings.tick.unwrap_or(setup.tick);
         if self.settings.tls {
             setup.transport = Transport::Tls;

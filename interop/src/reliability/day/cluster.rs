@@ -206,7 +206,7 @@ impl Cluster {
                 format!("rem-1a2b-{}", place.node),
                 [SMALL, &["-hidden"]].concat(),
             );
-            let shell = Otp::at_once_on(&place.host, release, &name, COOKIE, &flags)?;
+            let shell = Otp::at_once_on(release, &place.host, &name, COOKIE, &flags)?;
             let call = format!("pong = net_adm:ping('{}'), timer:sleep(3000)", place.node);
             shell.eval(&call).map(drop)
         }));

@@ -4,29 +4,20 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline::{AttachConfig, Attached, Member as _, MemberEvent, Tls};
 use trunkline_interop::certificates::{Certificates, arguments};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_proto::{Cookie, NodeName};
 
 use crate::attached::site::{COOKIE, SOON, until_on};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disconnect_of_a_full_tls_link_does_not_block_net_kernel_on_otp_25() -> Result<()> {
-    disconnect_idle_and_full(Release::Otp25).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn disconnect_of_a_full_tls_link_does_not_block_net_kernel_on_otp_29() -> Result<()> {
-    disconnect_idle_and_full(Release::Otp29).await
-}
-
-async fn disconnect_idle_and_full(release: Release) -> Result<()> {
+async fn disconnect_of_a_full_tls_link_does_not_block_net_kernel() -> Result<()> {
     let (epmd, certificates) = (Epmd::start()?, Certificates::new("test")?);
     certificates.issue("node", "127.0.0.1")?;
     let optfile = certificates.mutual("node", "")?;
     let args = arguments("inet_tls", &optfile);
     let args = args.iter().map(String::as_str).chain(KERNEL.split(' '));
     let args = Vec::from_iter(args);
-    let start = |name| Otp::of_release(release, &epmd, name, COOKIE, &args);
+    let start = |name| Otp::start(&epmd, name, COOKIE, &args);
     let (app, peer) = (start("app@127.0.0.1")?, start("peer@127.0.0.1")?);
     let peer_name: NodeName = peer.name().parse()?;
 

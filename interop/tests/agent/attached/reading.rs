@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release};
+use trunkline_interop::otp::{Epmd, Evaluator, Otp};
 use trunkline_reconcile::Config;
 
 use crate::attached::site::{
@@ -17,13 +17,14 @@ const SECONDS: Duration = Duration::from_secs(20);
 const READ: &str = "polling links every second";
 
 /// Node `i`, whose `eval` takes calls only.
-fn caller(release: Release, evaluator: Evaluator, epmd: &Epmd, i: u8) -> Result<Otp> {
-    Otp::of_calls(release, evaluator, epmd, name(i).as_str(), COOKIE, NO_MESH)
+fn caller(evaluator: Evaluator, epmd: &Epmd, i: u8) -> Result<Otp> {
+    Otp::of_calls(evaluator, epmd, name(i).as_str(), COOKIE, NO_MESH)
 }
 
-async fn links_are_read_beside(release: Release) -> Result<()> {
+#[tokio::test(flavor = "multi_thread")]
+async fn links_are_polled_when_the_watcher_cannot_run() -> Result<()> {
     let epmd = Epmd::start()?;
-    let a = caller(release, Evaluator::Absent, &epmd, 1)?;
+    let a = caller(Evaluator::Absent, &epmd, 1)?;
     let (b, c) = (start(&epmd, 2, NO_MESH)?, start(&epmd, 3, NO_MESH)?);
     // One link is older than the agent.
     c.eval("net_kernel:connect_node('app1@127.0.0.2')")?;
@@ -79,24 +80,14 @@ async fn links_are_read_beside(release: Release) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn links_are_polled_when_the_watcher_cannot_run() -> Result<()> {
-    links_are_read_beside(Release::Otp25).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn links_are_polled_when_the_watcher_cannot_run_on_otp_27() -> Result<()> {
-    links_are_read_beside(Release::Otp27).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn polling_is_not_logged_again_after_the_node_restarts() -> Result<()> {
     let epmd = Epmd::start()?;
-    let a = caller(Release::Otp25, Evaluator::Absent, &epmd, 1)?;
+    let a = caller(Evaluator::Absent, &epmd, 1)?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.until_said(READ).await;
     drop(a);
     until("its end is noticed", || !agent.cluster.status().engine.up).await;
-    let a = caller(Release::Otp25, Evaluator::Absent, &epmd, 1)?;
+    let a = caller(Evaluator::Absent, &epmd, 1)?;
     let _b = start(&epmd, 2, NO_MESH)?;
     until("it is up again", || agent.cluster.status().engine.up).await;
     a.eval("net_kernel:connect_node('app2@127.0.0.3')")?;
@@ -109,7 +100,7 @@ async fn polling_is_not_logged_again_after_the_node_restarts() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn watcher_returns_when_erl_eval_is_restored() -> Result<()> {
     let epmd = Epmd::start()?;
-    let a = caller(Release::Otp25, Evaluator::Whole, &epmd, 1)?;
+    let a = caller(Evaluator::Whole, &epmd, 1)?;
     let _b = start(&epmd, 2, NO_MESH)?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.list(1..=2);

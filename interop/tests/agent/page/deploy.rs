@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 use super::browser::{Browser, PATIENCE};
@@ -27,7 +27,7 @@ fn deploy_with_new_names_and_empty_disks_is_one_calm_entry() -> Result<()> {
     let start = |n: usize| -> Result<(Otp, Agent)> {
         let config = format!("[topologies.web]\nstrategy = 'file'\npath = {path:?}\n");
         fs::write(hosts[n].dir().join("trunkline.toml"), config)?;
-        Ok((node(&hosts[n], Release::Otp25)?, place(n).run("agent.log")?))
+        Ok((node(&hosts[n])?, place(n).run("agent.log")?))
     };
     let until_logged = |agent: &Agent, what: &str, n: usize| {
         wait::until(what, PATIENCE, || {

@@ -15,9 +15,9 @@ use super::{COOKIE, PAGE, agent, cell, name, node};
 fn page_shows_a_long_mailbox_a_flooded_link_a_frozen_node_and_a_leave() -> Result<()> {
     let lab = Lab::new()?;
     let [a, b, c] = &[lab.host(1)?, lab.host(2)?, lab.host(3)?];
-    let own = node(a, Release::Otp25)?;
-    let sender = node(b, Release::Otp27)?;
-    let crowded = node(c, Release::Otp25)?;
+    let own = node(a)?;
+    let sender = node(b)?;
+    let crowded = node(c)?;
     let connect = "true = net_kernel:connect_node('app@10.20.0.2')";
     wait::until("a link", PATIENCE, || crowded.eval(connect).ok());
     crowded.eval("[spawn(timer, sleep, [infinity]) || _ <- lists:seq(1, 100000)], ok")?;
@@ -30,7 +30,7 @@ fn page_shows_a_long_mailbox_a_flooded_link_a_frozen_node_and_a_leave() -> Resul
     browser.open(PAGE)?;
     browser.shows("#problems", "120,000 messages wait for deaf")?;
     browser.shows("#nodes [data-label=Mailbox] .bad", "▲ 120,000")?;
-    browser.shows("#nodes [data-label=OTP]", "27")?;
+    browser.shows("#nodes [data-label=OTP]", &Release::default().to_string())?;
     browser.shows(&cell(b, "sees", c), "✓")?;
     let unread = "return [...document.querySelectorAll('#nodes tr:has(.unread)')]
         .map(row => [row.cells[0].innerText.includes('0.3'), row.querySelector('.unread').parentElement.dataset.label])";

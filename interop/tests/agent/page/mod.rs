@@ -11,7 +11,7 @@ use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::certificates::Certificates;
 use trunkline_interop::digitalocean::{Api, Droplet};
 use trunkline_interop::netns::{API_HOST, Host, Lab};
-use trunkline_interop::otp::{Otp, Release, epmd_on};
+use trunkline_interop::otp::{Otp, epmd_on};
 use trunkline_interop::wait;
 
 use crate::page::browser::{Browser, DOWN, ENTER, PATIENCE, RIGHT, TAB};
@@ -24,15 +24,9 @@ fn name(host: &Host) -> String {
 }
 
 /// A node that makes no links by itself.
-fn node(host: &Host, release: Release) -> Result<Otp> {
+fn node(host: &Host) -> Result<Otp> {
     let flags = "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none -connect_all false";
-    Otp::on(
-        host,
-        release,
-        &name(host),
-        COOKIE,
-        &Vec::from_iter(flags.split(' ')),
-    )
+    Otp::on(host, &name(host), COOKIE, &Vec::from_iter(flags.split(' ')))
 }
 
 fn agent(host: &Host, settings: &str, listed: &[&Host]) -> Result<Agent> {
@@ -65,11 +59,11 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
         lab.host(4)?,
         lab.host(5)?,
     ];
-    let own = node(a, Release::Otp27)?;
-    let relay = node(b, Release::Otp25)?;
-    let victim = node(c, Release::Otp25)?;
+    let own = node(a)?;
+    let relay = node(b)?;
+    let victim = node(c)?;
     // Only `b` is linked to `d`, and to the Rust node on `e`.
-    let far = node(d, Release::Otp29)?;
+    let far = node(d)?;
     wait::until("a link", PATIENCE, || {
         relay
             .eval("true = net_kernel:connect_node('app@10.20.0.4')")
@@ -103,7 +97,7 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     browser.shows("#problems", "What to do: ")?;
     browser.audit()?;
     drop(victim);
-    let _victim = node(c, Release::Otp25)?;
+    let _victim = node(c)?;
     browser.shows(&cell(c, "sees", a), "")?;
 
     c.firewall(&["ip saddr 10.20.0.1 drop"])?;
@@ -140,7 +134,7 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
 fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
     let lab = Lab::new()?;
     let [a, b] = &[lab.host(1)?, lab.host(2)?];
-    let _peer = node(b, Release::Otp25)?;
+    let _peer = node(b)?;
     epmd_on(a)?;
     let token = a.dir().join("token");
     std::fs::write(&token, "s3cret")?;
@@ -194,7 +188,7 @@ fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
 fn join_that_is_held_back_is_shown_with_its_pair_and_fix() -> Result<()> {
     let lab = Lab::new()?;
     let [a, b, c] = &[lab.host(1)?, lab.host(2)?, lab.host(3)?];
-    let start = |host| Otp::on(host, Release::Otp25, &name(host), COOKIE, &["+S", "1"]);
+    let start = |host| Otp::on(host, &name(host), COOKIE, &["+S", "1"]);
     let [_own, member, _newcomer] = [start(a)?, start(b)?, start(c)?];
     member.eval("erlang:set_cookie('app@10.20.0.3', other)")?;
     let connect = "true = net_kernel:connect_node('app@10.20.0.1')";
@@ -232,7 +226,7 @@ fn own_node_is_shown_in_its_region() -> Result<()> {
     authority.write_ca(&host.dir().join("ca.pem"))?;
     let api = Api::start(&lab.host(API_HOST)?, &authority)?;
     api.put(Droplet::of(host, "app"));
-    let _node = node(host, Release::Otp25)?;
+    let _node = node(host)?;
     let settings = format!(
         "[topologies.web]\nstrategy = 'digitalocean'\ntoken = '{}'\napi_ca_file = 'ca.pem'",
         api.token()

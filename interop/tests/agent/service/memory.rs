@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 use trunkline_interop::agent::Agent;
 use trunkline_interop::memory::Memory;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait::{self, Took};
 use trunkline_interop::workspace;
 use trunkline_node::Node;
@@ -48,7 +48,7 @@ fn agent_is_small_beside_100_peers_and_5000_dead_ones() -> Result<()> {
     let _peers = peers(&there)?;
     let name = format!("app@{}", here.private());
     let args = ["-kernel", "connect_all", "false"];
-    let _app = Otp::on(&here, Release::Otp25, &name, COOKIE, &args)?;
+    let _app = Otp::on(&here, &name, COOKIE, &args)?;
 
     let most = measure(&here, &name, 1..LIVE + 1, "INFO connected")?;
     println!("{LIVE} connected peers: {most}");

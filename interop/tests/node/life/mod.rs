@@ -1,4 +1,4 @@
-//! How a node is found, named, connected and shut down, against OTP 25 and 27.
+//! How a node is found, named, connected and shut down.
 
 mod dials;
 mod ends;
@@ -9,15 +9,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use trunkline_interop::otp::{Epmd, Release};
+use trunkline_interop::otp::Epmd;
 use trunkline_interop::wait;
 use trunkline_node::{Message, Node, NodeBuilder, Process};
 use trunkline_proto::{Cookie, NodeName};
 
 /// A deadline for things that take milliseconds, with room for a busy machine.
 const SOON: Duration = Duration::from_secs(60);
-
-const RELEASES: [Release; 2] = [Release::Otp25, Release::Otp27];
 
 fn name(text: &str) -> NodeName {
     text.parse().expect("a node name")

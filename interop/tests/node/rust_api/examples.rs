@@ -4,7 +4,6 @@ use std::process::Command;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use trunkline_interop::otp::Release;
 use trunkline_interop::process::Process;
 use trunkline_interop::{wait, workspace};
 
@@ -43,7 +42,7 @@ impl Example {
 
 #[test]
 fn hello_is_called_and_stopped_by_elixir() {
-    let app = App::start(Release::Otp29);
+    let app = App::start();
     let hello = Example::start(&app, "hello", "");
     app.until(":rpc.call(rust, Calc, :add, [1, 2]) == 3");
     app.until(":rpc.call(rust, :init, :stop, []) == :ok");
@@ -52,7 +51,7 @@ fn hello_is_called_and_stopped_by_elixir() {
 
 #[test]
 fn worker_is_called_and_client_calls() {
-    let app = App::start(Release::Otp27);
+    let app = App::start();
     let worker = Example::start(&app, "worker", "");
     app.until(
         r#"count = fn -> Counter.call({:words, :"worker@127.0.0.1"}, {:count, "to be or not to be"}) end
@@ -67,7 +66,7 @@ fn worker_is_called_and_client_calls() {
 
 #[test]
 fn fleet_of_five_forms_one_group() {
-    let app = App::start(Release::Otp25);
+    let app = App::start();
     app.run("{:ok, _} = :pg.start(:fleet)");
     let fleet = ["1", "2", "3", "4", "5"].map(|number| Example::start(&app, "fleet", number));
     fleet.iter().for_each(|node| node.prints("connected to"));
@@ -79,7 +78,7 @@ fn fleet_of_five_forms_one_group() {
 
 #[test]
 fn bridge_turns_orders_into_invoices() {
-    let app = App::start(Release::Otp29);
+    let app = App::start();
     let bridge = Example::start(&app, "bridge", app.name.as_str());
     // Repeats the order until the bridge has joined the group.
     app.until(
@@ -94,7 +93,7 @@ fn bridge_turns_orders_into_invoices() {
 /// Phoenix 1.8 sends these terms for `Endpoint.broadcast/3`, with phoenix_pubsub 2.1 and 2.2.
 #[test]
 fn push_sends_what_an_endpoint_sends() {
-    let app = App::start(Release::Otp27);
+    let app = App::start();
     let push = Example::start(&app, "push", app.name.as_str());
     app.until("Pool.members(Shop.PubSub.Adapter) != []");
     app.run(

@@ -3,7 +3,7 @@
 use tokio::net::UdpSocket;
 use trunkline::{Node, Tls, Topology};
 use trunkline_interop::certificates::{Certificates, arguments};
-use trunkline_interop::otp::{Epmd, Otp, Release, free_port};
+use trunkline_interop::otp::{Epmd, Otp, free_port};
 use trunkline_interop::wait;
 
 use crate::rust_api::{COOKIE, LIMIT};
@@ -15,7 +15,7 @@ async fn guest_joins_by_dns_over_tls_without_an_alarm() -> anyhow::Result<()> {
     let optfile = certificates.mutual("node", "")?;
     let args = arguments("inet_tls", &optfile);
     let args: Vec<_> = args.iter().map(String::as_str).collect();
-    let app = Otp::of_release(Release::Otp27, &epmd, "app@127.0.0.1", COOKIE, &args)?;
+    let app = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &args)?;
 
     let node = Node::builder("guest@127.0.0.1").cookie(COOKIE);
     let node = node.epmd_port(epmd.port).tls(Tls::from_optfile(optfile)?);
@@ -45,7 +45,7 @@ async fn nodes_without_epmd_dial_each_other() -> anyhow::Result<()> {
     let (epmd, port) = (Epmd::start()?, free_port()?);
     let args = format!("-erl_epmd_port {port} -kernel inet_dist_use_interface {{127,0,0,1}}");
     let args: Vec<_> = args.split(' ').collect();
-    let app = Otp::of_release(Release::Otp27, &epmd, "app@127.0.0.1", COOKIE, &args)?;
+    let app = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &args)?;
     let start = |name| {
         let node = Node::builder(name).cookie(COOKIE).connect_timeout(LIMIT);
         // No port mapper can answer on port 0.

@@ -1,4 +1,4 @@
-//! The crate `trunkline` as Rust programs use it, against Elixir on every OTP release.
+//! The crate `trunkline` as Rust programs use it, against Elixir.
 
 mod elixir_types;
 mod errors;
@@ -13,30 +13,16 @@ mod service;
 use std::time::Duration;
 
 use trunkline::{Node, NodeName};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::wait;
 
 const COOKIE: &str = "monster";
 const LIMIT: Duration = Duration::from_secs(90);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn rust_api_works_with_otp25() {
-    check(Release::Otp25).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn rust_api_works_with_otp27() {
-    check(Release::Otp27).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn rust_api_works_with_otp29() {
-    check(Release::Otp29).await;
-}
-
 /// The checks share one VM, because its start takes most of the time.
-async fn check(release: Release) {
-    let app = App::start(release);
+#[tokio::test(flavor = "multi_thread")]
+async fn rust_api_works_with_elixir() {
+    let app = App::start();
     let node = app.builder("rust").start().await.unwrap();
     node.connect(&app.name).await.unwrap();
     app.until(r#"Node.list() == [:"rust@127.0.0.1"]"#);
@@ -63,9 +49,9 @@ struct App {
 }
 
 impl App {
-    fn start(release: Release) -> Self {
+    fn start() -> Self {
         let epmd = Epmd::start().unwrap();
-        let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[]);
+        let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[]);
         let otp = otp.unwrap().with_elixir().unwrap();
         let name = otp.name().parse().unwrap();
         let app = Self { otp, epmd, name };

@@ -6,14 +6,13 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use rustix::process::Signal;
 use trunkline::atom;
-use trunkline_interop::otp::Release;
 use trunkline_interop::workspace;
 
 use crate::rust_api::App;
 use crate::rust_api::examples::Example;
 
 fn start_app() -> App {
-    let app = App::start(Release::Otp27);
+    let app = App::start();
     let page = include_str!("../../../../docs/guides/rust.md");
     let failover = &page[page.find("defmodule Failover").unwrap()..];
     app.run(failover.split_once("```").unwrap().0);

@@ -59,11 +59,14 @@ fn libei_calls_a_function_and_a_server() -> Result<()> {
     );
     let folder = tempfile::tempdir()?;
     let program = folder.path().join("client");
+    let print = "io:put_chars(code:lib_dir(erl_interface)), halt().";
+    let ei = run(Command::new("erl").args(["-noshell", "-eval", print]))?;
     run(Command::new("cc")
         .current_dir(HERE)
         .args([
             "client.c",
-            "-L/usr/lib/erlang/usr/lib",
+            &format!("-I{ei}/include"),
+            &format!("-L{ei}/lib"),
             "-lei",
             "-lpthread",
             "-o",

@@ -1,7 +1,7 @@
 //! Calls from each release of OTP.
 
 use anyhow::Result;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 
 use crate::serving::{COOKIE, NAME, Server};
 
@@ -47,16 +47,14 @@ const CASES: &[&str] = &[
 #[test]
 fn every_release_calls_exported_and_built_in_functions() -> Result<()> {
     let mut failures = Vec::new();
-    for release in Release::ALL {
-        let server = Server::start()?;
-        server.export();
-        let otp = Otp::of_release(release, &server.epmd, "app@127.0.0.1", COOKIE, &[])?;
-        for case in CASES {
-            let result = otp.eval(&format!(
-                "N = '{NAME}', Next = fun() -> receive M -> M end end, {case}, ok"
-            ));
-            failures.extend(result.err().map(|error| format!("{release:?}: {error}")));
-        }
+    let server = Server::start()?;
+    server.export();
+    let otp = Otp::start(&server.epmd, "app@127.0.0.1", COOKIE, &[])?;
+    for case in CASES {
+        let result = otp.eval(&format!(
+            "N = '{NAME}', Next = fun() -> receive M -> M end end, {case}, ok"
+        ));
+        failures.extend(result.err().map(|error| format!("{error}")));
     }
     assert!(failures.is_empty(), "{failures:#?}");
     Ok(())

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::wait;
 
@@ -59,7 +59,7 @@ impl Site {
         let (host, newcomer) = (lab.host(1)?, lab.host(2)?);
         host.add_addresses([[10, 20, 0, 101].into()])?;
         newcomer.resolve_with(&[server.host().private().into()], &[])?;
-        let peer = Otp::on(&host, Release::Otp25, "app@10.20.0.1", COOKIE, &[])?;
+        let peer = Otp::on(&host, "app@10.20.0.1", COOKIE, &[])?;
         peer.eval("global:register_name(singleton, spawn(timer, sleep, [infinity]))")?;
         Ok(Self {
             _peer: peer,

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use anyhow::{Context as _, Result};
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 use crate::kubernetes::PATIENCE;
@@ -37,7 +37,7 @@ impl Pod {
         } else {
             &[]
         };
-        let otp = Otp::on(&host, Release::Otp25, &node, COOKIE, family)?;
+        let otp = Otp::on(&host, &node, COOKIE, family)?;
         otp.eval(WATCH)?;
         fs::write(host.dir().join("trunkline.toml"), cluster.options())?;
         let agent = Place::new(&host, &node, COOKIE).run("run.log")?;

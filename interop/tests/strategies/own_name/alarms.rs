@@ -3,7 +3,7 @@
 use serde_json::Value;
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 use super::{COOKIE, Site, configure, say, start, trunkline, until_said};
@@ -18,7 +18,7 @@ fn name_with_a_domain_raises_the_alarm_only_when_its_record_is_gone() {
     let listed = [own.clone(), address("web.internal", 2)];
     let mut site = Site::new("internal", [hosts, listed].concat());
     let (host, other) = (site.host(1), site.host(2));
-    let _peer = Otp::on(&other, Release::Otp25, "app@web-2.internal", COOKIE, &[]).unwrap();
+    let _peer = Otp::on(&other, "app@web-2.internal", COOKIE, &[]).unwrap();
     let config = "[topologies.web]\nstrategy = 'dns'\nquery = 'web.internal'\npolling_interval = '200ms'\n\
                   [engine]\nremoval_grace = '3s'";
     configure(&host, config);
@@ -34,7 +34,7 @@ fn name_with_a_domain_raises_the_alarm_only_when_its_record_is_gone() {
         (topology()["sources"][0]["requests"].as_u64() > Some(10)).then_some(())
     });
     assert_eq!(topology()["alarm"], Value::Null);
-    let _node = Otp::on(&host, Release::Otp25, name, COOKIE, &[]).unwrap();
+    let _node = Otp::on(&host, name, COOKIE, &[]).unwrap();
     until_said(&agent, "connected · app@web-2.internal");
     wait::until("our node is recognised", PATIENCE, || {
         (topology()["lists_self"] == true).then_some(())

@@ -5,7 +5,7 @@ use trunkline_interop::agent::SHORT_WAITS;
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::wait;
 
@@ -38,14 +38,7 @@ fn runner_and_its_parent_give_no_warning_and_are_not_kept_apart() {
         .zip(["01J", "flame-0123456789abcdef0123"])
         .map(|(host, end)| {
             let name = format!("hello-{end}@{}", host.fly6());
-            Otp::on(
-                host,
-                Release::Otp25,
-                &name,
-                COOKIE,
-                &["-proto_dist", "inet6_tcp"],
-            )
-            .unwrap()
+            Otp::on(host, &name, COOKIE, &["-proto_dist", "inet6_tcp"]).unwrap()
         });
     let nodes: Vec<_> = nodes.collect();
     let connect = format!("net_kernel:connect_node('{}')", nodes[0].name());

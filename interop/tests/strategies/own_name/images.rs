@@ -2,7 +2,7 @@
 
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::wait;
 
@@ -22,7 +22,7 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     let nodes = images.map(|(host, image)| {
         let name = format!("hello-{image}@{}", host.fly6());
         let ipv6 = ["-proto_dist", "inet6_tcp"];
-        Otp::on(host, Release::Otp25, &name, COOKIE, &ipv6).unwrap()
+        Otp::on(host, &name, COOKIE, &ipv6).unwrap()
     });
     let nodes: Vec<_> = nodes.collect();
     let [new, old, older] = &hosts;
@@ -90,14 +90,7 @@ fn machine_id_in_the_name_is_a_fault_in_the_log_status_and_doctor() {
     site.server.serve("internal", records.collect()).unwrap();
     let nodes = Vec::from_iter(hosts.iter().zip(["e784", "91aa"]).map(|(host, id)| {
         let name = format!("shop-{id}@{}", host.fly6());
-        Otp::on(
-            host,
-            Release::Otp25,
-            &name,
-            COOKIE,
-            &["-proto_dist", "inet6_tcp"],
-        )
-        .unwrap()
+        Otp::on(host, &name, COOKIE, &["-proto_dist", "inet6_tcp"]).unwrap()
     }));
     let vars = [
         ("FLY_APP_NAME", "shop"),

@@ -1,6 +1,6 @@
 //! A node that is named after this host's `NAME.local`, which neither DNS nor the hosts file has.
 
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::workspace;
 
@@ -10,7 +10,7 @@ use super::{COOKIE, Site};
 fn full_name_of_this_host_is_this_host() {
     let site = Site::new("local", Vec::new());
     let host = site.host(1);
-    let node = Otp::on(&host, Release::Otp25, "app@mac.local", COOKIE, &[]).unwrap();
+    let node = Otp::on(&host, "app@mac.local", COOKIE, &[]).unwrap();
     let ping_on = |host_name: &str| {
         let mut command = host.command("unshare");
         command.args([

@@ -2,7 +2,7 @@
 
 use trunkline_interop::agent::Agent;
 use trunkline_interop::dns::Record;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::workspace;
 
 use super::{COOKIE, Site, start, until_said};
@@ -15,7 +15,7 @@ fn packages_agent_serves_the_node_on_its_host_and_run_follows_the_name() {
     let (old, new) = (site.host(1), site.host(2));
     let record = Record::address("shop.internal", old.private());
     site.server.serve("internal", vec![record]).unwrap();
-    let nodes = [&old, &new].map(|host| Otp::on(host, Release::Otp25, NODE, COOKIE, &[]).unwrap());
+    let nodes = [&old, &new].map(|host| Otp::on(host, NODE, COOKIE, &[]).unwrap());
     let has_agent = |node: &Otp| {
         node.eval("nodes(hidden)")
             .unwrap()

@@ -2,7 +2,7 @@
 
 use trunkline_interop::dns::Record;
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 
 use super::{COOKIE, Site, configure, ip, say, start, trunkline, until_said};
 
@@ -88,6 +88,6 @@ fn release_and_sidecar_agree_on_the_name_among_two_applications() {
     // The sidecar starts first, and doesn't know the release's name.
     let agent = start(&pod, &["run"], &vars);
     until_said(&agent, "no node is registered yet");
-    let _node = Otp::on(&pod, Release::Otp25, "two@10.20.0.1", COOKIE, &[]).unwrap();
+    let _node = Otp::on(&pod, "two@10.20.0.1", COOKIE, &[]).unwrap();
     until_said(&agent, "attached · two@10.20.0.1");
 }

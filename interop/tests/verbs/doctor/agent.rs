@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::Result;
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::Process;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
@@ -62,14 +62,7 @@ fn broken_path_fails_and_hooks_report_its_recovery() -> Result<()> {
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
     hosts[0].firewall(&["ip saddr 10.20.0.3 tcp dport { 4369, 9100 } reject with tcp reset"])?;
     hosts[2].firewall(&["ip saddr 10.20.0.1 tcp dport { 4369, 9100 } reject with tcp reset"])?;
-    let start = |host| {
-        node_on(
-            host,
-            Release::Otp25,
-            "app",
-            "-kernel inet_dist_listen_min 9100",
-        )
-    };
+    let start = |host| node_on(host, "app", "-kernel inet_dist_listen_min 9100");
     let _nodes = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
     let start = |host| agent(host, "10.20.0.1\n10.20.0.2\n10.20.0.3\n");
     let agents = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
@@ -125,7 +118,7 @@ fn two_and_one(site: &mut Site) -> Result<([Host; 3], Vec<Otp>)> {
     site.desk = site.server.clone();
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
     let flags = "-kernel inet_dist_listen_min 9100";
-    let start = |host| node_on(host, Release::Otp25, "app", flags);
+    let start = |host| node_on(host, "app", flags);
     let nodes = hosts.iter().map(start).collect::<Result<Vec<_>>>()?;
     connect(&nodes[0], &nodes[1]);
     Ok((hosts, nodes))

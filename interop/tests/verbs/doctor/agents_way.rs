@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use rustix::process::{Pid, Signal, kill_process};
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release, epmd_on};
+use trunkline_interop::otp::{Otp, epmd_on};
 use trunkline_interop::verb::Said;
 use trunkline_interop::{process, wait, workspace};
 
@@ -74,9 +74,9 @@ fn without_epmd_status_and_doctor_name_another_cookie_or_name() -> Result<()> {
     const FLAGS: &str = "-start_epmd false -erl_epmd_port 6789";
     let lab = Lab::new()?;
     let hosts = [lab.host(1)?, lab.host(2)?, lab.host(3)?];
-    let own = node_on(&hosts[0], Release::Otp25, "app", FLAGS)?;
-    let peer = node_on(&hosts[1], Release::Otp25, "app", FLAGS)?;
-    let odd = node_on(&hosts[2], Release::Otp25, "app", FLAGS)?;
+    let own = node_on(&hosts[0], "app", FLAGS)?;
+    let peer = node_on(&hosts[1], "app", FLAGS)?;
+    let odd = node_on(&hosts[2], "app", FLAGS)?;
     odd.eval("erlang:set_cookie(node(), other)")?;
     let (place, agent) = serve(&hosts[0], &own, &[peer.name(), odd.name()], FLAGS)?;
     until(&place, &["status"], |it| it.out.contains("1 of 2 peers"));
@@ -94,7 +94,7 @@ fn without_epmd_status_and_doctor_name_another_cookie_or_name() -> Result<()> {
     assert!(unlisted.out.contains(":4369"), "{unlisted:?}");
 
     drop((agent, odd));
-    let _renamed = node_on(&hosts[2], Release::Otp25, "jobs", FLAGS)?;
+    let _renamed = node_on(&hosts[2], "jobs", FLAGS)?;
     let (place, _agent) = serve(&hosts[0], &own, &[peer.name(), "app@10.20.0.3"], FLAGS)?;
     both_begin_with(&place, "app@10.20.0.3", "name_mismatch");
     Ok(())
@@ -105,14 +105,8 @@ fn node_that_cannot_reach_its_published_ports_is_healthy_for_every_command() -> 
     let lab = Lab::new()?;
     let (container, there) = (lab.host(1)?, lab.host(2)?);
     // The name has an address that the container lacks and can't reach.
-    let own = Otp::on(
-        &container,
-        Release::Otp25,
-        "app@10.20.0.77",
-        COOKIE,
-        &["+S", "1"],
-    )?;
-    let peer = node_on(&there, Release::Otp25, "app", "")?;
+    let own = Otp::on(&container, "app@10.20.0.77", COOKIE, &["+S", "1"])?;
+    let peer = node_on(&there, "app", "")?;
     let (place, _agent) = serve(&container, &own, &[peer.name()], "")?;
     until(&place, &["status"], |it| it.out.contains("1 of 1 peers"));
 
@@ -129,8 +123,8 @@ fn killed_epmd_is_a_finding_and_commands_still_reach_the_node() -> Result<()> {
     let lab = Lab::new()?;
     let (here, there) = (lab.host(1)?, lab.host(2)?);
     let flags = "-kernel inet_dist_use_interface {10,20,0,1}";
-    let own = node_on(&here, Release::Otp25, "app", flags)?;
-    let peer = node_on(&there, Release::Otp25, "app", "")?;
+    let own = node_on(&here, "app", flags)?;
+    let peer = node_on(&there, "app", "")?;
     let (place, _agent) = serve(&here, &own, &[peer.name()], "")?;
     until(&place, &["status"], |it| it.out.contains("1 of 1 peers"));
 
@@ -180,8 +174,8 @@ fn ports_of_an_epmd_module_are_used() -> Result<()> {
     erlc.arg("-o").arg(lab.dir());
     process::run(erlc.arg(workspace::root().join("interop/fixtures/erlang/known_ports.erl")))?;
     let flags = format!("-pa {} -epmd_module known_ports", lab.dir().display());
-    let own = node_on(&here, Release::Otp25, "app", &flags)?;
-    let peer = node_on(&there, Release::Otp25, "app", &flags)?;
+    let own = node_on(&here, "app", &flags)?;
+    let peer = node_on(&there, "app", &flags)?;
     let (place, _agent) = serve(&here, &own, &[peer.name()], "")?;
     until(&place, &["status"], |it| it.out.contains("1 of 1 peers"));
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 use rustix::process::Signal;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
@@ -73,7 +73,7 @@ fn name_form_or_address_family_that_differs_fails() -> Result<()> {
             "inet6_tcp on c@",
         ),
     ] {
-        let other = Otp::on(&site.server, Release::Otp25, name, COOKIE, flags)?;
+        let other = Otp::on(&site.server, name, COOKIE, flags)?;
         site.fails(&[a.name(), other.name()], &[failure, "paths/partitioned"])?
             .says("settings", text);
     }
@@ -121,7 +121,7 @@ fn missing_connection_fails_and_is_not_made() -> Result<()> {
     let site = Site::new()?;
     let flags = "-kernel prevent_overlapping_partitions false";
     let (a, b) = (site.node("a", flags)?, site.node("b", flags)?);
-    let c = node_on(&site.lab.host(2)?, Release::Otp25, "c", flags)?;
+    let c = node_on(&site.lab.host(2)?, "c", flags)?;
     for (from, to) in [(&a, &b), (&b, &c), (&c, &a)] {
         connect(from, to);
     }

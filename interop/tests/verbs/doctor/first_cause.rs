@@ -3,7 +3,6 @@
 
 use anyhow::Result;
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::Release;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
@@ -37,7 +36,7 @@ fn lock_of_global_comes_before_the_syncs_that_wait_for_it() -> Result<()> {
     let mut site = Site::new()?;
     site.desk = site.server.clone();
     let a = site.node("app", "")?;
-    let start = |n| node_on(&site.lab.host(n)?, Release::Otp25, "app", "");
+    let start = |n| node_on(&site.lab.host(n)?, "app", "");
     let (b, newcomer) = (start(2)?, start(3)?);
     connect(&a, &b);
     a.eval("global:sync()")?;

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::certificates::{Certificates, requiring_tls};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::wait;
 
@@ -325,7 +325,7 @@ fn node(place: &Place, flags: &[String]) -> Result<Otp> {
     let usual = "+S 1 -kernel inet_dist_listen_min 9370 -kernel inet_dist_listen_max 9370";
     let flags = Vec::from_iter(usual.split(' ').chain(flags.iter().map(String::as_str)));
     let cookie = place.cookie.as_deref().unwrap();
-    Otp::on(&place.host, Release::Otp25, &place.node, cookie, &flags)
+    Otp::on(&place.host, &place.node, cookie, &flags)
 }
 
 fn write_list(place: &Place, alive: &str, hosts: &[u8]) -> Result<()> {

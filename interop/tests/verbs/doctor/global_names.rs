@@ -3,15 +3,15 @@
 use anyhow::Result;
 use trunkline_interop::otp::{Otp, Release};
 
-use crate::doctor::site::{Site, connect, node_on};
+use crate::doctor::site::{Site, connect, node_of};
 
 const REGISTER: &str = "yes = global:register_name(leader, spawn(timer, sleep, [infinity]))";
 
 #[test]
 fn names_that_come_and_go_pass_and_one_that_a_node_lacks_fails_on_each_release() -> Result<()> {
     let site = Site::new()?;
-    let start = |(release, alive)| node_on(&site.server, release, alive, "");
-    let nodes = Release::ALL.into_iter().zip(["a", "b", "c"]).map(start);
+    let start = |(release, alive)| node_of(release, &site.server, alive, "");
+    let nodes = Release::mixed().into_iter().zip(["a", "b", "c"]).map(start);
     let nodes: Vec<Otp> = nodes.collect::<Result<_>>()?;
     for (from, to) in [(0, 1), (0, 2), (1, 2)] {
         connect(&nodes[from], &nodes[to]);

@@ -4,14 +4,14 @@ use anyhow::Result;
 use trunkline_interop::otp::Release;
 use trunkline_interop::wait;
 
-use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
+use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_of};
 
 #[test]
 fn cluster_of_three_releases_passes_and_stays_unchanged() -> Result<()> {
     let mut site = Site::new()?;
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
     let mut nodes = Vec::new();
-    for (host, release) in hosts.iter().zip(Release::ALL) {
+    for (host, release) in hosts.iter().zip(Release::mixed()) {
         host.run(
             "epmd",
             &["-daemon", "-address", &host.private().to_string()],
@@ -23,13 +23,16 @@ fn cluster_of_three_releases_passes_and_stays_unchanged() -> Result<()> {
             "-kernel inet_dist_use_interface {{10,20,0,{}}} inet_dist_listen_min 9100",
             host.n()
         );
-        nodes.push(node_on(host, release, "app", &flags)?);
+        nodes.push(node_of(release, host, "app", &flags)?);
     }
     for (from, to) in [(0, 1), (0, 2), (1, 2)] {
         connect(&nodes[from], &nodes[to]);
         nodes[from].eval("global:sync()")?;
     }
 
+    let [oldest, middle, _] = Release::mixed();
+    let releases =
+        format!("! release   OTP {oldest} on app@10.20.0.1; {middle} on app@10.20.0.2; ");
     let ask_each = || {
         for node in &nodes {
             let said = site.doctor(&[node.name(), "--timeout", "60s", "--report", "report.txt"])?;
@@ -38,10 +41,7 @@ fn cluster_of_three_releases_passes_and_stays_unchanged() -> Result<()> {
                 said.out.ends_with("\n0 failed, 1 warning, 18 passed\n"),
                 "{said:?}"
             );
-            assert!(
-                said.out
-                    .contains("! release   OTP 25 on app@10.20.0.1; 27 on app@10.20.0.2; ")
-            );
+            assert!(said.out.contains(&releases));
             let report = std::fs::read_to_string(site.desk.dir().join("report.txt"))?;
             assert!(report.starts_with("trunkline doctor ") && report.ends_with(&said.out));
             assert!(report.contains("fingerprint 04728d50") && !report.contains(COOKIE));

@@ -1,7 +1,6 @@
 //! Hidden nodes that the user names.
 
 use anyhow::Result;
-use trunkline_interop::otp::Release;
 
 use crate::doctor::site::{Site, connect, node_on};
 
@@ -10,7 +9,7 @@ fn link_between_named_hidden_nodes_is_checked() -> Result<()> {
     let site = Site::new()?;
     let flags = "-hidden -kernel net_ticktime 600";
     let a = site.node("a", flags)?;
-    let b = node_on(&site.lab.host(2)?, Release::Otp25, "b", flags)?;
+    let b = node_on(&site.lab.host(2)?, "b", flags)?;
     let both = [a.name(), b.name()];
     site.finds(&[a.name()], &[], &["paths/hidden"])?;
     site.fails(&both, &["paths/partitioned"; 2])?;

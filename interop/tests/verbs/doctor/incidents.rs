@@ -6,22 +6,23 @@ use trunkline_interop::netns::Host;
 use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::{wait, workspace};
 
-use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
+use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_of};
 
 const A: &str = "app@10.20.0.1";
 const B: &str = "app@10.20.0.2";
 const C: &str = "app@10.20.0.3";
 
-/// A mesh of OTP 27, 25 and 29.
+/// A mixed mesh. The first node has trace sessions, and the second has none.
 fn mesh(site: &Site) -> Result<([Host; 3], Vec<Otp>)> {
     let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
     let mut nodes = Vec::new();
-    for (host, release) in hosts
-        .iter()
-        .zip([Release::Otp27, Release::Otp25, Release::Otp29])
+    for (host, release) in
+        hosts
+            .iter()
+            .zip([Release::within(27..), Release::oldest(), Release::newest()])
     {
         let flags = "-kernel inet_dist_listen_min 9100";
-        nodes.push(node_on(host, release, "app", flags)?);
+        nodes.push(node_of(release, host, "app", flags)?);
     }
     for (from, to) in [(0, 1), (0, 2), (1, 2)] {
         connect(&nodes[from], &nodes[to]);

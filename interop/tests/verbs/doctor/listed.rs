@@ -6,7 +6,7 @@ use std::io::Write as _;
 use anyhow::Result;
 use trunkline_interop::agent::Place;
 use trunkline_interop::netns::Host;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::Process;
 use trunkline_interop::{wait, workspace};
 
@@ -68,7 +68,7 @@ fn name_that_leads_to_another_host_is_the_cause_only_of_a_failed_connection() ->
 fn address_that_no_interface_has_is_the_cause() -> Result<()> {
     let mut site = Site::new()?;
     site.desk = site.server.clone();
-    let node = Otp::on(&site.server, Release::Otp25, "app@10.20.0.77", COOKIE, &[])?;
+    let node = Otp::on(&site.server, "app@10.20.0.77", COOKIE, &[])?;
     site.fails(&[node.name()], &["epmd/epmd_unreachable"])?
         .says("epmd", "its name has 10.20.0.77, which is not this host");
 
@@ -168,7 +168,7 @@ fn open_connection_is_no_public_listener() -> Result<()> {
     let start = |host: &Host| {
         let flags = ["-kernel", "inet_dist_listen_min", "9370"];
         let name = format!("app@{}", host.public());
-        Otp::on(host, Release::Otp25, &name, COOKIE, &flags)
+        Otp::on(host, &name, COOKIE, &flags)
     };
     let hosts = [site.server.clone(), site.lab.host(2)?];
     let (one, other) = (start(&hosts[0])?, start(&hosts[1])?);

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use serde_json::Value;
 use trunkline_interop::agent::Place;
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::pty::Pty;
 use trunkline_interop::wait;
 
@@ -33,7 +33,7 @@ fn stop(node: &Otp) -> Result<String> {
 fn overloaded_member_is_named_with_its_run_queue_and_stays_ready() -> Result<()> {
     let site = Site::new()?;
     let a = site.node("app", "")?;
-    let b = node_on(&site.lab.host(2)?, Release::Otp25, "app", "")?;
+    let b = node_on(&site.lab.host(2)?, "app", "")?;
     connect(&a, &b);
     let place = Place::new(&site.server, A, COOKIE);
     place.list(&[A, B])?;

@@ -6,7 +6,7 @@ use std::io::Write as _;
 
 use anyhow::Result;
 use trunkline_interop::dns::{NameServer, Record};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::workspace;
 
@@ -71,7 +71,7 @@ fn missing_host_of_libcluster_is_named_with_its_cause() -> Result<()> {
         &[app[0], "--via", "10.20.0.1:9100"],
         &["peers/not_connected"],
     )?;
-    let peer = node_on(&second, Release::Otp25, "app", "")?;
+    let peer = node_on(&second, "app", "")?;
     peer.eval("erlang:set_cookie(other)")?;
     site.fails(&app, &["peers/cookie_mismatch"])?;
     peer.eval(&format!("erlang:set_cookie('{COOKIE}')"))?;
@@ -101,7 +101,7 @@ fn peers_are_looked_up_with_the_nodes_name_server() -> Result<()> {
     dns.serve("internal", records.into())?;
     site.server
         .resolve_with(&[dns.host().private().into()], &[])?;
-    let node = node_on(&site.server, Release::Otp27, "app", "")?;
+    let node = node_on(&site.server, "app", "")?;
     let app = [node.name()];
     load_supervisor(&node)?;
     let poll = |query| format!(r#"{{query, <<"{query}">>}}, {{node_basename, <<"app">>}}"#);
@@ -160,7 +160,7 @@ fn no_source_is_guessed_beside_a_library() -> Result<()> {
     site.server
         .resolve_with(&[dns.host().private().into()], &[])?;
     let node = site.node("app", "")?;
-    let peer = node_on(&second, Release::Otp25, "app", "")?;
+    let peer = node_on(&second, "app", "")?;
     connect(&node, &peer);
     node.eval("global:sync()")?;
     let query = ("DNS_CLUSTER_QUERY", "app.internal".to_owned());
@@ -182,7 +182,7 @@ fn no_source_is_guessed_beside_a_library() -> Result<()> {
     site.fails(&[], &["source/source_failed"; 2])?;
     std::fs::remove_file(file)?;
 
-    let _worker = node_on(&booting, Release::Otp25, "worker", "")?;
+    let _worker = node_on(&booting, "worker", "")?;
     let pod = ("KUBERNETES_SERVICE_HOST", second.private().to_string());
     let fly = ("FLY_APP_NAME", "app".to_owned());
     for (variable, args) in [(query, &[][..]), (fly, &[]), (pod, &[node.name()])] {
@@ -243,7 +243,7 @@ fn lone_node_is_told_what_its_topology_lacks() -> Result<()> {
         .says("peers", "can read no host from .hosts.erlang");
     std::fs::write(&file, "'10.20.0.1'.\n'10.20.0.2'.\n")?;
     let second = site.lab.host(2)?;
-    let _peer = node_on(&second, Release::Otp25, "app", "")?;
+    let _peer = node_on(&second, "app", "")?;
     second.firewall(&["tcp dport 4369 drop"])?;
     site.fails(&app, &["peers/epmd_unreachable"])?
         .says("peers", "finds no node on 10.20.0.2")

@@ -3,7 +3,6 @@
 use anyhow::Result;
 use serde_json::Value;
 use trunkline_interop::agent::Place;
-use trunkline_interop::otp::Release;
 use trunkline_interop::pty::Pty;
 use trunkline_interop::wait;
 
@@ -20,7 +19,7 @@ fn host_that_was_connected_has_stopped_answering_and_counts_in_top() -> Result<(
     site.desk = site.server.clone();
     let (host, flags) = (site.lab.host(2)?, "-kernel net_ticktime 8");
     let a = site.node("app", flags)?;
-    let b = node_on(&host, Release::Otp25, "app", flags)?;
+    let b = node_on(&host, "app", flags)?;
     connect(&b, &a);
     let place = Place::new(&site.server, A, COOKIE);
     place.list(&[A, B])?;

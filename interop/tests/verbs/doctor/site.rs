@@ -40,9 +40,9 @@ impl Site {
         })
     }
 
-    /// A node of OTP 25 on the server.
+    /// A node on the server.
     pub(crate) fn node(&self, alive: &str, flags: &str) -> Result<Otp> {
-        node_on(&self.server, Release::Otp25, alive, flags)
+        node_on(&self.server, alive, flags)
     }
 
     /// Runs `doctor --all`.
@@ -134,13 +134,17 @@ impl Checks<'_> {
     }
 }
 
-pub(crate) fn node_on(host: &Host, release: Release, alive: &str, flags: &str) -> Result<Otp> {
+pub(crate) fn node_on(host: &Host, alive: &str, flags: &str) -> Result<Otp> {
+    node_of(Release::default(), host, alive, flags)
+}
+
+pub(crate) fn node_of(release: Release, host: &Host, alive: &str, flags: &str) -> Result<Otp> {
     // Schedulers that spin would slow down the other tests.
     let flags = format!("+S 1 +sbwt none +sbwtdcpu none +sbwtdio none {flags}");
     let flags: Vec<_> = flags.split_whitespace().collect();
-    Otp::on(
-        host,
+    Otp::of_release_on(
         release,
+        host,
         &format!("{alive}@{}", host.private()),
         COOKIE,
         &flags,

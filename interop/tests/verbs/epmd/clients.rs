@@ -11,19 +11,19 @@ fn otp_nodes_register_are_found_and_return_after_a_restart() -> Result<()> {
     let (host, other) = (lab.host(1)?, lab.host(2)?);
     let server = start(&host, "trunkline epmd serve")?;
     let args = ["-hidden", "-kernel", "net_setuptime", "100"];
-    let node = |host: &Host, release| {
-        Otp::on(
-            host,
+    let node = |host: &Host, release, n: usize| {
+        Otp::of_release_on(
             release,
-            &format!("{release:?}@{}", host.private()),
+            host,
+            &format!("app{n}@{}", host.private()),
             "cookie",
             &args,
         )
     };
-    let remote = node(&other, Release::Otp25)?;
+    let remote = node(&other, Release::default(), 0)?;
     let mut nodes = Vec::new();
-    for release in Release::ALL {
-        let node = node(&host, release)?;
+    for release in Release::mixed() {
+        let node = node(&host, release, nodes.len())?;
         assert_eq!(
             remote.eval(&format!("net_adm:ping('{}')", node.name()))?,
             "pong"
@@ -40,19 +40,19 @@ fn otp_nodes_register_are_found_and_return_after_a_restart() -> Result<()> {
             sh(host, "epmd -names | tail -n +2")?
         );
     }
-    assert!(sh(&host, "epmd -dump")?.contains("<Otp29>"));
+    assert!(sh(&host, "epmd -dump")?.contains("<app2>"));
     let until_names = |expected: &str| {
         wait::until(expected, PATIENCE, || {
-            sh(&host, "epmd -names | grep -o 'Otp..' | sort | xargs")
+            sh(&host, "epmd -names | grep -o 'app.' | sort | xargs")
                 .ok()
                 .filter(|names| names == expected)
         })
     };
     drop(server);
     let _server = start(&host, "trunkline epmd serve")?;
-    until_names("Otp25 Otp27 Otp29");
+    until_names("app0 app1 app2");
     nodes.remove(1);
-    until_names("Otp25 Otp29");
+    until_names("app0 app2");
     Ok(())
 }
 

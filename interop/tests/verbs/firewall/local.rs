@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::process::{installed, run};
 use trunkline_interop::wait;
 
@@ -75,7 +75,7 @@ fn port_of_another_node_is_not_covered() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let fixed = ["-kernel", "inet_dist_listen_min", "25672"];
-    let _other = Otp::on(&host, Release::Otp25, "rabbit@10.20.0.1", COOKIE, &fixed)?;
+    let _other = Otp::on(&host, "rabbit@10.20.0.1", COOKIE, &fixed)?;
     list(&host, &lab.host(2)?)?;
     let off = "\n[topologies.off]\nstrategy = 'local_epmd'\nenabled = false";
     let file = host.dir().join("trunkline.toml");
@@ -95,15 +95,7 @@ fn admits_members_only(
     rules: impl Fn() -> Result<String>,
 ) -> Result<()> {
     let (member, outsider) = (lab.host(2)?, lab.host(3)?);
-    let node = |host: &Host| {
-        Otp::on(
-            host,
-            Release::Otp25,
-            &format!("a@{}", host.private()),
-            COOKIE,
-            &[],
-        )
-    };
+    let node = |host: &Host| Otp::on(host, &format!("a@{}", host.private()), COOKIE, &[]);
     let (own, peer) = (node(host)?, node(&member)?);
     let _listeners = [22, 80, 9375]
         .into_iter()

@@ -24,7 +24,7 @@ struct Member {
 impl Member {
     fn start(epmd: &Epmd, n: usize, args: &[&str]) -> Result<Self> {
         let name = NAMES[n];
-        let node = Otp::of_release(Release::ALL[n], epmd, name, COOKIE, args)?;
+        let node = Otp::of_release(Release::mixed()[n], epmd, name, COOKIE, args)?;
         let (desk, admin_port) = (Desk::new(epmd, COOKIE)?, free_port()?);
         let config = format!(
             "[node]\nname = '{name}'\n[admin]\nlisten = '127.0.0.1:{admin_port}'\n\
@@ -126,9 +126,9 @@ fn the_others_keep_their_link_when_a_node_leaves() -> Result<()> {
     let epmd = Epmd::start()?;
     let desk = Desk::new(&epmd, COOKIE)?;
     let start = |(release, name)| Otp::of_release(release, &epmd, name, COOKIE, &[]);
-    let nodes = Release::ALL.into_iter().zip(NAMES).map(start);
+    let nodes = Release::mixed().into_iter().zip(NAMES).map(start);
     let mut nodes = nodes.collect::<Result<Vec<_>>>()?;
-    for _ in Release::ALL {
+    for _ in Release::mixed() {
         for node in &nodes {
             node.eval(&format!(
                 "[net_kernel:connect_node(list_to_atom(N)) || N <- {NAMES:?}], global:sync()"

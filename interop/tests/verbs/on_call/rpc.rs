@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::verb::Desk;
 use trunkline_interop::wait;
 
@@ -11,12 +11,8 @@ use crate::on_call::{COOKIE, PATIENCE};
 
 #[test]
 fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
-    Release::ALL.into_iter().try_for_each(erlang)
-}
-
-fn erlang(release: Release) -> Result<()> {
     let epmd = Epmd::start()?;
-    let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
     let say = |words: &[&str]| desk.say(&[&["rpc", otp.name()], words].concat());
     for (text, out) in [
@@ -142,12 +138,8 @@ fn value_above_a_limit_is_explained() -> Result<()> {
 
 #[test]
 fn elixir_is_evaluated_where_the_node_has_it() -> Result<()> {
-    Release::ALL.into_iter().try_for_each(elixir)
-}
-
-fn elixir(release: Release) -> Result<()> {
     let epmd = Epmd::start()?;
-    let otp = Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, &[])?;
+    let otp = Otp::start(&epmd, "app@127.0.0.1", COOKIE, &[])?;
     let desk = Desk::new(&epmd, COOKIE)?;
     let say = |text| desk.say(&["rpc", "app@127.0.0.1", "--timeout", "60s", "--elixir", text]);
     let without = say("1 + 1")?;
@@ -157,7 +149,7 @@ fn elixir(release: Release) -> Result<()> {
         "{without:?}"
     );
 
-    let _otp = otp.with_elixir()?;
+    let otp = otp.with_elixir()?;
     let said = say("IO.puts(\"hello\"); {:ok, ~D[2026-12-24], :a}")?;
     assert_eq!(
         (said.code, said.out.as_str()),
@@ -167,6 +159,17 @@ fn elixir(release: Release) -> Result<()> {
     let failed = say("raise \"no\"")?;
     assert_eq!(failed.code, 1, "{failed:?}");
     assert!(failed.err.contains("** (RuntimeError) no"), "{failed:?}");
+
+    let logged = otp.output();
+    for typo in ["lenght([])", "defmodule A, do: def(f, do: lenght([]))"] {
+        let said = say(typo)?;
+        assert!(
+            said.code == 1 && said.err.contains("undefined function lenght/1"),
+            "{said:?}"
+        );
+        assert!(!said.err.contains("logged"), "{said:?}");
+    }
+    assert_eq!(otp.output(), logged);
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::netns::{Host, Lab};
-use trunkline_interop::otp::{Otp, Release};
+use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
@@ -40,32 +40,24 @@ fn assert_value(command: &mut Command, value: &str) -> Result<()> {
 
 #[test]
 fn ticks_and_requests_of_the_node_are_answered() -> Result<()> {
-    for release in Release::ALL {
-        let lab = Lab::new()?;
-        let host = lab.host(1)?;
-        let node = Otp::on(
-            &host,
-            release,
-            NODE,
-            COOKIE,
-            &["-kernel", "net_ticktime", "4"],
-        )?;
-        for (text, value) in [
-            ("timer:sleep(6000)", "ok"),
-            ("Me", "'rem-trunkline-cli-1@127.0.0.1'"),
-            ("net_adm:ping(Me)", "pong"),
-            ("rpc:call(Me, erlang, node, [])", "{badrpc,notsup}"),
-            (
-                "try gen_server:call({no, Me}, 1) catch exit:{Why, _} -> Why end",
-                "noproc",
-            ),
-        ] {
-            wait::until("the last command is disconnected", PATIENCE, || {
-                node.eval("[] = nodes(hidden)").ok()
-            });
-            let text = format!("[Me] = nodes(hidden), {text}");
-            assert_value(&mut rpc(&host, NODE, &text), value)?;
-        }
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let node = Otp::on(&host, NODE, COOKIE, &["-kernel", "net_ticktime", "4"])?;
+    for (text, value) in [
+        ("timer:sleep(6000)", "ok"),
+        ("Me", "'rem-trunkline-cli-1@127.0.0.1'"),
+        ("net_adm:ping(Me)", "pong"),
+        ("rpc:call(Me, erlang, node, [])", "{badrpc,notsup}"),
+        (
+            "try gen_server:call({no, Me}, 1) catch exit:{Why, _} -> Why end",
+            "noproc",
+        ),
+    ] {
+        wait::until("the last command is disconnected", PATIENCE, || {
+            node.eval("[] = nodes(hidden)").ok()
+        });
+        let text = format!("[Me] = nodes(hidden), {text}");
+        assert_value(&mut rpc(&host, NODE, &text), value)?;
     }
     Ok(())
 }
@@ -78,7 +70,7 @@ fn names_in_the_hosts_file_and_ipv6_are_reached() -> Result<()> {
         ("short@localhost", &[][..]),
         ("six@::1", &["-proto_dist", "inet6_tcp"]),
     ] {
-        let _node = Otp::on(&host, Release::Otp27, name, COOKIE, args)?;
+        let _node = Otp::on(&host, name, COOKIE, args)?;
         assert_value(&mut rpc(&host, name, "1"), "1")?;
     }
     Ok(())
@@ -89,7 +81,7 @@ fn agent_supplies_the_cookie_and_overrides_a_configured_port() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
     let fixed = ["-kernel", "inet_dist_listen_min", "9100"];
-    let _node = Otp::on(&host, Release::Otp25, NODE, COOKIE, &fixed)?;
+    let _node = Otp::on(&host, NODE, COOKIE, &fixed)?;
     for flags in ["", "-erl_epmd_port 9100"] {
         let mut run = trunkline(&host, &["run"]);
         run.env("RELEASE_NODE", NODE).env("ERL_FLAGS", flags);
@@ -112,7 +104,7 @@ fn agent_supplies_the_cookie_and_overrides_a_configured_port() -> Result<()> {
 fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let start = |name| Otp::on(&host, Release::Otp25, name, COOKIE, &[]);
+    let start = |name| Otp::on(&host, name, COOKIE, &[]);
     let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
     // Until the node has finished its handshake, a second caller with the same name replaces the
@@ -126,7 +118,7 @@ fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
 fn failures_have_the_same_words_with_and_without_direct() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let node = Otp::on(&host, Release::Otp25, NODE, COOKIE, &[])?;
+    let node = Otp::on(&host, NODE, COOKIE, &[])?;
     let fails = |name: &str, cookie: &str, timeout: &str, code: &str| {
         let say = |flags: &[&str]| {
             let args = [&["rpc", name, "erlang:node()", "--timeout", timeout], flags].concat();
@@ -170,7 +162,7 @@ fn failures_have_the_same_words_with_and_without_direct() -> Result<()> {
 fn lost_connection_during_the_call_fails_without_a_second_attempt() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let node = Otp::on(&host, Release::Otp25, NODE, COOKIE, &[])?;
+    let node = Otp::on(&host, NODE, COOKIE, &[])?;
     node.eval("persistent_term:put(runs, 0)")?;
     let text = "persistent_term:put(runs, persistent_term:get(runs) + 1), disconnect_node(hd(nodes(hidden)))";
     let said = Said::of(&mut rpc(&host, NODE, text))?;
@@ -185,13 +177,7 @@ fn lost_connection_during_the_call_fails_without_a_second_attempt() -> Result<()
 fn frozen_node_is_noticed_before_a_long_timeout() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let node = Otp::on(
-        &host,
-        Release::Otp25,
-        NODE,
-        COOKIE,
-        &["-kernel", "net_ticktime", "4"],
-    )?;
+    let node = Otp::on(&host, NODE, COOKIE, &["-kernel", "net_ticktime", "4"])?;
     // The command asks for the tick time 100 ms after it has connected.
     let text = r#"timer:sleep(3000), os:cmd("kill -STOP " ++ os:getpid())"#;
     let said = Said::of(&mut trunkline(
@@ -207,7 +193,7 @@ fn frozen_node_is_noticed_before_a_long_timeout() -> Result<()> {
 fn node_that_freezes_during_the_call_is_named_as_the_cause() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let node = Otp::on(&host, Release::Otp25, NODE, COOKIE, &[])?;
+    let node = Otp::on(&host, NODE, COOKIE, &[])?;
     let text = r#"os:cmd("kill -STOP " ++ os:getpid())"#;
     let said = Said::of(&mut trunkline(
         &host,

@@ -7,7 +7,7 @@ mod shell;
 mod top;
 
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::verb::Desk;
 
 const COOKIE: &str = "terminal-0123456789-abcdefghij";
@@ -23,43 +23,18 @@ struct Site {
 }
 
 impl Site {
-    fn erlang(release: Release, flags: &[&str]) -> Result<Self> {
+    fn erlang(flags: &[&str]) -> Result<Self> {
         let epmd = Epmd::start()?;
         Ok(Self {
-            node: Otp::of_release(release, &epmd, "app@127.0.0.1", COOKIE, flags)?,
+            node: Otp::start(&epmd, "app@127.0.0.1", COOKIE, flags)?,
             desk: Desk::new(&epmd, COOKIE)?,
             epmd,
         })
     }
 
-    fn elixir(release: Release) -> Result<Self> {
-        let mut site = Self::erlang(release, &[])?;
+    fn elixir() -> Result<Self> {
+        let mut site = Self::erlang(&[])?;
         site.node = site.node.with_elixir()?;
         Ok(site)
     }
 }
-
-/// Makes a test for each release from each function that takes one.
-macro_rules! on_each_release {
-    ($($test:ident),+) => {$(
-        mod $test {
-            use trunkline_interop::otp::Release;
-
-            #[test]
-            fn otp25() -> anyhow::Result<()> {
-                super::$test(Release::Otp25)
-            }
-
-            #[test]
-            fn otp27() -> anyhow::Result<()> {
-                super::$test(Release::Otp27)
-            }
-
-            #[test]
-            fn otp29() -> anyhow::Result<()> {
-                super::$test(Release::Otp29)
-            }
-        }
-    )+};
-}
-use on_each_release;

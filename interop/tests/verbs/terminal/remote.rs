@@ -5,22 +5,16 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rustix::process::Signal;
-use trunkline_interop::otp::Release;
 use trunkline_interop::pty::Pty;
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
 
 use crate::terminal::shell::{CTRL_C, enter, leave, open};
-use crate::terminal::{SLOW, Site, on_each_release};
+use crate::terminal::{SLOW, Site};
 
-on_each_release!(
-    erlang_shell_edits_completes_and_interrupts,
-    iex_edits_completes_and_interrupts,
-    pipe_prints_only_values
-);
-
-fn erlang_shell_edits_completes_and_interrupts(release: Release) -> Result<()> {
-    let site = Site::erlang(release, &[])?;
+#[test]
+fn erlang_shell_edits_completes_and_interrupts() -> Result<()> {
+    let site = Site::erlang(&[])?;
     let pty = open(&site.remote(&[]))?;
     enter(&pty, "= 6 *\x01X \r", "X = 6 *")?;
     let screen = enter(&pty, "7.\r", "\n42")?;
@@ -50,7 +44,7 @@ fn erlang_shell_edits_completes_and_interrupts(release: Release) -> Result<()> {
         "\nyour word",
     )?;
     enter(&pty, "sésame\r", "\"sésame\\n\"")?;
-    pty.screenshot(&format!("erlang-{release:?}"))?;
+    pty.screenshot("erlang")?;
     pty.resize(40, 120)?;
     enter(&pty, "{io:rows(), io:columns()}.\r", "{{ok,40},{ok,120}}")?;
 
@@ -82,8 +76,9 @@ fn erlang_shell_edits_completes_and_interrupts(release: Release) -> Result<()> {
     Ok(())
 }
 
-fn iex_edits_completes_and_interrupts(release: Release) -> Result<()> {
-    let site = Site::elixir(release)?;
+#[test]
+fn iex_edits_completes_and_interrupts() -> Result<()> {
+    let site = Site::elixir()?;
     let pty = open(&site.remote(&[]))?;
     enter(&pty, "answer = 6 *\r", "iex(app@127.0.0.1)1> answer = 6 *")?;
     enter(&pty, "7\r", "\n42")?;
@@ -106,7 +101,7 @@ fn iex_edits_completes_and_interrupts(release: Release) -> Result<()> {
     enter(&pty, "raise \"no\"\r", "** (RuntimeError) no")?;
     enter(&pty, "misspelt\r", "CompileError")?;
     pty.shows("undefined ")?;
-    pty.screenshot(&format!("iex-{release:?}"))?;
+    pty.screenshot("iex")?;
 
     // The second shell needs the application that the first one started.
     let second = open(site.remote(&["--no-history"]).env("NO_COLOR", "1"))?;
@@ -155,8 +150,9 @@ fn is_coloured(pty: &Pty, row: u16) -> bool {
         .is_some_and(|cell| cell.fgcolor() != vt100::Color::Default)
 }
 
-fn pipe_prints_only_values(release: Release) -> Result<()> {
-    let site = Site::elixir(release)?;
+#[test]
+fn pipe_prints_only_values() -> Result<()> {
+    let site = Site::elixir()?;
     for (flags, input, code, out) in [
         (&[][..], "Node.list()\n", 0, "[]\n"),
         (&[], "\u{feff}x = 1 +\r\n2\r\nx * 2", 0, "3\n6\n"),
@@ -183,7 +179,7 @@ fn pipe_prints_only_values(release: Release) -> Result<()> {
 
 #[test]
 fn idle_prompt_survives_a_short_tick_time_and_reports_the_nodes_death() -> Result<()> {
-    let site = Site::erlang(Release::Otp25, &["-kernel", "net_ticktime", "8"])?;
+    let site = Site::erlang(&["-kernel", "net_ticktime", "8"])?;
     let mut pty = open(&site.remote(&[]))?;
     // The node drops a silent peer after 10 s. With the default tick time the first tick would come
     // after 15 s.
@@ -205,7 +201,7 @@ fn idle_prompt_survives_a_short_tick_time_and_reports_the_nodes_death() -> Resul
 
 #[test]
 fn wrong_cookie_is_explained() -> Result<()> {
-    let site = Site::erlang(Release::Otp25, &[])?;
+    let site = Site::erlang(&[])?;
     let desk = Desk::new(&site.epmd, "another-0123456789-abcdefghij")?;
     for verb in ["remote", "top"] {
         let Said { code, out, err } = desk.say(&[verb, site.node.name(), SLOW])?;

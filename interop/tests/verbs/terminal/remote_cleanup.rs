@@ -10,17 +10,12 @@ use rustix::process::Signal;
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::pty::Pty;
-use trunkline_interop::release::{Otp, Release};
+use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{otp, wait, workspace};
 
 use crate::terminal::shell::{CTRL_C, enter, leave, open};
-use crate::terminal::{COOKIE, SLOW, on_each_release};
-
-on_each_release!(
-    release_keeps_only_the_typed_atoms,
-    plain_node_keeps_no_process_or_port
-);
+use crate::terminal::{COOKIE, SLOW};
 
 const NODE: &str = "app@127.0.0.1";
 
@@ -30,15 +25,11 @@ const STUCK_ELIXIR: &str = "Process.flag(:trap_exit, true); Port.open({:spawn, \
 const STUCK_ERLANG: &str = "process_flag(trap_exit, true), open_port({spawn, \"cat\"}, []), \
     spawn_link(timer, sleep, [infinity]), io:write(1000 + 1), timer:sleep(infinity).\r";
 
-fn release_keeps_only_the_typed_atoms(release: otp::Release) -> Result<()> {
+#[test]
+fn release_keeps_only_the_typed_atoms() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let otp = match release {
-        otp::Release::Otp25 => Otp::System,
-        otp::Release::Otp27 => Otp::Otp27,
-        otp::Release::Otp29 => Otp::Otp29,
-    };
-    let app = Release::install(&host, otp, "")?;
+    let app = Release::install(&host, "")?;
     let mut start = app.command(app.script())?;
     start.arg("start").env("RELEASE_DISTRIBUTION", "name");
     start
@@ -112,10 +103,11 @@ fn work(pty: &Pty, span: Duration) -> Result<()> {
     Ok(())
 }
 
-fn plain_node_keeps_no_process_or_port(release: otp::Release) -> Result<()> {
+#[test]
+fn plain_node_keeps_no_process_or_port() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let node = otp::Otp::on(&host, release, NODE, COOKIE, &[])?;
+    let node = otp::Otp::on(&host, NODE, COOKIE, &[])?;
     let all = "(processes() ++ erlang:ports())";
     node.eval(&format!("persistent_term:put(before, {all})"))?;
     let left = format!(
@@ -132,7 +124,7 @@ fn plain_node_keeps_no_process_or_port(release: otp::Release) -> Result<()> {
         atoms.push(node.eval("erlang:system_info(atom_count)")?);
     }
     assert_eq!(atoms[0], atoms[1]);
-    if release != otp::Release::Otp25 {
+    if otp::Release::default().number() > 25 {
         becomes_empty(|| node.eval("[Name || {Name, _} <- trace:session_info(all)] -- [legacy]"))?;
     }
     assert!(!node.output().contains("REPORT"), "{}", node.output());
@@ -144,7 +136,7 @@ fn plain_node_keeps_no_process_or_port(release: otp::Release) -> Result<()> {
 fn connection_of_another_user_with_the_same_name_is_kept() -> Result<()> {
     let lab = Lab::new()?;
     let host = lab.host(1)?;
-    let start = |name| otp::Otp::on(&host, otp::Release::Otp25, name, COOKIE, &[]);
+    let start = |name| otp::Otp::on(&host, name, COOKIE, &[]);
     let (_node, other) = (start(NODE)?, start("rem-trunkline-cli-1@127.0.0.1")?);
     other.eval(&format!("true = net_kernel:hidden_connect_node('{NODE}')"))?;
     // Until the node has finished its handshake, a second caller with the same name replaces the

@@ -3,18 +3,14 @@
 use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::member::PATIENCE;
-use trunkline_interop::otp::Release;
 use trunkline_interop::wait;
 
+use crate::terminal::Site;
 use crate::terminal::shell::{enter, leave, open};
-use crate::terminal::{Site, on_each_release};
 
-on_each_release!(shell_shows_the_log_of_its_own_processes_and_removes_its_handler);
-
-fn shell_shows_the_log_of_its_own_processes_and_removes_its_handler(
-    release: Release,
-) -> Result<()> {
-    let site = Site::erlang(release, &[])?;
+#[test]
+fn shell_shows_the_log_of_its_own_processes_and_removes_its_handler() -> Result<()> {
+    let site = Site::erlang(&[])?;
     let handlers = || site.node.eval("lists:sort(logger:get_handler_ids())");
     let before = handlers()?;
     let pty = open(&site.remote(&[]))?;

@@ -107,10 +107,10 @@ fn scans(node: &Otp) -> Result<Vec<u64>> {
 
 #[test]
 fn processes_are_scanned_only_while_shown_and_nothing_stays() -> Result<()> {
-    let site = Site::erlang(Release::Otp25, NO_MESH)?;
+    let site = Site::erlang(NO_MESH)?;
     let (app, web) = (
         &site.node,
-        site.member(Release::Otp29, "web@127.0.0.1", &site.node)?,
+        site.member(Release::newest(), "web@127.0.0.1", &site.node)?,
     );
     app.eval(LOAD)?;
     web.eval(LOAD)?;
@@ -202,12 +202,12 @@ fn processes_are_scanned_only_while_shown_and_nothing_stays() -> Result<()> {
 
 #[test]
 fn chain_of_three_releases_is_read_without_a_new_link() -> Result<()> {
-    let site = Site::erlang(Release::Otp25, NO_MESH)?;
+    let site = Site::erlang(NO_MESH)?;
     let middle = site
-        .member(Release::Otp27, "db@127.0.0.1", &site.node)?
+        .member(Release::oldest(), "db@127.0.0.1", &site.node)?
         .with_elixir()?;
     let last = site
-        .member(Release::Otp29, "web@127.0.0.1", &middle)?
+        .member(Release::newest(), "web@127.0.0.1", &middle)?
         .with_elixir()?;
     last.eval(FULL_MAILBOX)?;
 
@@ -296,11 +296,11 @@ fn chain_of_three_releases_is_read_without_a_new_link() -> Result<()> {
 
 #[test]
 fn members_and_the_first_node_die_and_come_back() -> Result<()> {
-    let mut site = Site::erlang(Release::Otp25, NO_MESH)?;
+    let mut site = Site::erlang(NO_MESH)?;
     let pty = site.top(&["--timeout=8s"])?;
     lists(&pty, &["app up 0/0"])?;
     let both = ["app up 1/1", "web up 1/1"];
-    let web = site.member(Release::Otp25, "web@127.0.0.1", &site.node)?;
+    let web = site.member(Release::default(), "web@127.0.0.1", &site.node)?;
     pty.shows("web@127.0.0.1 joined")?;
     lists(&pty, &both)?;
 
@@ -311,7 +311,7 @@ fn members_and_the_first_node_die_and_come_back() -> Result<()> {
     drop(web);
     lists(&pty, &["app up 0/0", "web gone"])?;
     pty.shows("web@127.0.0.1 is gone")?;
-    let web = site.member(Release::Otp25, "web@127.0.0.1", &site.node)?;
+    let web = site.member(Release::default(), "web@127.0.0.1", &site.node)?;
     lists(&pty, &both)?;
 
     drop(site.node);
@@ -326,7 +326,7 @@ fn members_and_the_first_node_die_and_come_back() -> Result<()> {
 
 #[test]
 fn mailboxes_of_over_100_000_processes_are_read_only_on_request() -> Result<()> {
-    let site = Site::erlang(Release::Otp25, &[])?;
+    let site = Site::erlang(&[])?;
     site.node.eval(FULL_MAILBOX)?;
     site.node
         .eval("[spawn(timer, sleep, [infinity]) || _ <- lists:seq(1, 100000)], ok")?;

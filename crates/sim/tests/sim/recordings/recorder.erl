@@ -42,6 +42,6 @@ order() ->
         Line ->
             {ok, Tokens, _} = erl_scan:string(Line),
             {ok, {Node, Module, Function, Args}} = erl_parse:parse_term(Tokens),
-            spawn(fun() -> catch erpc:call(Node, Module, Function, Args) end),
+            spawn(fun() -> try erpc:call(Node, Module, Function, Args) catch _:_ -> ok end end),
             order()
     end.

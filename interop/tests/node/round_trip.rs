@@ -1,5 +1,4 @@
-//! Our node against OTP 27, which requires more flags and sends other frames. The tests against OTP
-//! 25 cover the details.
+//! One connection from its dial to its end, and what probes leave on a node.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use tokio::time::timeout;
 use trunkline_etf::{Term, atom};
-use trunkline_interop::otp::{Epmd, Otp, Release};
+use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::wait;
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{Message, Node, NodeEvent, NodeType, RpcError, Target};
@@ -37,8 +36,7 @@ async fn node(epmd: &Epmd) -> Result<Node> {
 async fn dials_calls_links_and_notices_the_disconnect() -> Result<()> {
     let epmd = Epmd::start()?;
     let args = ["-kernel", "net_ticktime", "4"];
-    let otp = Otp::of_release(Release::Otp27, &epmd, "app@127.0.0.1", "monster", &args)?;
-    assert_eq!(otp.eval("erlang:system_info(otp_release)")?, "\"27\"");
+    let otp = Otp::start(&epmd, "app@127.0.0.1", "monster", &args)?;
     let node = node(&epmd).await?;
     let app = name(otp.name());
     let mut events = node.monitor_nodes_of(NodeType::All);
@@ -90,52 +88,9 @@ async fn dials_calls_links_and_notices_the_disconnect() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn is_dialled_and_answers_ping() -> Result<()> {
-    let epmd = Epmd::start()?;
-    let otp = Otp::of_release(Release::Otp27, &epmd, "app@127.0.0.1", "monster", &[])?;
-    let node = node(&epmd).await?;
-    assert_eq!(otp.eval("net_adm:ping('rust@127.0.0.1')")?, "pong");
-    assert_eq!(node.connected(), [name(otp.name())]);
-    assert_eq!(
-        otp.eval("rpc:call('rust@127.0.0.1', erlang, node, [])")?,
-        "{badrpc,notsup}"
-    );
-    assert!(!otp.output().contains("REPORT"), "{}", otp.output());
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn simultaneous_dials_give_one_connection() -> Result<()> {
-    let epmd = Epmd::start()?;
-    for other in ["aaa@127.0.0.1", "zzz@127.0.0.1"] {
-        let otp = Otp::of_release(Release::Otp27, &epmd, other, "monster", &[])?;
-        let node = node(&epmd).await?;
-        let target = Target::new(name(other));
-        for round in 0..10 {
-            let (theirs, ours) = tokio::join!(
-                async {
-                    tokio::task::block_in_place(|| {
-                        otp.eval("net_kernel:connect_node('rust@127.0.0.1')")
-                    })
-                },
-                node.connect(&target)
-            );
-            assert_eq!(theirs?, "true", "{other} {round}");
-            ours?;
-            let mut events = node.monitor_nodes_of(NodeType::All);
-            otp.eval("erlang:disconnect_node('rust@127.0.0.1')")?;
-            if !node.connected().is_empty() {
-                timeout(SOON, events.next()).await?;
-            }
-        }
-    }
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn probes_leave_no_atoms() -> Result<()> {
     let epmd = Epmd::start()?;
-    let otp = Otp::of_release(Release::Otp27, &epmd, "quiet@127.0.0.1", "monster", &[])?;
+    let otp = Otp::start(&epmd, "quiet@127.0.0.1", "monster", &[])?;
     let config = ProbeConfig {
         epmd_port: epmd.port,
         timeout: SOON,

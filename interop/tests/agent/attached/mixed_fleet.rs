@@ -1,4 +1,4 @@
-//! The attached agent beside OTP 27, and between OTP 25 and 27.
+//! The attached agent between nodes of different releases.
 
 use anyhow::Result;
 use trunkline_interop::otp::{Epmd, Release};
@@ -9,12 +9,11 @@ use crate::attached::site::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_beside_otp_27_connects_it_with_otp_25_and_sees_links_end() -> Result<()> {
-    let newer = Release::Otp27;
+async fn an_agent_beside_the_oldest_otp_connects_it_and_sees_links_end() -> Result<()> {
+    let older = Release::oldest();
     let epmd = Epmd::start()?;
-    let a = start_on(newer, &epmd, 1, NO_MESH)?;
+    let a = start_on(older, &epmd, 1, NO_MESH)?;
     let b = start(&epmd, 2, NO_MESH)?;
-    assert_eq!(a.eval("erlang:system_info(otp_release)")?, "\"27\"");
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
     agent.list(1..=2);
     agent.until_connected(1).await;
@@ -22,7 +21,7 @@ async fn an_agent_beside_otp_27_connects_it_with_otp_25_and_sees_links_end() -> 
     agent
         .until_said("connection lost: connection_closed · app2@127.0.0.3")
         .await;
-    let _b = start_on(newer, &epmd, 2, NO_MESH)?;
+    let _b = start_on(older, &epmd, 2, NO_MESH)?;
     agent.until_connected(1).await;
     assert_eq!(neighbours(&a)?, "['app2@127.0.0.3']");
     assert!(!a.output().contains("ERROR"), "{}", a.output());
@@ -31,12 +30,12 @@ async fn an_agent_beside_otp_27_connects_it_with_otp_25_and_sees_links_end() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_leaves_a_mixed_mesh_and_the_others_keep_their_links() -> Result<()> {
-    let newer = Release::Otp27;
+    let older = Release::oldest();
     let epmd = Epmd::start()?;
     let nodes = [
         start(&epmd, 1, &[])?,
-        start_on(newer, &epmd, 2, &[])?,
-        start_on(newer, &epmd, 3, &[])?,
+        start_on(older, &epmd, 2, &[])?,
+        start_on(older, &epmd, 3, &[])?,
     ];
     let mut agents = vec![];
     for i in 1..=3 {
