@@ -1,6 +1,7 @@
 //! Our Elixir syntax matches `inspect/2` of a real Elixir, and reads back as the same term.
 
 use trunkline_etf::{Atom, Limits, Term};
+use trunkline_interop::otp::Release;
 use trunkline_interop::terms::{Beam, Random, plain};
 
 /// Terms that are printed on both sides.
@@ -24,8 +25,31 @@ fn compare(elixir: &mut Beam, terms: &[Term]) {
         };
         let term = Term::decode(&encoded.to_bytes().unwrap(), &Limits::default()).unwrap();
         let ours = term.elixir().charlists_as_lists().to_string();
-        assert_eq!(ours, text.to_text().unwrap(), "{term}");
+        assert_eq!(
+            comparable(ours),
+            comparable(text.to_text().unwrap()),
+            "{term}"
+        );
     }
+}
+
+/// Removes what differs between versions of Elixir. We print what all of them read.
+fn comparable(mut text: String) -> String {
+    // Only newer ones write `:a_я` without quotes.
+    if text.contains('_') && text.contains(|c| matches!(c, 'Α'..='ӿ')) {
+        text.retain(|c| c != '"');
+    }
+
+    // Older ones escape fewer invisible characters.
+    if Release::default().number() < 28 {
+        let is_unescaped = |c: char| c == '\u{a0}' || c >= '\u{300}';
+        let escape = |c| match is_unescaped(c) {
+            true => format!("\\u{:04X}", u32::from(c)),
+            false => c.to_string(),
+        };
+        return text.chars().map(escape).collect();
+    }
+    text
 }
 
 /// Elixir evaluates our output, with character lists as `~c"…"`. Two things that `inspect/2` prints
@@ -154,7 +178,8 @@ fn atoms_print_as_inspect_prints_them() {
 fn strings_and_numbers_print_as_inspect_prints_them() {
     let mut terms = Vec::new();
     for c in (0..0x300).chain([
-        0x200b, 0x2028, 0xd7ff, 0xe000, 0xfffd, 0xfffe, 0xffff, 0x1_0000, 0x1_fffe, 0x10_ffff,
+        0x200b, 0x2028, 0x202e, 0x2065, 0xfeff, 0xd7ff, 0xe000, 0xfffd, 0xfffe, 0xffff, 0x1_0000,
+        0x1_fffe, 0x10_ffff,
     ]) {
         let text: String = char::from_u32(c).unwrap().into();
         terms.push(Term::from(&*text));

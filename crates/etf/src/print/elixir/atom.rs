@@ -61,6 +61,7 @@ pub(super) fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
             '\r' => f.write_str("\\r")?,
             '\u{1b}' => f.write_str("\\e")?,
             '\u{7f}' => f.write_str("\\d")?,
+            _ if is_invisible(c) => write!(f, "\\u{:04X}", u32::from(c))?,
             _ if is_printable(c) => f.write_char(c)?,
             _ if u32::from(c) < 0x100 => write!(f, "\\x{:02X}", u32::from(c))?,
             _ => write!(f, "\\x{{{:X}}}", u32::from(c))?,
@@ -73,6 +74,15 @@ pub(super) fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
 pub(super) fn is_printable(c: char) -> bool {
     matches!(c, ' '..='~' | '\u{a0}'..='\u{fffd}' | '\u{10000}'..)
         || matches!(c, '\u{7}'..='\r' | '\u{1b}' | '\u{7f}')
+}
+
+/// What `inspect/2` of Elixir 1.19 escapes although it is printable. No Elixir reads a string with
+/// a raw mark of direction.
+const fn is_invisible(c: char) -> bool {
+    matches!(
+        c as u32,
+        0xa0 | 0x34f | 0x61c | 0x2000..=0x200f | 0x2028..=0x202e | 0x205f..=0x2064 | 0x2066..=0x2069 | 0xfeff | 0xfff9..=0xfffc
+    )
 }
 
 /// The kinds of atoms that are written differently.
@@ -169,6 +179,7 @@ fn script(c: char) -> Option<Script> {
 }
 
 /// Letters that look alike must not be mixed. Only Japanese is written together with Latin letters.
+/// Elixir 1.19 also accepts `:a_я`, but 1.14 reads that only with quotes.
 fn is_mixed(name: &str) -> bool {
     let mut scripts = name.chars().filter_map(script);
     let Some(first) = scripts.next() else {
