@@ -260,8 +260,10 @@ fn call_all(world: &World, command: &Command) -> Result<Iex> {
 fn iex_reaches_all_members_and_slow_readers_slow_only_their_senders() -> Result<()> {
     let world = World::new(Names::Ipv4, 4)?;
     let mut iex = call_all(&world, &world.connect(&[])?)?;
-    iex.0
-        .shows("To begin: :observer.start(:\"app@10.20.0.1\")")?;
+    iex.0.shows(match Release::default().number() {
+        25 => "To begin: :erpc.call(",
+        _ => "To begin: :observer.start(:\"app@10.20.0.1\")",
+    })?;
     let slow = &world.nodes[2];
     let count = "(fun Count(100) -> ok; Count(N) -> receive <<_:1000000/binary>> -> Count(N + 1) end end)(0)";
     slow.eval(&format!("register(sink, spawn(fun() -> {count} end))"))?;

@@ -95,7 +95,7 @@ async fn prepare<'a>(
         why = tunnel.lost() => return Err(peer.unanswered(&why)),
     };
 
-    let start = first_line(&peer.node, speaks_erlang(program), compiled?);
+    let start = first_line(&peer.node, program, compiled?);
     let mut ports = Ports::new(loopback, peer.tls.is_some(), unreached.clone());
     ports.follow(&tunnel, &members).await?;
     stderr::write(banner(&reached, &peer.node, &start));
@@ -187,8 +187,11 @@ fn banner(reached: &[&NodeName], entry: &NodeName, start: &str) -> String {
 }
 
 /// A line to type. Observer takes a node as its argument from OTP 26 on.
-fn first_line(node: &NodeName, is_erlang: bool, release: Option<u32>) -> String {
-    match (is_erlang, release.is_none_or(|release| release >= 26)) {
+fn first_line(node: &NodeName, program: &Program, release: Option<u32>) -> String {
+    // Since Elixir 1.15 Mix takes Observer off the code path.
+    let has_mix = program.argv.iter().any(|it| Path::new(it).ends_with("mix"));
+    let has_observer = !has_mix && release.is_none_or(|release| release >= 26);
+    match (speaks_erlang(program), has_observer) {
         (true, true) => format!("observer:start('{node}')."),
         (false, true) => format!(":observer.start(:\"{node}\")"),
         (true, false) => format!("erpc:call('{node}', erlang, memory, [])."),
