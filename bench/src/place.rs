@@ -172,6 +172,8 @@ fn compile(pairs: &[Pair], folder: &Path) -> Result<()> {
         let ei = String::from_utf8(ei.context("erl: cargo xtask setup node")?.stdout)?;
         let mut cc = Command::new("cc");
         cc.args([format!("-I{ei}/include"), format!("-L{ei}/lib")]);
+        // Debian 12's linker corrupts an instruction of conda-forge's libei when it relaxes it.
+        cc.arg("-Wl,--no-relax");
         cc.args(["-O2", "-D_REENTRANT", "-o"])
             .args([folder.join("libei"), source("libei.c")])
             .args(["-lei", "-lpthread"]);

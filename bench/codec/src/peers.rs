@@ -86,7 +86,8 @@ fn compile_libei(root: &Path, target: &Path) -> Result<PathBuf> {
     let print = "io:put_chars(code:lib_dir(erl_interface)), halt().";
     let ei = run(Command::new("erl").args(["-noshell", "-eval", print]))?;
     gcc.args([format!("-I{ei}/include"), format!("-L{ei}/lib")]);
-    gcc.args(["-lei", "-lpthread"]);
+    // Debian 12's linker corrupts an instruction of conda-forge's libei when it relaxes it.
+    gcc.args(["-Wl,--no-relax", "-lei", "-lpthread"]);
     run(&mut gcc).context("libei: apt-get install erlang-dev gcc")?;
     Ok(program)
 }

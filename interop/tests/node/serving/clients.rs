@@ -67,6 +67,8 @@ fn libei_calls_a_function_and_a_server() -> Result<()> {
             "client.c",
             &format!("-I{ei}/include"),
             &format!("-L{ei}/lib"),
+            // Debian 12's linker corrupts an instruction of conda-forge's libei when it relaxes it.
+            "-Wl,--no-relax",
             "-lei",
             "-lpthread",
             "-o",
