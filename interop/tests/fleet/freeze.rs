@@ -27,6 +27,8 @@ fn stands_still(connect_all: bool) {
         ..Settings::default()
     })
     .unwrap();
+    // Otherwise `global` waits for the logger's modules when the host resumes, and then cuts a new link.
+    fleet.boot_embedded();
     fleet.up(5).unwrap();
     fleet.recorded("all five up", |n| edges(Event::Up, n, 1..=5));
     fleet.until_settled(&[1, 2, 3, 4, 5]);
