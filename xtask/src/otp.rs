@@ -126,4 +126,20 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn table_of_internals_names_tests_that_exist() {
+        let table = fs::read_to_string(root().join("interop/OTP-INTERNALS.md")).unwrap();
+        let tests = Vec::from_iter(table.split('`').filter_map(|it| it.rsplit_once("::")));
+        assert!(tests.len() > 20);
+        for (module, name) in tests {
+            let path = format!("interop/tests/{}", module.replace("::", "/"));
+            let read = |end| fs::read_to_string(root().join(format!("{path}{end}"))).ok();
+            let text = [".rs", "/mod.rs", "/main.rs"].into_iter().find_map(read);
+            assert!(
+                text.is_some_and(|it| it.contains(&format!("fn {name}("))),
+                "{module}::{name}"
+            );
+        }
+    }
 }

@@ -40,6 +40,11 @@ fn keeps_the_name(nearer: u64, holder: u64) -> Result<()> {
         events.find(|it| it.on == 3 && it.kind == Kind::Name)
     });
 
+    // The delay of the dial relies on this private request.
+    mesh.eval(
+        3,
+        "[_ | _] = gen_server:call(global_name_server, get_synced)",
+    )?;
     let owner = mesh.eval(3, "node(global:whereis_name(singleton))")?;
     let case = format!("{nearer} and {holder} ms: {:?}", mesh.events());
     assert_eq!(owner.trim_matches('\''), mesh.name(1), "{case}");

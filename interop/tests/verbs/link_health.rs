@@ -69,6 +69,7 @@ fn sampling_reads_tcp_and_tls_links_and_leaves_the_node_as_it_was() -> Result<()
             for link in [&matrix["health"][A][B], &matrix["health"][B][A]] {
                 ensure!(link["state"] == "good", "{matrix}");
                 ensure!(link["queue_limit_bytes"] == 1 << 20, "{matrix}");
+                ensure!(link["unsent_bytes"].is_u64(), "{matrix}");
                 ensure!(link["rtt_us"].as_u64() > Some(0), "{matrix}");
                 ensure!(link["sent_bytes_per_s"].as_u64() > Some(0), "{matrix}");
             }

@@ -45,7 +45,7 @@ const CASES: &[&str] = &[
 ];
 
 #[test]
-fn every_release_calls_exported_and_built_in_functions() -> Result<()> {
+fn otp_calls_exported_and_built_in_functions() -> Result<()> {
     let mut failures = Vec::new();
     let server = Server::start()?;
     server.export();
