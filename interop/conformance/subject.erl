@@ -132,7 +132,8 @@ do({pg, join, Scope, Group}) -> pg:join(Scope, Group, self());
 do({pg, leave, Scope, Group}) -> pg:leave(Scope, Group, self()) =:= ok;
 do({pg, members, Scope, Group}) -> lists:sort(pg:get_members(Scope, Group));
 do({pg, local_members, Scope, Group}) -> lists:sort(pg:get_local_members(Scope, Group));
-do({pg, groups, Scope}) -> lists:sort(pg:which_groups(Scope));
+%% OTP 29.0.1 still lists a group whose last member on another node has left.
+do({pg, groups, Scope}) -> lists:sort([Group || Group <- pg:which_groups(Scope), pg:get_members(Scope, Group) =/= []]);
 do({pg, monitor, Scope, Group}) -> element(2, pg:monitor(Scope, Group));
 do({pg, monitor, Scope}) -> element(2, pg:monitor_scope(Scope));
 %% -- the node --
