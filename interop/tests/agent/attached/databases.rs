@@ -2,11 +2,11 @@
 
 use anyhow::Result;
 use trunkline::{AttachConfig, Attached, Member as _};
-use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::otp::{Epmd, Otp, Release};
 use trunkline_interop::ra;
 use trunkline_proto::Cookie;
 
-use crate::attached::site::{Agent, COOKIE, name, quick, recorded, start, until_on};
+use crate::attached::site::{Agent, COOKIE, name, quick, recorded, start, start_on, until_on};
 
 /// Three nodes with one schema, and a fourth without a database.
 fn with_mnesia(epmd: &Epmd) -> Result<Vec<Otp>> {
@@ -100,7 +100,8 @@ async fn a_member_of_a_ra_cluster_does_not_leave_the_others() -> Result<()> {
     let data = tempfile::tempdir()?;
     let mut nodes = vec![];
     for i in 1..=3 {
-        let node = start(&epmd, i, &args)?;
+        // OTP 29 doesn't load the modules of Debian 12's Ra.
+        let node = start_on(Release::within(..=28), &epmd, i, &args)?;
         let folder = data.path().join(i.to_string());
         node.eval(&format!("application:set_env(ra, data_dir, {folder:?})"))?;
         node.eval("{ok, _} = application:ensure_all_started(ra), ra_system:start_default()")?;
