@@ -30,6 +30,7 @@ pub mod otp;
 pub mod podman;
 pub mod process;
 pub mod pty;
+pub mod quota;
 pub mod ra;
 mod regions;
 pub mod release;

@@ -31,6 +31,7 @@ use tempfile::TempDir;
 use tun_tap::{Iface, Mode};
 
 use crate::process::{Process, run};
+use crate::quota::{self, Quota};
 use crate::regions::Regions;
 use crate::{folder, wait};
 
@@ -222,7 +223,14 @@ impl Host {
     /// nothing of the test's own but `PATH` and `ERL_ZFLAGS`, in which `cargo xtask test` turns
     /// busy waiting off.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
+        let group = quota::processes(&self.namespace.name);
         let mut command = Command::new("ip");
+        if group.exists() {
+            command = Command::new("sh");
+            command
+                .args(["-c", "echo $$ >\"$0\" && exec ip \"$@\""])
+                .arg(group);
+        }
         command
             .args(["netns", "exec", &self.namespace.name])
             // `ip netns exec` has made a mount namespace for it.
@@ -297,6 +305,16 @@ impl Host {
     /// Ids of all processes on this host.
     pub fn pids(&self) -> Vec<i32> {
         self.namespace.pids()
+    }
+
+    /// From now on all processes on this host share this quota.
+    pub fn limit_cpu(&self, quota: Quota) -> Result<()> {
+        quota.make_group(&self.namespace.name)?;
+        for pid in self.pids() {
+            let moved = fs::write(quota::processes(&self.namespace.name), pid.to_string());
+            ensure!(moved.is_ok() || is_zombie(pid), "move {pid}: {moved:?}");
+        }
+        Ok(())
     }
 
     /// Suspends or resumes all processes on this host. The kernel keeps accepting packets, but no
@@ -418,6 +436,7 @@ pub(crate) fn is_zombie(pid: i32) -> bool {
 
 /// Removes a namespace and its files. What is gone already is not an error.
 fn remove(name: &str) {
+    quota::remove_group(name);
     run(Command::new("ip").args(["netns", "delete", name])).ok();
     fs::remove_dir_all(Path::new("/etc/netns").join(name)).ok();
 }

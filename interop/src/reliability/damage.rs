@@ -151,6 +151,17 @@ impl Mesh {
         self.machine(on).eval(&call).map(drop)
     }
 
+    /// The switch drops all frames of this host for this time.
+    ///
+    /// # Errors
+    /// When `bridge` refuses.
+    pub fn lose_frames(&self, n: u8, lasts: Duration) -> Result<()> {
+        self.lab
+            .blip(n, lasts)
+            .join()
+            .expect("a blip doesn't panic")
+    }
+
     /// Kills a node.
     pub fn kill_node(&mut self, n: u8) {
         self.silent(n);

@@ -5,6 +5,7 @@
 mod alarms;
 mod api_troubles;
 mod broken_joins;
+mod cpu_quota;
 mod day;
 mod dead_hosts;
 mod digitalocean_stand_in;

@@ -86,8 +86,8 @@ impl Report {
         (acknowledges || connects).then_some(Knock::Host)
     }
 
-    /// Silence is evidence only if the node was listening. The tries run at normal priority, so
-    /// their punctual end shows that. The call needs no report: a full link suspends it.
+    /// Silence is evidence only if the node was listening. The tries wait in the normal run queue,
+    /// so their punctual end shows that. The call needs no report: a full link suspends it.
     pub fn is_miss(&self, is_witness: bool) -> bool {
         let limit = knock_limit(self.round_trip);
         let sign = |seen: Option<Seen>| Some(seen.filter(|(_, took)| *took <= limit)?.0);
