@@ -107,7 +107,7 @@ pub(super) async fn dial(
     let mut peers = Vec::new();
     for it in choose(request, agents, sources, cluster, targets) {
         let peer = targets.listed_peer(&it, request, cx).await?;
-        routes.fingerprints.add(&peer);
+        routes.fingerprints.add(&peer).await;
         let is_planned = it.lister.is_some() && cluster.is_draining(&it.node);
         peers.push((peer, is_planned, it.lister));
     }

@@ -44,6 +44,7 @@ impl Examination {
         let targets = Targets::find(request, &agents, cx).await?;
 
         let mut routes = Routes::default();
+        routes.fingerprints.shows_all = request.fingerprints;
         let peers = targets.peers(request, &agents, cx).await?;
         routes.dial(peers).await;
 

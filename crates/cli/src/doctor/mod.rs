@@ -39,6 +39,8 @@ pub(crate) struct Request<'a> {
     pub(crate) large: bool,
     /// Whether to look for the processes that fill a saturated link.
     pub(crate) senders: bool,
+    /// Whether to show the fingerprint of an accepted cookie.
+    pub(crate) fingerprints: bool,
 }
 
 pub(crate) async fn examine(request: &Request<'_>, cx: &Context) -> Result<Report, Failure> {

@@ -35,7 +35,9 @@ pub(super) struct Dialled {
 
 impl Routes {
     pub(super) async fn dial(&mut self, peers: Vec<Peer>) {
-        peers.iter().for_each(|peer| self.fingerprints.add(peer));
+        for peer in &peers {
+            self.fingerprints.add(peer).await;
+        }
         let dials = peers.into_iter();
         let dials = dials.map(|peer| Dialled::new(peer, &self.fingerprints));
         for dialled in join_all(dials).await {

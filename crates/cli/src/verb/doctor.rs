@@ -76,6 +76,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         connection: &args.connection,
         large: args.large,
         senders: args.senders,
+        fingerprints: args.all || args.output.json || args.report.is_some(),
     };
     let report = block_on(examine(&request, cx))?;
 

@@ -166,3 +166,31 @@ fn certificates_show_names_and_expiry() -> Result<()> {
         .says("tls", "10.20.0.1");
     Ok(())
 }
+
+#[test]
+fn fingerprint_is_computed_only_for_a_refused_cookie_or_on_request() -> Result<()> {
+    let mut site = Site::new()?;
+    // Without a warning, the text has every check.
+    site.server
+        .run("epmd", &["-daemon", "-address", "10.20.0.1"])?;
+    let flags = "-kernel inet_dist_use_interface {10,20,0,1} inet_dist_listen_min 9100 inet_dist_listen_max 9101";
+    let (node, _peer) = (site.node("app", flags)?, site.node("peer", flags)?);
+    node.eval("true = net_kernel:connect_node('peer@10.20.0.1'), global:sync()")?;
+    let has_fingerprint = |site: &Site, more: &[&str]| {
+        let args = [APP, &["--timeout=60s"], more].concat();
+        // A busy machine can cause a warning.
+        let said = wait::until("the line of the cookie", PATIENCE, || {
+            let said = site.plain_doctor(&args).ok();
+            said.filter(|it| it.out.contains("the one in RELEASE_COOKIE"))
+        });
+        said.out.contains("RELEASE_COOKIE, fingerprint ")
+    };
+
+    assert!(!has_fingerprint(&site, &[]));
+    for flag in ["--all", "--json", "--report=report.txt"] {
+        assert!(has_fingerprint(&site, &[flag]), "{flag}");
+    }
+    site.env = vec![("RELEASE_COOKIE", "MNBVCXYLKJHGFDSAPOIUZ".into())];
+    assert!(has_fingerprint(&site, &[]));
+    Ok(())
+}

@@ -1,5 +1,7 @@
 //! Whether a node accepts the cookie of this host.
 
+use tokio::sync::OnceCell;
+use tokio::task::spawn_blocking;
 use trunkline_agent::identity::cookie::{CLEAN_BUILD, build_note};
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_node::Node;
@@ -7,28 +9,49 @@ use trunkline_proto::{Cookie, Reason};
 
 use crate::doctor::finding::{Check, Finding};
 use crate::fingerprint::fingerprint;
-use crate::reach::cookie_pair::CookiePair;
 use crate::reach::peer::Peer;
 
 pub(super) const COOKIE: Check = Check("cookie");
 
-/// A fingerprint is slow to compute. So each is computed once, while no deadline runs.
+/// A fingerprint takes more CPU time than all checks together. So each is computed once, and only
+/// if it is shown.
 #[derive(Default)]
-pub(crate) struct Fingerprints(Vec<(Cookie, String)>);
+pub(crate) struct Fingerprints {
+    /// Whether that of a single, accepted cookie is shown too.
+    pub(crate) shows_all: bool,
+    known: Vec<(Cookie, OnceCell<Option<String>>)>,
+}
 
 impl Fingerprints {
-    pub(crate) fn add(&mut self, peer: &Peer) {
-        for found in peer.cookies.iter().flat_map(CookiePair::each) {
-            let cookie = &found.secret_cookie;
-            if self.get(cookie).is_none() {
-                self.0
-                    .extend(fingerprint(cookie).map(|it| (cookie.clone(), it)));
+    /// Computes those that will be shown in any case, while no deadline runs.
+    pub(crate) async fn add(&mut self, peer: &Peer) {
+        let Some(cookies) = &peer.cookies else { return };
+        for cookie in cookies.each().map(|it| &it.secret_cookie) {
+            if self.cell(cookie).is_none() {
+                self.known.push((cookie.clone(), OnceCell::new()));
+            }
+            if self.shows_all || cookies.old.is_some() {
+                self.compute(cookie).await;
             }
         }
     }
 
     pub(super) fn get(&self, cookie: &Cookie) -> Option<&str> {
-        Some(&self.0.iter().find(|(known, _)| known == cookie)?.1)
+        self.cell(cookie)?.get()?.as_deref()
+    }
+
+    /// Another thread does the work, so that the dials to other nodes go on.
+    async fn compute(&self, cookie: &Cookie) {
+        let Some(cell) = self.cell(cookie) else {
+            return;
+        };
+        let cookie = cookie.clone();
+        let work = async || spawn_blocking(move || fingerprint(&cookie)).await.ok()?;
+        cell.get_or_init(work).await;
+    }
+
+    fn cell(&self, cookie: &Cookie) -> Option<&OnceCell<Option<String>>> {
+        Some(&self.known.iter().find(|(known, _)| known == cookie)?.1)
     }
 }
 
@@ -45,6 +68,12 @@ pub(crate) async fn check(
         ));
     };
 
+    let connect = async |name| peer.connect(name, cookies).await;
+    let connected = peer.under_free_name(connect).await;
+    if matches!(connected, Err(Reason::CookieMismatch)) {
+        fingerprints.compute(&cookies.new.secret_cookie).await;
+    }
+
     let shown = |which: &str, found: &FoundCookie| {
         let source = &found.source;
         match fingerprints.get(&found.secret_cookie) {
@@ -56,8 +85,7 @@ pub(crate) async fn check(
     let new = shown(if old.is_some() { "new one" } else { "one" }, &cookies.new);
     let new = new + build_note(peer.has_build_cookie);
 
-    let connect = async |name| peer.connect(name, cookies).await;
-    let (me, finding) = match peer.under_free_name(connect).await {
+    let (me, finding) = match connected {
         Ok(me) => {
             let accepted = old.filter(|_| cookies.uses_old(&peer.node)).unwrap_or(new);
             (Some(me), COOKIE.ok(format!("it accepts {accepted}")))
