@@ -15,6 +15,13 @@ defmodule Trunkline.SlowBootTest do
     assert advice(%{node: "b@h", ms: 251}, 10_000) =~ ~r/round trip of 251 ms.*has just died/
   end
 
+  test "a CPU limit is named, with a longer wait" do
+    for round <- [:connecting, :syncing] do
+      {_what, advice} = Trunkline.SlowBoot.explain({:ok, round}, {:ok, nil}, 8_000, "trunkline")
+      assert advice =~ "have a CPU limit, raise it or set await: 16000"
+    end
+  end
+
   test "a fast or unknown line is not named" do
     for round_trip <- [nil, %{node: "b@h", ms: 2}], do: assert(advice(round_trip, 10) =~ ~r/^if a member's host/)
   end
