@@ -1,10 +1,12 @@
 //! The nodes of one host: found through its EPMD with nothing configured, whatever the form of
 //! their names, over IPv4 and IPv6.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use trunkline_discovery::port_mapper::PortMapper as _;
 use trunkline_interop::agent::{Agent, Place};
+use trunkline_interop::certificates::Certificates;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::process::Process;
@@ -216,5 +218,35 @@ fn node_with_a_foreign_address_is_found_on_loopback() -> Result<()> {
         let attached = format!("attached · {name}");
         agent.output().contains(&attached).then_some(())
     });
+    Ok(())
+}
+
+/// A node that has told nothing is greeted again at each poll, and these would log that.
+#[tokio::test(flavor = "multi_thread")]
+async fn node_with_tls_or_an_allow_list_counts_as_visible_after_one_greeting() -> Result<()> {
+    let (epmd, authority) = (Epmd::start()?, Certificates::new("cluster")?);
+    authority.issue("app", "127.0.0.1")?;
+    let file = authority.mutual("app", "")?.display().to_string();
+    let tls = node(
+        &epmd,
+        "tls@127.0.0.1",
+        &["-proto_dist", "inet_tls", "-ssl_dist_optfile", &file],
+    )?;
+    let picky = node(&epmd, "picky@127.0.0.1", &[])?;
+    picky.eval("net_kernel:allow([node()])")?;
+
+    let (me, ip) = ("app@127.0.0.1".parse()?, "127.0.0.1".parse()?);
+    let ask = r#"[Name, Host] = string:split(atom_to_list(node()), "@"),
+                 element(2, erl_epmd:port_please(Name, Host))"#;
+    for node in [tls, picky] {
+        let port = node.eval(ask)?;
+        let (name, port) = (node.name().parse()?, port.parse()?);
+        let deadline = Instant::now() + PATIENCE;
+        // On a busy machine a greeting can run out of time.
+        while trunkline::Epmd.is_hidden(&me, &name, ip, port).await != Some(false) {
+            assert!(Instant::now() < deadline, "{name} stays unknown");
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    }
     Ok(())
 }

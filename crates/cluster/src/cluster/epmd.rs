@@ -18,7 +18,7 @@ use crate::remote::own_name::probe;
 /// Callers have their own, shorter limit.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// A greeting takes two round trips. A node with TLS never answers it.
+/// A greeting takes two round trips.
 const GREETING: Duration = Duration::from_secs(1);
 
 /// Implements the protocol of EPMD.
@@ -73,8 +73,12 @@ impl PortMapper for Epmd {
                 other => other,
             };
 
-            let greeting = result.ok()?.greeting?;
-            Some(!greeting.flags.contains(Flags::PUBLISHED))
+            match result {
+                Ok(seen) => Some(!seen.greeting?.flags.contains(Flags::PUBLISHED)),
+                // Such a node never tells, and logs each greeting. It counts as visible.
+                Err(Reason::TlsRequired | Reason::NotAllowed { .. }) => Some(false),
+                Err(_) => None,
+            }
         }
         .boxed()
     }
