@@ -27,7 +27,7 @@ use thiserror::Error;
 pub use self::fault::{Side, explain};
 pub use self::handshake::{called, calling, may_call};
 pub use self::names::Names;
-use self::options::{Beside, HostCheck, Role, Roles};
+use self::options::{Beside, HostCheck, Refusal, Role, Roles};
 use self::reload::Reloaded;
 
 /// The certificates that a node shows and the authorities that it trusts, for both directions.
@@ -58,13 +58,26 @@ impl fmt::Debug for Tls {
 pub struct TlsError {
     file: String,
     what: String,
+    way_out: Option<&'static str>,
 }
 
 impl TlsError {
+    /// What an agent's operator can do, if the options are right for OTP and can't be followed
+    /// here. `None` for a mistake in them.
+    #[must_use]
+    pub const fn way_out(&self) -> Option<&'static str> {
+        self.way_out
+    }
+
     fn new(file: &Path, what: impl Into<String>) -> Self {
+        Self::refused(file, Refusal::from(what.into()))
+    }
+
+    fn refused(file: &Path, Refusal { what, way_out }: Refusal) -> Self {
         Self {
             file: file.display().to_string(),
-            what: what.into(),
+            what,
+            way_out,
         }
     }
 }
@@ -170,7 +183,7 @@ impl Tls {
     /// As [`Tls::from_optfile`].
     pub fn from_dist_opt(words: &[&str], origin: &str) -> Result<Self, TlsError> {
         let roles = options::of_words(words);
-        let roles = roles.map_err(|what| TlsError::new(Path::new(origin), what))?;
+        let roles = roles.map_err(|why| TlsError::refused(Path::new(origin), why))?;
         Self::of_roles(origin.to_owned(), roles)
     }
 
@@ -187,7 +200,7 @@ impl Tls {
         };
         let origin = format!("{} with -ssl_dist_opt", optfile.display());
         let roles = options::of_both(&options::text_of(optfile)?, words, beside);
-        let roles = roles.map_err(|what| TlsError::new(Path::new(&origin), what))?;
+        let roles = roles.map_err(|why| TlsError::refused(Path::new(&origin), why))?;
         Self::of_roles(origin, roles)
     }
 

@@ -4,6 +4,7 @@
 //! Options that only concern OTP's own implementation are skipped. Options without an effect here
 //! are logged once. An option whose absence would weaken a check is an error.
 
+mod refusal;
 mod set;
 
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 use rustls::SupportedProtocolVersion;
 use trunkline_etf::{Atom, Consult, Term};
 
+pub(crate) use self::refusal::Refusal;
 use self::set::{UNUSED, set};
 use crate::TlsError;
 
@@ -76,7 +78,7 @@ struct Sections {
 
 /// Reads an option file.
 pub(crate) fn read(path: &Path) -> Result<Roles, TlsError> {
-    parse(&text_of(path)?).map_err(|what| TlsError::new(path, what))
+    parse(&text_of(path)?).map_err(|why| TlsError::refused(path, why))
 }
 
 pub(crate) fn text_of(path: &Path) -> Result<String, TlsError> {
@@ -88,19 +90,19 @@ pub(crate) fn text_of(path: &Path) -> Result<String, TlsError> {
     })
 }
 
-fn parse(text: &str) -> Result<Roles, String> {
+fn parse(text: &str) -> Result<Roles, Refusal> {
     sections_of_file(text)?.roles()
 }
 
 /// The options behind `-ssl_dist_opt`: pairs of `server_NAME` or `client_NAME` and a value.
-pub(crate) fn of_words(words: &[&str]) -> Result<Roles, String> {
+pub(crate) fn of_words(words: &[&str]) -> Result<Roles, Refusal> {
     let mut sections = sections_of_words(words)?;
     sections.client.get_or_insert_default();
     sections.roles()
 }
 
 /// The options of a file with this text, and those behind `-ssl_dist_opt`.
-pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Roles, String> {
+pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Roles, Refusal> {
     let file = sections_of_file(text)?;
     let words = sections_of_words(words)?;
     let combine = |words: Option<Vec<Term>>, file: Option<Vec<Term>>| match (words, file) {
@@ -117,7 +119,7 @@ pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Role
 }
 
 impl Sections {
-    fn roles(self) -> Result<Roles, String> {
+    fn roles(self) -> Result<Roles, Refusal> {
         let mut unused = Vec::new();
         let mut read = |section, options: Option<Vec<Term>>| {
             let role = options.map(|options| role(section, &options, &mut unused));
@@ -132,9 +134,10 @@ impl Sections {
     }
 }
 
-fn sections_of_file(text: &str) -> Result<Sections, String> {
+fn sections_of_file(text: &str) -> Result<Sections, Refusal> {
     let mut terms = Consult::new(text);
-    let sections = terms.next().transpose().map_err(|why| why.to_string())?;
+    let sections = terms.next().transpose();
+    let sections = sections.map_err(|why| Refusal::of_syntax(why.to_string(), text))?;
     let shape = || "is not a list of {server, […]} and {client, […]}".to_owned();
     let sections = sections.filter(|_| terms.next().is_none());
     let mut found = Sections::default();
@@ -149,9 +152,9 @@ fn sections_of_file(text: &str) -> Result<Sections, String> {
             "server" => &mut found.server,
             "client" => &mut found.client,
             _ => {
-                return Err(format!(
-                    "has a section {name}, which is neither server nor client"
-                ));
+                return Err(
+                    format!("has a section {name}, which is neither server nor client").into(),
+                );
             }
         };
         // OTP puts the sections into a table, where the last one stays.
@@ -190,28 +193,38 @@ fn sections_of_words(words: &[&str]) -> Result<Sections, String> {
     Ok(found)
 }
 
-fn role(section: &str, options: &[Term], unused: &mut Vec<String>) -> Result<Role, String> {
+fn role(section: &str, options: &[Term], unused: &mut Vec<String>) -> Result<Role, Refusal> {
     let mut named = Vec::new();
     for option in options {
         // `inet6` alone is `{inet6, true}`.
         let (name, value) = match (option.as_atom(), pair(option)) {
             (Some(name), _) => (name.as_str(), Term::atom("true")),
             (_, Some((name, value))) => (name, value.clone()),
+            _ if is_raw(option) => continue,
             // Not repeated in the error: it may be a password.
-            _ => return Err(format!("{section}: an option is neither a name nor a pair")),
+            _ => return Err(format!("{section}: an option is neither a name nor a pair").into()),
         };
+        // This comes first, because the ciphers for such a key are refused too.
+        if let Some(refusal) = Refusal::of_shared_key(name) {
+            return Err(refusal.at(&format!("{section} option {name}")));
+        }
         // `ssl` uses the last of an option.
         named.retain(|(earlier, _)| *earlier != name);
         named.push((name, value));
     }
     let mut role = Role::default();
     for (name, value) in named {
-        set(&mut role, name, &value).map_err(|why| format!("{section} option {name}: {why}"))?;
+        set(&mut role, name, &value).map_err(|why| why.at(&format!("{section} option {name}")))?;
         if UNUSED.contains(&name) {
             unused.push(format!("{section} option {name}"));
         }
     }
     Ok(role)
+}
+
+/// `{raw, Protocol, Option, Value}`, an option of the socket.
+fn is_raw(option: &Term) -> bool {
+    matches!(option.as_tuple(), Some([name, _, _, _]) if name.is_atom("raw"))
 }
 
 /// `{name, Value}`.
@@ -292,7 +305,40 @@ mod tests {
                 "client option depth: two is not a number from 0 to 255",
             ),
         ] {
-            assert_eq!(of_words(words).unwrap_err(), why);
+            assert_eq!(of_words(words).unwrap_err().what, why);
+        }
+    }
+
+    #[test]
+    fn options_of_the_socket_are_ignored() {
+        let options = "{send_timeout, 5000}, binary, {linger, {true, 0}}, {raw, 6, 1, <<1:32>>}";
+        assert_eq!(
+            parse(&format!("[{{client, [{options}]}}].")),
+            parse("[{client, []}].")
+        );
+    }
+
+    #[test]
+    fn option_that_only_otp_can_follow_has_a_way_out_and_a_mistake_has_none() {
+        let refusal = |options| parse(&format!("[{{client, [{options}]}}].")).unwrap_err();
+        #[rustfmt::skip]
+        let cases = [
+            (r#"{password, "hush"}"#, "password", "[node.tls]"),
+            (r#"{password, os:getenv("hush")}"#, "password", "[node.tls]"),
+            (r#"{certs_keys, [#{password => "hush"}]}"#, "password", "[node.tls]"),
+            ("{verify_fun, {fun my:check/3, []}}", "verify_fun", "[node.tls]"),
+            ("{verify_fun, {fun(_, _, S) -> {valid, S} end, []}}", "verify_fun", "[node.tls]"),
+            ("{customize_hostname_check, [{match_fun, my:match(https)}]}", "hostname", "[node.tls]"),
+            (r#"{ciphers, [#{}]}, {user_lookup_fun, {fun my:key/3, "hush"}}"#, "pre-shared", "certificates"),
+            (r#"{user_lookup_fun, {fun(_, _, K) -> {ok, K} end, "hush"}}"#, "pre-shared", "certificates"),
+        ];
+        for (options, named, advice) in cases {
+            let Refusal { what, way_out } = refusal(options);
+            assert!(what.contains(named) && !what.contains("hush"), "{what}");
+            assert!(way_out.is_some_and(|it| it.contains(advice)), "{what}");
+        }
+        for mistake in ["{depth, -1}", "{certfil, x}", "{depth % password\n"] {
+            assert_eq!(refusal(mistake).way_out, None, "{mistake}");
         }
     }
 
@@ -343,15 +389,15 @@ mod tests {
             ),
         ] {
             let file = format!("[{{server, [{options}]}}].");
-            assert_eq!(parse(&file).unwrap_err(), why);
+            assert_eq!(parse(&file).unwrap_err().what, why);
         }
 
         assert_eq!(
-            parse("[{servr, []}].").unwrap_err(),
+            parse("[{servr, []}].").unwrap_err().what,
             "has a section servr, which is neither server nor client"
         );
         assert_eq!(
-            parse("{server, []}.").unwrap_err(),
+            parse("{server, []}.").unwrap_err().what,
             "is not a list of {server, […]} and {client, […]}"
         );
     }

@@ -5,18 +5,30 @@ use std::path::PathBuf;
 use rustls::{SupportedProtocolVersion, version};
 use trunkline_etf::{Atom, Term, View};
 
-use super::{HostCheck, Role};
+use super::{HostCheck, Refusal, Role};
 
 /// Options for OTP's own implementation, and those whose effect is the default here.
 #[rustfmt::skip]
 const WITHOUT_EFFECT: &[&str] = &[
-    "active", "alpn_advertised_protocols", "alpn_preferred_protocols", "beast_mitigation",
+    "alpn_advertised_protocols", "alpn_preferred_protocols", "beast_mitigation",
     "certificate_authorities", "client_renegotiation", "cookie", "eccs", "erl_dist", "fallback",
-    "hibernate_after", "honor_cipher_order", "honor_ecc_order", "inet", "inet6", "keep_secrets",
-    "key_update_at", "keepalive", "ktls", "log_alert", "log_level", "max_handshake_size",
-    "middlebox_comp_mode", "mode", "nodelay", "packet", "padding_check", "protocol",
-    "receiver_spawn_opts", "renegotiate_at", "reuse_session", "reuse_sessions", "reuseaddr",
-    "secure_renegotiate", "sender_spawn_opts", "session_tickets", "use_ticket",
+    "hibernate_after", "honor_cipher_order", "honor_ecc_order", "keep_secrets", "key_update_at",
+    "ktls", "log_alert", "log_level", "max_handshake_size", "middlebox_comp_mode",
+    "padding_check", "protocol", "receiver_spawn_opts", "renegotiate_at", "reuse_session",
+    "reuse_sessions", "secure_renegotiate", "sender_spawn_opts", "session_tickets", "use_ticket",
+];
+
+/// Options that `ssl` passes on to the socket, from the manuals of `gen_tcp` and `inet` in OTP 28.
+#[rustfmt::skip]
+const SOCKET: &[&str] = &[
+    "active", "backlog", "binary", "bind_to_device", "buffer", "debug", "delay_send", "deliver",
+    "dontroute", "exclusiveaddruse", "exit_on_close", "fd", "header", "high_msgq_watermark",
+    "high_watermark", "ifaddr", "inet", "inet6", "inet_backend", "ip", "ipv6_v6only", "keepalive",
+    "keepcnt", "keepidle", "keepintvl", "line_delimiter", "linger", "list", "low_msgq_watermark",
+    "low_watermark", "mode", "netns", "nodelay", "nopush", "packet", "packet_size", "port",
+    "priority", "raw", "read_ahead", "recbuf", "recvtclass", "recvtos", "recvttl", "reuseaddr",
+    "reuseport", "reuseport_lb", "send_timeout", "send_timeout_close", "show_econnreset",
+    "sndbuf", "tclass", "tcp_module", "tos", "ttl", "user_timeout",
 ];
 
 /// Options that would narrow what rustls offers. Those of OCSP mean nothing without stapling.
@@ -27,7 +39,7 @@ pub(super) const UNUSED: &[&str] = &[
 ];
 
 /// Sets one option. The error says why it can't be followed.
-pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), String> {
+pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Refusal> {
     let atom = value.as_atom().map_or("", Atom::as_str);
     match name {
         "cacertfile" => role.cacertfile = Some(path(value)?),
@@ -43,8 +55,8 @@ pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Strin
             role.host = HostCheck::Name(name);
         }
         "versions" => role.versions = versions(value)?,
-        "ciphers" => role.ciphers = ciphers(value)?,
-        "verify_fun" => role.verify_client = verify_fun(value)?,
+        "ciphers" => role.ciphers = ciphers(value).map_err(Refusal::unfollowed)?,
+        "verify_fun" => role.verify_client = verify_fun(value).map_err(Refusal::unfollowed)?,
         "depth" => {
             let depth = value.as_i64().and_then(|depth| u8::try_from(depth).ok());
             let depth = depth.ok_or_else(|| not(value, "a number from 0 to 255"))?;
@@ -54,26 +66,30 @@ pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Strin
         "stapling" if atom == "no_staple" => {}
         "password" | "sni_hosts" if text(value).is_some_and(|text| text.is_empty()) => {}
         "password" => {
-            return Err(
+            return Err(Refusal::unfollowed(
                 "encrypted keys are not supported; remove the password (openssl pkey -in … -out \
-                 …) and protect the file with chmod 600"
-                    .to_owned(),
-            );
+                 …) and protect the file with chmod 600",
+            ));
         }
         "crl_check" | "stapling" | "ocsp_stapling" => {
-            return Err("revocation checks are not supported, and ignoring the \
-                        option would trust revoked certificates"
-                .to_owned());
+            return Err(Refusal::unfollowed(
+                "revocation checks are not supported, and ignoring the \
+                        option would trust revoked certificates",
+            ));
         }
         "crl_cache" | "partial_chain" | "customize_hostname_check" | "sni_fun" | "sni_hosts" => {
             let why = "not supported, and ignoring it would change which certificates are trusted";
-            return Err(why.to_owned());
+            return Err(Refusal::unfollowed(why));
         }
         "cert" | "key" | "cacerts" => {
-            return Err("name a PEM file instead (certfile, keyfile, cacertfile)".to_owned());
+            return Err(Refusal::unfollowed(
+                "name a PEM file instead (certfile, keyfile, cacertfile)",
+            ));
         }
-        _ if WITHOUT_EFFECT.contains(&name) || UNUSED.contains(&name) => {}
-        _ => return Err("unknown option".to_owned()),
+        _ if [WITHOUT_EFFECT, SOCKET, UNUSED]
+            .iter()
+            .any(|it| it.contains(&name)) => {}
+        _ => return Err("unknown option".to_owned().into()),
     }
     Ok(())
 }
@@ -99,14 +115,17 @@ fn either(value: &Term, yes: &str, no: &str) -> Result<bool, String> {
 }
 
 /// `[#{certfile => …, keyfile => …}, …]`: the first one is used.
-fn certs_keys(role: &mut Role, value: &Term) -> Result<(), String> {
+fn certs_keys(role: &mut Role, value: &Term) -> Result<(), Refusal> {
     let first = value.as_list().and_then(|list| list.first()?.as_map());
     let first = first.ok_or_else(|| not(value, "a list of maps"))?;
     for (key, value) in first.iter() {
         match key.as_atom().map(Atom::as_str) {
             Some("certfile") => role.certfile = Some(path(value)?),
             Some("keyfile") => role.keyfile = Some(path(value)?),
-            _ => return Err(format!("{key} is not supported: set certfile and keyfile")),
+            _ => {
+                let why = format!("{key} is not supported: set certfile and keyfile");
+                return Err(Refusal::unfollowed(why));
+            }
         }
     }
     Ok(())
