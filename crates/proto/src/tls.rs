@@ -62,7 +62,9 @@ impl TlsFault {
             Self::TheirHost => {
                 "issue that node's certificate with the host part of its name as a DNS name"
             }
-            Self::TheirCertificate => "issue that node a new certificate, signed by the common CA",
+            Self::TheirCertificate => {
+                "issue that node a new certificate of X.509 version 3, signed by the common CA"
+            }
             Self::TheirNone => {
                 "give that node certfile and keyfile in the client section of its option file"
             }

@@ -254,6 +254,7 @@ impl ReasonStatus {
     /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
     pub(crate) fn of_local_node(reason: &Reason, cookie_source: &str) -> Self {
         let mut shown = Self::from(reason);
+        trunkline::own_name::cure_for_local_node(reason).clone_into(&mut shown.cure);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
             shown.cure = format!("put the node's cookie into {cookie_source}");

@@ -286,6 +286,9 @@ impl Peer {
             }
             // The user has typed this name, so there is no list to correct.
             (_, Reason::NameMismatch { .. }) => "use the name that the node gives itself",
+            (None, _) if self.agent.as_ref().is_some_and(|it| it.node == self.node) => {
+                trunkline::own_name::cure_for_local_node(why)
+            }
             _ => why.cure(),
         }
     }

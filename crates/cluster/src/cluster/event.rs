@@ -7,6 +7,7 @@ use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::Event;
 
 use crate::member::exit::Exit;
+use crate::remote::own_name::cure_for_local_node;
 
 /// A change. `Display` is the line in the log: `what · where · what to do`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +93,9 @@ impl ClusterEvent {
 
     /// Logs `line` at the level of this event.
     pub(crate) fn log(&self, line: &dyn fmt::Display) {
-        if self.is_warning() {
+        if matches!(self, Self::Detached { reason, .. } if shuts_out(reason)) {
+            tracing::error!("{line}");
+        } else if self.is_warning() {
             tracing::warn!("{line}");
         } else {
             tracing::info!("{line}");
@@ -114,8 +117,15 @@ impl fmt::Display for ClusterEvent {
             ),
             Self::Detached { node, reason } => {
                 let code = reason.code();
-                let cure = reason.cure();
-                write!(f, "not attached ({code}): {reason} · {node} · {cure}")
+                let cure = cure_for_local_node(reason);
+                let effect = match shuts_out(reason) {
+                    true => ", so this node will dial no peer",
+                    false => "",
+                };
+                write!(
+                    f,
+                    "not attached ({code}): {reason}{effect} · {node} · {cure}"
+                )
             }
             Self::CookieRefused { node, place } => write!(
                 f,
@@ -128,4 +138,13 @@ impl fmt::Display for ClusterEvent {
             | Self::NodePaused { line, .. } => f.write_str(line),
         }
     }
+}
+
+/// Whether the node's own settings keep its agent out. A refused cookie may pass, because an
+/// application can set another one while it starts.
+const fn shuts_out(reason: &Reason) -> bool {
+    matches!(
+        reason,
+        Reason::NotAllowed { here: false } | Reason::TlsFailed { .. }
+    )
 }

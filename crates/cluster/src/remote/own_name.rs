@@ -85,6 +85,20 @@ pub async fn probe(config: &ProbeConfig, target: &Target) -> Probe {
     }
 }
 
+/// The fix if the node on this host refuses the agent or a command. They have many names, and all
+/// have the node's host.
+pub const fn cure_for_local_node(reason: &Reason) -> &'static str {
+    match reason {
+        Reason::NotAllowed { here: false } => {
+            "add the host part of node() to net_kernel:allow/1; this admits every name with that host"
+        }
+        Reason::TlsRequired => {
+            "name TLS files for the agent in [node.tls]; if it can't use those of the node, the start of its log says why"
+        }
+        _ => reason.cure(),
+    }
+}
+
 /// The name without `rem-`. `None` if it is not one of ours.
 pub(crate) fn old_form(name: &NodeName) -> Option<NodeName> {
     let old = name.as_str().strip_prefix("rem-")?;
