@@ -39,3 +39,6 @@ end
 
 Mix.shell(Mix.Shell.Process)
 ExUnit.start()
+
+# The tests expect the lines of a node with a locale.
+:persistent_term.erase(Trunkline.Log)

@@ -105,6 +105,20 @@ impl Certificates {
 
     /// An RSA key in the old form (PKCS#1) and a certificate for the address, by openssl.
     pub fn issue_rsa(&self, name: &str, host: &str) -> Result<()> {
+        let extensions = self.path("extensions");
+        std::fs::write(
+            &extensions,
+            format!("subjectAltName=DNS:{host},IP:{host}\n"),
+        )?;
+        self.issue_by_openssl(name, &[Path::new("-extfile"), &extensions])
+    }
+
+    /// A certificate of X.509 version 1, which OpenSSL 3.0 writes when it is given no extensions.
+    pub fn issue_version_1(&self, name: &str) -> Result<()> {
+        self.issue_by_openssl(name, &[])
+    }
+
+    fn issue_by_openssl(&self, name: &str, more: &[&Path]) -> Result<()> {
         let (key, request) = (self.path(&format!("{name}.key")), self.path("request.pem"));
         run(Command::new("openssl")
             .args(["genrsa", "-traditional", "-out"])
@@ -115,11 +129,6 @@ impl Certificates {
             .arg(&key)
             .arg("-out")
             .arg(&request))?;
-        let extensions = self.path("extensions");
-        std::fs::write(
-            &extensions,
-            format!("subjectAltName=DNS:{host},IP:{host}\n"),
-        )?;
         let ca_key = self.path("ca.key");
         std::fs::write(&ca_key, self.issuer.key().serialize_pem())?;
         run(Command::new("openssl")
@@ -130,8 +139,7 @@ impl Certificates {
             .arg("-CAkey")
             .arg(&ca_key)
             .arg("-CAcreateserial")
-            .arg("-extfile")
-            .arg(&extensions)
+            .args(more)
             .arg("-out")
             .arg(self.path(&format!("{name}.pem"))))?;
         Ok(())

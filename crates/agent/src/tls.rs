@@ -30,6 +30,10 @@ pub(crate) enum TlsFiles {
 /// The version of ERTS in OTP 26.
 const ERTS_OF_26: u32 = 14;
 
+/// The Elixir package puts its node's flags for TLS into this variable, one word in each line.
+/// Unlike a flag, it doesn't stop an older binary.
+pub(crate) const FLAGS_VARIABLE: &str = "TRUNKLINE_TLS_FLAGS";
+
 /// The query with which a command says that it knows [`TlsFiles::Both`].
 pub(crate) const KNOWS_BOTH: &str = "both";
 
@@ -148,10 +152,7 @@ pub fn tls(env: &Env, node: &NodeOptions) -> Result<Option<Tls>, ConfigError> {
 ///
 /// # Errors
 /// When the files cannot be used.
-pub(crate) fn of_node(
-    node: &NodeOptions,
-    flags: &ErlFlags,
-) -> Result<Option<(Tls, TlsFiles)>, ConfigError> {
+fn of_node(node: &NodeOptions, flags: &ErlFlags) -> Result<Option<(Tls, TlsFiles)>, ConfigError> {
     let Some((files, place)) = TlsFiles::find(node, flags) else {
         return Ok(None);
     };
@@ -172,6 +173,33 @@ pub(crate) fn of_node(
         tracing::info!("distribution over TLS, as the node's flags say · {place}");
     }
     Ok(Some((tls, files.with_whole_paths())))
+}
+
+/// As [`of_node`], for an agent. The flags that the package has read in the node come before those
+/// that are `guessed` from the environment.
+///
+/// # Errors
+/// When the files of `[node.tls]` or of the guess cannot be used. Those that only the package
+/// reveals are logged, because such a node has always booted.
+pub(crate) fn of_local_node(
+    node: &NodeOptions,
+    guessed: &ErlFlags,
+    env: &Env,
+) -> Result<Option<(Tls, TlsFiles)>, ConfigError> {
+    let words = env.text(FLAGS_VARIABLE).unwrap_or_default().split('\n');
+    let told = of_node(
+        node,
+        &ErlFlags::default().with("the node's arguments".to_owned(), words),
+    );
+    if let Ok(Some(_)) = told {
+        return told;
+    }
+
+    let found = of_node(node, guessed)?;
+    if let (Err(error), None) = (told, &found) {
+        tracing::error!("this node will dial no peer, because {error}");
+    }
+    Ok(found)
 }
 
 /// TLS with the files that this agent uses for its node. `None`: plain TCP.
@@ -217,10 +245,11 @@ fn build(options: &TlsOptions) -> Result<Tls, TlsError> {
 }
 
 fn unusable(error: &TlsError, place: &str) -> ConfigError {
+    let correct = "correct the file, or name another; if your start script creates this file, create it before you run trunkline exec";
     ConfigError::new(
         format!("TLS cannot be used: {error}"),
         place,
-        "correct the file, or name another; if your start script creates this file, create it before you run trunkline exec",
+        error.way_out().unwrap_or(correct),
     )
 }
 

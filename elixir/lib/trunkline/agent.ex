@@ -4,9 +4,9 @@ defmodule Trunkline.Agent do
 
   use GenServer
 
-  require Logger
+  require Trunkline.Log, as: Log
 
-  alias Trunkline.{DeadAfter, Events, Global, Launch, NodePort, Output, Topologies}
+  alias Trunkline.{DeadAfter, Events, Global, Launch, NodePort, Output, TlsFlags, Topologies}
 
   @verb "elixir-port"
 
@@ -127,7 +127,8 @@ defmodule Trunkline.Agent do
       TRUNKLINE_CONFIG: options[:config],
       TRUNKLINE_DEAD_AFTER: DeadAfter.text(),
       TRUNKLINE_EMPTY_TOPOLOGIES: Topologies.empty?(),
-      TRUNKLINE_NODE_PORT: NodePort.text()
+      TRUNKLINE_NODE_PORT: NodePort.text(),
+      TRUNKLINE_TLS_FLAGS: TlsFlags.text(:init.get_arguments())
     ]
 
     env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
@@ -138,7 +139,7 @@ defmodule Trunkline.Agent do
   catch
     :error, :eacces ->
       if Launch.not_executable(binary) == :ok do
-        Logger.error(
+        Log.error(
           "trunkline: cannot start the agent: :eacces · this node goes on without it · #{Launch.make_executable(binary)}"
         )
       end
@@ -146,7 +147,7 @@ defmodule Trunkline.Agent do
       %__MODULE__{launch: launch, start: {:error, :not_executable}}
 
     :error, reason ->
-      Logger.error("trunkline: cannot start the agent: #{inspect(reason)} · #{binary} · this node goes on without it")
+      Log.error("trunkline: cannot start the agent: #{inspect(reason)} · #{binary} · this node goes on without it")
       %__MODULE__{launch: launch}
   end
 
@@ -172,10 +173,10 @@ defmodule Trunkline.Agent do
   defp ended(%{launch: {binary, _}} = state, status) do
     # 1 and 2 are lasting mistakes, like a wrong configuration.
     if status in [1, 2, @enoexec] do
-      Logger.error("trunkline: the agent has ended with status #{status}, this node goes on without it · #{binary}")
+      Log.error("trunkline: the agent has ended with status #{status}, this node goes on without it · #{binary}")
     else
       level = if status == 0, do: :info, else: :warning
-      Logger.log(level, "trunkline: the agent has ended with status #{inspect(status)}, restarting it")
+      Log.log(level, "trunkline: the agent has ended with status #{inspect(status)}, restarting it")
       Process.send_after(self(), :open, @pause)
     end
 
@@ -206,7 +207,7 @@ defmodule Trunkline.Agent do
 
   defp take({:log, level, text}, state) do
     text = Topologies.name_origin(text)
-    Logger.log(level, ["trunkline: ", text])
+    Log.log(level, "trunkline: " <> text)
     if level == :error, do: %{state | error: text}, else: state
   end
 

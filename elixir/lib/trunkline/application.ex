@@ -3,9 +3,9 @@ defmodule Trunkline.Application do
 
   use Application
 
-  require Logger
+  require Trunkline.Log, as: Log
 
-  alias Trunkline.{Keys, Launch, Libcluster, SlowBoot}
+  alias Trunkline.{Keys, LateDistribution, Launch, Libcluster, SlowBoot}
 
   @default_await 5_000
 
@@ -15,6 +15,7 @@ defmodule Trunkline.Application do
   # An application that depends on this one starts when this function has returned.
   @impl true
   def start(_type, _args) do
+    Log.note_encoding()
     if Node.alive?(), do: Keys.warn_of_unknown()
     if Node.alive?() and not Launch.by_child?(), do: Libcluster.warn_of_topologies()
     Launch.log_wait_for_child()
@@ -23,6 +24,7 @@ defmodule Trunkline.Application do
     with {:ok, supervisor} <- Supervisor.start_link(children(launch), strategy: :one_for_one, name: __MODULE__),
          :ok <- await(launch) do
       Launch.note_boot()
+      if not Node.alive?() and not Launch.by_child?() and Launch.names_peers?(), do: LateDistribution.watch()
       {:ok, supervisor}
     end
   end
@@ -65,8 +67,7 @@ defmodule Trunkline.Application do
     else
       Logger.flush()
       # OTP prints its last line as a list of numbers unless it is ASCII.
-      ascii = mistake |> String.replace(" · ", "; ") |> String.replace("…", "...") |> String.replace(~r/[^ -~]+/, "?")
-      {:error, "the configuration of Trunkline has a mistake: " <> ascii}
+      {:error, "the configuration of Trunkline has a mistake: " <> Log.ascii(mistake)}
     end
   end
 
@@ -75,7 +76,7 @@ defmodule Trunkline.Application do
       {what, advice} =
         SlowBoot.explain(Trunkline.Agent.call(:round, 0), Trunkline.Agent.call(:round_trip, 0), limit, binary)
 
-      Logger.warning(
+      Log.warning(
         "trunkline: #{what} after #{limit} ms, the application starts anyway · config :trunkline, await: · #{advice}"
       )
     end
@@ -87,7 +88,7 @@ defmodule Trunkline.Application do
   defp limit(limit) when limit in 0..0xFFFFFFFF, do: limit
 
   defp limit(other) do
-    Logger.warning(
+    Log.warning(
       "trunkline: #{inspect(other)} is not a number of milliseconds, using #{@default_await} · " <>
         "config :trunkline, await: · write an integer, or 0 to start at once"
     )

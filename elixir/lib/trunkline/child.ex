@@ -4,9 +4,9 @@ defmodule Trunkline.Child do
   # waits, and leaves no process. So the agent outlives the application, and its failures never
   # count against the user's supervisor.
 
-  require Logger
+  require Trunkline.Log, as: Log
 
-  alias Trunkline.{Launch, Libcluster, Topologies}
+  alias Trunkline.{LateDistribution, Launch, Libcluster, Topologies}
 
   @usage "write the child as {Trunkline, query: NAME} or {Trunkline, topologies: KEYWORD_LIST}"
 
@@ -84,7 +84,7 @@ defmodule Trunkline.Child do
   # Otherwise the log would end with the wait for this child.
   defp join(_name, []) do
     if Node.alive?() do
-      Logger.info("trunkline: the child has no query and no topology, so it looks for no peers")
+      Log.info("trunkline: the child has no query and no topology, so it looks for no peers")
       Libcluster.warn_of_topologies()
     end
 
@@ -101,13 +101,14 @@ defmodule Trunkline.Child do
   # `mix phx.server` and `mix test` have no distribution either, and stay silent.
   defp warn_without_distribution do
     if System.get_env("RELEASE_DISTRIBUTION") == "none" do
-      Logger.warning(
+      Log.warning(
         "trunkline: this node has no distribution, so it joins no cluster · RELEASE_DISTRIBUTION=none · " <>
-          "set RELEASE_DISTRIBUTION=name and RELEASE_NODE, or give the child query: :ignore"
+          "set RELEASE_DISTRIBUTION=name and RELEASE_NODE, start distribution before the child, " <>
+          "or give the child query: :ignore"
       )
     end
 
-    :ok
+    LateDistribution.watch()
   end
 
   defp add(name, topologies) do

@@ -2,7 +2,7 @@ defmodule Trunkline.Keys do
   @moduledoc false
   # Finds the keys of `config :trunkline` that nothing reads.
 
-  require Logger
+  require Trunkline.Log, as: Log
 
   @known [:agent, :await, :dead_after, :release, :sha256, :start, :target, :topologies]
 
@@ -19,7 +19,7 @@ defmodule Trunkline.Keys do
     unknown = Enum.sort(keys -- (@known ++ @of_libcluster ++ @of_agents))
 
     if unknown != [] do
-      Logger.warning(
+      Log.warning(
         "trunkline: ignoring unknown keys: #{Enum.join(unknown, ", ")} · config :trunkline · " <>
           Enum.map_join(unknown, "; ", &"the nearest key to #{&1} is #{nearest(&1)}")
       )

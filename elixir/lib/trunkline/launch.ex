@@ -2,7 +2,7 @@ defmodule Trunkline.Launch do
   @moduledoc false
   # Whether the application starts an agent, and with which binary.
 
-  require Logger
+  require Trunkline.Log, as: Log
 
   alias Trunkline.{Binary, DeadAfter, Topologies}
 
@@ -77,11 +77,22 @@ defmodule Trunkline.Launch do
   @spec by_child?() :: boolean()
   def by_child?, do: Application.get_env(:trunkline, :start) == :child
 
+  @doc "Whether the package is to start the agent of a node that has distribution and topologies."
+  @spec wanted?() :: boolean()
+  def wanted?, do: Application.get_env(:trunkline, :agent) != false and not set?("TRUNKLINE_EXEC")
+
+  @doc "Whether the configuration, or a release's variables or file, ask for a cluster."
+  @spec names_peers?() :: boolean()
+  def names_peers? do
+    root = release_root()
+    Topologies.configured?() or (root != nil and (has_variable?() or File.exists?(Path.join(root, "trunkline.toml"))))
+  end
+
   @doc "Says why no agent starts yet. It is no warning, because a worker may omit the child."
   @spec log_wait_for_child() :: :ok
   def log_wait_for_child do
     if before_child?() and not off?(),
-      do: Logger.info("trunkline: waiting for the child {Trunkline, ...} · config :trunkline, start: :child"),
+      do: Log.info("trunkline: waiting for the child {Trunkline, ...} · config :trunkline, start: :child"),
       else: :ok
   end
 
@@ -89,16 +100,16 @@ defmodule Trunkline.Launch do
   @spec leave_to(String.t()) :: nil
   def leave_to(other) do
     if Topologies.configured?() do
-      Logger.warning(
+      Log.warning(
         "trunkline: ignoring these topologies: #{other} serves this node · #{Topologies.place()} · " <>
           "move them to its trunkline.toml"
       )
     else
-      Logger.info("trunkline: #{other} serves this node, so the application starts no agent")
+      Log.info("trunkline: #{other} serves this node, so the application starts no agent")
     end
 
     if DeadAfter.text() do
-      Logger.warning(
+      Log.warning(
         "trunkline: ignoring this dead_after: #{other} serves this node · config :trunkline, dead_after: · " <>
           "move it to [engine] in its trunkline.toml"
       )
@@ -136,19 +147,18 @@ defmodule Trunkline.Launch do
 
   defp in_release(root) do
     [of_step, config] = for file <- ["bin/trunkline", "trunkline.toml"], do: Path.join(root, file)
-    has_variable = Enum.any?(~w(TRUNKLINE_CONFIG FLY_APP_NAME DNS_CLUSTER_QUERY), &set?/1)
 
     cond do
       File.exists?(of_step) -> {of_step, []}
       File.exists?(config) and not set?("TRUNKLINE_CONFIG") -> bundled(without_step: true, config: config)
-      has_variable or Topologies.configured?() -> bundled(without_step: true)
+      has_variable?() or Topologies.configured?() -> bundled(without_step: true)
       true -> nil
     end
   end
 
   defp bundled(options) do
     with nil <- Binary.bundled(), :ok <- without_binary() do
-      Logger.warning(
+      Log.warning(
         "trunkline: there is no binary for this system, so this node starts no agent · #{architecture()} · " <>
           "#{@get_binary}; `config :trunkline, agent: false` hides this warning"
       )
@@ -161,6 +171,8 @@ defmodule Trunkline.Launch do
   end
 
   defp architecture, do: :erlang.system_info(:system_architecture)
+
+  defp has_variable?, do: Enum.any?(~w(TRUNKLINE_CONFIG FLY_APP_NAME DNS_CLUSTER_QUERY), &set?/1)
 
   defp set?(variable), do: System.get_env(variable, "") != ""
 end

@@ -2,7 +2,7 @@ defmodule Trunkline.Libcluster do
   @moduledoc false
   # Finds topologies that a move from libcluster has left under a key that nothing reads.
 
-  require Logger
+  require Trunkline.Log, as: Log
 
   alias Trunkline.{Launch, Topologies}
 
@@ -25,7 +25,7 @@ defmodule Trunkline.Libcluster do
   end
 
   defp warn(why, key, fix) do
-    Logger.warning("trunkline: ignoring these topologies: #{why} · config #{key}, topologies: · #{fix}")
+    Log.warning("trunkline: ignoring these topologies: #{why} · config #{key}, topologies: · #{fix}")
   end
 
   defp moved?, do: Topologies.configured?() or Application.get_env(:trunkline, :agent) == false

@@ -4,7 +4,7 @@ defmodule Trunkline.LostNames do
   # OTP then deletes that peer's `:global` names on this node, for good. Peers dial us, so that can precede our
   # own start. docs/adr/0018-what-we-do-to-global.md has the reasons.
 
-  require Logger
+  require Trunkline.Log, as: Log
 
   # This module uses a table and two requests that are private. Read `global.erl` before you raise this.
   @last_otp 29
@@ -38,7 +38,7 @@ defmodule Trunkline.LostNames do
         :ok
 
       {:DOWN, ^monitor, _, _, _} ->
-        Logger.warning(
+        Log.warning(
           "trunkline: could not restore the peers' global names in time, so a singleton may start twice · " <>
             "#{Enum.join(owners, ", ")} · restart this node"
         )
@@ -46,7 +46,7 @@ defmodule Trunkline.LostNames do
   end
 
   defp log(0), do: :ok
-  defp log(count), do: Logger.info("trunkline: restored #{count} of the peers' global names, which this node lacked")
+  defp log(count), do: Log.info("trunkline: restored #{count} of the peers' global names, which this node lacked")
 
   # The first answers may be stale by now.
   defp register_lost(owners) do

@@ -1,16 +1,29 @@
 defmodule Trunkline.NodePort do
   @moduledoc false
-  # The port of a node that only its `-epmd_module` can find, on its way to the agent.
+  # The port of a node that EPMD need not know, on its way to the agent.
   # crates/agent/src/configuration/node.rs is the other end.
 
   # In milliseconds. EPMD is on this host.
   @limit 1_000
 
-  @doc "The value for `TRUNKLINE_NODE_PORT`, or `nil` where EPMD or the node's flags give the port."
+  @doc "The value for `TRUNKLINE_NODE_PORT`, or `nil` where EPMD gives the port."
   @spec text() :: String.t() | nil
   def text do
-    with true <- Node.alive?() and :net_kernel.epmd_module() != :erl_epmd,
-         [port | _] <- listening(),
+    cond do
+      not Node.alive?() -> nil
+      :net_kernel.epmd_module() == :erl_epmd -> fixed()
+      true -> of_own_module()
+    end
+  end
+
+  # The agent sees neither `--erl` nor `sys.config`.
+  defp fixed do
+    {:ok, port} = :erl_epmd.listen_port_please(~c"", ~c"")
+    if port != 0, do: Integer.to_string(port)
+  end
+
+  defp of_own_module do
+    with [port | _] <- listening(),
          false <- registered?(port) do
       Integer.to_string(port)
     else

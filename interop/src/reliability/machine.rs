@@ -197,9 +197,6 @@ impl Machine {
             let library = libraries::name(setup.player);
             let log = self.dir.join(LOG);
             node = node.with_elixir()?;
-            // The package's agent reads the flags of the transport there.
-            let flags = self.transport.join(" ");
-            node.eval(&format!("os:putenv(\"ERL_FLAGS\", {flags:?})"))?;
             node.eval(&format!("small_app:load({library}, {log:?})"))?;
         }
         self.node = Some(node);

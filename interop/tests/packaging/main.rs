@@ -9,6 +9,7 @@ mod git_dependency;
 mod hex_package;
 mod hex_registry;
 mod install_script;
+mod node_settings;
 mod platform_guides;
 mod rabbitmq_and_ejabberd;
 mod release_boot;

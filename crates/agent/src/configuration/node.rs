@@ -119,8 +119,8 @@ impl NodeOptions {
     }
 }
 
-/// The Elixir package sets this variable for a node with an EPMD module of its own, unless EPMD
-/// knows that node. Unlike a flag, it doesn't stop an older binary.
+/// The Elixir package sets this variable for a node with a fixed port, or with an EPMD module of
+/// its own that hides it from EPMD. Unlike a flag, it doesn't stop an older binary.
 pub(crate) const PORT_VARIABLE: &str = "TRUNKLINE_NODE_PORT";
 
 /// The port in [`PORT_VARIABLE`]. It says nothing about the ports of peers.

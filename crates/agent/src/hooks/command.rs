@@ -22,6 +22,7 @@ pub(super) async fn run(
         .args(["-c", "eval \"$TRUNKLINE_HOOK\""])
         .env("TRUNKLINE_HOOK", line.expose())
         .env("TRUNKLINE_TEXT", text)
+        .env_remove(crate::tls::FLAGS_VARIABLE)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         // With a group of its own, the programs that it starts can be killed with it.

@@ -82,7 +82,7 @@ impl ErlFlags {
     }
 
     /// Appends the words of a place.
-    pub(super) fn with(mut self, name: String, words: impl Iterator<Item: Into<String>>) -> Self {
+    pub(crate) fn with(mut self, name: String, words: impl Iterator<Item: Into<String>>) -> Self {
         let secret_words = words.map(Into::into).collect();
         self.places.push(Place { name, secret_words });
         self

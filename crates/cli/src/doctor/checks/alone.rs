@@ -45,6 +45,10 @@ fn of_off(off: Off) -> Cause<'static> {
             "no child {Trunkline, ...} has started with a query or a topology",
             "give the child a query other than :ignore; in a Phoenix project, set DNS_CLUSTER_QUERY",
         ),
+        Off::Late => (
+            "distribution started after Trunkline, so the node has no agent",
+            "start distribution before the child {Trunkline, ...}, which needs config :trunkline, start: :child",
+        ),
         Off::Disabled => (
             "config :trunkline, agent: false switches its agent off",
             "remove that key, or start an agent beside the node",

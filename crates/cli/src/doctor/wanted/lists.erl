@@ -110,9 +110,11 @@
     HasOtherWay = Answers =/= [] orelse Idle =/= [] orelse HasAgent
         orelse is_pid(whereis('Elixir.Trunkline.Agent')) orelse os:getenv("TRUNKLINE_EXEC", "") =/= "",
     Package = is_pid(whereis('Elixir.Trunkline.Application')) andalso maps:from_list(application:get_all_env(trunkline)),
+    IsLate = is_pid(whereis('Elixir.Trunkline.LateDistribution')),
     Off = case {Package, erlang:module_loaded('Elixir.DNSCluster'), os:getenv("DNS_CLUSTER_QUERY", "")} of
         _ when HasOtherWay -> none;
         {#{agent := false}, _, _} -> disabled;
+        _ when IsLate -> late;
         %% With topologies the package lacks only its binary, and has logged that.
         {#{start := child}, _, _} ->
             case map_size(persistent_term:get('Elixir.Trunkline.Topologies', #{})) of 0 -> child; _ -> none end;
@@ -122,7 +124,7 @@
         {#{}, _, ""} -> no_topology;
         _ -> none
     end,
-    Unused = [dns_cluster || Off =:= no_query] ++ ["the package trunkline" || Off =:= child orelse Off =:= no_topology],
+    Unused = [dns_cluster || Off =:= no_query] ++ ["the package trunkline" || lists:member(Off, [child, late, no_topology])],
     #{
         libraries => lists:usort([Library || {Library, _} <- Answers] ++ [libcluster || Idle =/= []] ++ Unused),
         lists => Found,

@@ -67,6 +67,8 @@ pub(super) enum Off {
     UnusedQuery,
     /// The package waits for a child with a query or a topology.
     Child,
+    /// The node had no distribution yet when the package would have started its agent.
+    Late,
     /// The package has `agent: false`.
     Disabled,
     /// The package has no topology, and has started no agent.
@@ -185,6 +187,7 @@ fn off(term: &Term) -> Option<Off> {
         "no_query" => Off::NoQuery,
         "unused_query" => Off::UnusedQuery,
         "child" => Off::Child,
+        "late" => Off::Late,
         "disabled" => Off::Disabled,
         "no_topology" => Off::NoTopology,
         _ => return None,

@@ -1,0 +1,311 @@
+//! Nodes with the package whose own settings the agent has to follow, or to name as the cause.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+use trunkline_interop::certificates::Certificates;
+use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::process::{Process, run};
+use trunkline_interop::verb::Said;
+use trunkline_interop::{hex, otp, release, wait, workspace};
+
+use crate::release_hello::{COOKIE, PATIENCE};
+use crate::release_with_package::{NO_LIMIT, TOPOLOGIES, assert_refused, line};
+use crate::release_without_step::{mix, project};
+
+#[test]
+fn port_and_tls_in_the_arguments_of_elixir_are_followed() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let project = project(folder.path())?;
+    run(mix(Command::new("mix"), &project).arg("compile"))?;
+
+    for has_tls in [false, true] {
+        Site::new()?.clusters(|site, host| {
+            let flags = match has_tls {
+                true => site.tls(host, "")?,
+                false => "-start_epmd false -erl_epmd_port 9370".to_owned(),
+            };
+            let mut elixir = mix(host.command("elixir"), &project);
+            elixir.args(["--name", &name(host), "--cookie", COOKIE.1, "--erl", &flags]);
+            elixir.args(["-S", "mix", "run", "--no-halt", "--no-compile"]);
+            elixir.envs([NO_LIMIT, TOPOLOGIES]);
+            Ok(elixir)
+        })?;
+    }
+    Ok(())
+}
+
+#[test]
+fn nested_args_file_with_socket_options_is_followed_and_hooks_get_no_flags() -> Result<()> {
+    let site = Site::new()?;
+    let _nodes = site.clusters(|site, host| {
+        let options = ", {send_timeout, 5000}, {sndbuf, 65536}, {raw, 6, 1, <<1:32>>}";
+        nest(host, &site.tls(host, options)?)?;
+        configure(
+            host,
+            "[hooks]\nevents = ['join']\non_change = 'env >new; mv new env'",
+        )?;
+        Ok(start(host))
+    })?;
+
+    let file = site.hosts[0].dir().join("env");
+    let env = wait::until("the hook", PATIENCE, || fs::read_to_string(&file).ok());
+    assert!(
+        env.contains("TRUNKLINE_TEXT") && !env.contains("ssl_dist"),
+        "{env}"
+    );
+    Ok(())
+}
+
+#[test]
+fn port_in_a_configuration_file_is_followed() -> Result<()> {
+    let set_up = |_: &Site, host: &Host| {
+        // Older releases have only the flag.
+        if otp::Release::default().number() < 27 {
+            nest(host, "-start_epmd false -erl_epmd_port 9370")?;
+        } else {
+            nest(host, "-start_epmd false")?;
+            let file = settings(host).join("sys.config");
+            let port = "[{kernel, [{erl_epmd_node_listen_port, 9370}]}, {";
+            fs::write(&file, fs::read_to_string(&file)?.replacen("[{", port, 1))?;
+        }
+        Ok(start(host))
+    };
+    Site::new()?.clusters(set_up).map(drop)
+}
+
+#[test]
+fn option_that_the_agent_cannot_follow_is_named_and_its_own_files_help() -> Result<()> {
+    let site = Site::new()?;
+    let host = &site.hosts[0];
+    let flags = site.tls(host, ", {password, \"hush\"}")?;
+    let advice = "can't follow this option, so give it files of its own in [node.tls]";
+    assert_refused(boot(host, &[("ERL_FLAGS", &flags)])?, advice);
+
+    // Such a node has always booted.
+    nest(host, &flags)?;
+    let node = boot(host, &[("AWAIT", "0")])?;
+    assert!(line(&node, "[error] trunkline").contains(advice));
+    line(&node, "init: peers []");
+    assert!(!node.output().contains("hush"));
+    drop(node);
+
+    let with_own_files = |site: &Site, host: &Host| {
+        let options = ", {password, \"hush\"}, \
+            {verify_fun, {fun(_, {bad_cert, _} = Why, _) -> {fail, Why}; (_, _, State) -> {valid, State} end, []}}";
+        let mut command = start(host);
+        command.env("ERL_FLAGS", site.tls(host, options)?);
+        let file = site.authority.mutual(&name(host), options)?;
+        let client = "{client, [{customize_hostname_check, [{match_fun, public_key:pkix_verify_hostname_match_fun(https)}]}, ";
+        fs::write(
+            &file,
+            fs::read_to_string(&file)?.replace("{client, [", client),
+        )?;
+
+        site.authority.issue("agent", "agent")?;
+        let [ca, cert, key] =
+            ["ca.pem", "agent.pem", "agent.key"].map(|it| site.authority.path(it));
+        configure(
+            host,
+            &format!("[node.tls]\ncacertfile = {ca:?}\ncertfile = {cert:?}\nkeyfile = {key:?}"),
+        )?;
+        Ok(command)
+    };
+    Site::new()?.clusters(with_own_files).map(drop)
+}
+
+#[test]
+fn allow_list_without_the_agent_is_an_error_whose_advice_helps() -> Result<()> {
+    let allow = |more: &str| {
+        let peers = r#":"app@10.20.0.1", :"app@10.20.0.2""#;
+        format!(":net_kernel.allow([{peers}{more}]); {}", child())
+    };
+    let site = Site::new()?;
+    let node = boot(&site.hosts[0], &[("AWAIT", "0"), (CHILDREN, &allow(""))])?;
+    let advice =
+        "add the host part of node() to net_kernel:allow/1; this admits every name with that host";
+    site.all_advise(&node, advice)?;
+    drop(node);
+
+    let with_host = |_: &Site, host: &Host| {
+        let mut command = start(host);
+        command.env(CHILDREN, allow(&format!(r#", :"{}""#, host.private())));
+        Ok(command)
+    };
+    Site::new()?.clusters(with_host).map(drop)
+}
+
+#[test]
+fn certificate_of_version_1_is_an_error_whose_advice_helps() -> Result<()> {
+    let site = Site::new()?;
+    let host = &site.hosts[0];
+    let flags = site.tls(host, "")?;
+    site.authority.issue_version_1(&name(host))?;
+    let node = boot(host, &[("AWAIT", "0"), ("ERL_FLAGS", &flags)])?;
+    site.all_advise(&node, "certificate of X.509 version 3")?;
+    drop(node);
+
+    let renewed = |site: &Site, host: &Host| {
+        let mut command = start(host);
+        command.env("ERL_FLAGS", site.tls(host, "")?);
+        Ok(command)
+    };
+    Site::new()?.clusters(renewed).map(drop)
+}
+
+#[test]
+fn distribution_that_starts_after_the_child_is_named() -> Result<()> {
+    let site = Site::new()?;
+    let host = &site.hosts[0];
+    otp::epmd_on(host)?;
+    let children = format!(
+        r#"{} ++ [{{Task, fn -> Node.start(:"{}") end}}]"#,
+        child(),
+        name(host)
+    );
+    let node = boot(
+        host,
+        &[("RELEASE_DISTRIBUTION", "none"), (CHILDREN, &children)],
+    )?;
+
+    let advice = "start distribution before the child";
+    assert!(line(&node, "distribution started after").contains(advice));
+    let mut doctor = host.command(workspace::trunkline());
+    let said = Said::of(doctor.args(["doctor", "--timeout=60s"]).envs([COOKIE]))?;
+    assert!(
+        said.out.contains(advice) && !said.out.contains(":ignore"),
+        "{said:?}"
+    );
+    Ok(())
+}
+
+#[test]
+fn log_without_a_locale_is_valid_utf_8() -> Result<()> {
+    let site = Site::new()?;
+    // Elixir advises this flag, and it leaves the output in Latin-1.
+    for (host, flags) in site.hosts.iter().zip(["", "+fnu"]) {
+        let node = boot(
+            host,
+            &[("LANG", ""), ("ERL_FLAGS", flags), (CHILDREN, &child())],
+        )?;
+        line(&node, "trunkline: attached");
+        let log = String::from_utf8(fs::read(host.dir().join("app.log"))?)?;
+        assert!(
+            log.contains("waiting for the child") && !log.contains("\\x{"),
+            "{log}"
+        );
+    }
+    Ok(())
+}
+
+/// Two hosts, each with a copy of the release.
+struct Site {
+    hosts: [Host; 2],
+    authority: Certificates,
+    _lab: Lab,
+}
+
+impl Site {
+    fn new() -> Result<Self> {
+        let lab = Lab::new()?;
+        let hosts = [lab.host(1)?, lab.host(2)?];
+        for host in &hosts {
+            release::copy(&hex::release("singleton_app")?, &host.dir().join("app"))?;
+        }
+        Ok(Self {
+            hosts,
+            authority: Certificates::new("cluster")?,
+            _lab: lab,
+        })
+    }
+
+    /// The flags for mutual TLS, with `more` options.
+    fn tls(&self, host: &Host, more: &str) -> Result<String> {
+        self.authority
+            .issue(&name(host), &host.private().to_string())?;
+        let file = self.authority.mutual(&name(host), more)?;
+        Ok(format!(
+            "-proto_dist inet_tls -ssl_dist_optfile {}",
+            file.display()
+        ))
+    }
+
+    /// The second node boots with its peer, and passes the gate of a deploy.
+    fn clusters(&self, command: impl Fn(&Self, &Host) -> Result<Command>) -> Result<Vec<Process>> {
+        let mut nodes = Vec::new();
+        for (host, peers) in self.hosts.iter().zip(["[]", "[app@10.20.0.1]"]) {
+            let node = host.start(command(self, host)?, "app.log")?;
+            assert!(
+                line(&node, "init: peers").contains(peers),
+                "{}",
+                node.output()
+            );
+            nodes.push(node);
+        }
+        for verb in [&["wait", "--min-peers=1"], &["doctor", "--timeout=60s"]] {
+            run(self.hosts[1].command(workspace::trunkline()).args(verb))?;
+        }
+        Ok(nodes)
+    }
+
+    /// The first host's node boots alone. One error, `status` and `doctor` have this advice.
+    fn all_advise(&self, node: &Process, advice: &str) -> Result<()> {
+        let error = line(node, "[error] trunkline");
+        assert!(
+            error.contains("this node will dial no peer") && error.contains(advice),
+            "{error}"
+        );
+        line(node, "init: peers []");
+        for verb in [&["status"][..], &["doctor", "--timeout=60s"]] {
+            let said = Said::of(self.hosts[0].command(workspace::trunkline()).args(verb))?;
+            assert!(
+                said.out.contains(advice) && !said.out.contains("allow/1 there"),
+                "{said:?}"
+            );
+        }
+        assert_eq!(node.output().matches("[error] trunkline").count(), 1);
+        Ok(())
+    }
+}
+
+fn start(host: &Host) -> Command {
+    let mut script = host.command(host.dir().join("app/bin/app"));
+    script.arg("start").env("RELEASE_NODE", name(host));
+    script.envs([COOKIE, NO_LIMIT, TOPOLOGIES]);
+    script
+}
+
+fn boot(host: &Host, variables: &[(&str, &str)]) -> Result<Process> {
+    let mut script = start(host);
+    script.envs(variables.iter().copied());
+    host.start(script, "app.log")
+}
+
+/// Puts `flags` into a file that `vm.args` names.
+fn nest(host: &Host, flags: &str) -> Result<()> {
+    let file = host.dir().join("more.args");
+    fs::write(&file, flags)?;
+    let line = format!("-args_file {}\n", file.display());
+    Ok(fs::write(settings(host).join("vm.args"), line)?)
+}
+
+fn settings(host: &Host) -> PathBuf {
+    host.dir().join("app/releases/0.1.0")
+}
+
+fn configure(host: &Host, text: &str) -> Result<()> {
+    Ok(fs::write(host.dir().join("trunkline.toml"), text)?)
+}
+
+fn name(host: &Host) -> String {
+    format!("app@{}", host.private())
+}
+
+fn child() -> String {
+    format!("[{{Trunkline, topologies: {}}}]", TOPOLOGIES.1)
+}
+
+/// The code for the children before the singleton.
+const CHILDREN: &str = "CHILDREN";
