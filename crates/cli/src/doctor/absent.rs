@@ -13,28 +13,18 @@ use trunkline_agent::socket::LocalAgent;
 use trunkline_proto::{NodeName, Reason, Step};
 use trunkline_reconcile::{bridge, other_image};
 
-use super::Request;
-use super::checks::cookie::Fingerprints;
-use super::checks::name::NAME;
-use super::checks::sources::{self, Sources};
 use super::cluster::Cluster;
-use super::examination::Examination;
 use super::finding::{Finding, Status};
-use super::route::Dialled;
-use super::targets::{MAX_ABSENT, Targets};
+use super::request::Request;
+use super::route::cookie::Fingerprints;
+use super::route::name::NAME;
+use super::route::{Dialled, Routes};
+use super::sources::{self, Sources};
+use super::targets::{Absent, MAX_ABSENT, Targets};
 use crate::console::failure::Failure;
 use crate::console::output::list;
 use crate::context::Context;
 use crate::reach::peer::Peer;
-
-/// A listed node to dial.
-pub(super) struct Absent<'a> {
-    pub(super) node: NodeName,
-    /// Its port, where a source knows it.
-    pub(super) port: Option<u16>,
-    /// The agent whose node must have a link to it.
-    pub(super) lister: Option<&'a LocalAgent>,
-}
 
 /// The nodes whose planned stop may excuse their absence. A lasting reason is never excused.
 pub(super) fn planned_stops(agents: &[LocalAgent]) -> BTreeSet<String> {
@@ -91,19 +81,14 @@ fn choose<'a>(
 
 /// Dials the absent nodes, and adds the findings. Those that get a route become targets.
 pub(super) async fn dial(
-    exam: &mut Examination,
+    agents: &[LocalAgent],
+    targets: &mut Targets,
+    routes: &mut Routes,
+    cluster: &mut Cluster,
+    sources: &mut Sources,
     request: &Request<'_>,
     cx: &Context,
 ) -> Result<(), Failure> {
-    let Examination {
-        agents,
-        targets,
-        routes,
-        cluster,
-        sources,
-        ..
-    } = exam;
-
     let mut peers = Vec::new();
     for it in choose(request, agents, sources, cluster, targets) {
         let peer = targets.listed_peer(&it, request, cx).await?;

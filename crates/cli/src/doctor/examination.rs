@@ -5,16 +5,17 @@ use trunkline_agent::socket::{Folders, LocalAgent, served};
 use trunkline_discovery::Env;
 use trunkline_proto::NodeName;
 
-use super::checks::sources::Sources;
+use super::absent;
 use super::cluster::Cluster;
 use super::facts::Facts;
 use super::links::Survey;
 use super::member::Member;
 use super::process::Processes;
+use super::request::Request;
 use super::route::Routes;
+use super::sources::Sources;
 use super::targets::Targets;
 use super::wanted::{self, Asked};
-use super::{Request, absent};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
@@ -41,7 +42,7 @@ impl Examination {
     pub(super) async fn collect(request: &Request<'_>, cx: &Context) -> Result<Self, Failure> {
         let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
         let agents = LocalAgent::all(&folders).await;
-        let targets = Targets::find(request, &agents, cx).await?;
+        let mut targets = Targets::find(request, &agents, cx).await?;
 
         let mut routes = Routes::default();
         routes.fingerprints.shows_all = request.fingerprints;
@@ -69,6 +70,17 @@ impl Examination {
             sources.note_agents_elsewhere(&elsewhere, &served.unwrap_or_default(), &cluster);
         }
 
+        absent::dial(
+            &agents,
+            &mut targets,
+            &mut routes,
+            &mut cluster,
+            &mut sources,
+            request,
+            cx,
+        )
+        .await?;
+
         let mut exam = Self {
             env: cx.env.clone(),
             agents,
@@ -81,7 +93,6 @@ impl Examination {
             survey: Survey::default(),
             processes: Processes::default(),
         };
-        absent::dial(&mut exam, request, cx).await?;
         if request.nodes.is_empty() {
             exam.targets.require_node();
         }

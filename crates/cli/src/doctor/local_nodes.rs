@@ -11,7 +11,7 @@ use trunkline_node::epmd::client;
 use trunkline_proto::{Flags, NodeName, Reason};
 use trunkline_reconcile::is_helper;
 
-use super::checks::handshake::PROBE;
+use super::route::handshake::PROBE;
 use crate::os;
 
 /// The visible nodes, and the entries that give no name, each with the reason.

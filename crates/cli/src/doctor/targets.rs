@@ -8,10 +8,10 @@ use trunkline_agent::identity::{self, name};
 use trunkline_agent::socket::LocalAgent;
 use trunkline_proto::{NodeName, Reason};
 
-use super::absent::Absent;
-use super::checks::name::NAME;
 use super::finding::Finding;
-use super::{Request, local_nodes};
+use super::local_nodes;
+use super::request::Request;
+use super::route::name::NAME;
 use crate::console::failure::Failure;
 use crate::console::output::list;
 use crate::context::Context;
@@ -21,6 +21,15 @@ use crate::reach::{agents, cookies, node_arg};
 
 /// At most this many absent peers are dialled. More of them usually have the same cause.
 pub(super) const MAX_ABSENT: usize = 10;
+
+/// A listed node to dial.
+pub(super) struct Absent<'a> {
+    pub(super) node: NodeName,
+    /// Its port, where a source knows it.
+    pub(super) port: Option<u16>,
+    /// The agent whose node must have a link to it.
+    pub(super) lister: Option<&'a LocalAgent>,
+}
 
 #[derive(Default)]
 pub(super) struct Targets {

@@ -9,8 +9,8 @@ use trunkline_tls::{Names, Tls};
 
 use crate::console::failure::Failure;
 use crate::context::Context;
-use crate::doctor::checks::tls::expiry;
 use crate::doctor::finding::{Check, Finding};
+use crate::doctor::route::tls::expiry;
 use crate::reach::peer::{Peer, PeerArgs};
 use crate::reach::probing::probe_config;
 

@@ -46,7 +46,7 @@ enum Row {
     /// A check of this host.
     Host(Judge),
     /// The findings on the route to each node: name, resolver, epmd, port, family, tls, handshake
-    /// and cookie. Each of these steps needs the result of the one before, so `route.rs` takes them
+    /// and cookie. Each of these steps needs the result of the one before, so `route/` takes them
     /// while it dials.
     Routes(fn(&Examination) -> Vec<(NodeName, Finding)>),
     /// A check of the cluster.

@@ -1,20 +1,14 @@
-//! The pairs of nodes that an agent on this host can't connect, and the findings that they explain.
+//! The findings that an agent's broken paths explain.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use trunkline_agent::status::{AgentStatus, ReasonStatus};
+use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
-use super::paths::PATHS;
-use crate::console::output::list;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::report::{Report, Subject};
+use crate::doctor::sources::broken_paths::{OPEN_PORTS, closed, held, is_failure};
 
-/// The same words as in `status` and in the agent's log.
-const OPEN_PORTS: &str = "open the distribution port and EPMD's (4369) between these hosts";
-
-/// The pairs that stay apart for a cause that [`of_agent`] reports as a failure.
+/// The pairs that stay apart for a cause that the sources report as a failure.
 #[derive(Default)]
 pub(super) struct Blocked<'a>(Vec<[&'a str; 2]>);
 
@@ -43,43 +37,6 @@ impl<'a> Blocked<'a> {
         let mut pairs = self.0.iter();
         pairs.any(|[one, other]| is_inside(one) != is_inside(other))
     }
-}
-
-/// The broken paths that an agent knows, and the joins that it holds back. A peer in `draining` is
-/// no failure.
-pub(super) fn of_agent(status: &AgentStatus, draining: &BTreeSet<String>) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let closed = closed(status, draining);
-    if !closed.is_empty() {
-        let pairs = list(closed.iter().map(|pair| pair.join(" - ")));
-        let text = format!("the agents cannot connect {pairs}");
-        let mut cure = OPEN_PORTS.to_owned();
-        let peers = status.topologies.iter().flat_map(|it| &it.peers);
-        let mut unlisted = BTreeSet::from_iter(closed.iter().copied().flatten());
-        unlisted
-            .retain(|it| **it != status.node.name && peers.clone().all(|peer| peer.node != **it));
-        if !unlisted.is_empty() {
-            cure += &format!(
-                ", or start {} with -hidden: no source lists it",
-                list(unlisted)
-            );
-        }
-        findings.push(PATHS.fail("path_missing", text, cure));
-    }
-
-    let mut by_cause = BTreeMap::new();
-    for (peer, why) in held(status, draining) {
-        let (_, peers) = by_cause.entry(&why.text).or_insert((why, Vec::new()));
-        peers.push(peer);
-    }
-
-    for (why, peers) in by_cause.into_values() {
-        let text = format!("the join with {} is held back: {}", list(peers), why.text);
-        let finding = PATHS.fail("held_back", text, &why.cure);
-        let finding = finding.warning_if(!is_failure(why));
-        findings.push(finding.effect_if(is_about_ports(why) && !closed.is_empty()));
-    }
-    findings
 }
 
 /// Explains a port of `node` that can't be reached, if it is the far end of a broken path from this
@@ -122,39 +79,12 @@ pub(super) fn review(exam: &Examination, report: &mut Report) {
     }
 }
 
-/// The broken paths that open ports would repair.
-fn closed<'a>(status: &'a AgentStatus, draining: &BTreeSet<String>) -> Vec<&'a [String; 2]> {
-    let pairs = status.broken_paths.iter();
-    let pairs = pairs.filter(|pair| !pair.iter().any(|node| draining.contains(node)));
-    pairs.filter(|it| status.cause_of(it).is_none()).collect()
-}
-
-/// The peers whose join is held back, each with its cause.
-fn held<'a>(
-    status: &'a AgentStatus,
-    draining: &BTreeSet<String>,
-) -> impl Iterator<Item = (&'a str, &'a ReasonStatus)> {
-    let absent = status.absent().into_iter();
-    let absent = absent.filter(|peer| !draining.contains(&peer.node));
-    let reasons = absent.filter_map(|peer| Some((peer.node.as_str(), peer.reason.as_ref()?)));
-    reasons.filter(|(_, why)| why.is_hold())
-}
-
 /// The other end of a path that begins at the agent's node.
 fn far_end<'a>(status: &AgentStatus, pair: &'a [String; 2]) -> Option<&'a str> {
     match pair {
         [near, far] | [far, near] if *near == status.node.name => Some(far),
         _ => None,
     }
-}
-
-fn is_about_ports(hold: &ReasonStatus) -> bool {
-    matches!(hold.code.as_str(), "broken_path" | "larger_mesh")
-}
-
-/// A broken path fails as `path_missing`, so the holds that it causes only warn.
-fn is_failure(hold: &ReasonStatus) -> bool {
-    hold.lasting && !is_about_ports(hold)
 }
 
 #[cfg(test)]

@@ -9,12 +9,12 @@ use trunkline_agent::health::certificates::{expiring, read};
 use trunkline_agent::health::code::CERTIFICATE_EXPIRES;
 use trunkline_node::Tls;
 
-use super::tls::TLS;
 use crate::console::output::{counted, list};
 use crate::doctor::cluster::Cluster;
 use crate::doctor::each_member::ask_each;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
+use crate::doctor::route::tls::TLS;
 use crate::doctor::way::Session;
 
 /// At most this many certificates get a line of their own.

@@ -1,25 +1,10 @@
-//! The address family on which a node answers. An OTP node dials only one.
+//! Whether each member can dial the address family of its own name.
 
-use std::net::{IpAddr, SocketAddr};
-
-use trunkline_node::Family;
 use trunkline_proto::Reason;
 
 use crate::doctor::examination::Examination;
-use crate::doctor::finding::{Check, Finding};
-
-pub(crate) const FAMILY: Check = Check("family");
-
-pub(crate) fn check(answered: SocketAddr, addresses: &[IpAddr]) -> Finding {
-    let family = Family::of(answered.ip());
-    if addresses.iter().any(|ip| Family::of(*ip) != family) {
-        FAMILY.ok(format!("{family}; its host has addresses of both families"))
-    } else if family == Family::V6 {
-        FAMILY.ok("IPv6, so BEAM nodes that dial it need -proto_dist inet6_tcp or inet6_tls")
-    } else {
-        FAMILY.ok(family)
-    }
-}
+use crate::doctor::finding::Finding;
+use crate::doctor::route::family::FAMILY;
 
 /// The members that dial only IPv6, and are named after an IPv4 address. Nodes without that flag
 /// can still dial them.

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use trunkline_discovery::platform::FoundCookie;
 use trunkline_proto::NodeName;
 
-use super::cookie::COOKIE;
 use crate::console::output::list;
 use crate::cookie_change::CookieChange;
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
 use crate::doctor::facts::Digests;
 use crate::doctor::finding::Finding;
+use crate::doctor::route::cookie::COOKIE;
 use crate::reach::cookie_pair::CookiePair;
 
 const SAME_FOR_ALL: &str = "give all nodes the same cookie, and look for a call of set_cookie";

@@ -1,30 +1,19 @@
-//! The form of a node's name, and whether another node has it too.
+//! Whether the members' names can be used, and whether another node has one too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
 use trunkline::duplicates;
 use trunkline_node::probe::Depth;
-use trunkline_proto::{NameForm, NodeName, Reason};
+use trunkline_proto::{NameForm, Reason};
 
-use super::handshake;
 use crate::doctor::cluster::AT_ONCE;
 use crate::doctor::examination::Examination;
-use crate::doctor::finding::{Check, Finding};
+use crate::doctor::finding::Finding;
+use crate::doctor::route::handshake;
+use crate::doctor::route::name::NAME;
 use crate::doctor::way::Session;
 use crate::reach::probing::probe_config;
-
-pub(crate) const NAME: Check = Check("name");
-
-pub(crate) fn check(node: &NodeName) -> Finding {
-    let is_local = node.host() == "localhost" || node.ip().is_some_and(|ip| ip.is_loopback());
-    let reach = if is_local {
-        ", which other hosts cannot dial"
-    } else {
-        ""
-    };
-    NAME.ok(format!("a {} name{reach}", form(node)))
-}
 
 /// Where the names of the dialled nodes come from, and which names could not be used.
 pub(super) fn of_targets(exam: &Examination) -> Vec<Finding> {
@@ -76,11 +65,4 @@ pub(super) async fn duplicates(exam: &Examination) -> Vec<Finding> {
     });
     let findings: Vec<_> = stream::iter(checks).buffered(AT_ONCE).collect().await;
     findings.into_iter().flatten().collect()
-}
-
-pub(super) fn form(node: &NodeName) -> &'static str {
-    match node.form() {
-        NameForm::Long => "long",
-        NameForm::Short => "short",
-    }
 }

@@ -11,10 +11,9 @@ use crate::console::output::list;
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
-use crate::doctor::finding::{Check, Finding, Status};
+use crate::doctor::finding::{Finding, Status};
 use crate::doctor::member::Member;
-
-pub(super) const PATHS: Check = Check("paths");
+use crate::doctor::sources::broken_paths::PATHS;
 
 const ON_THEIR_HOSTS: &str = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
 

@@ -2,12 +2,13 @@
 
 use trunkline_proto::NodeName;
 
-use super::{describe, group_by, name};
+use super::{describe, group_by};
 use crate::console::output::list;
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
 use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
+use crate::doctor::route::name;
 
 const SETTINGS: Check = Check("settings");
 

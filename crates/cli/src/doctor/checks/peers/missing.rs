@@ -5,9 +5,9 @@ use trunkline_reconcile::{bridge, is_helper, other_image};
 
 use super::{LONG_NAMES, Lister, PEERS, Seen};
 use crate::console::output::list;
-use crate::doctor::checks::epmd::EPMD;
-use crate::doctor::checks::resolver::RESOLVER;
 use crate::doctor::finding::Finding;
+use crate::doctor::route::epmd::EPMD;
+use crate::doctor::route::resolver::RESOLVER;
 use crate::doctor::wanted::{Kind, List};
 
 impl Lister<'_> {

@@ -14,7 +14,6 @@ use trunkline_discovery::platform::is_own_address;
 use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::{is_helper, other_image};
 
-use super::cookie::Fingerprints;
 use super::silent_host;
 use crate::console::output::{counted, list};
 use crate::doctor::cluster::SECOND_LOOK;
@@ -23,6 +22,7 @@ use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::report::{Report, Subject};
 use crate::doctor::route::Dialled;
+use crate::doctor::route::cookie::Fingerprints;
 use crate::doctor::targets::MAX_ABSENT;
 use crate::doctor::wanted::{Kind, List, Wanted};
 use crate::doctor::way::Session;

@@ -11,7 +11,7 @@ use crate::doctor::finding::{Check, Finding};
 use crate::fingerprint::fingerprint;
 use crate::reach::peer::Peer;
 
-pub(super) const COOKIE: Check = Check("cookie");
+pub(crate) const COOKIE: Check = Check("cookie");
 
 /// A fingerprint takes more CPU time than all checks together. So each is computed once, and only
 /// if it is shown.
@@ -36,7 +36,7 @@ impl Fingerprints {
         }
     }
 
-    pub(super) fn get(&self, cookie: &Cookie) -> Option<&str> {
+    pub(crate) fn get(&self, cookie: &Cookie) -> Option<&str> {
         self.cell(cookie)?.get()?.as_deref()
     }
 

@@ -1,5 +1,14 @@
 //! Runs the checks between this host and one node in order, up to the first that fails.
 
+pub(super) mod cookie;
+pub(super) mod epmd;
+pub(super) mod family;
+pub(super) mod handshake;
+pub(super) mod name;
+mod port;
+pub(super) mod resolver;
+pub(crate) mod tls;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -9,8 +18,7 @@ use trunkline_node::Node;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{NodeName, Reason, Step};
 
-use super::checks::cookie::{self, Fingerprints};
-use super::checks::{epmd, family, handshake, name, port, resolver, tls};
+use self::cookie::Fingerprints;
 use super::finding::{Finding, Status};
 use super::way::Session;
 use crate::reach::peer::Peer;
