@@ -43,7 +43,7 @@ fn failure(error: &LocalError) -> Failure {
         LocalError::None { .. } => Failure::usage(
             what,
             place,
-            "start one with trunkline exec or run; trunkline discover and trunkline nodes NODE work without an agent",
+            "with the Elixir package, read the application's log; otherwise start one with trunkline exec or run; trunkline discover and trunkline nodes NODE work without an agent",
         ),
         LocalError::NoSocket { .. } => Failure::usage(what, place, NO_SOCKET),
         LocalError::Silent { .. } => Failure::operation(

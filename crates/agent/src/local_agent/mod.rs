@@ -134,7 +134,9 @@ impl LocalError {
     /// What to do about it.
     pub const fn cure(&self) -> &'static str {
         match self {
-            Self::None { .. } => "name the node, or start it with trunkline exec or run",
+            Self::None { .. } => {
+                "with the Elixir package, read the application's log; otherwise name the node, or start it with trunkline exec or run"
+            }
             Self::Several { .. } | Self::Others { .. } => "name one of them",
             Self::OtherReleases { .. } => "start this release, or name the node",
             Self::Silent { .. } => {

@@ -119,7 +119,7 @@ async fn agent_obstacle(
         // `Peer::find` reports several agents.
         Ok(_) | Err(LocalError::Several { .. }) => return Ok(None),
         Err(why) if args.first_round => {
-            let cure = "run this on the node's host, as the user of its agent";
+            let cure = "run this on the node's host, as the user of its agent; with the Elixir package, read the application's log";
             return Ok(Some(Failure::operation(why.fact(), why.place(), cure)));
         }
         Err(why) => {

@@ -121,7 +121,7 @@ fn status_finds_the_agent_and_lists_several() {
     stdout:   alone/hosts  last answer N s ago
     stdout: "topologies":[{"name":"alone"
     stdout: b@127.0.0.1
-    stderr: trunkline: no agent runs on this host · no socket in /run/trunkline, /tmp/trunkline-0 · start one with trunkline exec or run; trunkline discover and trunkline nodes NODE work without an agent
+    stderr: trunkline: no agent runs on this host · no socket in /run/trunkline, /tmp/trunkline-0 · with the Elixir package, read the application's log; otherwise start one with trunkline exec or run; trunkline discover and trunkline nodes NODE work without an agent
     stderr: trunkline: the agents on this host serve several nodes: NODE, b@127.0.0.1 · NODE · name one of them
     stderr: trunkline: no agent on this host serves c@127.0.0.1, only NODE, b@127.0.0.1 · NODE · name one of them
     "#);
