@@ -242,6 +242,7 @@ const CLI: Layers = Layers {
         "doctor/links",
         "doctor/process",
         "doctor/wanted",
+        "doctor/attachment",
         "doctor/sources",
         "doctor/absent",
         "doctor/examination",

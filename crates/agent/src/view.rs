@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio_util::sync::CancellationToken;
+use trunkline_discovery::port_mapper::LeftOut;
+use trunkline_proto::NodeName;
 use trunkline_reconcile::{PeerState, PeerStatus};
 
 use crate::events::{LiveEvents, now_ms};
-use crate::health::{Health, LiveHealth};
+use crate::health::{Health, LeftOutHost, LiveHealth};
 use crate::metrics::{self, LinkCounters, LinkCounts};
 use crate::state::LiveStatus;
 use crate::status::{AgentStatus, FullStatus};
@@ -81,6 +83,24 @@ impl LiveView {
         let counting = self.links.follow(&self.status.cluster);
         stop.run_until_cancelled(counting).await;
     }
+
+    /// Without this host, and those whose node has stopped as planned.
+    pub(crate) fn left_out(&self) -> Vec<LeftOutHost> {
+        let notes = self.status.cluster.notes();
+        let hosts = notes.iter().filter_map(|(source, note)| {
+            LeftOut::of_note(note).map(|it| LeftOutHost {
+                source: source.to_string(),
+                host: it.host.to_owned(),
+                text: it.text.to_owned(),
+                cure: it.cure.to_owned(),
+                silent: it.is_silent,
+            })
+        });
+        let mut excused = Vec::from_iter(self.status.cluster.draining());
+        excused.extend(self.status.node.parse::<NodeName>());
+        let is_excused = |it: &LeftOutHost| excused.iter().any(|node| node.host() == it.host);
+        hosts.filter(|it| !is_excused(it)).collect()
+    }
 }
 
 impl View for LiveView {
@@ -104,6 +124,7 @@ impl View for LiveView {
             draining: draining.iter().map(ToString::to_string).collect(),
             last_losses,
             cookies: self.status.cookie_change(),
+            left_out: self.left_out(),
         })
     }
 

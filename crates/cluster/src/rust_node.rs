@@ -319,6 +319,10 @@ impl Member for RustNode {
         async move { is_stopping(&self.node, &peer, &peer).await }.boxed()
     }
 
+    fn asks_epmd(&self) -> bool {
+        self.probing.peer_port.is_none()
+    }
+
     fn board(&self) -> Option<&Board> {
         Some(&self.board)
     }

@@ -3,10 +3,13 @@
 
 mod asker;
 mod learn;
+mod left_out;
 mod roster;
 
 pub(crate) use asker::{Asker, Known, Question, Wanted};
 pub(crate) use learn::peer;
 pub use learn::{Learned, Learner};
+#[doc(hidden)]
+pub use left_out::LeftOut;
 
 pub use crate::mapper::{DEFAULT_PORT, MapperFailure, PortMapper, Registered};

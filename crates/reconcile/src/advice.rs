@@ -10,12 +10,20 @@ use core::net::IpAddr;
 
 use trunkline_proto::{NodeName, Reason};
 
-use crate::evidence::Labels;
+use crate::evidence::{Labels, SourceId};
 use crate::{Engine, other_image};
 
 /// The second fix for a Fly Machine without a node.
 pub const PROCESS_GROUP: &str = "if that machine's process group runs no node, \
     set process_group in the strategy fly, or query GROUP.process.APP.internal";
+
+/// The fix for a silent port on a host whose EPMD has answered.
+pub const OPEN_PORT: &str =
+    "open the node's port in the firewall (inet_dist_listen_min/max pin the port)";
+
+/// How the note about a host ends whose EPMD has outlived its node. The log has told how that node
+/// went, so only the status shows the note.
+pub const EMPTY_EPMD: &str = "its EPMD knows no node; start a node there";
 
 /// A failure, as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +78,26 @@ impl Engine {
             })
         })
     }
+}
+
+/// For a node that asks EPMD for its peers' ports. Unless a list gave the port, the host is up.
+pub fn closed_port(engine: &Engine, name: &NodeName, reason: &Reason) -> Option<Advice> {
+    let mut listings = engine.peers.get(name)?.listings.iter();
+    let port = listings.find_map(|(id, it)| engine.topologies.get(id)?.members.get(it)?.info.port);
+    let is_silent = matches!(reason, Reason::PortUnreachable { refused: false, .. });
+    (is_silent && port.is_none()).then(|| Advice {
+        code: reason.code(),
+        text: reason.to_string(),
+        cure: OPEN_PORT.into(),
+        is_lasting: reason.is_lasting(),
+    })
+}
+
+/// The notes in the last answer of each source.
+pub fn notes(engine: &Engine) -> Vec<(SourceId, String)> {
+    let sources = engine.topologies.values().flat_map(|it| &it.sources);
+    let notes = sources.flat_map(|(id, it)| it.notes.iter().map(|note| (id.clone(), note.clone())));
+    notes.collect()
 }
 
 impl Host {

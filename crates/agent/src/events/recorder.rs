@@ -347,11 +347,22 @@ impl Records {
     }
 }
 
+/// The event's text, with the fix that the log gives. The words before it are read back, and stay.
+fn with_advice(event: &ClusterEvent, cluster: &Cluster) -> String {
+    let text = event.to_string();
+    if let ClusterEvent::Engine(Event::CannotConnect { peer, reason }) = event
+        && let Some(advice) = cluster.advice(peer, reason)
+    {
+        return text.replace(reason.cure(), &advice.cure);
+    }
+    text
+}
+
 /// The record of a line of the log.
 fn line(at_ms: u64, event: &ClusterEvent, cluster: &Cluster) -> (Record, Readers) {
     let planned = cluster.is_planned_end(event);
     let mut record = Record {
-        text: cut(&event.to_string()),
+        text: cut(&with_advice(event, cluster)),
         warning: event.is_warning() && !planned,
         planned,
         ..Record::new(at_ms, Kind::Log)

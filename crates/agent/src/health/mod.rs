@@ -34,7 +34,9 @@ pub(crate) use self::readings::farthest_peer;
 use self::readings::{LastHeard, LatestLinks};
 use self::silence::Silence;
 use crate::state::LocalNode;
-pub use crate::status::health::{ActiveAlarm, CertificateEnds, CookieChange, Health, Loss};
+pub use crate::status::health::{
+    ActiveAlarm, CertificateEnds, CookieChange, Health, LeftOutHost, Loss,
+};
 
 /// The limit of a request to the local node. The end of the connection ends it sooner. With a short
 /// limit, requests would pile up in a frozen node.

@@ -26,6 +26,25 @@ pub struct Health {
     pub certificates: Option<CertificateEnds>,
     /// Which node has which cookie. Null unless the agent has two different cookies.
     pub cookies: Option<CookieChange>,
+    /// The listed hosts on which `learn` finds no node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutHost>,
+}
+
+/// A listed host that has been without a node for longer than a restart takes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LeftOutHost {
+    /// The source that lists it.
+    pub source: String,
+    /// Its address or name.
+    pub host: String,
+    /// What was seen there.
+    pub text: String,
+    /// What to do if it should have a node.
+    pub cure: String,
+    /// Whether it answers nothing. A refusal is an answer.
+    pub silent: bool,
 }
 
 /// The nodes by the cookie that each has as its own, while `[node] cookie` is `[new, old]`. The

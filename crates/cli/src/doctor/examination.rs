@@ -5,7 +5,6 @@ use trunkline_agent::socket::{Folders, LocalAgent, served};
 use trunkline_discovery::Env;
 use trunkline_proto::NodeName;
 
-use super::absent;
 use super::cluster::Cluster;
 use super::facts::Facts;
 use super::links::Survey;
@@ -16,6 +15,7 @@ use super::route::Routes;
 use super::sources::Sources;
 use super::targets::Targets;
 use super::wanted::{self, Asked};
+use super::{absent, attachment};
 use crate::console::failure::Failure;
 use crate::context::Context;
 
@@ -43,6 +43,9 @@ impl Examination {
         let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
         let agents = LocalAgent::all(&folders).await;
         let mut targets = Targets::find(request, &agents, cx).await?;
+        let is_examined = |agent: &_| targets.has_node_of(agent, request);
+        let limit = request.connection.timeout;
+        let agents = attachment::wait(agents, is_examined, &folders, limit).await;
 
         let mut routes = Routes::default();
         routes.fingerprints.shows_all = request.fingerprints;
@@ -56,9 +59,8 @@ impl Examination {
         let wanted = wanted::ask_all(&cluster, &routes.sessions).await;
         let mut sources = if agents.is_empty() {
             let (first, libraries) = (targets.nodes.first(), wanted::libraries(&wanted));
-            Sources::ask(first, &libraries, request.connection.timeout, cx).await
+            Sources::ask(first, &libraries, limit, cx).await
         } else {
-            let is_examined = |agent: &_| targets.has_node_of(agent, request);
             Sources::of_agents(&agents, is_examined, &cluster.draining, cx)
         };
         if !request.nodes.is_empty() {

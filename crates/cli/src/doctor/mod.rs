@@ -6,6 +6,7 @@
 //! through `ask` in `cluster.rs`, which avoids bad links.
 
 mod absent;
+mod attachment;
 mod checks;
 mod cluster;
 mod each_member;

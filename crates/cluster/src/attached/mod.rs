@@ -319,6 +319,10 @@ impl Member for Attached {
         }
     }
 
+    fn asks_epmd(&self) -> bool {
+        self.environment().needs_epmd()
+    }
+
     fn board(&self) -> Option<&Board> {
         Some(&self.board)
     }

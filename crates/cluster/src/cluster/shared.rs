@@ -16,6 +16,7 @@ use trunkline_reconcile::{Engine, Status};
 use super::event::ClusterEvent;
 use super::planned::{Held, Plans};
 use crate::lock::lock;
+use crate::member::Member;
 use crate::member::dropped::Dropped;
 
 /// Subscribers ask about a drop within seconds, and no step drops more members than this.
@@ -71,11 +72,20 @@ impl Shared {
         self.engine().status(self.now())
     }
 
-    pub(crate) fn advice(&self, peer: &NodeName, reason: &Reason) -> Option<Advice> {
+    pub(crate) fn advice(
+        &self,
+        member: &dyn Member,
+        peer: &NodeName,
+        reason: &Reason,
+    ) -> Option<Advice> {
         let unknown = Host::default();
         let host = self.host.get().unwrap_or(&unknown);
         self.other_host(peer, reason)
             .or_else(|| self.engine().advice(host, peer, reason))
+            .or_else(|| {
+                let advice = advice::closed_port(&self.engine(), peer, reason);
+                advice.filter(|_| member.asks_epmd())
+            })
     }
 
     /// For a peer with the same host in its name as our node, if that leads to another machine.

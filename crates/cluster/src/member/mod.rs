@@ -82,6 +82,12 @@ pub trait Member: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// Whether it is known to get its peers' ports from their EPMD. No part of the stable API.
+    #[doc(hidden)]
+    fn asks_epmd(&self) -> bool {
+        false
+    }
+
     /// Sends a notice to those of `peers` that the member is visibly linked to. No part of the
     /// stable API.
     #[doc(hidden)]

@@ -3,12 +3,11 @@
 use std::net::IpAddr;
 
 use trunkline_proto::NodeName;
-use trunkline_reconcile::advice::PROCESS_GROUP;
 use trunkline_reconcile::evidence::Peer;
-use trunkline_reconcile::other_image::is_on_fly;
 
 use super::MapperFailure;
 use super::asker::{Asker, Known, Wanted, node};
+use super::left_out::{note, note_of_empty};
 use super::roster::{HostFailure, Roster};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError};
@@ -89,6 +88,9 @@ impl Learner {
             let failed = heard.failed.filter(|_| heard.noted && !is_early);
             let note = failed.map(|why| note(host, &why, heard.names.len()));
             learned.notes.extend(note);
+            if cx.is_in_cluster && heard.stays_empty {
+                learned.notes.push(note_of_empty(host));
+            }
             let names = heard.names.iter().filter(|known| wanted(&known.name.alive));
             let peers = names.filter_map(|known| peer(known, host, me.as_ref()));
             learned.peers.extend(peers);
@@ -106,23 +108,6 @@ pub(crate) fn peer(known: &Known, host: &str, me: Option<&NodeName>) -> Option<P
     let mut peer = Peer::named(node);
     peer.is_self = me == Some(&peer.node);
     Some(peer)
-}
-
-fn note(host: &str, why: &HostFailure, names: usize) -> String {
-    let stands = if names == 0 {
-        ""
-    } else {
-        ", the names that it last had stand"
-    };
-    match why {
-        HostFailure::Unresolved(why) => format!("{host} cannot be resolved: {why}{stands}"),
-        HostFailure::Mapper(why @ MapperFailure::Refused(_))
-            if names == 0 && host.parse().is_ok_and(is_on_fly) =>
-        {
-            format!("{host}: {why}; {}; {PROCESS_GROUP}", why.cure())
-        }
-        HostFailure::Mapper(why) => format!("{host}: {why}{stands}; {}", why.cure()),
-    }
 }
 
 impl HostFailure {

@@ -69,6 +69,8 @@ struct Host {
     failures: u32,
     /// When the first of these failures came.
     failed_at: Instant,
+    /// When the first of its answers without a name came.
+    empty_since: Option<Instant>,
     /// Whether a request is running.
     asking: bool,
     /// No request before this.
@@ -91,6 +93,8 @@ pub(super) struct Heard {
     pub(super) noted: bool,
     /// Whether a deploy may be the cause.
     pub(super) may_restart: bool,
+    /// Whether it has answered without a name for longer than a restart takes.
+    pub(super) stays_empty: bool,
 }
 
 /// Why a host gave no names.
@@ -203,6 +207,7 @@ impl Seen {
                 failed: None,
                 failures: 0,
                 failed_at: now,
+                empty_since: None,
                 asking: false,
                 next: now,
                 // `trunkline discover` asks once and reports everything. The local node may still
@@ -234,6 +239,8 @@ impl Seen {
         host.asking = false;
         host.next = now;
 
+        let is_empty = answer.as_ref().is_ok_and(Vec::is_empty);
+        host.empty_since = is_empty.then(|| host.empty_since.unwrap_or(now));
         match answer {
             Ok(names) => {
                 host.names = names;
@@ -270,6 +277,9 @@ impl Seen {
                 failed: host.and_then(|host| host.failed.clone()),
                 noted: host.is_some_and(|host| host.patience <= now),
                 may_restart: host.is_some_and(Host::may_restart),
+                stays_empty: host
+                    .and_then(|host| host.empty_since)
+                    .is_some_and(|since| now - since >= RESTARTING),
             }
         });
         each.collect()

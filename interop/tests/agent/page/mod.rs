@@ -238,6 +238,33 @@ fn own_node_is_shown_in_its_region() -> Result<()> {
 }
 
 #[test]
+fn closed_port_behind_an_open_epmd_gets_the_advice_of_doctor_everywhere() -> Result<()> {
+    let lab = Lab::new()?;
+    let [a, b] = &[lab.host(1)?, lab.host(2)?];
+    let _nodes = [node(a)?, node(b)?];
+    b.firewall(&["iifname eth0 tcp dport != 4369 drop"])?;
+    let agent = agent(a, "", &[a, b])?;
+    let browser = Browser::start(a)?;
+    let watch = "new MutationObserver(() => window.wasEmpty ||= \
+        !!document.querySelector('#cluster:not([hidden]) #attention:not([hidden]) #problems:empty'))\
+        .observe(document, { subtree: true, attributes: true })";
+    browser.devtools(
+        "Page.addScriptToEvaluateOnNewDocument",
+        json!({ "source": watch }),
+    )?;
+    browser.open(PAGE)?;
+
+    browser.shows("#problems", "What to do: open the node's port")?;
+    assert_eq!(browser.run("return window.wasEmpty")?, false);
+    let advice = "· open the node's port";
+    browser.shows("#latest-text", advice)?;
+    wait::until("the log", PATIENCE, || agent.output().find(advice));
+    let status = Place::new(a, &name(a), COOKIE).say(&["status"])?;
+    assert!(status.out.contains(advice), "{status:?}");
+    Ok(())
+}
+
+#[test]
 fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> {
     let lab = Lab::new()?;
     let host = &lab.host(1)?;

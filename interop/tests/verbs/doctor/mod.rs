@@ -10,6 +10,7 @@ mod healthy;
 mod hidden;
 mod incidents;
 mod listed;
+mod not_dialled;
 mod overload;
 mod peers;
 mod route;

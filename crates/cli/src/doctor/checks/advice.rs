@@ -1,7 +1,7 @@
 //! Gives a failed dial the cause that only a list shows, in the words of the log and of `status`.
 
 use trunkline_proto::{NodeName, Reason};
-use trunkline_reconcile::advice::Unreached;
+use trunkline_reconcile::advice::{OPEN_PORT, Unreached};
 
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
@@ -21,7 +21,8 @@ fn of_agent(node: &NodeName, why: &Reason, exam: &Examination) -> Option<(String
     let mut absent = exam.agents.iter().flat_map(|it| it.status.absent());
     let shown = absent.find(|it| it.node == node.as_str())?.reason.clone()?;
     let is_same = shown.code == why.code() && shown.text.ends_with(&why.to_string());
-    (is_same && shown.cure != why.cure()).then_some((shown.text, shown.cure))
+    (is_same && ![why.cure(), OPEN_PORT].contains(&&*shown.cure))
+        .then_some((shown.text, shown.cure))
 }
 
 fn of_sources(node: &NodeName, why: &Reason, exam: &Examination) -> Option<(String, String)> {

@@ -3,6 +3,7 @@
 use trunkline_agent::status::AgentStatus;
 use trunkline_proto::NodeName;
 
+use super::sources::unhealthy;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::report::{Report, Subject};
@@ -23,6 +24,7 @@ impl<'a> Blocked<'a> {
             let held = held(status, draining).filter(|(_, why)| is_failure(why));
             pairs.extend(held.map(|(peer, _)| [status.node.name.as_str(), peer]));
         }
+        pairs.extend(unhealthy(exam).map(|[node, peer]| [node.as_str(), peer.as_str()]));
         Self(pairs)
     }
 

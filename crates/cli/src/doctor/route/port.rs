@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use trunkline_proto::Reason;
+use trunkline_reconcile::advice::OPEN_PORT;
 
 use crate::doctor::finding::{Check, Finding};
 use crate::reach::peer::Peer;
@@ -24,9 +25,7 @@ pub(crate) fn failure(why: &Reason, peer: &Peer) -> Finding {
         Reason::PortUnreachable { refused: true, .. } => {
             "check that the node listens there (inet_dist_use_interface), and that no firewall rejects the port"
         }
-        Reason::PortUnreachable { .. } if !is_first => {
-            "open the node's port in the firewall (inet_dist_listen_min/max pin the port)"
-        }
+        Reason::PortUnreachable { .. } if !is_first => OPEN_PORT,
         _ => peer.cure(why),
     };
     Finding {

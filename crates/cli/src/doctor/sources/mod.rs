@@ -23,6 +23,7 @@ use trunkline_reconcile::bridge;
 use trunkline_reconcile::evidence::{Answer, Labels};
 
 use self::broken_paths::PATHS;
+use super::attachment::is_pending;
 use super::route::family::FAMILY;
 use super::route::name::NAME;
 use crate::console::failure::Failure;
@@ -70,6 +71,20 @@ pub(super) fn of_planned_stop(text: impl Display) -> Finding {
     SOURCE.warn("stopped", text, "wait for the deploy, or start the node")
 }
 
+fn of_pending(agent: &LocalAgent) -> Option<Finding> {
+    is_pending(agent).then(|| {
+        let text = format!(
+            "the agent has not attached to {} yet, so it dials no peer",
+            agent.node
+        );
+        SOURCE.fail(
+            "not_attached",
+            text,
+            "start the node, or give a longer --timeout",
+        )
+    })
+}
+
 fn of_stopped(node: &str) -> Finding {
     of_planned_stop(format!(
         "{node} was stopped on purpose, and is not back yet"
@@ -98,6 +113,7 @@ impl Sources {
         for agent in agents {
             sources.read_agent(&agent.status, planned);
             if is_examined(agent) {
+                sources.findings.extend(of_pending(agent));
                 sources.read_peers(agent, planned);
             }
         }

@@ -10,7 +10,7 @@ use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologySta
 
 use super::away::{urgency, why_not};
 use super::link;
-use crate::console::output::{SyntaxFlag, visible};
+use crate::console::output::{SyntaxFlag, counted, visible};
 use crate::cookie_change::CookieChange;
 use crate::other_image::Apart;
 
@@ -54,6 +54,15 @@ pub(super) fn text(
     let mut away = columns(away.collect());
     away.extend(apart.lines());
     section(&mut out, "not connected", away);
+    let left_out = health.left_out.iter().map(|it| {
+        let says = format!("left_out: {} · {}", it.text, it.cure);
+        (it.host.clone(), says)
+    });
+    section(
+        &mut out,
+        "listed hosts without a node",
+        columns(left_out.collect()),
+    );
     let paths = status.broken_paths.iter().map(|pair @ [one, other]| {
         let fix = status.cause_of(pair).map_or(OPEN_PORTS, |why| &why.cure);
         format!("{} - {} · {fix}", syntax.node(one), syntax.node(other))
@@ -112,6 +121,10 @@ fn head(
             join(&[&what, &why.cure])
         }
         (None, false, _) => "the agent is not attached to it yet".to_owned(),
+        (_, true, 0) if !health.left_out.is_empty() => {
+            let hosts = counted(health.left_out.len(), "listed host");
+            format!("no peers, because no node was found on {hosts}")
+        }
         (_, true, 0) => "no peers are listed".to_owned(),
         (_, true, _) => peers_connected(peers, health, syntax),
     };

@@ -101,7 +101,9 @@ impl Driver {
 
     fn say(&mut self, event: Event) {
         let advice = match &event {
-            Event::CannotConnect { peer, reason } => self.shared.advice(peer, reason),
+            Event::CannotConnect { peer, reason } => {
+                self.shared.advice(&**self.work.member(), peer, reason)
+            }
             _ => None,
         };
         let is_linked = |node: &_| self.shared.engine().linked_nodes().contains(node);

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
 use toml::Table;
+use trunkline_reconcile::advice::EMPTY_EPMD;
 use trunkline_reconcile::evidence::{Answer, Kind};
 
 use super::{Place, Sources, Strategy};
@@ -99,7 +100,9 @@ impl Hosts {
             cure: "retrying".into(),
         })??;
         let wanted = |alive: &str| self.name_match.takes(alive);
-        let learned = self.learner.learn_hosts(cx, hosts, wanted).await;
+        let mut learned = self.learner.learn_hosts(cx, hosts, wanted).await;
+        // `name_match` may exclude all nodes of a host.
+        learned.notes.retain(|note| !note.ends_with(EMPTY_EPMD));
         match learned.unheard {
             Some(error) => Err(error),
             None => Ok(Answer {
