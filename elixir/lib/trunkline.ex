@@ -134,6 +134,22 @@ defmodule Trunkline do
   def status, do: Trunkline.Agent.call(:status, 5_000)
 
   @doc """
+  Emits the `:telemetry` event `[:trunkline, :cluster]`, with the numbers of peers, failing sources and alarms. Give
+  `{Trunkline, :measure, []}` to `telemetry_poller`.
+
+  It emits nothing where the package has started no agent, as in `mix test`. If the agent has ended, or doesn't answer
+  within 2 s, the only measurement is `attached: 0`.
+  """
+  @spec measure() :: :ok
+  def measure do
+    case Trunkline.Agent.call(:figures, 2_000) do
+      {:ok, figures} -> Trunkline.Events.execute([:cluster], figures, %{})
+      {:error, :timeout} -> Trunkline.Events.execute([:cluster], %{attached: 0}, %{})
+      {:error, _} -> :ok
+    end
+  end
+
+  @doc """
   Waits until the first round of connects has ended, for at most `timeout` milliseconds. The peers that run are then in `Node.list/0`,
   and `:global` has their names.
 

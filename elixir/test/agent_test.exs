@@ -1,3 +1,7 @@
+defmodule :telemetry do
+  def execute(event, measurements, _metadata), do: send(:telemetry_handler_table, {event, measurements})
+end
+
 defmodule Trunkline.AgentTest do
   use ExUnit.Case
 
@@ -19,6 +23,33 @@ defmodule Trunkline.AgentTest do
   test "without an agent the functions return an error" do
     assert Trunkline.status() == {:error, :no_agent}
     assert Trunkline.await(:infinity) == {:error, :no_agent}
+  end
+
+  test "measure emits nothing without an agent of the package, and an older one has no figures" do
+    Process.register(self(), :telemetry_handler_table)
+    assert Trunkline.measure() == :ok
+
+    start_agent(echo(:other_agent) <> "exit 1")
+    assert Trunkline.await(:infinity) == {:error, :no_agent}
+    assert Trunkline.measure() == :ok
+    refute_received {[:trunkline, :cluster], _}
+    stop_supervised!(Trunkline.Agent)
+
+    start_agent("read line; test $line = status || exit 1\n" <> echo({:status, %{}}) <> "read stop")
+    assert Trunkline.Agent.call(:figures, 60_000) == {:error, :no_agent}
+    assert Trunkline.Agent.call(:round, 60_000) == {:ok, :connecting}
+  end
+
+  test "an agent that has failed or hangs is measured as not attached" do
+    Process.register(self(), :telemetry_handler_table)
+
+    for script <- ["exit 1", echo(:first_round_ended) <> "read status; read stop"] do
+      start_agent(script)
+      Trunkline.await(:infinity)
+      assert Trunkline.measure() == :ok
+      assert_received {[:trunkline, :cluster], %{attached: 0}}
+      stop_supervised!(Trunkline.Agent)
+    end
   end
 
   test "await returns when the first round has ended, and status has a long answer" do

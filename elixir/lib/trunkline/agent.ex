@@ -31,7 +31,7 @@ defmodule Trunkline.Agent do
   def in?(binary), do: String.contains?(File.read!(binary), @verb)
 
   @doc "Never exits the caller. `:start` waits until the agent has accepted or refused its configuration."
-  @spec call(:start | :status | :await | :round | :round_trip, timeout()) ::
+  @spec call(:start | :status | :figures | :await | :round | :round_trip, timeout()) ::
           :ok
           | {:ok, map() | atom()}
           | {:error, :no_agent | :other_system | :not_executable | :timeout | {:refused, String.t()}}
@@ -56,6 +56,10 @@ defmodule Trunkline.Agent do
 
   @impl true
   def handle_call({:start, _}, _from, %{start: start} = state) when start != nil, do: {:reply, start, state}
+
+  def handle_call({:figures, _}, _from, %{port: nil, start: start} = state) when start != {:error, :no_agent},
+    do: {:reply, {:ok, %{attached: 0}}, state}
+
   def handle_call(_request, _from, %{port: nil} = state), do: {:reply, {:error, :no_agent}, state}
   def handle_call({:await, _}, _from, %{round: :ended} = state), do: {:reply, :ok, state}
   def handle_call({:round, _}, _from, state), do: {:reply, {:ok, state.round}, state}
@@ -64,7 +68,7 @@ defmodule Trunkline.Agent do
   def handle_call({request, timeout}, from, state) do
     if timeout != :infinity, do: Process.send_after(self(), {:timeout, from}, timeout)
     state = put_in(state.callers[from], request)
-    {:noreply, if(request == :status, do: ask(state), else: state)}
+    {:noreply, if(request in [:status, :figures], do: ask(state), else: state)}
   end
 
   @impl true
@@ -184,7 +188,7 @@ defmodule Trunkline.Agent do
   end
 
   defp without_agent(state) do
-    answer(state, [:start, :status, :await], {:error, :no_agent})
+    answer(state, [:start, :status, :figures, :await], {:error, :no_agent})
     %__MODULE__{launch: state.launch, start: state.start}
   end
 
@@ -231,13 +235,23 @@ defmodule Trunkline.Agent do
     started(%{state | round: :syncing}, :ok)
   end
 
+  defp take({:figures, figures}, state), do: answer(state, [:figures], {:ok, figures})
+
+  defp take({:alarm, alarm}, state) do
+    {raised?, metadata} = Map.pop(alarm, :is_raised)
+    Events.emit([:alarm, if(raised?, do: :raised, else: :cleared)], Map.update!(metadata, :text, &Log.printable/1))
+    state
+  end
+
   defp take({:status, status}, state) do
+    # An older agent sends no figures before its status.
+    state = answer(state, [:figures], {:error, :no_agent})
     status = Map.put(status, :first_round_ended, state.round == :ended)
     answer(%{state | asked: false}, [:status], {:ok, status})
   end
 
   defp take({event, metadata}, state) when event in [:connected, :lost, :failed] do
-    Events.emit(event, metadata)
+    Events.emit([:peer, event], metadata)
     state
   end
 

@@ -7,8 +7,19 @@ defmodule Trunkline.Events do
   @spec start_link(term()) :: GenServer.on_start()
   def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
 
-  @spec emit(atom(), map()) :: :ok
+  @spec emit([atom()], map()) :: :ok
   def emit(event, metadata), do: GenServer.cast(__MODULE__, {event, metadata})
+
+  @doc "Runs the handlers in the caller's process."
+  @spec execute([atom()], map(), map()) :: :ok
+  def execute(event, measurements, metadata) do
+    # The library logs a warning for an event before its start. Mix warns of a direct call, because it is no dependency.
+    if Process.whereis(:telemetry_handler_table) do
+      apply(:telemetry, :execute, [[:trunkline | event], measurements, metadata])
+    end
+
+    :ok
+  end
 
   @impl true
   def init(nil) do
@@ -19,11 +30,7 @@ defmodule Trunkline.Events do
 
   @impl true
   def handle_cast({event, metadata}, nil) do
-    # The library logs a warning for an event before its start. Mix warns of a direct call, because it is no dependency.
-    if Process.whereis(:telemetry_handler_table) do
-      apply(:telemetry, :execute, [[:trunkline, :peer, event], %{count: 1}, metadata])
-    end
-
+    execute(event, %{count: 1}, metadata)
     {:noreply, nil}
   end
 

@@ -36,7 +36,7 @@ fn rpc_in_a_plain_shell_gets_the_flags_of_the_node() -> Result<()> {
 #[test]
 fn readyz_fails_from_sigterm_on() -> Result<()> {
     let drains = ":gen_event.delete_handler(:erl_signal_server, :erl_signal_handler, [])";
-    let is_slow = "Process.whereis(:telemetry_handler_table) |> Process.info(:links) |> elem(1) |> hd() \
+    let is_slow = "Process.whereis(:last_child) |> Process.info(:links) |> elem(1) |> hd() \
                    |> Supervisor.start_child(%{id: :slow, shutdown: :infinity, start: {Task, :start_link, [fn -> \
                    Process.flag(:trap_exit, true); Process.sleep(:infinity) end]}})";
     let lab = Lab::new()?;

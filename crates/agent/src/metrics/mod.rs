@@ -134,7 +134,7 @@ impl Page {
         lines.gauges(
             "trunkline_peers_connected",
             "Listed peers that are connected",
-            each(|t| count(t, |peer| peer.state == "connected" && !peer.missing)),
+            each(|t| count(t, is_connected)),
         )?;
         lines.gauges(
             "trunkline_peers_missing",
@@ -172,10 +172,7 @@ impl Page {
         lines.gauges(
             "trunkline_source_up",
             "Whether the newest answer of the source is a good one",
-            self.each_source(|source| {
-                let up = source.error.is_none() && source.last_answer_ms.is_some();
-                Some(u32::from(up))
-            }),
+            self.each_source(|source| Some(u32::from(is_up(source)))),
         )?;
         lines.gauges(
             "trunkline_source_last_answer_timestamp_seconds",
@@ -202,6 +199,14 @@ impl Page {
             })
         })
     }
+}
+
+pub(crate) fn is_connected(peer: &&PeerStatus) -> bool {
+    peer.state == "connected" && !peer.missing
+}
+
+pub(crate) const fn is_up(source: &SourceStatus) -> bool {
+    source.error.is_none() && source.last_answer_ms.is_some()
 }
 
 fn count(topology: &TopologyStatus, such: fn(&&PeerStatus) -> bool) -> usize {

@@ -22,6 +22,7 @@ use trunkline::ClusterEvent;
 use trunkline_agent::config::{MAX_FILE, Mode};
 use trunkline_agent::identity::build_cx;
 use trunkline_agent::identity::cookie::Asker;
+use trunkline_agent::service::telemetry::{AlarmChange, AlarmChanges, Figures, is_planned_end};
 use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::status::AgentStatus;
 use trunkline_agent::{Agent, AgentConfig, Identity};
@@ -66,6 +67,9 @@ enum Message {
     OtherAgent,
     FirstRoundEnded,
     Status(Box<AgentStatus>),
+    /// These precede each status, because an older agent would end at a request of their own.
+    Figures(Figures),
+    Alarm(AlarmChange),
     /// The longest round trip to a peer, during the boot.
     RoundTrip {
         node: String,
@@ -77,6 +81,7 @@ enum Message {
     Lost {
         node: String,
         reason: String,
+        planned: bool,
     },
     Failed {
         node: String,
@@ -110,6 +115,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         stderr::write_answer(Message::Started.line());
 
         let mut events = agent.events();
+        let mut alarms = AlarmChanges::default();
         {
             let mut first_round = pin!(agent.first_round().fuse());
             let mut round_trips = pin!(report_round_trips(&agent).fuse());
@@ -117,11 +123,16 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                 tokio::select! {
                     biased;
                     _ = terminate.recv() => break,
-                    Some(event) = events.recv() => report(event, args, cx),
+                    Some(event) = events.recv() => {
+                        for change in alarms.of(&event) {
+                            stderr::write(Message::Alarm(change).line());
+                        }
+                        report(event, &agent, args, cx);
+                    }
                     () = &mut first_round => stderr::write_answer(Message::FirstRoundEnded.line()),
                     () = &mut round_trips => {}
                     request = requests.recv() => match request {
-                        Some(()) => stderr::write_answer(Message::Status(agent.status().into()).line()),
+                        Some(()) => answer_status(&agent),
                         None => break,
                     },
                     // The agent has logged a mistake, and goes on with the old configuration.
@@ -135,6 +146,12 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         agent.shutdown().await;
         output::done()
     })
+}
+
+fn answer_status(agent: &Agent) {
+    let status = agent.status();
+    let figures = Message::Figures(Figures::of(agent, &status));
+    stderr::write_answer(figures.line() + &Message::Status(status.into()).line());
 }
 
 /// The package names a slow line when its wait runs out. It can't ask then, because an older agent
@@ -277,7 +294,7 @@ fn read_requests() -> Result<mpsc::Receiver<()>, Failure> {
     }
 }
 
-fn report(event: ClusterEvent, args: &Args, cx: &Context) {
+fn report(event: ClusterEvent, agent: &Agent, args: &Args, cx: &Context) {
     static ONCE: Once = Once::new();
     match &event {
         // The node's name suits its cluster, so a peer with a long one is the odd one.
@@ -289,6 +306,7 @@ fn report(event: ClusterEvent, args: &Args, cx: &Context) {
         _ => {}
     }
 
+    let planned = is_planned_end(agent, &event);
     let message = match event {
         ClusterEvent::Engine(Event::Connected { peer }) => Message::Connected {
             node: peer.to_string(),
@@ -296,6 +314,7 @@ fn report(event: ClusterEvent, args: &Args, cx: &Context) {
         ClusterEvent::Engine(Event::Lost { peer, why }) => Message::Lost {
             node: peer.to_string(),
             reason: why,
+            planned,
         },
         ClusterEvent::Engine(Event::CannotConnect { peer, reason }) => Message::Failed {
             node: peer.to_string(),

@@ -8,20 +8,26 @@ use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::turn::Turn;
 
-use super::{Replica, Reports, built, start_epmd};
+use super::{Replica, Reports, built, monitoring, start_epmd};
 
 const OLD: &str = "01H3N1Z2K0";
 const NEW: &str = "01J7Q5W8XC";
 
 #[test]
-fn new_image_raises_nothing() -> Result<()> {
-    deploy().map(drop)
+fn new_image_raises_nothing_and_passes_the_gate() -> Result<()> {
+    deploy(Duration::ZERO).map(drop)
+}
+
+#[test]
+#[ignore = "waits for minutes: cargo xtask test --all repeats"]
+fn two_images_side_by_side_fire_no_alert() -> Result<()> {
+    deploy(monitoring::SLOW_STEP).map(drop)
 }
 
 #[test]
 #[ignore = "waits for minutes: cargo xtask test --all repeats"]
 fn machine_that_does_not_come_back_is_reported() -> Result<()> {
-    let mut app = deploy()?;
+    let mut app = deploy(Duration::ZERO)?;
     app.reports.stay_quiet_afterwards();
     // The next deploy begins, and the second machine's release hangs in its boot.
     let _first = app.restart(0, "01K0000000")?;
@@ -34,7 +40,8 @@ fn machine_that_does_not_come_back_is_reported() -> Result<()> {
     Ok(())
 }
 
-fn deploy() -> Result<App> {
+/// The deploy rests for `pause` after the first machine.
+fn deploy(pause: Duration) -> Result<App> {
     let mut app = App::new()?;
     let turn = Turn::of(3)?;
     app.list(&[0, 1, 2])?;
@@ -46,6 +53,12 @@ fn deploy() -> Result<App> {
     drop(turn);
 
     let first = app.restart(0, NEW)?;
+    first.gate("--first-round")?;
+    app.reports
+        .until_condition(&first, false, "peers_listed: 0");
+    app.reports
+        .until_condition(&app.machines[0], false, "peers_connected: 1");
+    app.reports.stay_quiet(pause);
 
     // The DNS follows this restart late, and a machine with the new image sees that.
     let turn = Turn::of(1)?;
@@ -56,8 +69,11 @@ fn deploy() -> Result<App> {
     app.reports.until_whole([&first, &second]);
     drop(turn);
     app.list(&[0, 1, 2])?;
+    second.gate("--first-round")?;
 
     let third = app.restart(2, NEW)?;
+    third.gate("--first-round")?;
+    third.gate("--min-peers")?;
     app.machines = vec![first, second, third];
     app.reports.until_whole(&app.machines);
     app.reports.stay_quiet(Duration::ZERO);
@@ -103,6 +119,7 @@ impl App {
         host.open_firewall()?;
         let image = format!("registry.fly.io/hello:deployment-{image}");
         let variables = [
+            monitoring::variable(),
             ("FLY_APP_NAME", "hello".to_owned()),
             ("FLY_IMAGE_REF", image),
             ("FLY_PRIVATE_IP", host.fly6().to_string()),

@@ -8,6 +8,7 @@ mod boots;
 mod compose;
 mod fly;
 mod headless;
+mod monitoring;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -58,6 +59,8 @@ impl Reports {
             "[error] trunkline",
             "WARN ",
             "ERROR ",
+            "[error] cluster",
+            monitoring::ALERT,
         ];
         let log = self.read("app.log");
         let lines = log.lines();
@@ -168,6 +171,19 @@ impl Replica {
         ensure!(status.success(), "{status}: {}", self.process.output());
         self.host.run("epmd", &["-kill"])?;
         self.host.firewall(&["drop"])
+    }
+
+    /// Runs the block of `doctor`'s page that has `flag`, with two peers as its N.
+    fn gate(&self, flag: &str) -> Result<()> {
+        let page = fs::read_to_string(workspace::root().join("docs/commands/doctor.md"))?;
+        let mut blocks = page.split("```").filter_map(|it| it.strip_prefix("sh\n"));
+        let line = blocks
+            .find(|it| it.contains(flag))
+            .unwrap()
+            .replace(" N", " 2");
+        // The time-out is for a busy machine.
+        let script = format!("PATH=$PWD/app/bin:$PATH; {} --timeout=60s", line.trim());
+        self.host.run("sh", &["-c", &script]).map(drop)
     }
 
     /// Empty while the agent doesn't answer.

@@ -1,0 +1,224 @@
+//! The lines for `:telemetry` in `docs/guides/alarms.md`. `fly.rs` runs them through a new image.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Result;
+use rustix::process::Signal;
+use trunkline_interop::dns::{NameServer, Record};
+use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::turn::Turn;
+use trunkline_interop::workspace;
+
+use super::{Replica, Reports, built};
+
+/// What the script prints when the condition has held for two minutes.
+pub(super) const ALERT: &str = "the alert fires";
+
+/// Longer than those two minutes.
+pub(super) const SLOW_STEP: Duration = Duration::from_secs(130);
+
+const QUERY: &str = "web.internal";
+
+#[test]
+fn deploy_in_place_and_onto_a_new_host_is_calm_and_a_kill_is_not() -> Result<()> {
+    let (app, [first, second]) = deploy(Duration::ZERO)?;
+
+    // A frozen node reads both changes of the alarm afterwards.
+    first.process.signal(Signal::STOP);
+    app.reports.until_shown(&first, "node_silent");
+    first.process.signal(Signal::CONT);
+    app.until_logged(&first, "[error] cluster: alarm (node_silent)");
+    app.until_logged(&first, "trunkline.alarm.cleared node_silent");
+
+    second.process.signal(Signal::KILL);
+    app.until_logged(&first, "lost app@10.20.0.3 connection_closed false");
+    app.reports.until_condition(&first, true, "peers_absent: 1");
+    Ok(())
+}
+
+#[test]
+#[ignore = "waits for minutes: cargo xtask test --all repeats"]
+fn slow_deploy_fires_no_alert() -> Result<()> {
+    deploy(SLOW_STEP).map(drop)
+}
+
+#[test]
+fn each_fault_meets_the_condition_and_an_alarm_of_a_source_ends() -> Result<()> {
+    let (mut app, nodes) = faults()?;
+    app.until_logged(&nodes[2], "[error] cluster: ");
+    let record = Record::address("none.internal", [10, 20, 0, 3]);
+    app.server.serve("internal", vec![record])?;
+    app.until_logged(&nodes[2], "trunkline.alarm.cleared no_results");
+    app.reports.until_condition(&nodes[2], false, "");
+
+    app.server.host().firewall(&["reject"])?;
+    app.until_logged(&nodes[2], "trunkline.alarm.raised source_failed");
+    app.reports
+        .until_condition(&nodes[2], true, "sources_failing: 2");
+    Ok(())
+}
+
+#[test]
+#[ignore = "waits for minutes: cargo xtask test --all repeats"]
+fn each_fault_fires_the_alert() -> Result<()> {
+    let (app, nodes) = faults()?;
+    nodes.iter().for_each(|node| app.until_logged(node, ALERT));
+    Ok(())
+}
+
+/// Restarts the second node in place, and then moves it. Each step lasts `step`.
+fn deploy(step: Duration) -> Result<(App, [Replica; 2])> {
+    let mut app = App::new(3)?;
+    let turn = Turn::of(2)?;
+    app.list(&[1, 2])?;
+    let [first, second] = [app.start(1, &[])?, app.start(2, &[])?];
+    app.reports
+        .until_condition(&first, false, "peers_connected: 1");
+    second.seen_at_start();
+    drop(turn);
+
+    second.stop()?;
+    app.until_logged(&first, "lost app@10.20.0.2 connection_closed true");
+    app.reports
+        .until_condition(&first, false, "peers_away_as_planned: 1");
+    app.reports.stay_quiet(step);
+    let turn = Turn::of(2)?;
+    app.hosts[1].open_firewall()?;
+    let second = app.start(2, &[])?;
+
+    app.list(&[1, 2, 3])?;
+    let third = app.start(3, &[])?;
+    for node in [&first, &second, &third] {
+        app.reports
+            .until_condition(node, false, "peers_connected: 2");
+    }
+    drop(turn);
+    second.stop()?;
+    app.list(&[1, 3])?;
+    for node in [&first, &third] {
+        app.reports.until_condition(node, false, "peers_listed: 1");
+    }
+    app.reports.stay_quiet(step);
+    Ok((app, [first, third]))
+}
+
+/// A wrong cookie, a closed port, a name without records, and an agent that can't attach. The
+/// first two nodes list only themselves and the third, which dials nobody.
+fn faults() -> Result<(App, [Replica; 4])> {
+    let mut app = App::new(4)?;
+    let lists = [
+        (QUERY, 1),
+        (QUERY, 3),
+        ("port.internal", 2),
+        ("port.internal", 3),
+        ("own.internal", 4),
+        // So the name above it exists, and has no records.
+        ("below.none.internal", 3),
+    ];
+    let records = lists.map(|(name, n)| Record::address(name, [10, 20, 0, n]));
+    app.server.serve("internal", records.into())?;
+    app.hosts[2].firewall(&["ip saddr 10.20.0.2 tcp dport != 4369 drop"])?;
+
+    let turn = Turn::of(4)?;
+    let picky = format!(":net_kernel.allow([node()]); {}", child("own.internal"));
+    let nodes = [
+        app.start(
+            1,
+            &[("RELEASE_COOKIE", "another-0123456789-abcdefghij".to_owned())],
+        )?,
+        app.start(2, &[("CHILDREN", child("port.internal"))])?,
+        app.start(3, &[("CHILDREN", child("none.internal"))])?,
+        app.start(4, &[("CHILDREN", picky)])?,
+    ];
+    nodes
+        .iter()
+        .for_each(|node| app.until_logged(node, "trunkline: serving"));
+    drop(turn);
+
+    let signs = [
+        ("cookie_mismatch", "peers_absent: 1"),
+        ("port_unreachable", "peers_absent: 1"),
+        ("no peers", "sources_empty: 2"),
+        ("not_allowed", "attached: 0"),
+    ];
+    for (node, (cause, figure)) in nodes.iter().zip(signs) {
+        app.reports.until_shown(node, cause);
+        app.reports.until_condition(node, true, figure);
+    }
+    Ok((app, nodes))
+}
+
+/// The variable that makes a node run the guide's lines.
+pub(super) fn variable() -> (&'static str, String) {
+    let script = workspace::root().join("interop/fixtures/monitoring.exs");
+    ("MONITORING", script.display().to_string())
+}
+
+impl Reports {
+    /// Waits until the last poll of this node has `figure`, and the condition `holds` or doesn't.
+    pub(super) fn until_condition(&self, node: &Replica, holds: bool, figure: &str) {
+        let verdict = format!("monitoring: {holds}");
+        self.until(&format!("{verdict} with {figure}"), || {
+            let log = node.process.output();
+            let last = log.lines().rfind(|it| it.starts_with("monitoring: "));
+            last.is_some_and(|it| it.starts_with(&verdict) && it.contains(figure))
+        });
+    }
+}
+
+struct App {
+    reports: Reports,
+    hosts: Vec<Host>,
+    built: PathBuf,
+    server: NameServer,
+    _lab: Lab,
+}
+
+impl App {
+    fn new(hosts: u8) -> Result<Self> {
+        let lab = Lab::new()?;
+        Ok(Self {
+            reports: Reports::default(),
+            hosts: (1..=hosts).map(|n| lab.host(n)).collect::<Result<_>>()?,
+            built: built()?,
+            server: NameServer::start(&lab.host(53)?, 5)?,
+            _lab: lab,
+        })
+    }
+
+    fn list(&mut self, hosts: &[u8]) -> Result<()> {
+        let records = hosts
+            .iter()
+            .map(|n| Record::address(QUERY, [10, 20, 0, *n]));
+        self.server.serve("internal", records.collect())
+    }
+
+    fn start(&mut self, n: usize, more: &[(&str, String)]) -> Result<Replica> {
+        let host = &self.hosts[n - 1];
+        host.resolve_with(&[self.server.host().private().into()], &[])?;
+        let name = ("RELEASE_NODE", format!("app@{}", host.private()));
+        // A busy machine must not end the wait at the boot.
+        let usual = [
+            name,
+            variable(),
+            ("CHILDREN", child(QUERY)),
+            ("AWAIT", "60000".to_owned()),
+        ];
+        Replica::start(
+            host,
+            &self.built,
+            &[&usual, more].concat(),
+            &mut self.reports,
+        )
+    }
+
+    fn until_logged(&self, node: &Replica, text: &str) {
+        self.reports
+            .until(text, || node.process.output().contains(text));
+    }
+}
+
+fn child(query: &str) -> String {
+    format!("[{{Trunkline, query: {query:?}}}]")
+}
