@@ -68,7 +68,7 @@ type Judge = fn(&Examination) -> Vec<Finding>;
 type Compare = fn(&Examination, &Answers<'_>) -> Vec<Finding>;
 
 /// Runs the checks that send requests, and returns the findings of each.
-pub(in crate::doctor) async fn ask(exam: &Examination) -> Vec<Vec<Finding>> {
+pub(crate) async fn ask(exam: &Examination) -> Vec<Vec<Finding>> {
     let asking = CHECKS.iter().filter_map(|row| match row {
         Row::Ask(check) => Some(check(exam)),
         _ => None,
@@ -77,7 +77,7 @@ pub(in crate::doctor) async fn ask(exam: &Examination) -> Vec<Vec<Finding>> {
 }
 
 /// Runs the other checks. `asked` is the result of [`ask`].
-pub(in crate::doctor) fn report(exam: &Examination, asked: Vec<Vec<Finding>>) -> Report {
+pub(crate) fn report(exam: &Examination, asked: Vec<Vec<Finding>>) -> Report {
     let mut report = Report {
         cookies: member_cookies::change(exam),
         ..Report::default()
