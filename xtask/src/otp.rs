@@ -39,6 +39,7 @@ const NEED_OTHERS: &[&str] = &[
     "doctor::healthy",
     "doctor::incidents",
     "lost_names",
+    "tls::agent_combines",
 ];
 
 /// Installs the chosen release and those of mixed fleets. Returns the tests that can't run without

@@ -328,9 +328,13 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
         "{{server, [{ca}, {{certfile, \"{here}/cert.pem\"}}, {{keyfile, \"{here}/key.pem\"}}, \
          {{verify, verify_peer}}, {{fail_if_no_peer_cert, true}}]}}"
     );
-    for (sections, authority) in [
-        (server.clone(), "ca.pem"),
-        (format!("{server}, {{client, [{ca}]}}"), "overridden.pem"),
+    for (release, sections, authority) in [
+        (Release::oldest(), server.clone(), "ca.pem"),
+        (
+            Release::within(26..),
+            format!("{server}, {{client, [{ca}]}}"),
+            "overridden.pem",
+        ),
     ] {
         std::fs::write(dir.path().join("part.conf"), format!("[{sections}]."))?;
         let flags = format!(
@@ -338,7 +342,7 @@ fn agent_combines_single_options_with_the_file_as_its_node_does() -> Result<()> 
              client_certfile {here}/cert.pem client_keyfile {here}/key.pem client_cacertfile {here}/{authority}"
         );
         let (epmd, arguments) = (Epmd::start()?, Vec::from_iter(flags.split(' ')));
-        let node = |name: &str| Otp::start(&epmd, name, COOKIE, &arguments);
+        let node = |name: &str| Otp::of_release(release, &epmd, name, COOKIE, &arguments);
         let (one, two) = (node("one@127.0.0.1")?, node("two@127.0.0.1")?);
         let desk = Desk::new(&epmd, COOKIE)?;
         let config = "[node]\nname = 'one@127.0.0.1'\n[admin]\nlisten = '127.0.0.1:0'\n\

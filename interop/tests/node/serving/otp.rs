@@ -1,4 +1,4 @@
-//! Calls from each release of OTP.
+//! Calls from OTP.
 
 use anyhow::Result;
 use trunkline_interop::otp::Otp;

@@ -1,4 +1,4 @@
-//! The verbs that act on a running node, against real nodes of each release.
+//! The verbs that act on a running node, against real nodes.
 
 mod membership;
 mod rpc;
