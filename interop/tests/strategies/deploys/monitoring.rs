@@ -104,7 +104,7 @@ fn deploy(step: Duration) -> Result<(App, [Replica; 2])> {
 }
 
 /// A wrong cookie, a closed port, a name without records, and an agent that can't attach. The
-/// first two nodes list only themselves and the third, which dials nobody.
+/// first two nodes list only themselves and the third, which has no peer to dial.
 fn faults() -> Result<(App, [Replica; 4])> {
     let mut app = App::new(4)?;
     let lists = [
