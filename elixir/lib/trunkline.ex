@@ -45,13 +45,14 @@ defmodule Trunkline do
   ## Telemetry
 
   If your release has `:telemetry`, the package emits these events. Each has the measurement `%{count: 1}`,
-  and its metadata are strings.
+  and its metadata are strings, except for the boolean `planned`. `subject` is `nil` for the local node.
 
   | event | when | metadata |
   |---|---|---|
   | `[:trunkline, :peer, :connected]` | a link to a listed peer is up | `node` |
-  | `[:trunkline, :peer, :lost]` | that link has ended, and the peer should still be connected | `node`, `reason` |
+  | `[:trunkline, :peer, :lost]` | that link has ended, and the peer should still be connected | `node`, `reason`, `planned` |
   | `[:trunkline, :peer, :failed]` | a peer can't be connected; once for each cause | `node`, `reason`, `message` |
+  | `[:trunkline, :alarm, :raised]`, `[:trunkline, :alarm, :cleared]` | an alarm begins or ends | `code`, `text`, `subject` |
 
   For example, count the lost links with `Telemetry.Metrics`:
 
