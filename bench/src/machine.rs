@@ -19,7 +19,6 @@ pub(crate) fn processor() -> String {
 /// feel), and versions.
 pub(crate) fn describe() -> Vec<String> {
     let congestion = fs::read_to_string("/proc/sys/net/ipv4/tcp_congestion_control");
-    let erlang = "io:put_chars([erlang:system_info(otp_release), \", erts \", erlang:system_info(version)]), halt().";
     let foreign = include_str!("../peers/Cargo.lock");
     let own = include_str!("../../Cargo.lock");
     vec![
@@ -28,7 +27,7 @@ pub(crate) fn describe() -> Vec<String> {
             "`net.ipv4.tcp_congestion_control` {}",
             congestion.as_deref().map_or("unknown", str::trim)
         ),
-        format!("OTP {}", said("erl", &["-noshell", "-eval", erlang])),
+        otp(),
         said("rustc", &["--version"]),
         format!(
             "tokio {}, erl_dist {}, eetf {}, ractor_cluster {}",
@@ -38,6 +37,12 @@ pub(crate) fn describe() -> Vec<String> {
             version(foreign, "ractor_cluster"),
         ),
     ]
+}
+
+/// The release on the PATH.
+pub(crate) fn otp() -> String {
+    let erlang = "io:put_chars([erlang:system_info(otp_release), \", erts \", erlang:system_info(version)]), halt().";
+    format!("OTP {}", said("erl", &["-noshell", "-eval", erlang]))
 }
 
 /// The date of a measurement that has just ended.

@@ -1,7 +1,7 @@
 //! Trunkline measured side by side with OTP and others: `bench/README.md` says how it is run and by
 //! which rules.
 //!
-//! `cargo xtask bench` writes the tables of `docs/performance.md` from its report and those of
+//! `cargo xtask bench` writes the tables of `bench/RESULTS.md` from its report and those of
 //! `bench/codec` and `bench/agent`.
 //!
 //! One program has both sides: the harness starts peers, each an OS process of its own, and itself
@@ -23,6 +23,7 @@ mod place;
 mod process;
 mod run;
 mod stats;
+mod summary;
 mod syscalls;
 mod turn;
 mod wire_page;

@@ -1,4 +1,4 @@
-//! The tables of `docs/performance.md`. The text around them is not generated.
+//! The tables of `bench/RESULTS.md`. The text around them is not generated.
 
 use std::fs;
 
@@ -6,24 +6,31 @@ use anyhow::{Context as _, Result, bail};
 use serde::de::DeserializeOwned;
 
 use crate::stats::{median, spread};
-use crate::{agent_page, codec_page, machine, wire_page};
+use crate::{agent_page, codec_page, machine, summary, wire_page};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/performance.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/RESULTS.md");
+const OVERVIEW: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/performance.md");
 const END: &str = "<!-- end -->";
 
-/// Prints the page with new tables from this report. It runs where the report was measured, because
-/// the page names this machine.
+/// Writes this report's tables into the page, and their excerpts into the manual. It runs where the
+/// report was measured, because the page names this machine.
 pub(crate) fn run(section: &str, report: &str) -> Result<()> {
     let (measured_on, table) = match section {
         "wire" => wire_page::tables(&read(report)?),
         "codec" => codec_page::tables(&read(report)?),
-        "agent" => (machine::processor(), agent_page::tables(&read(report)?)),
+        "agent" => (
+            format!("{}; {}", machine::processor(), machine::otp()),
+            agent_page::tables(&read(report)?),
+        ),
         other => bail!("there is no section {other:?}: wire, codec, agent"),
     };
     let page = fs::read_to_string(PAGE).context(PAGE)?;
     let table = format!("Measured {} on {measured_on}.\n\n{table}", machine::today());
-    print!("{}", replaced(&page, section, &table)?);
-    Ok(())
+    let page = replaced(&page, section, &table)?;
+    fs::write(PAGE, &page)?;
+
+    let overview = fs::read_to_string(OVERVIEW).context(OVERVIEW)?;
+    Ok(fs::write(OVERVIEW, summary::summarise(&overview, &page)?)?)
 }
 
 fn read<T: DeserializeOwned>(report: &str) -> Result<T> {
@@ -32,13 +39,19 @@ fn read<T: DeserializeOwned>(report: &str) -> Result<T> {
 }
 
 /// The page with another text between the markers of a section.
-fn replaced(page: &str, section: &str, text: &str) -> Result<String> {
+pub(crate) fn replaced(page: &str, section: &str, text: &str) -> Result<String> {
+    let (before, _, after) = parts(page, section)?;
+    Ok(format!("{before}<!-- {section} -->\n{text}{END}{after}"))
+}
+
+/// The text before, between and after the markers of a section.
+pub(crate) fn parts<'a>(page: &'a str, section: &str) -> Result<(&'a str, &'a str, &'a str)> {
     let begin = format!("<!-- {section} -->\n");
     let (before, rest) = page
         .split_once(&begin)
         .with_context(|| format!("the page has no {begin}"))?;
-    let (_, after) = rest.split_once(END).context("no end of the table")?;
-    Ok(format!("{before}{begin}{text}{END}{after}"))
+    let (text, after) = rest.split_once(END).context("no end of the table")?;
+    Ok((before, text, after))
 }
 
 /// A table. ` | ` separates the titles of its columns.

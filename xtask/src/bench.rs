@@ -1,4 +1,4 @@
-//! `cargo xtask bench`: measures, and writes the tables of `docs/performance.md`.
+//! `cargo xtask bench`: measures, and writes the tables of `bench/RESULTS.md`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -60,8 +60,7 @@ fn agent() -> Result<()> {
 }
 
 fn write_table(section: &str, report: &Path) -> Result<()> {
-    let page = output(built("release").args(["page", section]).arg(report))?;
-    Ok(fs::write(root().join("docs/performance.md"), page)?)
+    shown(built("release").args(["page", section]).arg(report))
 }
 
 fn built(profile: &str) -> Command {

@@ -1,6 +1,6 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
-//! `cargo xtask bench` runs it on the static binary; `docs/performance.md` has the figures. With
+//! `cargo xtask bench` runs it on the static binary; `bench/RESULTS.md` has the figures. With
 //! the argument `cost`, `epmd`, `formation`, `rpc` or `sampler` it runs only that part.
 //! `TRUNKLINE_BINARY` names the binary.
 
