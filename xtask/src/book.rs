@@ -105,7 +105,8 @@ impl Book {
 
     fn link(&self, page: &Path, file: &Path) -> String {
         let is_in_docs = file.starts_with("docs") && self.root.join(file).is_file();
-        match is_in_docs || self.pages.iter().any(|it| it == file) {
+        let is_picture = is_in_docs && file.extension().is_some_and(|it| it != "md");
+        match is_picture || self.pages.iter().any(|it| it == file) {
             true => "../".repeat(place(page).matches('/').count()) + &place(file),
             false => format!("{}/{}", self.sources, file.display()),
         }
@@ -157,6 +158,17 @@ mod tests {
         let tagged = format!("[a](https://example.org/r/blob/v{VERSION}/README.md#b)");
         assert_eq!(link("https://example.org/r"), tagged);
         assert!(link("").starts_with("[a](file:///"), "{}", link(""));
+    }
+
+    #[test]
+    fn links_to_decisions_leave_the_book() {
+        let link = relinked(
+            "https://example.org/r",
+            "docs/README.md",
+            "[a](adr/README.md)",
+        );
+        let tagged = format!("[a](https://example.org/r/blob/v{VERSION}/docs/adr/README.md)");
+        assert_eq!(link, tagged);
     }
 
     #[test]

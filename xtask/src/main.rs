@@ -37,9 +37,9 @@ usage: cargo xtask COMMAND
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
   book    build the manual into target/book/html/, and check its links
   platforms     check that the code compiles for macOS, and the libraries with their oldest Rust
-  bench   measure, and write the tables of docs/performance.md (or one step: codec, wire, agent, counted)
+  bench   measure, and write the tables of bench/RESULTS.md (or one step: codec, wire, agent, counted)
   sim     play faults in 10,000 simulated clusters [--seeds N] [--seed S] [--rule auto|tested|redial|plain]
-  reliability   break a fleet of OTP nodes, and write docs/measurements.md (or only the named faults)
+  reliability   break a fleet of OTP nodes, and write interop/RESULTS.md (or only the named faults)
   dist    build the static binary into dist/, and what users install into dist/release/ [--debug: unoptimized, into target/dist-debug/]
   hex     pack the Hex packages from the files that dist made, into dist/hex/ [--debug]
   release --dry-run   make and check all that a release publishes [--debug] [--built: take dist/release/ as it is]

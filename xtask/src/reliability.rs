@@ -1,4 +1,4 @@
-//! `cargo xtask reliability`: breaks a fleet of real OTP nodes and writes `docs/measurements.md`.
+//! `cargo xtask reliability`: breaks a fleet of real OTP nodes and writes `interop/RESULTS.md`.
 
 use anyhow::Result;
 

@@ -4,7 +4,7 @@
 //! [`DAYS`], [`JOINS`], [`OUTAGES`], [`FAULTS`] and [`COLD_STARTS`] are the tables of faults. A
 //! [`Trial`] starts a [`Mesh`] for one [`Player`], applies one fault and gives an [`Outcome`]. A
 //! [`Comparison`] holds the outcomes of the agents and a library against each other.
-//! `cargo xtask reliability` runs every trial and writes `docs/measurements.md`, which has a row for
+//! `cargo xtask reliability` runs every trial and writes `interop/RESULTS.md`, which has a row for
 //! each fault. What happens to every cluster goes to `days.rs`, a fault around a join to
 //! `joins.rs`, one that depends on OTP's default tick time to `outages.rs`, any other to
 //! `faults.rs`.

@@ -167,7 +167,7 @@ pub const OUTAGES: &[Fault] = &[
     },
     Fault {
         name: "dead-zone",
-        what: "The same under `digitalocean`. One of the two had the agent that asks the API for all.",
+        what: "Two of five hosts under `digitalocean` lose their power and leave the list. One of them had the agent that asks the API for all.",
         source: Source::Api,
         begin: lose_first_two_hosts,
         ..DEAD

@@ -1,4 +1,4 @@
-//! Writes the tables of `docs/measurements.md`, and the short one of `docs/reliability.md`. The
+//! Writes the tables of `interop/RESULTS.md`, and the short one of `docs/reliability.md`. The
 //! first page stores the figures: a run replaces only the rows that it measured.
 
 use anyhow::{Context, Result};
@@ -67,10 +67,9 @@ pub fn row(table: Table, fault: &Fault, cells: &[String]) -> String {
 fn short_table(page: &str) -> Result<String> {
     let (_, full, _) = parts(page, Table::Application.name())?;
     let mut text = head(&summary::titles());
-    for line in summary::LINES {
-        let fault = fault(line.fault).with_context(|| format!("no fault {}", line.fault))?;
-        let cells = line.cells(&stored(full, Table::Application, fault));
-        text.extend(["| ", &cells.join(" | "), " |\n"]);
+    for case in summary::CASES {
+        let fault = fault(case.fault).with_context(|| format!("no fault {}", case.fault))?;
+        text += &case.rows(&stored(full, Table::Application, fault));
     }
     Ok(text)
 }
@@ -111,7 +110,7 @@ mod tests {
     use super::*;
 
     fn page() -> String {
-        std::fs::read_to_string(crate::workspace::root().join("docs/measurements.md")).unwrap()
+        std::fs::read_to_string(crate::workspace::root().join("interop/RESULTS.md")).unwrap()
     }
 
     fn overview() -> String {
@@ -148,7 +147,7 @@ mod tests {
 
     #[test]
     fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
-        let name = "app-host-deleted";
+        let name = "app-rolling-deploy";
         let cell = |starts: u8, none: u8| format!("duplicate singletons {starts}; none {none}.0 s");
         let (table, fault) = (Table::Application, fault(name).unwrap());
         let libraries = [cell(3, 2), cell(0, 30)];
@@ -159,8 +158,9 @@ mod tests {
         let page = write_row(&page, table, fault, &package).unwrap();
         assert!(page.contains(&row(table, fault, &[package, libraries].concat())));
         let overview = summarise(&overview(), &page).unwrap();
-        let short = "| 1 / 9.0 s | 0 / 8.0 s | 3 / **2.0 s** | **0** / 30.0 s |";
-        assert!(overview.contains(&format!("{short} `{name}` |")));
+        let short = "three pods | duplicate singletons | 1 | 0 | 3 | **0** |\n\
+                     |  | time without a singleton | 9.0 s | 8.0 s | **2.0 s** | 30.0 s |\n";
+        assert!(overview.contains(short), "{overview}");
     }
 
     #[test]

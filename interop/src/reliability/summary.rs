@@ -4,66 +4,64 @@
 use super::cell::{Figure, UNMEASURED};
 use super::table::Table;
 
-/// One row of the short table.
-pub(super) struct Line {
+/// One fault in the short table. Each of its figures has a row.
+pub(super) struct Case {
     pub(super) fault: &'static str,
     when: &'static str,
     figures: &'static [Figure],
 }
 
 /// Lost broadcasts depend on the application, so only the full table has them.
-const USUAL_FIGURES: &[Figure] = &[Figure::SecondStarts, Figure::WithNone];
-
-pub(super) const LINES: &[Line] = &[
-    Line {
+pub(super) const CASES: &[Case] = &[
+    Case {
         fault: "app-rolling-deploy",
         when: "A rolling deploy of three pods",
-        figures: USUAL_FIGURES,
+        figures: &[Figure::SecondStarts, Figure::WithNone],
     },
-    Line {
+    Case {
         fault: "app-dns-outage",
         when: "DNS fails for 30 s",
-        figures: USUAL_FIGURES,
+        figures: &[Figure::SecondStarts],
     },
-    Line {
+    Case {
         fault: "app-path-refuses",
-        when: "The path between two hosts refuses connections for 2 min. The node that Trunkline keeps out gets no broadcasts",
-        figures: USUAL_FIGURES,
+        when: "The path between two hosts refuses connections for 2 min",
+        figures: &[Figure::SecondStarts],
     },
-    Line {
+    Case {
         fault: "app-path-drops",
-        when: "The path between two hosts drops packets for 2 min. The node that Trunkline keeps out gets no broadcasts",
-        figures: USUAL_FIGURES,
+        when: "That path drops packets for 2 min",
+        figures: &[Figure::SecondStarts, Figure::WithTwo],
     },
-    Line {
+    Case {
         fault: "app-host-deleted",
         when: "The singleton's host is deleted",
-        figures: USUAL_FIGURES,
+        figures: &[Figure::WithNone],
     },
-    Line {
+    Case {
         fault: "app-power-loss",
-        when: "The singleton's host loses its power and stays listed",
-        figures: USUAL_FIGURES,
+        when: "Its host loses power and stays listed",
+        figures: &[Figure::WithNone],
     },
-    Line {
+    Case {
+        fault: "app-drained-pod-vanishes",
+        when: "Its pod drains and vanishes, and a new one boots",
+        figures: &[Figure::WithNone, Figure::SecondStarts],
+    },
+    Case {
+        fault: "app-blip",
+        when: "Its host has a short outage of 15 s and stays listed",
+        figures: &[Figure::SecondStarts],
+    },
+    Case {
+        fault: "app-blip-of-draining-pod",
+        when: "Its pod has that outage while it drains",
+        figures: &[Figure::SecondStarts],
+    },
+    Case {
         fault: "app-boot-beside-dead",
         when: "A node boots just after a member has died",
         figures: &[Figure::Start, Figure::WithTwo],
-    },
-    Line {
-        fault: "app-drained-pod-vanishes",
-        when: "The singleton's pod drains and vanishes, and a new one boots",
-        figures: USUAL_FIGURES,
-    },
-    Line {
-        fault: "app-blip",
-        when: "The singleton's host loses its network for 15 s and stays listed",
-        figures: USUAL_FIGURES,
-    },
-    Line {
-        fault: "app-blip-of-draining-pod",
-        when: "The singleton's pod loses its network for 15 s while it drains",
-        figures: USUAL_FIGURES,
     },
 ];
 
@@ -71,26 +69,23 @@ pub(super) const LINES: &[Line] = &[
 pub(super) fn titles() -> Vec<&'static str> {
     let table = Table::Application;
     let players = table.players().iter().map(|player| table.title(*player));
-    Vec::from_iter(
-        ["when", "figure"]
-            .into_iter()
-            .chain(players)
-            .chain(["fault"]),
-    )
+    Vec::from_iter(["when", "figure"].into_iter().chain(players))
 }
 
-impl Line {
-    /// Its cells, from the players' cells in the full table. The package's cell is the first.
-    pub(super) fn cells(&self, full: &[String]) -> Vec<String> {
-        let titles = Vec::from_iter(self.figures.iter().copied().map(title));
-        let mut cells = vec![self.when.to_owned(), titles.join(" / ")];
-        for (player, cell) in Table::Application.players().iter().zip(full) {
-            let rival = player.is_library().then(|| full[0].as_str());
-            let figures = self.figures.iter().map(|it| shown(*it, cell, rival));
-            cells.push(Vec::from_iter(figures).join(" / "));
+impl Case {
+    /// Its rows, from the players' cells in the full table. The package's cell is the first.
+    pub(super) fn rows(&self, full: &[String]) -> String {
+        let mut text = String::new();
+        for (index, figure) in self.figures.iter().enumerate() {
+            let when = if index == 0 { self.when } else { "" };
+            text.extend(["| ", when, " | ", title(*figure)]);
+            for (player, cell) in Table::Application.players().iter().zip(full) {
+                let rival = player.is_library().then(|| full[0].as_str());
+                text.extend([" | ", &shown(*figure, cell, rival)]);
+            }
+            text += " |\n";
         }
-        cells.push(format!("`{}`", self.fault));
-        cells
+        text
     }
 }
 

@@ -1,4 +1,4 @@
-//! The full tables of `docs/measurements.md`: which faults and players each one has.
+//! The full tables of `interop/RESULTS.md`: which faults and players each one has.
 
 use super::application_faults::APPLICATION;
 use super::cold_starts::COLD_STARTS;

@@ -8,7 +8,7 @@ const BUDGETS: [(&str, usize); 17] = [
     ("elixir/README.md", 700),
     ("docs/install.md", 550),
     ("docs/how-it-works.md", 800),
-    ("docs/reliability.md", 700),
+    ("docs/reliability.md", 450),
     ("docs/guides/moving-from-dns_cluster.md", GUIDE),
     ("docs/guides/moving-from-libcluster.md", GUIDE),
     ("docs/guides/fly.md", GUIDE),
@@ -35,7 +35,7 @@ fn first_pages_keep_their_budgets() {
 #[test]
 fn words_are_counted_outside_code_blocks_and_generated_tables() {
     let text = "# One\n- [two `three`](no.md)\n```sh\nno\n```\n| four | · |\n|---|---|\n\
-                <!-- summary -->\n| no |\n<!-- end -->\nfive";
+                <!-- summary -->\n| no |\n<!-- end -->\nfive\n## Known limits\nno";
     assert_eq!(words(text), 5);
 }
 
@@ -53,6 +53,17 @@ fn readmes_show_the_three_lines_of_the_guide() {
     assert_eq!(diff("elixir/README.md"), guide);
 }
 
+#[test]
+fn readme_shows_doctor_in_a_release_before_any_cargo_command() {
+    let readme = page("README.md");
+    let (top, _) = readme.split_once("cargo ").unwrap();
+    let example = |text: &str| {
+        let (_, rest) = text.split_once("```console\n").unwrap();
+        rest.split_once("```").unwrap().0.to_owned()
+    };
+    assert_eq!(example(top), example(&page("elixir/README.md")));
+}
+
 /// A `*` in its place would fail under `kubectl exec`, which starts no shell.
 #[test]
 fn path_of_the_command_in_a_release_has_this_version() {
@@ -61,6 +72,7 @@ fn path_of_the_command_in_a_release_has_this_version() {
     for page in ["docs", "elixir"]
         .iter()
         .flat_map(|it| pages(&root().join(it)))
+        .chain([root().join("README.md")])
     {
         let text = read(&page);
         let rests = text.split("lib/trunkline").skip(1);
@@ -77,28 +89,32 @@ fn path_of_the_command_in_a_release_has_this_version() {
 #[test]
 fn figures_in_the_readme_are_those_of_the_reliability_page() {
     let faults = [
-        ("rolling deploy", "`app-rolling-deploy`"),
-        ("DNS fails", "`app-dns-outage`"),
-        ("drops packets", "`app-path-drops`"),
-        ("is deleted", "`app-host-deleted`"),
-        ("loses power", "`app-power-loss`"),
-        ("vanishes", "`app-drained-pod-vanishes`"),
+        "rolling deploy",
+        "DNS fails",
+        "drops packets",
+        "is deleted",
+        "loses power",
+        "vanishes",
     ];
     let (readme, reliability) = (page("README.md"), page("docs/reliability.md"));
     let (_, table) = readme.split_once("| libcluster | dns_cluster |\n").unwrap();
     let shown = Vec::from_iter(rows(table.split_once("\n\n").unwrap().0).skip(1));
     assert_eq!(shown.len(), faults.len());
 
-    for (row, (words, fault)) in shown.iter().zip(faults) {
-        let measured = rows(&reliability).find(|it| it[6] == fault).unwrap();
+    for (row, words) in shown.iter().zip(faults) {
+        let measured = rows(&reliability).find(|it| it[0].contains(words)).unwrap();
         let [package, dead_after, libcluster, dns_cluster] = [2, 3, 4, 5].map(|column| {
-            let cell = measured[column].replace(['*', 's', ' '], "");
-            let (starts, seconds) = cell.split_once('/').unwrap();
-            match row[0].starts_with("Duplicate singletons") {
-                true => starts.to_owned(),
-                false => format!("{:.0} s", seconds.parse::<f64>().unwrap()),
+            let cell = measured[column].trim_matches('*');
+            match cell.strip_suffix(" s") {
+                Some(seconds) => format!("{:.0} s", seconds.parse::<f64>().unwrap()),
+                None => cell.to_owned(),
             }
         });
+        let figure = match row[0].starts_with("Duplicate singletons") {
+            true => "duplicate singletons",
+            false => "time without a singleton",
+        };
+        assert_eq!(measured[1], figure);
         assert!(row[0].contains(words), "{row:?}");
         assert_eq!(row[1..], [package, libcluster, dns_cluster]);
         assert!(!row[0].contains("dead_after") || row[0].contains(&dead_after));
@@ -115,8 +131,10 @@ fn rows(text: &str) -> impl Iterator<Item = Vec<String>> {
     lines.map(|line| Vec::from_iter(line.split_terminator('|').map(|it| it.trim().to_owned())))
 }
 
-/// The words outside code blocks and generated tables.
+/// The words outside code blocks and generated tables. The list of known limits at the end of a
+/// page isn't counted, because a budget must not keep a limit out of it.
 fn words(text: &str) -> usize {
+    let (text, _) = text.split_once("\n## Known limits\n").unwrap_or((text, ""));
     let mut is_generated = false;
     let lines = prose(text).into_iter().filter(|line| {
         let is_marker = line.starts_with("<!--");

@@ -42,14 +42,17 @@ fn relative_links_and_anchors_resolve() {
 }
 
 #[test]
-fn summary_lists_every_page() {
+fn summary_lists_every_page_but_the_decisions() {
     let docs = root().join("docs");
-    let summary = docs.join("SUMMARY.md");
-    let listed = targets(&summary);
+    let (summary, decisions) = (docs.join("SUMMARY.md"), docs.join("adr/README.md"));
+    let (in_book, decided) = (targets(&summary), targets(&decisions));
     let mut unlisted = pages(&docs);
     assert!(unlisted.len() > 50, "only {} pages", unlisted.len());
-    unlisted.retain(|page| *page != summary && !listed.contains(page));
-    assert!(unlisted.is_empty(), "docs/SUMMARY.md lacks {unlisted:#?}");
+    unlisted.retain(|page| !in_book.contains(page) && !decided.contains(page));
+    unlisted.sort();
+    assert_eq!(unlisted, [summary, decisions.clone()]);
+    assert!(in_book.is_disjoint(&decided));
+    assert!(targets(&root().join("ARCHITECTURE.md")).contains(&decisions));
     assert!(targets(&root().join("README.md")).contains(&docs.join("README.md")));
 }
 
@@ -94,6 +97,14 @@ fn guides_that_messages_name_have_these_titles() {
         let title = page.lines().next().unwrap();
         assert!(title.contains(words), "{source} names {words}, not {title}");
     }
+}
+
+#[test]
+fn section_that_the_package_names_exists() {
+    let code = read(&root().join("elixir/lib/trunkline/launch.ex"));
+    let (_, rest) = code.split_once("deps/trunkline/docs/").unwrap();
+    let (page, anchor) = rest.split_once('"').unwrap().0.split_once('#').unwrap();
+    assert!(anchors(&read(&root().join("docs").join(page))).contains(anchor));
 }
 
 #[test]

@@ -72,7 +72,7 @@ impl Wanted {
         // Builds the command now: a build beside running days would spoil their times.
         workspace::trunkline();
         let seeds = format!("{}-{}", self.seeds.start(), self.seeds.end());
-        let page = workspace::root().join("docs/measurements.md");
+        let page = workspace::root().join(crate::RESULTS);
 
         let mut members = Vec::from_iter(self.players.iter().map(|player| (*player, None)));
         if self.with_rust {

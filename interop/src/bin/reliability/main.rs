@@ -1,5 +1,5 @@
 //! Runs the faults of the reliability laboratory and writes what they cost into
-//! `docs/measurements.md`. `cargo xtask reliability` calls it.
+//! `interop/RESULTS.md`. `cargo xtask reliability` calls it.
 
 mod day;
 
@@ -35,6 +35,9 @@ usage: cargo xtask reliability [jobs=N] [table=NAME] [libraries=FOLDER] [--try [
   tick=…    their net_ticktime
   tls=true  distribution over TLS on all nodes; not for rust-member
   other=…   the path of another agent, for the hosts with even numbers";
+
+const RESULTS: &str = "interop/RESULTS.md";
+const OVERVIEW: &str = "docs/reliability.md";
 
 /// Trials mostly wait, so two cores carry this many.
 const JOBS: usize = 14;
@@ -231,12 +234,12 @@ impl Wanted {
         if self.only_print {
             return Ok(());
         }
-        let path = |name| workspace::root().join("docs").join(name);
-        let read = |name| fs::read_to_string(path(name)).with_context(|| format!("docs/{name}"));
-        let page = edit(&read("measurements.md")?)?;
-        let overview = summarise(&read("reliability.md")?, &page)?;
-        fs::write(path("measurements.md"), page)?;
-        Ok(fs::write(path("reliability.md"), overview)?)
+        let path = |name| workspace::root().join(name);
+        let read = |name| fs::read_to_string(path(name)).context(name);
+        let page = edit(&read(RESULTS)?)?;
+        let overview = summarise(&read(OVERVIEW)?, &page)?;
+        fs::write(path(RESULTS), page)?;
+        Ok(fs::write(path(OVERVIEW), overview)?)
     }
 }
 

@@ -6,7 +6,7 @@
 //! | `script` | makes the steps from the seed |
 //! | `cluster` | carries them out |
 //! | `surprises` | judges the records, and lists the warnings that an event justifies |
-//! | `table` | writes the counts into `docs/measurements.md` |
+//! | `table` | writes the counts into `interop/RESULTS.md` |
 
 mod cluster;
 mod script;

@@ -1,4 +1,4 @@
-//! The table of surprises in `docs/measurements.md`: a row for each network and player.
+//! The table of surprises in `interop/RESULTS.md`: a row for each network and player.
 
 use anyhow::Result;
 
