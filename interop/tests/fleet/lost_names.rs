@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::otp::Release;
-use trunkline_interop::reliability::{Mesh, Setup, Transport, name};
+use trunkline_interop::reliability::{Kind, Mesh, Setup, Transport, name};
 use trunkline_interop::wait;
 
 use crate::shield::{STEADY_REGISTRATIONS, until_idle_on};
@@ -46,6 +46,64 @@ fn boot_after_a_late_ack_starts_no_second_singleton_and_keeps_the_resolvers() ->
     // A restored name ends with its owner, as any other does.
     mesh.kill_node(OWNER);
     until(&mesh, NEW, "undefined = global:whereis_name(own)");
+    Ok(())
+}
+
+#[test]
+fn boot_waits_for_the_names_that_another_newcomer_has_yet_to_pass_on() -> Result<()> {
+    const OTHER: u8 = 8;
+    let mut mesh = Mesh::start(members(1))?;
+    for n in [OTHER, NEW] {
+        mesh.start_without_application(n, false)?;
+    }
+    let connect = |n| format!("true = net_kernel:connect_node('{}')", name(n));
+    mesh.eval(NEW, &format!("{}, ok = global:sync()", connect(OTHER)))?;
+
+    // Thousands of names keep the server busy for seconds after `resolved`. The owner sends that
+    // only when it has the other side's, so it ends its own part of the exchange.
+    let pause = "sys:install(global_name_server, {fun
+        (_, {in, {_, Cast}}, _) when element(1, Cast) =:= resolved -> receive go_on -> done end;
+        (State, _, _) -> State end, none})";
+    let late = "sys:install(global_name_server, {fun
+        (_, {in, {_, Cast}}, _) when element(1, Cast) =:= exchange_ops ->
+            receive {_, Other} = Message when element(1, Other) =:= resolved -> self() ! Message, done end;
+        (State, _, _) -> State end, none})";
+    mesh.eval(OWNER, late)?;
+    mesh.eval(OTHER, pause)?;
+    mesh.eval(OTHER, &connect(OWNER))?;
+    until(
+        &mesh,
+        NEW,
+        "[_, _] = gen_server:call(global_name_server, get_synced)",
+    );
+    mesh.eval(NEW, "undefined = global:whereis_name(singleton)")?;
+
+    let boot = format!(
+        "{{_, Boot}} = spawn_monitor(fun() -> {SYNC}, exit(is_pid(global:whereis_name(singleton))) end),
+         timer:send_after(2000, {{global_name_server, '{}'}}, go_on),
+         receive {{_, Boot, _, _, HasName}} -> HasName end",
+        name(OTHER)
+    );
+    assert_eq!(mesh.eval(NEW, &boot)?, "true");
+    Ok(())
+}
+
+#[test]
+fn child_returns_and_warns_while_the_name_server_is_busy() -> Result<()> {
+    let mut mesh = Mesh::start(members(1))?;
+    mesh.start_without_application(NEW, false)?;
+    let busy = "ok = application:load(trunkline), application:set_env([{trunkline, [{start, child}, {await, 2000}]}]),
+        sys:suspend(global_name_server)";
+    mesh.eval(NEW, busy)?;
+    mesh.start_application(NEW)?;
+    wait::until("the child's return", PATIENCE, || {
+        mesh.events()
+            .into_iter()
+            .find(|it| it.on == NEW && it.kind == Kind::Booted)
+    });
+    wait::until("the warning", PATIENCE, || {
+        mesh.log_of(NEW).find("the application starts anyway")
+    });
     Ok(())
 }
 
