@@ -266,6 +266,11 @@ impl Host {
         self.namespace.ip(&lines)
     }
 
+    /// Lets this host send multicast, as a default route would.
+    pub fn route_multicast(&self) -> Result<()> {
+        self.namespace.ip("route add 224.0.0.0/4 dev eth0\n")
+    }
+
     /// Adds firewall rules for incoming packets, in nft's words: `tcp dport 4369 drop`,
     /// `ip daddr 10.20.0.100-10.20.0.109 drop`, `tcp dport 9100 reject with tcp reset`.
     pub fn firewall(&self, rules: &[&str]) -> Result<()> {

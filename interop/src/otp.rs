@@ -2,6 +2,7 @@
 //! separate EPMD port for each test.
 
 mod calls;
+mod libei;
 mod release;
 
 use std::fs::Permissions;
@@ -25,6 +26,7 @@ use crate::turn::Turn;
 use crate::{folder, wait};
 
 pub use self::calls::Evaluator;
+pub use self::libei::compile_with_libei;
 pub use self::release::Release;
 
 /// How long an Erlang VM may take to start while others compile.

@@ -139,6 +139,16 @@ pub fn hex_tarballs() -> PathBuf {
     binary.with_file_name("hex/tarballs")
 }
 
+/// A program that `cargo xtask setup` installs from conda-forge.
+pub fn conda(program: &str) -> Result<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let own = root().join("target/conda/bin");
+    let folders = std::env::split_paths(&path).chain([own]);
+    let mut files = folders.map(|folder| folder.join(program));
+    let found = files.find(|file| file.is_file());
+    found.with_context(|| format!("{program} is missing: run cargo xtask setup"))
+}
+
 fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(root()).env("CARGO_TARGET_DIR", target());

@@ -2,13 +2,16 @@
 //!
 //! An unconnected peer that the agent of an examined node lists must have a link, so it fails. A
 //! planned stop makes that a warning only if the dial finds no node there, or a sound one that has
-//! yet to join. Other listed nodes are dialled only without NODE, and may stay apart.
+//! yet to join. A peer that boots towards its child is a warning too. Other listed nodes are
+//! dialled only without NODE, and may stay apart.
 
 use std::collections::BTreeSet;
 use std::mem;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use trunkline::eval::Route;
+use trunkline::planned::is_before_child;
 use trunkline_agent::socket::LocalAgent;
 use trunkline_proto::{NodeName, Reason, Step};
 use trunkline_reconcile::{bridge, other_image};
@@ -100,10 +103,11 @@ pub(super) async fn dial(
     let fingerprints = &routes.fingerprints;
     let dials = peers.into_iter().map(async |(peer, is_planned, lister)| {
         let dialled = dial_one(peer, is_planned, fingerprints).await;
-        (dialled, is_planned, lister)
+        let boots = !is_planned && has_begun_to_boot(&dialled, lister).await;
+        (dialled, is_planned, boots, lister)
     });
     let mut added = Vec::new();
-    for (mut dialled, is_planned, lister) in join_all(dials).await {
+    for (mut dialled, is_planned, boots, lister) in join_all(dials).await {
         let node = dialled.peer.node.clone();
         if stands_for_another_node(&mut dialled, lister, sources) {
             continue;
@@ -122,6 +126,9 @@ pub(super) async fn dial(
                 )),
             };
             sources.findings.push(finding);
+            sources.expected.retain(|[_, peer], _| *peer != node);
+        } else if boots {
+            sources.findings.push(sources::of_booting(node.as_str()));
             sources.expected.retain(|[_, peer], _| *peer != node);
         } else if is_examined(&node, targets, cluster) {
             // Its own agent or a member has led there. Only the lister's failure is news.
@@ -153,6 +160,19 @@ async fn dial_one(peer: Peer, is_planned: bool, fingerprints: &Fingerprints) -> 
     }
     tokio::time::sleep(ENDING).await;
     Dialled::new(first.peer, fingerprints).await
+}
+
+/// Whether the peer boots towards its child, and `lister` will learn that in its next attempt.
+async fn has_begun_to_boot(dialled: &Dialled, lister: Option<&LocalAgent>) -> bool {
+    let (node, Ok(Some(me)), Some(lister)) = (&dialled.peer.node, &dialled.result, lister) else {
+        return false;
+    };
+    let is_retried = lister.status.absent().into_iter().any(|it| {
+        let has_fault = it.reason.as_ref().is_some_and(|why| why.lasting);
+        it.node == node.as_str() && it.state != "checking" && !has_fault
+    });
+    let is_hidden = Route::new(me, node, Duration::ZERO).ends_hidden();
+    is_retried && !is_hidden && is_before_child(me, node).await
 }
 
 /// Whether the listed name only stands for a node with another name, and needs no route. Machines

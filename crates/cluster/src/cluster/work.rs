@@ -13,6 +13,7 @@ use trunkline_discovery::health::Verdict;
 use trunkline_discovery::strategies::Topology;
 use trunkline_node::Resolve;
 use trunkline_proto::{Creation, NodeName, Reason, Step};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::evidence::TopologyId;
 use trunkline_reconcile::{Action, Attempt, Dial};
 
@@ -85,13 +86,19 @@ impl Work {
     }
 
     /// The action as a future. It always returns a value, even after a panic, because the engine
-    /// waits for it.
-    pub(crate) fn begin(&mut self, action: Action, time: u64) -> BoxFuture<'static, Done> {
+    /// waits for it. Only a connect asks for the `caution` of its peer.
+    pub(crate) fn begin(
+        &mut self,
+        action: Action,
+        time: u64,
+        caution: impl FnOnce(&NodeName) -> Caution,
+    ) -> BoxFuture<'static, Done> {
         let member = Arc::clone(&self.member);
         match action {
             Action::Connect { target, proof } => {
                 let gate = self.gate(&target.node);
                 let name = target.node.clone();
+                let caution = caution(&name);
                 let lost = Done::Connect(name.clone(), gave_up().into());
 
                 let (wanted, given_up) = oneshot::channel();
@@ -100,7 +107,7 @@ impl Work {
 
                 let attempt = async move {
                     let _one_at_a_time = gate.lock().await;
-                    member.connect(target, proof).await
+                    member.connect_unless_booting(target, proof, caution).await
                 };
                 let work = async move {
                     tokio::select! {

@@ -129,6 +129,19 @@ fn a_leaver_without_agent_is_asked_once_by_the_agent_that_sorts_first() {
 }
 
 #[test]
+fn leaver_without_agent_is_not_asked_while_it_stops() {
+    let mut world = World::fleet(5);
+    world.run(10);
+    world.engine.set_stopping(world.at(), [node(5)].into());
+    world.list("api", 1..=4);
+    world.run(300);
+    assert_eq!(world.wanted(is_ask), 0);
+    world.engine.set_stopping(world.at(), [].into());
+    world.run(11);
+    assert_eq!(world.wanted(is_ask), 1);
+}
+
+#[test]
 fn a_leaver_with_an_agent_is_not_asked() {
     let mut world = World::fleet(5);
     world.agents.insert(node(5));

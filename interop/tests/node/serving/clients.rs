@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use trunkline_interop::otp::compile_with_libei;
 use trunkline_interop::process::{installed, run};
 use trunkline_interop::wait;
 
@@ -59,21 +60,7 @@ fn libei_calls_a_function_and_a_server() -> Result<()> {
     );
     let folder = tempfile::tempdir()?;
     let program = folder.path().join("client");
-    let print = "io:put_chars(code:lib_dir(erl_interface)), halt().";
-    let ei = run(Command::new("erl").args(["-noshell", "-eval", print]))?;
-    run(Command::new("cc")
-        .current_dir(HERE)
-        .args([
-            "client.c",
-            &format!("-I{ei}/include"),
-            &format!("-L{ei}/lib"),
-            // Debian 12's linker corrupts an instruction of conda-forge's libei when it relaxes it.
-            "-Wl,--no-relax",
-            "-lei",
-            "-lpthread",
-            "-o",
-        ])
-        .arg(&program))?;
+    compile_with_libei("tests/node/serving/client.c", &program)?;
     check(Command::new(program).args([NAME, COOKIE]), "\n{tag,42}")
 }
 

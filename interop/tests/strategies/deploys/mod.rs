@@ -8,6 +8,7 @@ mod boots;
 mod compose;
 mod fly;
 mod headless;
+mod in_place;
 mod monitoring;
 
 use std::fs;
@@ -162,6 +163,20 @@ impl Replica {
             Some(rest.split_once('\n')?.0.to_owned())
         });
         seen.unwrap_or_else(|| panic!("no start in: {}", self.process.output()))
+    }
+
+    /// Waits until its log has this text.
+    pub(crate) fn until_printed(&self, text: &str) {
+        wait::until(text, PATIENCE, || self.process.output().find(text));
+    }
+
+    /// Begins an orderly stop, which its application never ends.
+    pub(crate) fn drain(&self) -> Result<()> {
+        self.until_printed("boot: the application runs");
+        fs::write(self.host.dir().join("hold-stop"), "")?;
+        self.process.signal(Signal::TERM);
+        self.until_printed("stop: held");
+        Ok(())
     }
 
     /// Stops the node in order. Its host is silent from then on.

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
+use trunkline_interop::kubernetes::Cluster;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::turn::Turn;
 
 use super::SERVER;
-use super::server::Cluster;
 use crate::deploys::{Replica, Reports, built, start_epmd};
 
 const WITH_WATCH: &[&str] = &["list", "watch"];

@@ -5,11 +5,11 @@ use std::fs;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use trunkline_interop::kubernetes::Cluster;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
-use crate::kubernetes::server::Cluster;
 use crate::kubernetes::{PATIENCE, SERVER};
 
 const POLICIES: &str = "/apis/networking.k8s.io/v1/namespaces/shop/networkpolicies";

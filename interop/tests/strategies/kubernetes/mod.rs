@@ -2,16 +2,16 @@
 //! of which the server restarts and the token is renewed.
 
 mod deploy;
+mod drain;
 mod firewall;
 mod pod;
-mod server;
 mod silence;
 
 use std::time::Duration;
 
 use anyhow::Result;
 use pod::Pod;
-use server::Cluster;
+use trunkline_interop::kubernetes::Cluster;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::wait;
 

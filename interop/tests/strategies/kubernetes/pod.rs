@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::agent::{Agent, Place};
+use trunkline_interop::kubernetes::Cluster;
 use trunkline_interop::netns::Host;
 use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 use crate::kubernetes::PATIENCE;
-use crate::kubernetes::server::Cluster;
 
 const COOKIE: &str = "pods-0123456789-abcdefghij";
 

@@ -10,10 +10,10 @@ use std::{fs, thread};
 use anyhow::Result;
 use serde_json::Value;
 use trunkline_interop::agent::Place;
+use trunkline_interop::kubernetes::Cluster;
 use trunkline_interop::netns::Lab;
 use trunkline_interop::wait;
 
-use super::server::Cluster;
 use super::{PATIENCE, SERVER};
 
 #[derive(Default)]

@@ -10,10 +10,11 @@ use trunkline_discovery::Env;
 use trunkline_discovery::config::BuildCx;
 use trunkline_interop::process::run;
 use trunkline_interop::workspace;
+use trunkline_interop::workspace::conda;
 
 use crate::registries::PATIENCE;
 use crate::registries::member::Member;
-use crate::registries::server::{Server, conda, free_ports};
+use crate::registries::server::{Server, free_ports};
 
 /// moto checks the signature of each request, and that the policy on the strategy's page allows it.
 #[test]

@@ -3,9 +3,11 @@ use std::process::Command;
 use anyhow::Result;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
+use trunkline_interop::workspace::conda;
 
 use crate::registries::member::Member;
-use crate::registries::server::{Server, conda, free_ports};
+use crate::registries::outage::boot_after_outage;
+use crate::registries::server::{Server, free_ports};
 use crate::registries::{PATIENCE, killed_ends_for_a_silenced_reader, scenario, silent};
 
 /// A server with these settings in HCL, and the port of its API.
@@ -87,4 +89,20 @@ fn token_without_node_read_is_an_error_until_it_gets_the_rule() -> Result<()> {
     acl(&["policy", "update", "-name=app", "-rules", &rules])?;
     member.until_lists(&["app@10.0.0.1"]);
     Ok(())
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn node_starts_with_its_peer_after_an_outage_of_consul() -> Result<()> {
+    let topology = r#":consul, config: [base_url: "http://10.20.0.9:8500", service_name: "app"]"#;
+    boot_after_outage(topology, |_, host| {
+        let mut consul = host.command(conda("consul")?);
+        consul.args([
+            "agent",
+            "-dev",
+            "-client=10.20.0.9",
+            "-hcl=disable_update_check = true",
+        ]);
+        host.start(consul, "consul.log")
+    })
 }

@@ -2,9 +2,10 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::Result;
+use trunkline_interop::workspace::conda;
 
 use crate::registries::hardened::{NODE, certificates, member, server_files};
-use crate::registries::server::{Server, conda, free_ports};
+use crate::registries::server::{Server, free_ports};
 
 #[test]
 fn consul_takes_a_client_certificate_and_a_renewed_token() -> Result<()> {

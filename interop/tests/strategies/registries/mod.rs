@@ -10,6 +10,7 @@ mod hardened;
 mod member;
 mod nomad;
 mod nomad_tls;
+mod outage;
 mod postgres;
 mod postgres_boot;
 mod postgres_faults;

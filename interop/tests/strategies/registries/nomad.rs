@@ -5,10 +5,11 @@ use std::process::Command;
 use anyhow::Result;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
+use trunkline_interop::workspace::conda;
 
 use crate::registries::PATIENCE;
 use crate::registries::member::Member;
-use crate::registries::server::{Server, conda, free_ports};
+use crate::registries::server::{Server, free_ports};
 use crate::registries::silent;
 
 /// Two jobs on one host, as if they had addresses of their own.

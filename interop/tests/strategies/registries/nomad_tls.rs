@@ -5,9 +5,10 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
+use trunkline_interop::workspace::conda;
 
 use crate::registries::hardened::{NODE, certificates, member, server_files};
-use crate::registries::server::{conda, free_ports};
+use crate::registries::server::free_ports;
 use crate::registries::{PATIENCE, nomad};
 
 #[test]

@@ -1,40 +1,14 @@
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
+use trunkline_interop::postgres::{AS_ITS_USER, create, program};
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
 use crate::registries::member::Member;
 use crate::registries::server::{Server, free_ports};
 use crate::registries::{PATIENCE, scenario};
-
-/// Debian has the server's programs outside of `PATH`.
-pub(super) fn program(name: &str) -> Result<PathBuf> {
-    let versions = fs::read_dir("/usr/lib/postgresql");
-    let versions = versions.context("apt-get install -y --no-install-recommends postgresql")?;
-    let found = versions
-        .flatten()
-        .map(|it| it.path().join("bin").join(name));
-    found.max().context("/usr/lib/postgresql is empty")
-}
-
-/// The arguments of `setpriv` before a program that refuses to run as root.
-pub(super) const AS_ITS_USER: [&str; 3] =
-    ["--reuid=postgres", "--regid=postgres", "--clear-groups"];
-
-/// Makes the folder `data` in `dir`, unless it is there. The server trusts every user.
-pub(super) fn create(dir: &Path) -> Result<()> {
-    if !dir.join("data").exists() {
-        run(Command::new("chown").arg("postgres").arg(dir))?;
-        let mut initdb = Command::new("setpriv");
-        initdb.args(AS_ITS_USER).arg(program("initdb")?);
-        let trusting = ["--no-sync", "--auth=trust", "--username=postgres", "data"];
-        run(initdb.current_dir(dir).args(trusting))?;
-    }
-    Ok(())
-}
 
 /// A server on loopback. `prepare` may change its folder `data` before each start.
 pub(super) fn server(port: u16, prepare: impl Fn(&Path) + 'static) -> Result<Server> {

@@ -7,11 +7,11 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::postgres::{AS_ITS_USER, create, program};
 use trunkline_interop::process::Process;
 use trunkline_interop::wait;
 
 use crate::registries::PATIENCE;
-use crate::registries::postgres::{AS_ITS_USER, create, program};
 
 const POOLER: &str = "[databases]
 postgres = host=127.0.0.1 user=postgres pool_mode=transaction

@@ -250,6 +250,6 @@ fn connects(url: &str, more: &str) -> Result<String, String> {
 
 /// Not Debian's wrapper, which is slow. `home` has no files of libpq.
 fn psql(url: &str, sql: &str, home: &Path) -> Result<String> {
-    let mut psql = Command::new(postgres::program("psql")?);
+    let mut psql = Command::new(trunkline_interop::postgres::program("psql")?);
     run(psql.env_clear().env("HOME", home).args([url, "-c", sql]))
 }

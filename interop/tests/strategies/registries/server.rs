@@ -1,15 +1,14 @@
 //! A real server on a free port of loopback, with a folder of its own.
 
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use trunkline_interop::otp::free_port;
 use trunkline_interop::process::Process;
-use trunkline_interop::{wait, workspace};
+use trunkline_interop::wait;
 
 use crate::registries::PATIENCE;
 
@@ -60,14 +59,4 @@ impl Server {
 /// starts or restarts.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     [(); N].map(|()| free_port().expect("a free port"))
-}
-
-/// A program that `cargo xtask setup` installs from conda-forge.
-pub(crate) fn conda(program: &str) -> Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let own = workspace::root().join("target/conda/bin");
-    let folders = std::env::split_paths(&path).chain([own]);
-    let mut files = folders.map(|folder| folder.join(program));
-    let found = files.find(|file| file.is_file());
-    found.with_context(|| format!("{program} is missing: run cargo xtask setup"))
 }

@@ -73,6 +73,37 @@ fn no_agent_dials_a_node_that_left_a_partial_mesh() -> Result<()> {
     leave_and_join(&["-kernel", "connect_all", "false"])
 }
 
+#[test]
+fn node_whose_stop_hangs_leaves_on_each_release() -> Result<()> {
+    // The application controller waits for the application's master, which is suspended.
+    const HANG: &str = "ok = application:start(sasl), Self = self(),
+        spawn(fun() ->
+            erlang:suspend_process(application_controller:get_master(sasl)), init:stop(),
+            Self ! stops, timer:sleep(infinity) end),
+        receive stops -> ok end";
+    let epmd = Epmd::start()?;
+    let members = [0, 1, 2].map(|n| Member::start(&epmd, n, &[]).unwrap());
+    for member in &members {
+        member.order(&["wait", "--min-peers", "2"])?;
+        member.node.eval("ok = global:sync()")?;
+    }
+
+    for (n, member) in members.iter().enumerate() {
+        member.node.eval(HANG)?;
+        let out = member.order(&["leave"])?;
+        assert!(out.contains("has left"), "{out}");
+        member.until_logged("was taken out by trunkline leave");
+        let state = member
+            .node
+            .eval("{nodes(), application:get_env(trunkline, membership)}")?;
+        assert_eq!(state, "{[],{ok,left}}");
+        if let Some(next) = members.get(n + 1) {
+            next.until_logged("cannot connect (left)");
+        }
+    }
+    Ok(())
+}
+
 fn leave_and_join(args: &[&str]) -> Result<()> {
     let epmd = Epmd::start()?;
     let (mut a, b) = (

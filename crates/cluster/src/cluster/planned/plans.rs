@@ -137,6 +137,18 @@ impl Plans {
         self.own_stop.is_some_and(is_ahead)
     }
 
+    /// The linked peers that are stopping, and the local node if it is.
+    pub(crate) fn stopping(&self) -> BTreeSet<NodeName> {
+        let stops =
+            |it: &Plan| it.word == Word::Stopping && it.place == Place::Linked && it.holds();
+        let peers = self
+            .peers
+            .iter()
+            .filter_map(|(peer, plan)| stops(plan).then_some(peer));
+        let own = self.is_stopping().then_some(&self.me);
+        peers.chain(own).cloned().collect()
+    }
+
     /// As [`is_stopping`](Self::is_stopping), however long the stop takes.
     pub(crate) const fn was_told_to_stop(&self) -> bool {
         self.is_signalled || self.own_stop.is_some()

@@ -12,11 +12,11 @@ use serde_json::Value;
 use trunkline_interop::certificates::Certificates;
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::run;
+use trunkline_interop::workspace::conda;
 use trunkline_interop::{wait, workspace};
 
 use super::cases::{CASES, Case};
 use crate::registries::PATIENCE;
-use crate::registries::server::conda;
 
 type Variables = BTreeMap<&'static str, String>;
 

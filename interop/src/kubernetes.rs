@@ -4,16 +4,20 @@
 use std::fs;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use trunkline_interop::netns::Host;
-use trunkline_interop::process::{Process, run};
-use trunkline_interop::{wait, workspace};
 
-use crate::kubernetes::PATIENCE;
+use crate::netns::Host;
+use crate::process::{Process, run};
+use crate::{wait, workspace};
 
-pub(crate) struct Cluster {
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// The control plane. Its pods are in the namespace `shop`.
+#[derive(Debug)]
+pub struct Cluster {
     host: Host,
     _etcd: Process,
     api: Option<Process>,
@@ -21,9 +25,9 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// `agent` is the token of the user `agent`.
-    pub(crate) fn start(host: Host, agent: &str) -> Result<Self> {
+    pub fn start(host: Host, agent: &str) -> Result<Self> {
         host.run("openssl", &["genrsa", "-out", "accounts.key", "2048"])?;
-        let mut etcd = host.command(conda("etcd")?);
+        let mut etcd = host.command(workspace::conda("etcd")?);
         etcd.args(["--data-dir", "etcd", "--unsafe-no-fsync"]);
         let etcd = host.start(etcd, "etcd.log")?;
         let mut cluster = Self {
@@ -36,7 +40,7 @@ impl Cluster {
     }
 
     /// Starts the API server, and writes this token into the agents' folder.
-    pub(crate) fn start_api(&mut self, agent: &str) -> Result<()> {
+    pub fn start_api(&mut self, agent: &str) -> Result<()> {
         let dir = self.host.dir();
         let users = format!("admin,admin,1,system:masters\n{agent},agent,2\n");
         fs::write(dir.join("users"), users)?;
@@ -44,7 +48,7 @@ impl Cluster {
         fs::create_dir_all(&account)?;
         fs::write(account.join("token"), agent)?;
         let address = self.host.private();
-        let mut api = self.host.command(conda("kube-apiserver")?);
+        let mut api = self.host.command(workspace::conda("kube-apiserver")?);
         api.args(["--etcd-servers=http://127.0.0.1:2379", "--secure-port=6443"])
             .arg(format!("--bind-address={address}"))
             .arg(format!("--advertise-address={address}"))
@@ -67,7 +71,7 @@ impl Cluster {
     }
 
     /// Kills the API server without notice to its clients.
-    pub(crate) fn kill_api(&mut self) {
+    pub fn kill_api(&mut self) {
         self.api = None;
     }
 
@@ -81,7 +85,7 @@ impl Cluster {
     }
 
     /// Puts the service account where a pod has it. Returns the variables that name the API server.
-    pub(crate) fn mount_account(&self, pod: &Host) -> Result<Vec<(&'static str, String)>> {
+    pub fn mount_account(&self, pod: &Host) -> Result<Vec<(&'static str, String)>> {
         let folder = pod.dir().join("run/secrets/kubernetes.io/serviceaccount");
         fs::create_dir_all(&folder)?;
         for file in ["token", "ca.crt"] {
@@ -95,7 +99,7 @@ impl Cluster {
     }
 
     /// The configuration of an agent in a pod.
-    pub(crate) fn options(&self) -> String {
+    pub fn options(&self) -> String {
         format!(
             "[topologies.web]\nstrategy = 'kubernetes'\nkubernetes_selector = 'app=web'\nkubernetes_ip_lookup_mode = 'pods'\n\
              kubernetes_node_basename = 'web'\nkubernetes_namespace = 'shop'\nkubernetes_master = '{}'\n\
@@ -106,7 +110,7 @@ impl Cluster {
     }
 
     /// Sends a request as the administrator.
-    pub(crate) fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Result<String> {
+    pub fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Result<String> {
         let mut curl = self.host.command("curl");
         curl.args(["--silent", "--show-error", "--fail-with-body"])
             .args(["--cacert", "certificates/apiserver.crt"])
@@ -128,16 +132,40 @@ impl Cluster {
     }
 
     /// A Role for the user `agent`.
-    pub(crate) fn allow_pods(&self) -> Result<()> {
+    pub fn allow_pods(&self) -> Result<()> {
         self.allow_on_pods(&["list", "watch"])
     }
 
     /// A Role with these verbs for the user `agent`.
-    pub(crate) fn allow_on_pods(&self, verbs: &[&str]) -> Result<()> {
+    pub fn allow_on_pods(&self, verbs: &[&str]) -> Result<()> {
+        self.allow("pods", verbs)
+    }
+
+    /// The Role of libcluster's guide, and the Endpoints with `app=web` that it reads.
+    pub fn allow_as_libcluster(&self) -> Result<()> {
+        self.allow("endpoints", &["get", "list"])?;
+        let endpoints = json!({"metadata": {"name": "web", "labels": {"app": "web"}}});
+        self.ask("POST", ENDPOINTS, Some(&endpoints)).map(drop)
+    }
+
+    /// Lists these ready pods in the Endpoints, as their controller does.
+    pub fn set_endpoints<'a>(&self, pods: impl IntoIterator<Item = &'a Host>) -> Result<()> {
+        let addresses = Vec::from_iter(pods.into_iter().map(|host| {
+            let pod =
+                json!({"kind": "Pod", "namespace": "shop", "name": format!("web-{}", host.n())});
+            json!({"ip": host.private(), "targetRef": pod})
+        }));
+        let subset = (!addresses.is_empty()).then(|| json!({"addresses": addresses}));
+        let patch = json!({"subsets": Vec::from_iter(subset)});
+        self.ask("PATCH", &format!("{ENDPOINTS}/web"), Some(&patch))
+            .map(drop)
+    }
+
+    fn allow(&self, resource: &str, verbs: &[&str]) -> Result<()> {
         let namespace = json!({"metadata": {"name": "shop"}});
         self.ask("POST", "/api/v1/namespaces", Some(&namespace))?;
         let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/shop";
-        let rule = json!({"apiGroups": [""], "resources": ["pods"], "verbs": verbs});
+        let rule = json!({"apiGroups": [""], "resources": [resource], "verbs": verbs});
         let role = json!({"metadata": {"name": "agent"}, "rules": [rule]});
         self.ask("POST", &format!("{roles}/roles"), Some(&role))?;
         let group = "rbac.authorization.k8s.io";
@@ -151,13 +179,13 @@ impl Cluster {
     }
 
     /// A running pod with `app=web`.
-    pub(crate) fn run_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
+    pub fn run_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
         self.create_pod(name)?;
         self.report_pod(name, ip)
     }
 
     /// A pod with `app=web` that has no address yet.
-    pub(crate) fn create_pod(&self, name: &str) -> Result<()> {
+    pub fn create_pod(&self, name: &str) -> Result<()> {
         let pod = json!({
             "metadata": {"name": name, "labels": {"app": "web"}},
             "spec": {"nodeName": "worker", "containers": [{"name": "web", "image": "web"}]},
@@ -167,7 +195,7 @@ impl Cluster {
     }
 
     /// Reports, as the kubelet does, that the pod runs and is ready.
-    pub(crate) fn report_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
+    pub fn report_pod(&self, name: &str, ip: IpAddr) -> Result<()> {
         let status = json!({"status": {
             "phase": "Running", "podIP": ip, "podIPs": [{"ip": ip}],
             "conditions": [{"type": "Ready", "status": "True"}],
@@ -178,12 +206,13 @@ impl Cluster {
 
     /// Asks a pod to stop. It keeps running until [`end_pod`](Self::end_pod), which stands in for
     /// the kubelet.
-    pub(crate) fn stop_pod(&self, name: &str) -> Result<()> {
+    pub fn stop_pod(&self, name: &str) -> Result<()> {
         self.ask("DELETE", &format!("{PODS}/{name}"), None)?;
         Ok(())
     }
 
-    pub(crate) fn end_pod(&self, name: &str) -> Result<()> {
+    /// Removes a pod from the API.
+    pub fn end_pod(&self, name: &str) -> Result<()> {
         self.ask(
             "DELETE",
             &format!("{PODS}/{name}?gracePeriodSeconds=0"),
@@ -194,12 +223,4 @@ impl Cluster {
 }
 
 const PODS: &str = "/api/v1/namespaces/shop/pods";
-
-/// A program that `cargo xtask setup` installs.
-fn conda(program: &str) -> Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let own = workspace::root().join("target/conda/bin");
-    let mut folders = std::env::split_paths(&path).chain([own]);
-    let found = folders.find_map(|folder| Some(folder.join(program)).filter(|file| file.is_file()));
-    found.with_context(|| format!("{program} is missing: run cargo xtask setup"))
-}
+const ENDPOINTS: &str = "/api/v1/namespaces/shop/endpoints";

@@ -1,0 +1,100 @@
+//! The restarted node or its peer is no release with this package.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use rustix::process::Signal;
+use trunkline::{Node, Topology};
+use trunkline_interop::otp::{compile_with_libei, epmd_on};
+use trunkline_interop::{wait, workspace};
+
+use super::site::{FIXED, Site, WITH_PEER, end};
+use crate::deploys::{COOKIE, PATIENCE};
+
+#[test]
+fn node_without_the_child_is_dialled_at_once_and_a_c_node_gets_no_message() -> Result<()> {
+    let mut site = Site::new(FIXED)?;
+    let peer = site.boot(1)?;
+    let host = site.host(2);
+    let mut erl = host.command("erl");
+    erl.args(["-noinput", "-name", "app@10.20.0.2", "-setcookie", COOKIE]);
+    erl.args(["-eval", "timer:sleep(infinity)"]);
+    let booting = host.start(erl, "erl.log")?;
+    site.dials_at_once(&peer);
+    drop(booting);
+    site.reports.until_shown(&peer, "not_registered");
+
+    let program = host.dir().join("server");
+    compile_with_libei("tests/strategies/deploys/in_place/server.c", &program)?;
+    let mut server = host.command(program);
+    server.arg(COOKIE);
+    let server = host.start(server, "server.log")?;
+    site.dials_at_once(&peer);
+    assert_eq!(server.output(), "");
+    Ok(())
+}
+
+#[test]
+fn rust_node_dials_a_restarted_node_at_its_child() -> Result<()> {
+    // Only the Rust node dials.
+    let mut site =
+        Site::new(r#"strategy: Cluster.Strategy.Epmd, config: [hosts: [:"app@10.20.0.2"]]"#)?;
+    let old = site.boot(2)?;
+    epmd_on(site.host(1))?;
+    // The threads of a runtime inherit the network of the thread that builds it.
+    let runtime = site.host(1).inside(tokio::runtime::Runtime::new)??;
+    let rust = runtime.block_on(runtime.spawn(async {
+        let node = Node::builder("app@10.20.0.1")
+            .cookie(COOKIE)
+            .start()
+            .await?;
+        node.join(Topology::new("epmd").option("hosts", ["app@10.20.0.2"]))
+            .await?;
+        anyhow::Ok(node)
+    }))??;
+    let until_links = |count| {
+        wait::until("the links", PATIENCE, || {
+            (rust.list().len() == count).then_some(())
+        })
+    };
+    until_links(1);
+    end(old, Signal::TERM);
+    until_links(0);
+
+    let _new = site.start_held(2)?;
+    // It tries every 5 s at the latest.
+    wait::stays(
+        "no link before the child",
+        Duration::from_secs(7),
+        || match &rust.list()[..] {
+            [] => Ok(()),
+            links => Err(format!("{links:?}")),
+        },
+    );
+    site.hold(2, "port")?;
+    site.resume(2, "boot")?;
+    until_links(1);
+    Ok(())
+}
+
+#[test]
+#[ignore = "builds an old agent: cargo xtask test --all repeats"]
+fn only_an_agent_of_cf3fc999_dials_early() -> Result<()> {
+    let old_agent = format!("exec {:?}", workspace::old_trunkline("cf3fc999")?);
+    let mut site = Site::new(FIXED)?;
+    let [peer, first] = site.pair()?;
+    end(first, Signal::TERM);
+    site.wrap_agent(&old_agent)?;
+    let second = site.start_held(2)?;
+    site.joins_at_its_child(&peer, &second)?;
+
+    end(second, Signal::TERM);
+    end(peer, Signal::TERM);
+    let old_peer = site.boot(1)?;
+    site.wrap_agent(&format!("exec {:?}", workspace::trunkline()))?;
+    let new = site.start_held(2)?;
+    old_peer.until_printed("worker: missing on app@10.20.0.2");
+    site.resume(2, "boot")?;
+    assert_eq!(new.seen_at_start(), WITH_PEER);
+    Ok(())
+}
