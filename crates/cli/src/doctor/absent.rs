@@ -168,8 +168,11 @@ async fn has_begun_to_boot(dialled: &Dialled, lister: Option<&LocalAgent>) -> bo
         return false;
     };
     let is_retried = lister.status.absent().into_iter().any(|it| {
-        let has_fault = it.reason.as_ref().is_some_and(|why| why.lasting);
-        it.node == node.as_str() && it.state != "checking" && !has_fault
+        let was_down = it
+            .reason
+            .as_ref()
+            .is_none_or(|why| DOWN.contains(&why.code.as_str()));
+        it.node == node.as_str() && it.state != "checking" && was_down
     });
     let is_hidden = Route::new(me, node, Duration::ZERO).ends_hidden();
     is_retried && !is_hidden && is_before_child(me, node).await
@@ -236,6 +239,14 @@ fn is_examined(node: &NodeName, targets: &Targets, cluster: &Cluster) -> bool {
     let mut known = targets.nodes.iter().chain(cluster.members.keys());
     known.any(|it| it.canonical() == node.canonical())
 }
+
+/// The codes that an agent has for a node or a host that was down.
+const DOWN: [&str; 4] = [
+    "unresolved",
+    "epmd_unreachable",
+    "not_registered",
+    "port_unreachable",
+];
 
 /// Up to OTP 27 a node runs for a second after its applications have stopped.
 const ENDING: Duration = Duration::from_secs(1);

@@ -50,6 +50,7 @@ pub(super) fn why_not(peer: &PeerStatus, status: &AgentStatus) -> String {
         }
         (_, Some(why)) => {
             let tried = match (peer.failures, peer.next_attempt_ms) {
+                _ if why.code == "booting" => String::new(),
                 (0, _) => String::new(),
                 (n, Some(ms)) => format!("tried {}, again in {}", times(n), duration(ms)),
                 (n, None) => format!("tried {}", times(n)),

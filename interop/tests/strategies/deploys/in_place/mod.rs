@@ -71,9 +71,8 @@ fn far_node_joins_at_its_child() -> Result<()> {
 }
 
 #[test]
-fn droplet_joins_quietly_before_its_port_opens_and_at_its_child_while_the_api_fails() -> Result<()>
-{
-    let (mut site, api) = Site::of_droplets(80)?;
+fn droplet_joins_quietly_before_its_port_opens_and_again_at_its_child() -> Result<()> {
+    let (mut site, _api) = Site::of_droplets(80)?;
     let peer = site.boot(1)?;
     site.hold(2, "port")?;
     let old = site.start(2)?;
@@ -87,8 +86,15 @@ fn droplet_joins_quietly_before_its_port_opens_and_at_its_child_while_the_api_fa
     let new = site.start_held(2)?;
     site.joins_at_its_child(&peer, &new)?;
     site.reports.stay_quiet(Duration::ZERO);
+    Ok(())
+}
 
-    end(new, Signal::TERM);
+/// The peer has to dial within the 2 s in which the new agent retries its request.
+#[test]
+fn droplet_is_dialled_at_its_child_while_the_api_fails() -> Result<()> {
+    let (mut site, api) = Site::of_droplets(80)?;
+    let [peer, old] = site.pair()?;
+    end(old, Signal::TERM);
     api.fault(Trouble::Status(500));
     let new = site.start_held(2)?;
     site.joins_at_its_child(&peer, &new)
