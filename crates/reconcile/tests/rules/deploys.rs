@@ -67,6 +67,25 @@ fn dial_that_is_closed_is_a_warning_only_if_the_next_one_fails_too() {
 }
 
 #[test]
+fn node_with_a_link_reports_a_silent_host_only_after_a_second_dial() {
+    for is_back in [true, false] {
+        let mut world = World::fleet(3);
+        let (addr, refused) = ("10.0.0.2:4369".parse().unwrap(), false);
+        world.set(
+            2,
+            Behaviour::Fails(Reason::EpmdUnreachable { addr, refused }),
+        );
+        world.dial_in(3);
+        world.run(0);
+        if is_back {
+            world.set(2, Behaviour::Lives);
+        }
+        world.run(5);
+        assert_eq!(warnings(&world).len(), usize::from(!is_back));
+    }
+}
+
+#[test]
 fn peer_that_is_killed_while_it_boots_may_close_one_dial() {
     let mut world = World::fleet(3);
     let (addr, refused) = ("10.0.0.2:4369".parse().unwrap(), true);
