@@ -89,6 +89,49 @@ fn boot_waits_for_the_names_that_another_newcomer_has_yet_to_pass_on() -> Result
 }
 
 #[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn five_nodes_that_boot_beside_3000_names_find_them_or_warn() -> Result<()> {
+    let mut mesh = Mesh::start(Setup {
+        flags: &["-trunkline", "start", "child"],
+        ..members(1)
+    })?;
+    let register = "[yes = global:register_name(N, spawn(timer, sleep, [infinity])) || N <- lists:seq(1, 3000)], ok";
+    mesh.eval(OWNER, register)?;
+    for n in 2..=6 {
+        mesh.start_without_application(n, false)?;
+    }
+    // The newcomers meet each other too, and no member dials them first.
+    mesh.omit(&Vec::from_iter((2..=6).map(|n| (OWNER, n))))?;
+    for n in 2..=6 {
+        mesh.set_listed(n, true)?;
+    }
+    for n in 2..=6 {
+        mesh.eval(
+            n,
+            &format!(
+                r#"spawn(fun() ->
+                Child = {{'Elixir.Trunkline', [{{query, <<"list-{n}.internal">>}}]}},
+                {{ok, _}} = 'Elixir.Supervisor':start_link([Child], [{{strategy, one_for_one}}]),
+                persistent_term:put(found, length(global:registered_names())) end)"#
+            ),
+        )?;
+    }
+
+    for n in 2..=6 {
+        wait::until(
+            "all names at the child's return, or a warning",
+            PATIENCE,
+            || {
+                let found = mesh.eval(n, "persistent_term:get(found)").ok()?;
+                let has_warned = mesh.log_of(n).contains("the application starts anyway");
+                (found == "3001" || has_warned).then(|| println!("host {n}: {found} names"))
+            },
+        );
+    }
+    Ok(())
+}
+
+#[test]
 fn child_returns_and_warns_while_the_name_server_is_busy() -> Result<()> {
     let mut mesh = Mesh::start(members(1))?;
     mesh.start_without_application(NEW, false)?;
