@@ -182,7 +182,8 @@ impl Otp {
 
     /// Starts `erl -name NAME ARGS…` on a host of a lab, where an `epmd` on the usual port is
     /// started with the first node, unless `args` has `-start_epmd false`. The cookie is in the
-    /// file of its home, where OTP looks for it.
+    /// file of its home, where OTP looks for it. The arguments from a `--` on may block the boot:
+    /// they run when the node answers [`Otp::eval`].
     ///
     /// # Errors
     /// As [`Otp::start`].
@@ -234,11 +235,13 @@ impl Otp {
         std::fs::write(&file, cookie)?;
         // OTP refuses a cookie file that others can read.
         std::fs::set_permissions(&file, Permissions::from_mode(0o400))?;
+        let (args, last) = args.split_at(args.iter().take_while(|it| **it != "--").count());
         let mut command = release.command_on(host, "erl");
         command
             .args([form(name), name, "-noinput", "-start_epmd", "false"])
             .args(args)
             .args(["-eval", LINKS, "-eval", CONTROL])
+            .args(last)
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("HOME", dir.path());
         if !args.windows(2).any(|it| it == ["-start_epmd", "false"]) {

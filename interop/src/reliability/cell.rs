@@ -19,6 +19,7 @@ pub(super) enum Figure {
     WithTwo,
     WithNone,
     Start,
+    Lost,
 }
 
 /// The cells of a row, from the runs of each player; `None` when a player has no run. The first
@@ -48,6 +49,7 @@ impl Figure {
             Self::WithTwo => "two ",
             Self::WithNone => "none ",
             Self::Start => "start ",
+            Self::Lost => "lost ",
         };
         cell.split("; ").find_map(|part| part.strip_prefix(label))
     }

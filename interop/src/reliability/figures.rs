@@ -81,7 +81,13 @@ impl Fleet {
             Kind::Down(other, _) => set(&mut self.sees, (on, other), false),
             Kind::Listed(listed) => set(&mut self.listed, on, listed),
             Kind::Responds(responds) => set(&mut self.responding, on, responds),
-            Kind::Booted | Kind::Name | Kind::Singleton(_) | Kind::Stalled(_) | Kind::Waits => {}
+            Kind::Booted
+            | Kind::Listens
+            | Kind::Name
+            | Kind::NoWorker(_)
+            | Kind::Singleton(_)
+            | Kind::Stalled(_)
+            | Kind::Waits => {}
         }
     }
 

@@ -90,7 +90,8 @@ pub(super) fn singletons(events: &[Event]) -> BTreeSet<u8> {
 fn apply(hosts: &mut BTreeSet<u8>, event: &Event) {
     match event.kind {
         Kind::Singleton(true) => hosts.insert(event.on),
-        Kind::Singleton(false) | Kind::Responds(false) => hosts.remove(&event.on),
+        // A node may still take the singleton over when its stop has been ordered.
+        Kind::Singleton(false) | Kind::Responds(false) | Kind::Start => hosts.remove(&event.on),
         _ => false,
     };
 }
@@ -101,6 +102,12 @@ mod tests {
 
     fn event((at, on, kind): (u64, u8, Kind)) -> Event {
         Event { at, on, kind }
+    }
+
+    #[test]
+    fn singleton_of_a_stopping_node_does_not_outlive_its_restart() {
+        let events = [Kind::Responds(false), Kind::Singleton(true), Kind::Start];
+        assert_eq!(singletons(&events.map(|it| event((0, 1, it)))), [].into());
     }
 
     #[test]

@@ -11,13 +11,16 @@ use crate::process::{read_lossy, run};
 use crate::release::text_of;
 use crate::workspace;
 
-/// `DNSPoll` and the modules that it needs. The other strategies need further packages.
+/// The strategies that are compared, and the modules that they need.
 const LIBCLUSTER: &[&str] = &[
     "logger.ex",
     "supervisor.ex",
     "strategy/state.ex",
     "strategy/strategy.ex",
     "strategy/dns_poll.ex",
+    "strategy/epmd.ex",
+    "strategy/gossip.ex",
+    "strategy/kubernetes.ex",
 ];
 
 /// The name of the OTP application that connects this player's nodes.
@@ -44,6 +47,24 @@ pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
         Player::Tested | Player::Direct => bail!("the package runs only with the default joins"),
     }
     Ok(build.join("lib"))
+}
+
+/// The value of `-boot` that loads the package. `modules` is the folder with `small_release`.
+pub(super) fn boot_file(setup: &Setup, modules: &Path) -> Result<PathBuf> {
+    let application = compiled(setup)?.join("trunkline/ebin/trunkline.app");
+    let boot = setup.release.folder().join("built/small_release");
+    workspace::once(
+        &boot.with_extension("source"),
+        &read_lossy(&application),
+        || {
+            let mut erl = setup.release.command("erl");
+            erl.args(["-noinput", "-pa"]).arg(modules);
+            erl.args(["-run", "small_release", "write_boot_file"]);
+            erl.args([&application, &boot.with_extension("boot")]);
+            run(erl.args(["-run", "erlang", "halt"])).map(drop)
+        },
+    )?;
+    Ok(boot)
 }
 
 fn compile_package(build: &Path, release: Release) -> Result<()> {
@@ -85,11 +106,14 @@ fn compile_checkout(build: &Path, setup: &Setup, version: &str, files: &[&str]) 
     );
 
     let source = checkout.join("lib");
-    workspace::once(&build.with_extension("source"), &text_of(&source)?, || {
+    let stamp = format!("{files:?}{}", text_of(&source)?);
+    workspace::once(&build.with_extension("source"), &stamp, || {
         let modules = build.join("lib").join(name).join("ebin");
         fs::create_dir_all(&modules)?;
 
         let mut elixirc = setup.release.command("elixirc");
+        // `kubernetes.ex` asks Mix for its environment.
+        elixirc.args(["-e", "Mix.start()"]);
         elixirc.arg("-o").arg(modules).args(files);
         run(elixirc.current_dir(&source)).map(drop)
     })

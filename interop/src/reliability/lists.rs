@@ -5,7 +5,7 @@
 use std::fs;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 
 use super::machine::{Machine, Role};
 use super::mesh::Mesh;
@@ -17,8 +17,8 @@ use crate::dns::Record;
 /// `plain_dialling.erl` has the same.
 pub(super) const POLLING_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The host of the name server.
-pub(super) const DNS_HOST: u8 = 249;
+/// The host of the name server, of Kubernetes or of Postgres.
+pub(super) const SERVER_HOST: u8 = 249;
 
 /// The tags of the two clusters.
 const PRODUCTION: &str = "web";
@@ -35,6 +35,12 @@ pub enum Source {
     Api,
     /// A name server.
     Dns,
+    /// The Endpoints of a real API server, under libcluster's Role. Only for an application.
+    Kubernetes,
+    /// A channel of a real server. Only for an application.
+    Postgres,
+    /// Multicast. Only for an application.
+    Gossip,
 }
 
 impl Mesh {
@@ -135,10 +141,10 @@ impl Mesh {
     }
 
     /// The options of the topology of this host's agent.
-    pub(super) fn topology(&self, n: u8) -> String {
+    pub(super) fn topology(&self, n: u8) -> Result<String> {
         let machine = self.machine(n);
         let tag = tag(machine);
-        match self.setup.source {
+        Ok(match self.setup.source {
             Source::Fixed => format!("strategy = \"epmd\"\nhosts = {:?}", self.names(machine)),
             Source::File => format!(
                 "strategy = \"file\"\npath = {:?}\npolling_interval = \"{}s\"",
@@ -151,10 +157,11 @@ impl Mesh {
                 self.lab.dir().join("ca.pem")
             ),
             Source::Dns => format!(
-                "strategy = \"dns\"\nquery = {:?}\nnameservers = [\"10.20.0.{DNS_HOST}\"]",
+                "strategy = \"dns\"\nquery = {:?}\nnameservers = [\"10.20.0.{SERVER_HOST}\"]",
                 query(n)
             ),
-        }
+            source => bail!("only an application runs under {source:?}"),
+        })
     }
 
     pub(super) fn publish(&mut self) -> Result<()> {
@@ -163,6 +170,9 @@ impl Mesh {
             Droplet::of(&it.host, &name).tagged(&[tag(it)])
         };
         self.api.set(self.listed().map(droplet).collect());
+        if let Some(cluster) = self.kubernetes() {
+            cluster.set_endpoints(self.listed().map(|it| &it.host))?;
+        }
         let records = self.machines.values().flat_map(|reader| {
             let name = query(reader.n);
             let listed = self.listed_for(reader);

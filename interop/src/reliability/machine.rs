@@ -73,6 +73,8 @@ pub(super) struct Machine {
     pub(super) flags: &'static [&'static str],
     /// The flags of its [`Transport`], which its agent reads too.
     pub(super) transport: Vec<String>,
+    /// The variables that its platform sets.
+    pub(super) variables: Vec<(&'static str, String)>,
     pub(super) rust_member: Option<RustMember>,
     node: Option<Otp>,
     agent: Option<Agent>,
@@ -112,7 +114,15 @@ const fn basename(host: u8) -> &'static str {
 pub(super) fn compiled_modules() -> Result<PathBuf> {
     let folder = workspace::target().join("interop/reliability-modules");
     let source = |module| workspace::root().join(format!("interop/fixtures/erlang/{module}.erl"));
-    let sources = ["recorder", "plain_dialling", "small_app", "telemetry"].map(source);
+    let sources = [
+        "recorder",
+        "plain_dialling",
+        "small_app",
+        "small_release",
+        "telemetry",
+        "Elixir.Jason",
+    ]
+    .map(source);
     let stamp: String = sources.iter().map(|file| read_lossy(file)).collect();
     workspace::once(&folder.join("sources"), &stamp, || {
         // Newer releases load its modules, but not the other way round.
@@ -146,6 +156,7 @@ impl Machine {
             listed: false,
             flags: setup.flags,
             transport: Vec::new(),
+            variables: Vec::new(),
             rust_member: None,
             node: None,
             agent: None,
@@ -172,6 +183,10 @@ impl Machine {
             self.rust_member = Some(RustMember::start(&self.host, setup, &events, &log)?);
             return Ok(());
         }
+        let loads_package = setup.as_release && !setup.player.is_library();
+        let boot = loads_package.then(|| libraries::boot_file(setup, modules));
+        let boot = boot.transpose()?.map(|it| it.display().to_string());
+
         let (modules, events) = (modules.to_string_lossy(), events.to_string_lossy());
         let (tick, connect_all) = (setup.tick.to_string(), setup.connect_all.to_string());
         let mut args = SMALL.to_vec();
@@ -185,6 +200,19 @@ impl Machine {
         let library = library.transpose()?.map(|it| it.display().to_string());
         if let Some(folder) = &library {
             args.extend(["-env", "ERL_LIBS", folder]);
+        }
+        args.extend(
+            self.variables
+                .iter()
+                .flat_map(|(name, value)| ["-env", name, value]),
+        );
+        args.extend(boot.iter().flat_map(|file| ["-boot", file]));
+        // At its end a VM waits for minutes for the unsent data of a dead host's link.
+        if setup.as_release && setup.release.number() >= 27 {
+            args.extend(["+zhft", "1000"]);
+        }
+        if setup.as_release {
+            args.extend(["--", "-run", "small_release", "await_start"]);
         }
 
         let start = if at_once {
@@ -203,7 +231,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Starts what connects its node. An agent gets this configuration, and this token for the API.
+    /// Starts what connects its node. An agent or an application gets this configuration, and an
+    /// agent this token for the API.
     pub(super) fn start_player(&mut self, setup: &Setup, config: &str, token: &str) -> Result<()> {
         if matches!(self.role, Role::Passive | Role::Visitor) {
             return Ok(());
@@ -223,7 +252,12 @@ impl Machine {
             }
             let library = libraries::name(setup.player);
             let file = self.dir.join(BROADCASTS);
-            let call = format!("small_app:start({library}, {:?}, {file:?})", query(self.n));
+            let module = if setup.as_release {
+                "small_release"
+            } else {
+                "small_app"
+            };
+            let call = format!("{module}:start({library}, {config}, {file:?})");
             return self.eval(&call).map(drop);
         }
 

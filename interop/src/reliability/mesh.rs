@@ -10,9 +10,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 
 use super::figures::apart_at;
-use super::lists::{DNS_HOST, Source};
+use super::lists::{SERVER_HOST, Source};
 use super::machine::{Machine, Role, compiled_modules};
 use super::record::{Break, Event, Kind, whole_since};
+use super::server::Server;
 use super::setup::{Player, Setup, Transport};
 use crate::certificates::{self, Certificates};
 use crate::digitalocean::{Api, Trouble};
@@ -40,6 +41,7 @@ pub struct Mesh {
     pub(super) api: Api,
     pub(super) trouble: Option<Trouble>,
     pub(super) name_server: Option<NameServer>,
+    pub(super) server: Option<Server>,
     pub(super) dns_fails: bool,
     /// The hosts whose nodes run Mnesia.
     pub(super) mnesia: Vec<u8>,
@@ -81,13 +83,14 @@ impl Mesh {
             api.allow_bursts();
         }
         let name_server = match setup.source {
-            Source::Dns => Some(NameServer::start(&lab.host(DNS_HOST)?, 1)?),
+            Source::Dns => Some(NameServer::start(&lab.host(SERVER_HOST)?, 1)?),
             _ => None,
         };
         let mut mesh = Self {
             api,
             trouble: None,
             name_server,
+            server: Server::start(setup.source, &lab)?,
             dns_fails: false,
             mnesia: Vec::new(),
             certificates: Certificates::new("fleet")?,
@@ -230,10 +233,8 @@ impl Mesh {
         if let Some((_, millis)) = self.setup.far.iter().find(|it| it.0 == n) {
             self.set_round_trip(n, Duration::from_millis(*millis))?;
         }
-        if let Some(server) = self.name_server.as_ref().filter(|_| self.setup.application) {
-            host.resolve_with(&[server.host().private().into()], &[])?;
-        }
         let mut machine = Machine::new(n, host, role, &self.setup)?;
+        self.provision(&mut machine)?;
         machine.transport = self.transport_flags(&machine)?;
         self.machines.insert(n, machine);
         Ok(())
@@ -280,7 +281,8 @@ impl Mesh {
 
     /// Starts what connects the nodes on these hosts, all in the same moment.
     pub(super) fn start_players(&mut self, hosts: &[u8]) -> Result<()> {
-        let configs: BTreeMap<_, _> = hosts.iter().map(|n| (*n, self.config(*n))).collect();
+        let configs = hosts.iter().map(|n| Ok((*n, self.config(*n)?)));
+        let configs = configs.collect::<Result<BTreeMap<_, _>>>()?;
         let (setup, token) = (self.setup.clone(), self.api.token());
         self.side_by_side(hosts, |it| it.start_player(&setup, &configs[&it.n], token))
     }
@@ -324,7 +326,11 @@ impl Mesh {
         })
     }
 
-    fn config(&self, n: u8) -> String {
+    fn config(&self, n: u8) -> Result<String> {
+        if self.setup.application {
+            return self.application_source(n);
+        }
+
         let (engine, more) = (&self.setup.engine, &self.setup.topology);
         let player = match self.setup.player {
             Player::DeadAfter => format!("dead_after = {}", self.setup.dead_after.as_millis()),
@@ -332,10 +338,10 @@ impl Mesh {
             _ => String::new(),
         };
         let port = FIRST_ADMIN_PORT + u16::from(n);
-        format!(
+        Ok(format!(
             "[admin]\nlisten = \"127.0.0.1:{port}\"\n[engine]\n{engine}\n{player}\n[topologies.fleet]\n{}\n{more}\n",
-            self.topology(n)
-        )
+            self.topology(n)?
+        ))
     }
 }
 

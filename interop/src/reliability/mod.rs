@@ -34,6 +34,7 @@ mod outages;
 mod page;
 mod record;
 mod rust_member;
+mod server;
 pub mod service;
 mod setup;
 mod summary;

@@ -27,10 +27,14 @@ pub enum Kind {
     Name,
     /// The package or library on its node has ended its wait for the peers.
     Booted,
+    /// Its application has opened its port.
+    Listens,
     /// The singleton starts or ends on its node.
     Singleton(bool),
     /// The singleton on its node has answered nobody for this many milliseconds.
     Stalled(u64),
+    /// A call of its node has found the node on this host without its worker.
+    NoWorker(u8),
     /// Its node begins to wait: for a `global` name after its arrival, for a lock, or for the start
     /// of its application.
     Waits,
@@ -94,9 +98,11 @@ fn event(on: u8, line: &str) -> Option<Event> {
         "start" => Kind::Start,
         "waits" => Kind::Waits,
         "booted" => Kind::Booted,
+        "listens" => Kind::Listens,
         "name" => Kind::Name,
         "singleton" => Kind::Singleton(words.next()?.parse().ok()?),
         "stalled" => Kind::Stalled(words.next()?.parse().ok()?),
+        "no_worker" => Kind::NoWorker(host(words.next()?)?),
         "up" => Kind::Up(host(words.next()?)?),
         "down" => Kind::Down(host(words.next()?)?, words.next()?.to_owned()),
         _ => return None,

@@ -87,6 +87,8 @@ pub struct Setup {
     pub dead_after: Duration,
     /// The nodes run `small_app.erl`, with the real package or library.
     pub application: bool,
+    /// `small_release.erl` boots that application.
+    pub as_release: bool,
     /// The application is the Rust service in this program, in place of a BEAM and the package.
     pub service: Option<PathBuf>,
     /// The folder with the checkouts `libcluster` and `dns_cluster`.

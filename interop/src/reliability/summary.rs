@@ -11,27 +11,26 @@ pub(super) struct Case {
     figures: &'static [Figure],
 }
 
-/// Lost broadcasts depend on the application, so only the full table has them.
 pub(super) const CASES: &[Case] = &[
     Case {
         fault: "app-rolling-deploy",
         when: "A rolling deploy of three pods",
-        figures: &[Figure::SecondStarts, Figure::WithNone],
+        figures: &[Figure::SecondStarts, Figure::WithNone, Figure::Lost],
     },
     Case {
         fault: "app-dns-outage",
         when: "DNS fails for 30 s",
-        figures: &[Figure::SecondStarts],
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Case {
         fault: "app-path-refuses",
         when: "The path between two hosts refuses connections for 2 min",
-        figures: &[Figure::SecondStarts],
+        figures: &[Figure::SecondStarts, Figure::Lost],
     },
     Case {
         fault: "app-path-drops",
         when: "That path drops packets for 2 min",
-        figures: &[Figure::SecondStarts, Figure::WithTwo],
+        figures: &[Figure::SecondStarts, Figure::WithTwo, Figure::Lost],
     },
     Case {
         fault: "app-host-deleted",
@@ -95,19 +94,32 @@ const fn title(figure: Figure) -> &'static str {
         Figure::WithTwo => "time with two singletons",
         Figure::WithNone => "time without a singleton",
         Figure::Start => "time to start",
+        Figure::Lost => "lost broadcasts",
     }
 }
 
 /// A figure is bold when it is better than that in the cell `rival`.
 fn shown(figure: Figure, cell: &str, rival: Option<&str>) -> String {
-    match (figure.read(cell), rival.and_then(|it| figure.read(it))) {
-        (Some(own), Some(rival)) if size(own) < size(rival) => format!("**{own}**"),
-        (own, _) => own.unwrap_or(UNMEASURED).to_owned(),
+    let read = |cell| {
+        figure
+            .read(cell)
+            .map(|it| share(it).unwrap_or_else(|| it.to_owned()))
+    };
+    match (read(cell), rival.and_then(read)) {
+        (Some(own), Some(rival)) if size(&own) < size(&rival) => format!("**{own}**"),
+        (own, _) => own.unwrap_or_else(|| UNMEASURED.to_owned()),
     }
+}
+
+/// `1 of 8` as `12.5 %`.
+fn share(figure: &str) -> Option<String> {
+    let (part, all) = figure.split_once(" of ")?;
+    let percent = 100.0 * part.parse::<f64>().ok()? / all.parse::<f64>().ok()?.max(1.0);
+    Some(format!("{percent:.1} %"))
 }
 
 /// A wait that never ended has no number, and is longer than any other.
 fn size(figure: &str) -> f64 {
-    let number = figure.trim_end_matches(" s");
+    let number = figure.trim_end_matches([' ', 's', '%']);
     number.parse().unwrap_or(f64::INFINITY)
 }

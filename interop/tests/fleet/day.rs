@@ -1,10 +1,11 @@
 //! Days of ordinary events, with the package as a child.
 
+use std::thread;
 use std::time::Duration;
 
-use anyhow::Result;
-use trunkline_interop::reliability::day::{Day, Network};
-use trunkline_interop::reliability::{Mesh, Trial};
+use anyhow::{Context as _, Result};
+use trunkline_interop::reliability::day::{Day, Event, Network};
+use trunkline_interop::reliability::{Mesh, Source, Trial};
 use trunkline_interop::terms::Random;
 use trunkline_interop::wait;
 
@@ -13,6 +14,9 @@ use crate::trials::known;
 /// The most surprises in 100 events. `CONTRIBUTING.md` has the rates behind both ceilings.
 const LAN_CEILING: usize = 4;
 const REGIONS_CEILING: usize = 8;
+
+/// The same for 60 events under another source than DNS.
+const SOURCE_CEILING: usize = 5;
 
 #[test]
 fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
@@ -23,6 +27,28 @@ fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
     let tally = day.run()?;
     assert_eq!((tally.events, tally.surprises), (10, vec![]));
     assert!(tally.warnings > 0, "a killed node is worth a warning");
+    Ok(())
+}
+
+#[test]
+fn deploy_in_place_on_droplets_costs_no_call_and_no_duplicate() -> Result<()> {
+    deploy_in_place(Source::Api)
+}
+
+#[test]
+fn deploy_in_place_under_gossip_costs_no_call_and_no_duplicate() -> Result<()> {
+    deploy_in_place(Source::Gossip)
+}
+
+fn deploy_in_place(source: Source) -> Result<()> {
+    let day = Day {
+        source,
+        only: &[Event::DeployInPlace],
+        judges_times: false,
+        ..Day::new(1, 1, Network::Lan)
+    };
+    let tally = day.run()?;
+    assert_eq!((tally.events, tally.surprises), (1, vec![]));
     Ok(())
 }
 
@@ -66,6 +92,31 @@ fn deleted_host_is_dropped_without_waiting_for_the_next_poll() -> Result<()> {
 }
 
 #[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn drained_hosts_that_vanish_are_not_called_alive() -> Result<()> {
+    let mut setup = Trial::new(&known("dead-host-dns")).setup;
+    (setup.nodes, setup.source) = (5, Source::File);
+    let mut mesh = Mesh::start(setup)?;
+
+    // The alarm is due 20 to 25 s after this, and the drop 10 s after the crash.
+    mesh.list_only(|host| host <= 3)?;
+    thread::sleep(Duration::from_secs(15));
+    mesh.crash_host(4)?;
+    mesh.crash_host(5)?;
+    mesh.until_whole(Duration::from_secs(90))
+        .context("the drop")?;
+    wait::stays("no alarm about the source", Duration::from_secs(10), || {
+        let log = mesh.log();
+        if log.contains("which are alive") {
+            Err(log)
+        } else {
+            Ok(())
+        }
+    });
+    Ok(())
+}
+
+#[test]
 #[ignore = "the long tier: 40 minutes"]
 fn hundred_events_in_a_lan_stay_below_the_ceiling() -> Result<()> {
     hundred_events(Network::Lan, LAN_CEILING)
@@ -75,6 +126,22 @@ fn hundred_events_in_a_lan_stay_below_the_ceiling() -> Result<()> {
 #[ignore = "the long tier: 50 minutes"]
 fn hundred_events_across_regions_stay_below_the_ceiling() -> Result<()> {
     hundred_events(Network::Regions, REGIONS_CEILING)
+}
+
+#[test]
+#[ignore = "the long tier: 45 minutes"]
+fn hundreds_of_events_under_the_other_sources_stay_below_the_ceiling() -> Result<()> {
+    let seed = Random::from_environment().number();
+    let others = Source::OF_DAYS.into_iter().filter(|it| *it != Source::Dns);
+    let days = others.map(|source| Day {
+        source,
+        ..Day::new(seed, 60, Network::Lan)
+    });
+    thread::scope(|scope| {
+        let play = |day: Day| day.run()?.judge(SOURCE_CEILING).context(day);
+        let days = Vec::from_iter(days.map(|day| scope.spawn(move || play(day))));
+        days.into_iter().try_for_each(|day| day.join().unwrap())
+    })
 }
 
 fn hundred_events(network: Network, ceiling: usize) -> Result<()> {

@@ -90,6 +90,7 @@ fn path_of_the_command_in_a_release_has_this_version() {
 fn figures_in_the_readme_are_those_of_the_reliability_page() {
     let faults = [
         "rolling deploy",
+        "rolling deploy",
         "DNS fails",
         "drops packets",
         "is deleted",
@@ -102,7 +103,14 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
     assert_eq!(shown.len(), faults.len());
 
     for (row, words) in shown.iter().zip(faults) {
-        let measured = rows(&reliability).find(|it| it[0].contains(words)).unwrap();
+        let figure = match row[0].split(' ').next() {
+            Some("Duplicate") => "duplicate singletons",
+            Some("Lost") => "lost broadcasts",
+            _ => "time without a singleton",
+        };
+        let of_fault = rows(&reliability).skip_while(|it| !it[0].contains(words));
+        let mut of_fault = of_fault.take_while(|it| it[0].is_empty() || it[0].contains(words));
+        let measured = of_fault.find(|it| it[1] == figure).unwrap();
         let [package, dead_after, libcluster, dns_cluster] = [2, 3, 4, 5].map(|column| {
             let cell = measured[column].trim_matches('*');
             match cell.strip_suffix(" s") {
@@ -110,11 +118,6 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
                 None => cell.to_owned(),
             }
         });
-        let figure = match row[0].starts_with("Duplicate singletons") {
-            true => "duplicate singletons",
-            false => "time without a singleton",
-        };
-        assert_eq!(measured[1], figure);
         assert!(row[0].contains(words), "{row:?}");
         assert_eq!(row[1..], [package, libcluster, dns_cluster]);
         assert!(!row[0].contains("dead_after") || row[0].contains(&dead_after));
@@ -139,7 +142,7 @@ fn words(text: &str) -> usize {
     let lines = prose(text).into_iter().filter(|line| {
         let is_marker = line.starts_with("<!--");
         if is_marker {
-            is_generated = *line == "<!-- summary -->";
+            is_generated = ["<!-- summary -->", "<!-- sources -->"].contains(line);
         }
         !is_marker && !is_generated
     });

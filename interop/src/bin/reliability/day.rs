@@ -5,15 +5,16 @@ use std::path::{self, PathBuf};
 use std::{fs, thread};
 
 use anyhow::{Context, Result};
-use trunkline_interop::reliability::Player;
 use trunkline_interop::reliability::day::{Day, Network, RUST, Tally, row, write_row};
+use trunkline_interop::reliability::{Player, Source};
 use trunkline_interop::workspace;
 
 pub(crate) const USAGE: &str = "\
-usage: cargo xtask reliability day [seeds=A-B] [events=N] [network=NAME] [player=NAME] [libraries=FOLDER] [--try]
+usage: cargo xtask reliability day [seeds=A-B] [events=N] [source=NAME] [network=NAME] [player=NAME] [libraries=FOLDER] [--try]
   Plays ordinary events, and counts the surprises. The days of all seeds run side by side.
   seeds=…   one seed or a range; 1-5 without it
   events=…  how many events each seed has; 100 without it
+  source=…  dns, droplets, kubernetes, postgres, gossip or epmd; dns without it. Only dns has all players
   network=… only lan or regions
   player=…  only agents, rust (Rust services), libcluster or dns_cluster; the last two need libraries=FOLDER
   --try     prints the counts and writes nothing";
@@ -22,6 +23,7 @@ usage: cargo xtask reliability day [seeds=A-B] [events=N] [network=NAME] [player
 pub(crate) struct Wanted {
     seeds: RangeInclusive<u64>,
     events: usize,
+    source: Source,
     networks: Vec<Network>,
     players: Vec<Player>,
     with_rust: bool,
@@ -34,6 +36,7 @@ impl Wanted {
         let mut wanted = Self {
             seeds: 1..=5,
             events: 100,
+            source: Source::Dns,
             networks: Network::ALL.into(),
             players: vec![Player::Agents, Player::Libcluster, Player::DnsCluster],
             with_rust: true,
@@ -47,6 +50,9 @@ impl Wanted {
                     wanted.seeds = first.parse().ok()?..=last.parse().ok()?;
                 }
                 Some(("events", value)) => wanted.events = value.parse().ok()?,
+                Some(("source", name)) => {
+                    wanted.source = Source::OF_DAYS.into_iter().find(|it| it.name() == name)?
+                }
                 Some(("network", name)) => wanted.networks.retain(|it| it.name() == name),
                 Some(("player", name)) => {
                     wanted.players.retain(|it| it.name() == name);
@@ -63,6 +69,13 @@ impl Wanted {
         wanted
             .players
             .retain(|it| !it.is_library() || wanted.libraries.is_some());
+        let source = wanted.source;
+        wanted.with_rust &= source == Source::Dns;
+        wanted.players.retain(|it| match it {
+            Player::DnsCluster => source == Source::Dns,
+            Player::Libcluster => source.is_in_libcluster(),
+            _ => true,
+        });
         let has_player = wanted.with_rust || !wanted.players.is_empty();
         let is_empty = wanted.seeds.is_empty() || wanted.networks.is_empty() || !has_player;
         (!is_empty).then_some(wanted)
@@ -81,6 +94,7 @@ impl Wanted {
         for &network in &self.networks {
             for (player, service) in members.clone() {
                 let day = Day {
+                    source: self.source,
                     player,
                     service,
                     libraries: self.libraries.clone(),

@@ -2,6 +2,7 @@
 //! `interop/RESULTS.md`. `cargo xtask reliability` calls it.
 
 mod day;
+mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -44,8 +45,9 @@ const JOBS: usize = 14;
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1).peekable();
-    let result = match args.next_if(|it| it == "day" || it == service::VERB) {
+    let result = match args.next_if(|it| it == "day" || it == "sources" || it == service::VERB) {
         Some(verb) if verb == "day" => day::Wanted::parse(args).map(|wanted| wanted.run()),
+        Some(verb) if verb == "sources" => sources::Wanted::parse(args).map(|wanted| wanted.run()),
         Some(_) => {
             let (folder, query) = (args.next().map(PathBuf::from), args.next());
             folder
@@ -55,7 +57,7 @@ fn main() -> ExitCode {
         None => Wanted::parse(args).map(|wanted| wanted.run()),
     };
     let Some(result) = result else {
-        eprintln!("{}\n{USAGE}\nfaults:", day::USAGE);
+        eprintln!("{}\n{}\n{USAGE}\nfaults:", day::USAGE, sources::USAGE);
         for fault in all_faults() {
             eprintln!("  {:30} {}", fault.name, fault.what);
         }

@@ -9,14 +9,16 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::script::{Action, Cue, Step};
-use super::{Day, Network};
+use super::surprises::first_host;
+use super::{Day, Network, PATIENCE};
 use crate::otp::Otp;
 use crate::reliability::application_faults::APP;
 use crate::reliability::impact::singletons;
 use crate::reliability::lists::query;
 use crate::reliability::machine::{COOKIE, SMALL};
 use crate::reliability::mesh::now;
-use crate::reliability::{Kind, Mesh, Trial, whole_since};
+use crate::reliability::{Kind, Mesh, Source, Trial, whole_since};
+use crate::wait;
 
 /// The numbers of the regions, which the hosts take in turn.
 const REGIONS: [u8; 3] = [201, 202, 203];
@@ -38,6 +40,8 @@ impl Cluster {
     pub(super) fn start(day: &Day) -> Result<Self> {
         let mut setup = Trial::new(&APP).setup;
         setup.nodes = 0;
+        setup.source = day.source;
+        setup.as_release = true;
         setup.player = day.player;
         setup.service.clone_from(&day.service);
         setup.libraries.clone_from(&day.libraries);
@@ -89,6 +93,11 @@ impl Cluster {
                 cues,
                 ..Step::default()
             })?;
+            // The next host dials this one only when it passes its health check.
+            if self.mesh.setup.source == Source::Api {
+                let check = "{ok, _} = gen_tcp:connect({127, 0, 0, 1}, 80, [])";
+                wait::until(check, PATIENCE, || self.mesh.eval(host, check).ok());
+            }
         }
         Ok(())
     }
@@ -154,7 +163,7 @@ impl Cluster {
     fn act(&mut self, host: u8, action: Action) -> Result<()> {
         self.add_host(host)?;
         let mesh = &mut self.mesh;
-        let name_server = mesh.name_server.as_ref().context("a day has DNS")?;
+        let name_server = mesh.name_server.as_ref().context("this day has no DNS");
         let address = mesh.host(host).private();
 
         match action {
@@ -162,11 +171,14 @@ impl Cluster {
             Action::List => mesh.set_listed(host, true)?,
             Action::Unlist => mesh.set_listed(host, false)?,
             Action::Stop => mesh.begin_stop(host)?,
+            Action::Drain => drop(mesh.eval(host, "small_release:drain()")?),
+            Action::BeginOutage => mesh.begin_outage()?,
+            Action::EndOutage => mesh.end_outage()?,
             Action::Remove => mesh.machine_mut(host).cut_power()?,
             Action::Vanish | Action::Delete => mesh.crash_host(host)?,
             Action::Kill => mesh.kill_node(host),
-            Action::Servfail => name_server.fail_once(address, &query(host))?,
-            Action::LoseAnswer => name_server.lose_once(address, &query(host))?,
+            Action::Servfail => name_server?.fail_once(address, &query(host))?,
+            Action::LoseAnswer => name_server?.lose_once(address, &query(host))?,
             Action::Blip(ms) => self
                 .running
                 .push(mesh.lab.blip(host, Duration::from_millis(ms))),
@@ -273,8 +285,15 @@ impl Cluster {
         if !mesh.setup.player.is_library() {
             let host = hosts.iter().cycle().nth(turn).context("no host runs")?;
             let said = mesh.say(*host, &["doctor"])?;
+            // A fixed list keeps the hosts that are gone.
+            let failures = Vec::from_iter(said.out.lines().filter(|it| it.starts_with('✗')));
+            let is_right = mesh.setup.source == Source::Fixed
+                && !failures.is_empty()
+                && failures
+                    .iter()
+                    .all(|line| first_host(line).is_some_and(|it| !hosts.contains(&it)));
             ensure!(
-                said.code == 0,
+                said.code == 0 || is_right,
                 "doctor on host {host}: {}{}",
                 said.out,
                 said.err

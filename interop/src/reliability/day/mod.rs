@@ -4,12 +4,16 @@
 //! | file | what it does |
 //! |---|---|
 //! | `script` | makes the steps from the seed |
+//! | `source` | says which events a source has, and how long a drop may take under it |
 //! | `cluster` | carries them out |
 //! | `surprises` | judges the records, and lists the warnings that an event justifies |
 //! | `table` | writes the counts into `interop/RESULTS.md` |
+//! | `comparison` | measures a deploy and a deleted host under each source |
 
 mod cluster;
+pub mod comparison;
 mod script;
+mod source;
 mod surprises;
 mod table;
 
@@ -21,13 +25,14 @@ use std::{fmt, fs, thread};
 use anyhow::{Result, ensure};
 
 use self::cluster::Cluster;
-use self::script::Step;
+pub use self::script::Event;
+use self::script::{Action, Cue, Step};
 pub use self::surprises::Surprise;
 use self::surprises::{Timeline, split_or_duplicate};
 pub use self::table::{row, write_row};
-use super::Player;
 use super::machine::VISITOR;
 use super::mesh::now;
+use super::{Player, Source};
 use crate::workspace;
 
 /// The cluster must have settled this long after a step.
@@ -68,6 +73,10 @@ pub struct Day {
     pub seed: u64,
     /// How many events.
     pub events: usize,
+    /// Each step has exactly these events. Without any they are drawn.
+    pub only: &'static [Event],
+    /// Where the nodes find each other.
+    pub source: Source,
     /// Where the hosts are.
     pub network: Network,
     /// What connects the nodes.
@@ -111,11 +120,13 @@ impl Tally {
 }
 
 impl Day {
-    /// A day of the package.
+    /// A day of the package under DNS.
     pub const fn new(seed: u64, events: usize, network: Network) -> Self {
         Self {
             seed,
             events,
+            only: &[],
+            source: Source::Dns,
             network,
             player: Player::Agents,
             service: None,
@@ -129,8 +140,11 @@ impl Day {
     ///
     /// # Errors
     /// When the laboratory fails, or has too few addresses.
+    ///
+    /// # Panics
+    /// When the events of [`Day::only`] don't fit the cluster.
     pub fn run(&self) -> Result<Tally> {
-        let steps = script::steps(self.seed, self.events);
+        let steps = script::steps(self.seed, self.events, self.source, self.only);
         let mut cues = steps.iter().flat_map(|step| &step.cues);
         ensure!(
             cues.all(|cue| cue.host < VISITOR),
@@ -158,6 +172,15 @@ impl Day {
         Ok(tally)
     }
 
+    /// Until when a slow source may keep the cluster from settling.
+    fn deadline(&self, actions: &[(u64, Cue)]) -> u64 {
+        let ends = actions.iter().filter_map(|(at, cue)| match cue.action {
+            Action::EndOutage => Some(at + self.source.backoff()),
+            action => Some(at + self.source.drop_limit(action, self.network)?),
+        });
+        ends.max().unwrap_or_default()
+    }
+
     fn play(
         &self,
         cluster: &mut Cluster,
@@ -169,7 +192,15 @@ impl Day {
         let actions = cluster.play(step)?;
         let settled = if self.judges_times {
             thread::sleep(SETTLES);
-            cluster.check(number)
+            let deadline = self.deadline(&actions);
+            loop {
+                let is_last = now() >= deadline;
+                let checked = cluster.check(number);
+                if checked.is_ok() || is_last {
+                    break checked;
+                }
+                thread::sleep(Duration::from_secs(3));
+            }
         } else {
             settle(cluster, PATIENCE)
         };
@@ -178,6 +209,7 @@ impl Day {
         tally.warnings += warnings.len();
         let timeline = Timeline {
             step,
+            source: self.source,
             network: self.network,
             actions: &actions,
             events: &cluster.mesh.events(),
@@ -219,7 +251,8 @@ impl fmt::Display for Day {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "day-{}-{}-seed-{}",
+            "day-{}-{}-{}-seed-{}",
+            self.source.name(),
             self.network.name(),
             self.service
                 .as_ref()

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use crate::reliability::Source;
 use crate::terms::Random;
 
 /// The size of the cluster between two steps.
@@ -10,12 +11,16 @@ pub(super) const SIZE: RangeInclusive<usize> = 3..=6;
 /// By this many milliseconds a record is late or stale.
 pub(super) const LATE: u64 = 5000;
 
+/// A scale-up follows this many milliseconds after an outage: one heartbeat of a registry.
+const AFTER_OUTAGE: u64 = 5000;
+
 /// This share of the steps tries a second event, in percent.
 const OVERLAPS: usize = 50;
 
 /// An ordinary event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Event {
+#[expect(missing_docs, reason = "interop/RESULTS.md describes them")]
+pub enum Event {
     DeployThatStops,
     DeployThatVanishes,
     ScaleUp,
@@ -32,10 +37,14 @@ pub(super) enum Event {
     Shell,
     Doctor,
     Ping,
+    DeployInPlace,
+    DeployTogether,
+    Outage,
+    LongDrain,
 }
 
 /// An event that doesn't fit the cluster or the step is drawn again.
-const WEIGHTS: [(Event, usize); 16] = [
+const WEIGHTS: [(Event, usize); 20] = [
     (Event::DeployThatStops, 2),
     (Event::DeployThatVanishes, 2),
     (Event::ScaleUp, 3),
@@ -52,6 +61,10 @@ const WEIGHTS: [(Event, usize); 16] = [
     (Event::Shell, 1),
     (Event::Doctor, 1),
     (Event::Ping, 1),
+    (Event::DeployInPlace, 4),
+    (Event::DeployTogether, 2),
+    (Event::Outage, 3),
+    (Event::LongDrain, 3),
 ];
 
 /// What is done to one host.
@@ -63,6 +76,8 @@ pub(super) enum Action {
     Unlist,
     /// Its node begins to stop in order.
     Stop,
+    /// The same, but its application goes on until [`Action::Stop`].
+    Drain,
     /// The host goes, after its node has stopped.
     Remove,
     /// The host of a drained node goes, and closes no connection.
@@ -75,6 +90,9 @@ pub(super) enum Action {
     LoseAnswer,
     /// It has no network for this many milliseconds.
     Blip(u64),
+    /// The source fails for all hosts.
+    BeginOutage,
+    EndOutage,
     Shell,
     Command(&'static str),
 }
@@ -98,9 +116,10 @@ pub(super) struct Step {
 }
 
 /// The steps of a day with this many events. It begins with the hosts 1 to 3, and no number is
-/// used twice.
-pub(super) fn steps(seed: u64, mut events: usize) -> Vec<Step> {
+/// used twice. Unless `only` is empty, each step has exactly those events.
+pub(super) fn steps(seed: u64, mut events: usize, source: Source, only: &[Event]) -> Vec<Step> {
     let mut script = Script {
+        source,
         random: Random::new(seed),
         hosts: vec![1, 2, 3],
         last_host: 3,
@@ -108,18 +127,25 @@ pub(super) fn steps(seed: u64, mut events: usize) -> Vec<Step> {
     };
     let mut steps = Vec::new();
     while events > 0 {
-        while script.add_event(0).is_none() {}
-        if events > 1 && script.random.below(100) < OVERLAPS {
-            let delay = script.between(0, 3000);
-            while script.add_event(delay).is_none() {}
+        if only.is_empty() {
+            while script.draw_event(0).is_none() {}
+            if events > 1 && script.random.below(100) < OVERLAPS {
+                let at = script.overlap();
+                while script.draw_event(at).is_none() {}
+            }
         }
-        events -= script.step.events.len();
+        for event in only {
+            let at = script.overlap();
+            script.add_event(*event, at).expect("the chosen events fit");
+        }
+        events = events.saturating_sub(script.step.events.len());
         steps.push(std::mem::take(&mut script.step));
     }
     steps
 }
 
 struct Script {
+    source: Source,
     random: Random,
     /// The hosts that run at the end of the step.
     hosts: Vec<u8>,
@@ -128,12 +154,25 @@ struct Script {
 }
 
 impl Script {
-    /// Draws an event that begins at this millisecond. `None` if it doesn't fit.
-    fn add_event(&mut self, at: u64) -> Option<()> {
-        let all = WEIGHTS
+    /// When a second event begins. After an outage it overlaps the scale-up.
+    fn overlap(&mut self) -> u64 {
+        let end = self
+            .step
+            .cues
             .iter()
-            .flat_map(|(event, weight)| vec![*event; *weight]);
+            .find(|it| it.action == Action::EndOutage);
+        end.map_or(0, |it| it.millis + AFTER_OUTAGE) + self.between(0, 3000)
+    }
+
+    fn draw_event(&mut self, at: u64) -> Option<()> {
+        let all = WEIGHTS.iter().filter(|(event, _)| self.source.has(*event));
+        let all = all.flat_map(|(event, weight)| vec![*event; *weight]);
         let event = self.choose(all.collect())?;
+        self.add_event(event, at)
+    }
+
+    /// Adds an event that begins at this millisecond. `None` if it doesn't fit.
+    fn add_event(&mut self, event: Event, at: u64) -> Option<()> {
         if self.step.events.contains(&event) {
             return None;
         }
@@ -158,6 +197,10 @@ impl Script {
             Event::Shell => self.disturb(at, Action::Shell),
             Event::Doctor => self.disturb(at, Action::Command("doctor")),
             Event::Ping => self.disturb(at, Action::Command("ping")),
+            Event::DeployInPlace => self.deploy_in_place(),
+            Event::DeployTogether => self.deploy_together(),
+            Event::Outage => self.outage(),
+            Event::LongDrain => self.long_drain(),
         }?;
         self.step.events.push(event);
         Some(())
@@ -179,6 +222,50 @@ impl Script {
                 self.cue(after, ready + drains, old, &[Action::Remove]);
             }
         }
+        Some(())
+    }
+
+    /// The next host restarts when the port of the last one has opened.
+    fn deploy_in_place(&mut self) -> Option<()> {
+        self.step.cues.is_empty().then_some(())?;
+        let (mut after, mut ready) = (None, 0);
+        for host in self.hosts.clone() {
+            self.cue(after, ready, host, &[Action::Stop, Action::Boot]);
+            (after, ready) = (Some(host), self.between(3500, 5000));
+        }
+        Some(())
+    }
+
+    fn deploy_together(&mut self) -> Option<()> {
+        self.step.cues.is_empty().then_some(())?;
+        for (at, action) in [(0, Action::Stop), (1000, Action::Boot)] {
+            for host in self.hosts.clone() {
+                self.cue(None, at, host, &[action]);
+            }
+        }
+        Some(())
+    }
+
+    fn outage(&mut self) -> Option<()> {
+        self.step.cues.is_empty().then_some(())?;
+        let lasts = self.between(20_000, 45_000);
+        self.scale_up(lasts + AFTER_OUTAGE)?;
+        self.cue(None, 0, self.last_host, &[Action::BeginOutage]);
+        self.cue(None, lasts, self.last_host, &[Action::EndOutage]);
+        Some(())
+    }
+
+    /// An evicted pod drains for 50 s, and a new one boots meanwhile.
+    fn long_drain(&mut self) -> Option<()> {
+        self.step.cues.is_empty().then_some(())?;
+        let old = self.choose(self.untouched())?;
+        self.hosts.retain(|it| *it != old);
+        self.cue(None, 0, old, &[Action::Unlist, Action::Drain]);
+        self.cue(None, 50_000, old, &[Action::Stop, Action::Remove]);
+
+        let new = self.new_host();
+        self.cue(None, 0, new, &[Action::Boot]);
+        self.cue(Some(new), 3000, new, &[Action::List]);
         Some(())
     }
 
@@ -302,6 +389,11 @@ mod tests {
 
     #[test]
     fn seed_repeats_the_day_and_the_cluster_keeps_its_size() {
+        Source::OF_DAYS.into_iter().for_each(check_days);
+    }
+
+    fn check_days(source: Source) {
+        let steps = |seed, events| steps(seed, events, source, &[]);
         assert_eq!(steps(7, 100), steps(7, 100));
         assert_ne!(steps(7, 100), steps(8, 100));
 
@@ -321,6 +413,7 @@ mod tests {
             }
         }
         assert_eq!(events.len(), 5000);
-        assert_eq!(BTreeSet::from_iter(events).len(), WEIGHTS.len());
+        let kinds = WEIGHTS.iter().map(|it| it.0).filter(|it| source.has(*it));
+        assert_eq!(BTreeSet::from_iter(events), kinds.collect());
     }
 }

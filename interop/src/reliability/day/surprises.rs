@@ -6,9 +6,9 @@ use std::ops::Range;
 use chrono::DateTime;
 
 use super::Network;
-use super::script::{Action, Cue, LATE, Step};
+use super::script::{self, Action, Cue, LATE, Step};
 use crate::reliability::impact::singletons;
-use crate::reliability::{Break, Event, Kind, name, wrongful};
+use crate::reliability::{Break, Event, Kind, Source, name, wrongful};
 
 /// A kind of surprise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,11 +28,14 @@ pub enum Surprise {
     Unsettled,
     /// A singleton of a Rust service ran, and answered nobody for 2 s.
     Stall,
+    /// A call found a booting member without its worker, where the library makes no link yet.
+    NoWorker,
 }
 
 /// What happened in one step.
 pub(super) struct Timeline<'a> {
     pub(super) step: &'a Step,
+    pub(super) source: Source,
     pub(super) network: Network,
     pub(super) window: Range<u64>,
     pub(super) actions: &'a [(u64, Cue)],
@@ -47,6 +50,11 @@ impl Timeline<'_> {
     pub(super) fn surprises(&self) -> Vec<(Surprise, String)> {
         let mut found = self.of_singletons();
         found.extend(self.of_boots());
+        // No port is open yet, so each node starts alone. It does so with the library too.
+        if self.source == Source::Api && self.step.events.contains(&script::Event::DeployTogether) {
+            found.clear();
+        }
+        found.extend(self.of_calls());
 
         let lost = wrongful(self.events, self.breaks).into_iter();
         let lost = lost.filter(|event| self.window.contains(&event.at));
@@ -65,7 +73,9 @@ impl Timeline<'_> {
                 .and_then(|it| DateTime::parse_from_rfc3339(it).ok());
             let logged = time.map_or(0, |it| it.timestamp_millis().cast_unsigned());
             let mut earlier = self.actions.iter().filter(|(at, _)| *at <= logged);
-            if !earlier.any(|(_, cue)| justifies(cue, *host, line)) {
+            if !earlier.any(|(_, cue)| justifies(cue, *host, line))
+                && !self.is_about_dead_host(line, logged)
+            {
                 found.push((Surprise::Warning, format!("host {host}: {line}")));
             }
         }
@@ -109,12 +119,8 @@ impl Timeline<'_> {
     /// Judges a time without a singleton, from the last loss of a host before its end.
     fn of_gap(&self, gap: Range<u64>) -> Option<(Surprise, String)> {
         let earlier = self.actions.iter().rev().filter(|(at, _)| *at < gap.end);
-        let mut losses = earlier.filter_map(|(at, cue)| match (cue.action, self.network) {
-            (Action::Vanish, _) => Some((*at, 13_000)),
-            (Action::Delete, Network::Lan) => Some((*at, 5000)),
-            (Action::Delete, Network::Regions) => Some((*at, 7000)),
-            _ => None,
-        });
+        let mut losses = earlier
+            .filter_map(|(at, cue)| Some((*at, self.source.drop_limit(cue.action, self.network)?)));
         let (lost, limit) = losses.next()?;
 
         let began = gap.start.max(lost);
@@ -137,7 +143,8 @@ impl Timeline<'_> {
     }
 
     /// A peer counts if its own boot had ended when this one began, and it stayed listed. No source
-    /// shows a pod that drains, and `global` connects it a moment later.
+    /// shows a pod that drains, and `global` connects it a moment later. The same holds for a Droplet
+    /// whose port is not open yet.
     fn of_boots(&self) -> Vec<(Surprise, String)> {
         let mut found = Vec::new();
         let (mut booted, mut listed) = (BTreeSet::new(), BTreeSet::new());
@@ -156,8 +163,9 @@ impl Timeline<'_> {
                         peers.remove(&on);
                     }
                 }
+                Kind::Listens => booted.extend([on]),
                 Kind::Booted => {
-                    booted.insert(on);
+                    booted.extend((self.source != Source::Api).then_some(on));
                     let (began, mut peers) = boots.remove(&on).unwrap_or_default();
                     for (host, blip) in self.blips() {
                         peers.retain(|it| *it != host || blip.end < began || at < blip.start);
@@ -172,6 +180,37 @@ impl Timeline<'_> {
             }
         }
         found
+    }
+
+    /// Under a fixed list a library dials all hosts at its own start, also those that boot.
+    fn of_calls(&self) -> Vec<(Surprise, String)> {
+        let (mut dialled, mut failed) = (BTreeSet::new(), BTreeMap::<_, usize>::new());
+        let mut dialling = BTreeSet::new();
+        for event in self.events.iter().filter(|it| self.window.contains(&it.at)) {
+            match event.kind {
+                Kind::Waits if self.source == Source::Fixed => dialling.extend([event.on]),
+                Kind::Booted => dialling.retain(|it| *it != event.on),
+                Kind::Up(peer) if dialling.contains(&event.on) => dialled.extend([peer]),
+                Kind::Responds(false) => dialled.retain(|it| *it != event.on),
+                Kind::NoWorker(peer) if !self.source.dials_early() && !dialled.contains(&peer) => {
+                    *failed.entry(peer).or_default() += 1;
+                }
+                _ => {}
+            }
+        }
+        let facts = failed
+            .iter()
+            .map(|(host, calls)| format!("{calls} calls to host {host}"));
+        facts.map(|it| (Surprise::NoWorker, it)).collect()
+    }
+
+    /// Without a platform a dead host stays listed, also in later steps.
+    fn is_about_dead_host(&self, line: &str, logged: u64) -> bool {
+        let host = first_host(line);
+        let mut own = self.events.iter().rev().filter(|it| Some(it.on) == host);
+        let last = own.find(|it| matches!(it.kind, Kind::Responds(_)));
+        let is_dead = last.is_some_and(|it| it.kind == Kind::Responds(false) && it.at <= logged);
+        !self.source.is_platform() && is_dead && line.contains("cannot connect")
     }
 
     fn blips(&self) -> impl Iterator<Item = (u8, Range<u64>)> {
@@ -208,6 +247,25 @@ pub(super) fn split_or_duplicate(events: &[Event], hosts: &BTreeSet<u8>) -> Opti
     Some(format!("host {host} still has no link to {peer}"))
 }
 
+/// The host of the first address in a line.
+pub(super) fn first_host(line: &str) -> Option<u8> {
+    let (_, rest) = line.split_once("10.20.0.")?;
+    rest.split(|it: char| !it.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
+}
+
+/// What an agent says in an outage of its source. The last two are those of Gossip.
+const SOURCE_FAILS: [&str; 3] = [
+    "the last good answer stands",
+    "is left out: no heartbeat",
+    "no other node is heard",
+];
+
+/// What an agent says about a dead host that stays listed for a while.
+const SILENCE: [&str; 2] = ["alarm (link_stalled)", "is left out: no heartbeat"];
+
 /// How the package and a Rust node say that a boot goes on without the peers.
 const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
 
@@ -223,12 +281,18 @@ fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
             line.contains("the network is unreachable")
         }
         Action::Kill => is_loss,
+        Action::Vanish | Action::Delete
+            if names_host && SILENCE.iter().any(|it| line.contains(it)) =>
+        {
+            true
+        }
         Action::Vanish => is_loss || blames_dead_host,
         Action::Delete => {
             is_loss || blames_dead_host || names_host && line.contains("cannot connect")
         }
         Action::KillAgent => on == cue.host && line.contains("the agent has ended"),
         Action::Servfail => on == cue.host && line.contains("SERVFAIL"),
+        Action::BeginOutage => SOURCE_FAILS.iter().any(|it| line.contains(it)),
         Action::Blip(_) => LATE_BOOT.iter().any(|words| line.contains(words)),
         _ => false,
     }
@@ -241,10 +305,11 @@ mod tests {
     /// The hosts 1 and 2 have booted, and 1 has the singleton. The step begins at 1000 with these
     /// actions on host 1.
     fn judge(actions: &[Action], more: &[(u64, u8, Kind)], warning: &str) -> Vec<Surprise> {
-        judge_in(Network::Lan, actions, more, warning)
+        judge_in(Source::Dns, Network::Lan, actions, more, warning)
     }
 
     fn judge_in(
+        source: Source,
         network: Network,
         actions: &[Action],
         more: &[(u64, u8, Kind)],
@@ -274,6 +339,7 @@ mod tests {
         };
         let timeline = Timeline {
             step: &step,
+            source,
             network,
             window: 1000..30_000,
             actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
@@ -309,7 +375,10 @@ mod tests {
                 (1000, 1, Kind::Responds(false)),
                 (1000 + ms, 2, Kind::Singleton(true)),
             ];
-            assert_eq!(judge_in(network, &[action], &events, ""), [expected]);
+            assert_eq!(
+                judge_in(Source::Dns, network, &[action], &events, ""),
+                [expected]
+            );
         }
     }
 
@@ -342,6 +411,36 @@ mod tests {
             judge(&[], &events, ""),
             [Surprise::SecondSingleton, Surprise::Nodedown]
         );
+    }
+
+    #[test]
+    fn call_without_a_worker_counts_only_where_the_library_would_not_have_dialled() {
+        let events = [
+            (1500, 2, Kind::Waits),
+            (1600, 2, Kind::Up(3)),
+            (1700, 1, Kind::NoWorker(3)),
+        ];
+        for (source, events, count) in [
+            (Source::Dns, &events[1..], 0),
+            (Source::Fixed, &events[1..], 1),
+            (Source::Fixed, &events[..], 0),
+            (Source::Gossip, &events[..], 1),
+        ] {
+            let found = judge_in(source, Network::Lan, &[], events, "");
+            assert_eq!(found, vec![Surprise::NoWorker; count], "{source:?}");
+        }
+    }
+
+    #[test]
+    fn failed_dial_under_a_fixed_list_is_justified_only_if_the_host_stays_dead() {
+        let line = format!("cannot connect (timeout) · {}", name(3));
+        let events = [
+            (500, 3, Kind::Responds(false)),
+            (9000, 3, Kind::Responds(true)),
+        ];
+        let judge = |events| judge_in(Source::Fixed, Network::Lan, &[], events, &line);
+        assert_eq!(judge(&events[..1]), []);
+        assert_eq!(judge(&events), [Surprise::Warning]);
     }
 
     #[test]
