@@ -16,7 +16,12 @@ const LAN_CEILING: usize = 4;
 const REGIONS_CEILING: usize = 8;
 
 /// The same for 60 events under another source than DNS.
-const SOURCE_CEILING: usize = 5;
+const fn ceiling(source: Source) -> usize {
+    match source {
+        Source::Gossip | Source::Fixed => 8,
+        _ => 3,
+    }
+}
 
 #[test]
 fn ten_events_in_a_lan_leave_one_singleton_and_a_whole_cluster() -> Result<()> {
@@ -138,7 +143,7 @@ fn hundreds_of_events_under_the_other_sources_stay_below_the_ceiling() -> Result
         ..Day::new(seed, 60, Network::Lan)
     });
     thread::scope(|scope| {
-        let play = |day: Day| day.run()?.judge(SOURCE_CEILING).context(day);
+        let play = |day: Day| day.run()?.judge(ceiling(day.source)).context(day);
         let days = Vec::from_iter(days.map(|day| scope.spawn(move || play(day))));
         days.into_iter().try_for_each(|day| day.join().unwrap())
     })

@@ -29,6 +29,8 @@ const BOOT_LIMIT: u64 = 120_000;
 
 pub(super) struct Cluster {
     pub(super) mesh: Mesh,
+    /// The hosts that have vanished or were deleted.
+    pub(super) crashed: Vec<u8>,
     network: Network,
     /// The blips, shells and commands of this step.
     running: Vec<JoinHandle<Result<()>>>,
@@ -63,6 +65,7 @@ impl Cluster {
         let mut cluster = Self {
             mesh,
             network: day.network,
+            crashed: Vec::new(),
             running: Vec::new(),
             read: BTreeMap::new(),
         };
@@ -80,6 +83,13 @@ impl Cluster {
     }
 
     fn boot_in_turn(&mut self, hosts: &[u8]) -> Result<()> {
+        // All hosts get the same fixed list.
+        if self.mesh.setup.source == Source::Fixed {
+            for &host in hosts {
+                self.add_host(host)?;
+                self.mesh.mark_listed(host, true);
+            }
+        }
         for &host in hosts {
             self.add_host(host)?;
             self.mesh.mark_listed(host, true);
@@ -175,7 +185,10 @@ impl Cluster {
             Action::BeginOutage => mesh.begin_outage()?,
             Action::EndOutage => mesh.end_outage()?,
             Action::Remove => mesh.machine_mut(host).cut_power()?,
-            Action::Vanish | Action::Delete => mesh.crash_host(host)?,
+            Action::Vanish | Action::Delete => {
+                self.crashed.push(host);
+                mesh.crash_host(host)?;
+            }
             Action::Kill => mesh.kill_node(host),
             Action::Servfail => name_server?.fail_once(address, &query(host))?,
             Action::LoseAnswer => name_server?.lose_once(address, &query(host))?,

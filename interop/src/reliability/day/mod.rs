@@ -214,6 +214,7 @@ impl Day {
             actions: &actions,
             events: &cluster.mesh.events(),
             window: begun..now(),
+            crashed: &cluster.crashed,
             breaks: &cluster.mesh.breaks,
             warnings: &warnings,
         };

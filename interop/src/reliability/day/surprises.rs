@@ -41,6 +41,8 @@ pub(super) struct Timeline<'a> {
     pub(super) actions: &'a [(u64, Cue)],
     /// Those of the whole day.
     pub(super) events: &'a [Event],
+    /// The hosts that have vanished or were deleted on this day.
+    pub(super) crashed: &'a [u8],
     pub(super) breaks: &'a [Break],
     pub(super) warnings: &'a [(u8, String)],
 }
@@ -50,7 +52,7 @@ impl Timeline<'_> {
     pub(super) fn surprises(&self) -> Vec<(Surprise, String)> {
         let mut found = self.of_singletons();
         found.extend(self.of_boots());
-        // No port is open yet, so each node starts alone. It does so with the library too.
+        // No port is open yet, so each node starts alone. That is a known limit.
         if self.source == Source::Api && self.step.events.contains(&script::Event::DeployTogether) {
             found.clear();
         }
@@ -204,13 +206,23 @@ impl Timeline<'_> {
         facts.map(|it| (Surprise::NoWorker, it)).collect()
     }
 
-    /// Without a platform a dead host stays listed, also in later steps.
+    /// Without a platform a dead host stays listed, also in later steps. A fixed list even keeps
+    /// one that has stopped in order.
     fn is_about_dead_host(&self, line: &str, logged: u64) -> bool {
         let host = first_host(line);
         let mut own = self.events.iter().rev().filter(|it| Some(it.on) == host);
         let last = own.find(|it| matches!(it.kind, Kind::Responds(_)));
         let is_dead = last.is_some_and(|it| it.kind == Kind::Responds(false) && it.at <= logged);
-        !self.source.is_platform() && is_dead && line.contains("cannot connect")
+        let has_crashed = self.crashed.iter().any(|it| Some(*it) == host);
+        match self.source {
+            Source::Fixed if line.contains("cannot connect") => is_dead,
+            source => {
+                !source.is_platform()
+                    && is_dead
+                    && has_crashed
+                    && SILENCE.iter().any(|it| line.contains(it))
+            }
+        }
     }
 
     fn blips(&self) -> impl Iterator<Item = (u8, Range<u64>)> {
@@ -264,7 +276,11 @@ const SOURCE_FAILS: [&str; 3] = [
 ];
 
 /// What an agent says about a dead host that stays listed for a while.
-const SILENCE: [&str; 2] = ["alarm (link_stalled)", "is left out: no heartbeat"];
+const SILENCE: [&str; 3] = [
+    "cannot connect",
+    "alarm (link_stalled)",
+    "is left out: no heartbeat",
+];
 
 /// How the package and a Rust node say that a boot goes on without the peers.
 const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
@@ -281,11 +297,6 @@ fn justifies(cue: &Cue, on: u8, line: &str) -> bool {
             line.contains("the network is unreachable")
         }
         Action::Kill => is_loss,
-        Action::Vanish | Action::Delete
-            if names_host && SILENCE.iter().any(|it| line.contains(it)) =>
-        {
-            true
-        }
         Action::Vanish => is_loss || blames_dead_host,
         Action::Delete => {
             is_loss || blames_dead_host || names_host && line.contains("cannot connect")
@@ -344,6 +355,7 @@ mod tests {
             window: 1000..30_000,
             actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
             events: &Vec::from_iter(events),
+            crashed: &[],
             breaks: &[],
             warnings: &Vec::from_iter(
                 warning
