@@ -7,7 +7,7 @@ use crate::{otp, setup};
 
 /// Runs these faults, or all. It needs root, as the tests do.
 pub(crate) fn run(faults: &[String]) -> Result<()> {
-    setup::run()?;
+    setup::install(Some("fleet"))?;
     let mut laboratory = cargo();
     otp::set_variables(&mut laboratory);
     laboratory.args(["run", "--quiet", "--package", "trunkline-interop"]);

@@ -50,15 +50,15 @@ const DEBIAN: &[Need] = &[
     ("/usr/lib/podman/aardvark-dns", "aardvark-dns", PODMAN),
     ("dialyzer", "erlang-dialyzer", "packaging"),
     ("rebar3", "rebar3", "packaging"),
-    ("etcd", "etcd-server", "strategies"),
+    ("etcd", "etcd-server", "fleet strategies"),
     ("redis-server", "redis-server", "strategies"),
-    ("psql", "postgresql-client", "strategies"),
-    ("/usr/bin/pg_ctlcluster", "postgresql", "strategies"),
+    ("psql", "postgresql-client", "fleet strategies"),
+    ("/usr/bin/pg_ctlcluster", "postgresql", "fleet strategies"),
     ("/usr/sbin/pgbouncer", "pgbouncer", "strategies"),
     ("avahi-daemon", "avahi-daemon", "strategies"),
     ("avahi-browse", "avahi-utils", "strategies"),
     ("dbus-daemon", "dbus-daemon", "strategies"),
-    ("/usr/include/ei.h", "erlang-dev", "node packaging"),
+    ("/usr/include/ei.h", "erlang-dev", "node packaging strategies"),
     ("/usr/share/java/OtpErlang.jar", "erlang-jinterface", "node"),
     ("javac", "default-jdk-headless", "node"),
     ("perf", "linux-perf", "bench"),
@@ -84,6 +84,7 @@ const CONDA: &[Conda] = &[
     Conda { folder: "conda", program: "nomad", package: "nomad", topic: "strategies", tests: "registries::nomad" },
     Conda { folder: "conda", program: "moto_server", package: "moto", topic: "strategies", tests: "registries::aws" },
     Conda { folder: "conda", program: "kube-apiserver", package: "kubernetes-server", topic: "strategies", tests: "kubernetes" },
+    Conda { folder: "conda", program: "kube-apiserver", package: "kubernetes-server", topic: "fleet", tests: "day::hundreds" },
     // A node that is too old to connect. It needs an older OpenSSL than the other programs.
     Conda { folder: "otp22", program: "erl", package: "erlang=22", topic: "verbs", tests: "doctor::route::node_of_otp_22" },
     Conda { folder: "gleam", program: "gleam", package: "gleam", topic: "packaging", tests: "release_guides::gleam" },
@@ -121,7 +122,7 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
     Ok(skipped)
 }
 
-/// Installs what the bench and the reliability lab need.
+/// Installs what the bench needs.
 pub(crate) fn run() -> Result<()> {
     debian(|topics| ["all", "bench", "node", OTP, DNS].contains(&topics))?;
     otp::install().map(drop)
