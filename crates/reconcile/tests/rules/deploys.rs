@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use trunkline_proto::{NodeName, Reason, Step};
+use trunkline_proto::{FileLimit, NodeName, Reason, Step};
 use trunkline_reconcile::evidence::{Kind, Peer};
 use trunkline_reconcile::{Alarm, Config, Event, other_image};
 
@@ -83,6 +83,20 @@ fn node_with_a_link_reports_a_silent_host_only_after_a_second_dial() {
         world.run(5);
         assert_eq!(warnings(&world).len(), usize::from(!is_back));
     }
+}
+
+#[test]
+fn lack_of_descriptors_is_reported_at_once_because_no_deploy_causes_it() {
+    let mut world = World::fleet(3);
+    world.run(60);
+    let limit = FileLimit::Process;
+    world.set(2, Behaviour::Fails(Reason::TooManyOpenFiles { limit }));
+    world.cut(2);
+    world.run(1);
+    assert_eq!(
+        world.count(|it| matches!(it, Event::CannotConnect { .. })),
+        1
+    );
 }
 
 #[test]
