@@ -44,6 +44,9 @@ pub(super) struct Suspects {
     /// The names whose link was replaced, and whether the new link is up. Its address is unread.
     replaced: Mutex<BTreeMap<NodeName, bool>>,
     relinked: Notify,
+    /// Comparisons connect to the local node under one name. If two overlap, it closes one, and
+    /// that looks like a wrong cookie.
+    comparing: tokio::sync::Mutex<()>,
 }
 
 /// What is known of a name that was checked.
@@ -120,6 +123,7 @@ pub(super) async fn check_listed(
         address: Some(address),
         ..listed.clone()
     };
+    let _one_at_a_time = session.suspects.comparing.lock().await;
     match differ(&probing, local, &other).await {
         Ok(true) => {
             let places = ["this host (our own node)".to_owned(), address.to_string()];
