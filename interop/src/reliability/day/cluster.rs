@@ -181,7 +181,9 @@ impl Cluster {
             Action::List => mesh.set_listed(host, true)?,
             Action::Unlist => mesh.set_listed(host, false)?,
             Action::Stop => mesh.begin_stop(host)?,
-            Action::Drain => drop(mesh.eval(host, "small_release:drain()")?),
+            Action::Drain => {
+                mesh.eval(host, "small_release:drain()")?;
+            }
             Action::BeginOutage => mesh.begin_outage()?,
             Action::EndOutage => mesh.end_outage()?,
             Action::Remove => mesh.machine_mut(host).cut_power()?,
