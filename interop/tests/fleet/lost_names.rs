@@ -60,11 +60,13 @@ fn boot_waits_for_the_names_that_another_newcomer_has_yet_to_pass_on() -> Result
     mesh.eval(NEW, &format!("{}, ok = global:sync()", connect(OTHER)))?;
 
     // Thousands of names keep the server busy for seconds after `resolved`. The owner sends that
-    // only when it has the other side's, so it ends its own part of the exchange.
+    // only when it has the other side's, so it ends its own part of the exchange. The other side's
+    // may arrive before or after the owner's `exchange_ops`.
     let pause = "sys:install(global_name_server, {fun
         (_, {in, {_, Cast}}, _) when element(1, Cast) =:= resolved -> receive go_on -> done end;
         (State, _, _) -> State end, none})";
     let late = "sys:install(global_name_server, {fun
+        (_, {in, {_, Cast}}, _) when element(1, Cast) =:= resolved -> done;
         (_, {in, {_, Cast}}, _) when element(1, Cast) =:= exchange_ops ->
             receive {_, Other} = Message when element(1, Other) =:= resolved -> self() ! Message, done end;
         (State, _, _) -> State end, none})";
