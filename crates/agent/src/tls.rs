@@ -52,9 +52,12 @@ impl TlsFiles {
 
         let file = flags.find("-ssl_dist_optfile");
         let flag = file.or_else(|| flags.find("-ssl_dist_opt"))?;
-        let words = flags.all("-ssl_dist_opt");
-        let needed = file.map_or_else(|| words.clone(), |file| vec![file.value]);
-        if let Some(unclear) = needed.iter().find(|word| is_unclear(word)) {
+        let words = flags.tls_options();
+        let unclear = match file {
+            Some(file) => Some(file.value).filter(|path| is_unclear(path)),
+            None => words.chunks(2).find_map(unclear_option),
+        };
+        if let Some(unclear) = unclear {
             tracing::warn!(
                 "the node uses TLS, but its files can't be determined from {unclear} · {} · write full paths there, or \
                  name the files in [node.tls]",
@@ -217,7 +220,16 @@ pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
     tls.map_err(|error| unusable(&error, &place))
 }
 
-/// Whether a word contains a variable of a script, or a relative path that doesn't exist here: the
+/// What a message may quote of an option and its value, if only the node knows their meaning.
+fn unclear_option<'a>(pair: &[&'a str]) -> Option<&'a str> {
+    match pair {
+        [name, path] if name.ends_with("file") => is_unclear(path).then_some(path),
+        _ if pair.iter().any(|word| word.contains('$')) => Some("a variable in -ssl_dist_opt"),
+        _ => None,
+    }
+}
+
+/// Whether a path contains a variable of a script, or is relative and doesn't exist here: the
 /// node may have another working directory.
 fn is_unclear(word: &str) -> bool {
     let path = Path::new(word);
@@ -314,6 +326,23 @@ mod tests {
             found("", "{verify, verify_none}", "client_certfile $CERT"),
             Some(TlsFiles::Named(TlsOptions::Optfile(file.clone())))
         );
+    }
+
+    #[test]
+    fn any_password_has_the_result_of_one_of_letters() {
+        let result = |password: &str| {
+            let flags = format!(
+                "-proto_dist inet_tls -ssl_dist_opt server_password {password} client_depth 2"
+            );
+            place_of_mistake(&[("ERL_FLAGS", &flags)])
+        };
+        let of_letters = result("hush");
+        assert!(of_letters.as_ref().unwrap().contains("option password"));
+        for password in [
+            "k3/Vt8wq", "'k3$Vt'", "'k3 Vt'", "'k3 V t'", "' k3'", "'k3 -Vt'", "${KEY}",
+        ] {
+            assert_eq!(result(password), of_letters, "{password}");
+        }
     }
 
     #[test]

@@ -119,10 +119,9 @@ fn provider(role: &Role) -> Result<Arc<CryptoProvider>, Failed> {
         let suites = &mut provider.cipher_suites;
         suites.retain(|suite| wanted.contains(&openssl(&name(*suite))));
         if suites.is_empty() {
-            return Err(format!(
-                "none of the ciphers {} is supported; use ECDHE with AES-GCM or ChaCha20",
-                role.ciphers.join(", ")
-            ));
+            return Err(
+                "none of the ciphers is supported; use ECDHE with AES-GCM or ChaCha20".to_owned(),
+            );
         }
     }
     Ok(Arc::new(provider))

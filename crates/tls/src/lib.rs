@@ -62,22 +62,25 @@ pub struct TlsError {
 }
 
 impl TlsError {
-    /// What an agent's operator can do, if the options are right for OTP and can't be followed
-    /// here. `None` for a mistake in them.
+    /// What an agent's operator can do, if OTP may accept the options, and they can't be followed
+    /// here. `None` for a fault of a file, such as a missing certificate.
     #[must_use]
     pub const fn way_out(&self) -> Option<&'static str> {
         self.way_out
     }
 
     fn new(file: &Path, what: impl Into<String>) -> Self {
-        Self::refused(file, Refusal::from(what.into()))
+        Self {
+            file: file.display().to_string(),
+            what: what.into(),
+            way_out: None,
+        }
     }
 
     fn refused(file: &Path, Refusal { what, way_out }: Refusal) -> Self {
         Self {
-            file: file.display().to_string(),
-            what,
-            way_out,
+            way_out: Some(way_out),
+            ..Self::new(file, what)
         }
     }
 }

@@ -4,6 +4,7 @@
 //! Options that only concern OTP's own implementation are skipped. Options without an effect here
 //! are logged once. An option whose absence would weaken a check is an error.
 
+mod outline;
 mod refusal;
 mod set;
 
@@ -137,7 +138,7 @@ impl Sections {
 fn sections_of_file(text: &str) -> Result<Sections, Refusal> {
     let mut terms = Consult::new(text);
     let sections = terms.next().transpose();
-    let sections = sections.map_err(|why| Refusal::of_syntax(why.to_string(), text))?;
+    let sections = sections.map_err(|why| Refusal::of_syntax(&why, text))?;
     let shape = || "is not a list of {server, […]} and {client, […]}".to_owned();
     let sections = sections.filter(|_| terms.next().is_none());
     let mut found = Sections::default();
@@ -165,15 +166,17 @@ fn sections_of_file(text: &str) -> Result<Sections, Refusal> {
 
 fn sections_of_words(words: &[&str]) -> Result<Sections, String> {
     let mut found = Sections::default();
+    let mut place = "the first word".to_owned();
     for pair in words.chunks(2) {
-        let [name, value] = pair else {
-            return Err(format!("{} has no value", pair.concat()));
-        };
+        let name = pair[0];
         let (options, option) = match name.split_once('_') {
             Some(("server", option)) => (&mut found.server, option),
             Some(("client", option)) => (&mut found.client, option),
-            _ => return Err(format!("{name} begins with neither server_ nor client_")),
+            // It may be the rest of a password with a space.
+            _ => return Err(format!("{place} begins with neither server_ nor client_")),
         };
+        place = format!("the word after the value of {name}");
+        let value = pair.get(1).ok_or_else(|| format!("{name} has no value"))?;
         let failed = |why: &dyn std::fmt::Display| format!("{name}: {why}");
         let atom = |text| Atom::new(text).map_err(|why| failed(&why));
         // As `inet_tls_dist` reads the word.
@@ -182,7 +185,7 @@ fn sections_of_words(words: &[&str]) -> Result<Sections, String> {
                 Term::string(value)
             }
             "depth" | "hibernate_after" | "verify_fun" | "crl_cache" => {
-                value.parse().map_err(|why| failed(&why))?
+                value.parse().map_err(|_| failed(&"the value is no term"))?
             }
             "versions" => Term::list([Term::from(atom(value)?)]),
             _ => atom(value)?.into(),
@@ -294,7 +297,11 @@ mod tests {
             ),
             (
                 &["certfile", "x"],
-                "certfile begins with neither server_ nor client_",
+                "the first word begins with neither server_ nor client_",
+            ),
+            (
+                &["server_pasword", "k3", "Vt8wq"],
+                "the word after the value of server_pasword begins with neither server_ nor client_",
             ),
             (
                 &["client_certfil", "x"],
@@ -302,7 +309,7 @@ mod tests {
             ),
             (
                 &["client_depth", "two"],
-                "client option depth: two is not a number from 0 to 255",
+                "client option depth: the value is not a number from 0 to 255",
             ),
         ] {
             assert_eq!(of_words(words).unwrap_err().what, why);
@@ -319,12 +326,20 @@ mod tests {
     }
 
     #[test]
-    fn option_that_only_otp_can_follow_has_a_way_out_and_a_mistake_has_none() {
+    fn refusal_names_the_option_and_a_way_out_but_no_value() {
         let refusal = |options| parse(&format!("[{{client, [{options}]}}].")).unwrap_err();
         #[rustfmt::skip]
         let cases = [
             (r#"{password, "hush"}"#, "password", "[node.tls]"),
             (r#"{password, os:getenv("hush")}"#, "password", "[node.tls]"),
+            (r#"{password, "hush"~hush"}"#, "option password", "[node.tls]"),
+            (r#"{certs_keys, #{password => "hush"}}"#, "option certs_keys", "[node.tls]"),
+            (r#"{certfile, os:getenv("CERT")}"#, "option certfile", "[node.tls]"),
+            ("{ciphers, ssl:cipher_suites(default, 'tlsv1.3')}", "option ciphers", "[node.tls]"),
+            ("{allow_any_ca_purpose, true}", "option allow_any_ca_purpose", "[node.tls]"),
+            (r#"{cacertfile, code:root_dir() ++ "/cacerts.pem"}"#, "option cacertfile", "[node.tls]"),
+            ("{certfile, \"%{\\\"/psk_identity\"}, % {password\n {depth, N}", "option depth", "[node.tls]"),
+            ("{verify, hush}", "option verify", "[node.tls]"),
             (r#"{certs_keys, [#{password => "hush"}]}"#, "password", "[node.tls]"),
             ("{verify_fun, {fun my:check/3, []}}", "verify_fun", "[node.tls]"),
             ("{verify_fun, {fun(_, _, S) -> {valid, S} end, []}}", "verify_fun", "[node.tls]"),
@@ -335,10 +350,7 @@ mod tests {
         for (options, named, advice) in cases {
             let Refusal { what, way_out } = refusal(options);
             assert!(what.contains(named) && !what.contains("hush"), "{what}");
-            assert!(way_out.is_some_and(|it| it.contains(advice)), "{what}");
-        }
-        for mistake in ["{depth, -1}", "{certfil, x}", "{depth % password\n"] {
-            assert_eq!(refusal(mistake).way_out, None, "{mistake}");
+            assert!(way_out.contains(advice) && !what.contains('~'), "{what}");
         }
     }
 
@@ -373,7 +385,7 @@ mod tests {
             ),
             (
                 "{depth, -1}",
-                "server option depth: -1 is not a number from 0 to 255",
+                "server option depth: the value is not a number from 0 to 255",
             ),
             (
                 "{versions, ['tlsv1.1']}",
@@ -381,7 +393,7 @@ mod tests {
             ),
             (
                 "{verify, peer}",
-                "server option verify: peer is not verify_peer or verify_none",
+                "server option verify: the value is not verify_peer or verify_none",
             ),
             (
                 "{a, b, c}",

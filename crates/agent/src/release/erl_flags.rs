@@ -105,6 +105,25 @@ impl ErlFlags {
         each.flat_map(|(_, values, _)| values).collect()
     }
 
+    /// The words of `-ssl_dist_opt`, with a stand-in for each password. A quoted password may have
+    /// been split at its spaces, so it reaches to the next option.
+    pub(crate) fn tls_options(&self) -> Vec<&str> {
+        let is_option = |word: &str| word.starts_with("server_") || word.starts_with("client_");
+        let mut words = self.all("-ssl_dist_opt").into_iter().peekable();
+        let mut shown = Vec::new();
+        while let Some(word) = words.next() {
+            shown.push(word);
+            if matches!(word, "server_password" | "client_password") {
+                let mut is_empty = words.next() == Some("");
+                while words.next_if(|it| !is_option(it)).is_some() {
+                    is_empty = false;
+                }
+                shown.push(if is_empty { "" } else { "hidden" });
+            }
+        }
+        shown
+    }
+
     /// Each occurrence of one of `flags`: the flag, its values and its place.
     pub(crate) fn each(&self, flags: &[&str]) -> Vec<(&str, Vec<&str>, &str)> {
         let mut found = Vec::new();
@@ -170,10 +189,21 @@ pub fn vm_args(path: &Path) -> String {
         return String::new();
     }
     let text = String::from_utf8_lossy(&text);
-    let lines = text
-        .lines()
-        .map(|line| line.split('#').next().unwrap_or_default());
+    let lines = text.lines().map(without_comment);
     lines.collect::<Vec<_>>().join("\n")
+}
+
+/// For `erl`, a `#` between quotes begins no comment.
+fn without_comment(line: &str) -> &str {
+    let mut quote = None;
+    let begins_comment = |c| {
+        quote = match quote {
+            None => Some(c).filter(|c| matches!(c, '"' | '\'')),
+            open => open.filter(|it| *it != c),
+        };
+        c == '#' && quote.is_none()
+    };
+    line.split(begins_comment).next().unwrap_or_default()
 }
 
 /// The file that a release passes to `erl`. With mix, commands that connect to the running node use
@@ -267,6 +297,14 @@ mod tests {
 
         fs::write(version.join("vm.args.src"), "-erl_epmd_port 6790").unwrap();
         assert_eq!(flags(&variables).node_port().unwrap().0, 6790);
+    }
+
+    #[test]
+    fn comment_begins_outside_quotes() {
+        assert_eq!(
+            without_comment(r##"-x "#a'" b # it's"##),
+            r##"-x "#a'" b "##
+        );
     }
 
     #[test]

@@ -47,7 +47,7 @@ impl RemoteFlags {
 fn tls(flags: &ErlFlags) -> Option<String> {
     let file = flags.find("-ssl_dist_optfile");
     let file = file.map(|file| format!("-ssl_dist_optfile {}", whole_path(file.value)));
-    let words = flags.all("-ssl_dist_opt");
+    let words = flags.tls_options();
     let pairs = words.chunks(2).filter_map(|pair| match pair {
         [key, _] if key.ends_with("password") => None,
         [key, file] if key.ends_with("file") => Some(format!("{key} {}", whole_path(file))),
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn single_options_have_whole_paths_and_no_password() {
-        let node = "-ssl_dist_opt client_keyfile key.pem client_password hush -ssl_dist_opt client_depth 2";
+        let node = "-ssl_dist_opt client_keyfile key.pem client_password 'hush hush' -ssl_dist_opt client_depth 2";
         let key = absolute("key.pem").unwrap();
         let expected = format!(
             "-ssl_dist_opt client_keyfile \"{}\" client_depth 2",

@@ -1,10 +1,14 @@
-//! Why options can't be used.
+//! Why options can't be used. No refusal quotes a value, because it may be a password or a part of one.
 
-/// What is wrong, and the way out if OTP itself accepts the options.
+use trunkline_etf::ParseError;
+
+use super::outline::Outline;
+
+/// What is wrong, and what to do.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
     pub(crate) what: String,
-    pub(crate) way_out: Option<&'static str>,
+    pub(crate) way_out: &'static str,
 }
 
 impl Refusal {
@@ -12,7 +16,7 @@ impl Refusal {
     pub(super) fn unfollowed(what: impl Into<String>) -> Self {
         Self {
             what: what.into(),
-            way_out: Some(OWN_FILES),
+            way_out: OWN_FILES,
         }
     }
 
@@ -20,22 +24,30 @@ impl Refusal {
     pub(super) fn of_shared_key(option: &str) -> Option<Self> {
         SHARED_KEY.contains(&option).then(|| Self {
             what: "pre-shared keys are not supported".to_owned(),
-            way_out: Some(CERTIFICATES),
+            way_out: CERTIFICATES,
         })
     }
 
     /// For a file whose `text` is no term. OTP evaluates the file, so an option may hold code.
-    pub(super) fn of_syntax(why: String, text: &str) -> Self {
-        let code = text.lines().filter_map(|line| line.split('%').next());
-        let words = code.flat_map(|it| it.split(|c: char| !c.is_alphanumeric() && c != '_'));
-        let has = |option: &&&str| words.clone().any(|word| word == **option);
-        let Some(option) = SHARED_KEY.iter().chain(TAKE_CODE).find(has) else {
-            return why.into();
-        };
+    pub(super) fn of_syntax(why: &ParseError, text: &str) -> Self {
+        let outline = Outline::of(text);
+        let shared = |word| Some(Self::of_shared_key(word)?.at(&format!("option {word}")));
+        if let Some(refusal) = outline.words().find_map(shared) {
+            return refusal;
+        }
 
-        let code = || Self::unfollowed(format!("Erlang code cannot run here ({why})"));
-        let refusal = Self::of_shared_key(option).unwrap_or_else(code);
-        refusal.at(&format!("option {option}"))
+        // The parser's own words may quote a character.
+        let ParseError { line, column, .. } = why;
+        Self::from(match outline.option_at(*line, *column) {
+            None if outline.words().any(|word| word == "password") => {
+                format!("line {line}, column {column}: this is no plain term")
+            }
+            None => why.to_string(),
+            Some(option) if option.ends_with("file") => format!("option {option}: {why}"),
+            Some(option) => format!(
+                "option {option}: line {line}, column {column}: the value is no plain term, and Erlang code cannot run here"
+            ),
+        })
     }
 
     pub(super) fn at(mut self, place: &str) -> Self {
@@ -44,22 +56,20 @@ impl Refusal {
     }
 }
 
+/// For an option that we can't read or don't know. OTP may accept it all the same.
 impl From<String> for Refusal {
     fn from(what: String) -> Self {
         Self {
             what,
-            way_out: None,
+            way_out: CORRECT_OR_OWN_FILES,
         }
     }
 }
 
 const SHARED_KEY: &[&str] = &["psk_identity", "srp_identity", "user_lookup_fun"];
 
-/// Options whose value is mostly a fun or a call.
-#[rustfmt::skip]
-const TAKE_CODE: &[&str] = &[
-    "customize_hostname_check", "partial_chain", "sni_fun", "cacerts", "password", "verify_fun",
-];
+const CORRECT_OR_OWN_FILES: &str = "if OTP accepts this, give the agent files of its own in [node.tls] of \
+                                    trunkline.toml: cacertfile, certfile and keyfile; otherwise correct it";
 
 const OWN_FILES: &str = "the agent can't follow this option, so give it files of its own in [node.tls] of \
                          trunkline.toml: cacertfile, certfile and keyfile, or an optfile without this option";

@@ -51,7 +51,7 @@ pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Refus
         "server_name_indication" if atom == "undefined" => {}
         "server_name_indication" if atom == "disable" => role.host = HostCheck::Off,
         "server_name_indication" => {
-            let name = text(value).ok_or_else(|| not(value, "a name or disable"))?;
+            let name = text(value).ok_or_else(|| not("a name or disable"))?;
             role.host = HostCheck::Name(name);
         }
         "versions" => role.versions = versions(value)?,
@@ -59,7 +59,7 @@ pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Refus
         "verify_fun" => role.verify_client = verify_fun(value).map_err(Refusal::unfollowed)?,
         "depth" => {
             let depth = value.as_i64().and_then(|depth| u8::try_from(depth).ok());
-            let depth = depth.ok_or_else(|| not(value, "a number from 0 to 255"))?;
+            let depth = depth.ok_or_else(|| not("a number from 0 to 255"))?;
             role.depth = Some(depth.into());
         }
         "crl_check" | "ocsp_stapling" if atom == "false" => {}
@@ -94,15 +94,12 @@ pub(super) fn set(role: &mut Role, name: &str, value: &Term) -> Result<(), Refus
     Ok(())
 }
 
-fn not(value: &Term, wanted: &str) -> String {
-    match text(value) {
-        Some(text) => format!("{text:?} is not {wanted}"),
-        None => format!("{value} is not {wanted}"),
-    }
+fn not(wanted: &str) -> String {
+    format!("the value is not {wanted}")
 }
 
 fn path(value: &Term) -> Result<PathBuf, String> {
-    let path = text(value).ok_or_else(|| not(value, "a path"))?;
+    let path = text(value).ok_or_else(|| not("a path"))?;
     Ok(path.into())
 }
 
@@ -110,14 +107,14 @@ fn either(value: &Term, yes: &str, no: &str) -> Result<bool, String> {
     match value.as_atom().map(Atom::as_str) {
         Some(atom) if atom == yes => Ok(true),
         Some(atom) if atom == no => Ok(false),
-        _ => Err(not(value, &format!("{yes} or {no}"))),
+        _ => Err(not(&format!("{yes} or {no}"))),
     }
 }
 
 /// `[#{certfile => …, keyfile => …}, …]`: the first one is used.
 fn certs_keys(role: &mut Role, value: &Term) -> Result<(), Refusal> {
     let first = value.as_list().and_then(|list| list.first()?.as_map());
-    let first = first.ok_or_else(|| not(value, "a list of maps"))?;
+    let first = first.ok_or_else(|| not("a list of maps"))?;
     for (key, value) in first.iter() {
         match key.as_atom().map(Atom::as_str) {
             Some("certfile") => role.certfile = Some(path(value)?),
