@@ -24,10 +24,11 @@ const DEFAULT: &str = "28";
 const MIXED: [&str; 3] = ["25", DEFAULT, "29"];
 
 /// Each release and its packages in conda-forge. That has neither Elixir 1.14 nor 1.20, so OTP 25 is
-/// the system's, and `install-otp.sh` adds the Elixir of Debian unstable to OTP 29.
+/// the system's, and `install-otp.sh` adds the Elixir of Debian unstable to OTP 29. The Elixir
+/// 1.17 there is compiled with OTP 27, and crashes OTP 26.
 const RELEASES: &[(&str, &[&str])] = &[
     ("25", &[]),
-    ("26", &["erlang=26.2.5", "elixir=1.17.3", "patchelf"]),
+    ("26", &["erlang=26.2.5", "elixir=1.19.5", "patchelf"]),
     ("27", &["erlang=27.3.4", "elixir=1.18.4", "patchelf"]),
     ("28", &["erlang=28.5", "elixir=1.19.5", "patchelf"]),
     ("29", &["erlang=29.0.1", "patchelf"]),
@@ -44,14 +45,19 @@ const NEED_OTHERS: &[&str] = &[
 
 /// Installs the chosen release and those of mixed fleets. Returns the tests that can't run without
 /// them.
-pub(crate) fn install() -> Result<Vec<&'static str>> {
+pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
     let chosen = chosen();
     if chosen == SYSTEM {
         report_not_run(&[format!("OTP {DEFAULT}")])?;
         eprintln!("xtask: all nodes run the system's OTP");
         return Ok(NEED_OTHERS.to_vec());
     }
-    for release in [chosen.as_str()].into_iter().chain(MIXED) {
+    // A release of Trunkline runs this topic, and must not depend on Debian unstable.
+    let others = match topic {
+        Some("packaging") => &MIXED[..1],
+        _ => &MIXED,
+    };
+    for release in [chosen.as_str()].iter().chain(others) {
         install_release(release)?;
     }
     Ok(Vec::new())

@@ -38,7 +38,7 @@ const DEBIAN: &[Need] = &[
     ("kdig", "knot-dnsutils", DNS),
     ("unbound", "unbound", DNS),
     ("/usr/lib/python3/dist-packages/jsonschema", "python3-jsonschema", "agent fleet"),
-    ("promtool", "prometheus", "agent"),
+    ("promtool", "prometheus", "agent strategies"),
     ("chromium", "chromium", "agent"),
     ("chromedriver", "chromium-driver", "agent"),
     ("faketime", "faketime", "verbs"),
@@ -104,7 +104,7 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
     })?;
     let mut skipped = match topic {
         Some("system") => Vec::new(),
-        _ => otp::install()?,
+        _ => otp::install(topic)?,
     };
 
     // A pruned cache leaves the folder without its files.
@@ -125,7 +125,7 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
 /// Installs what the bench needs.
 pub(crate) fn run() -> Result<()> {
     debian(|topics| ["all", "bench", "node", OTP, DNS].contains(&topics))?;
-    otp::install().map(drop)
+    otp::install(None).map(drop)
 }
 
 fn debian(wanted: impl Fn(&str) -> bool) -> Result<()> {
