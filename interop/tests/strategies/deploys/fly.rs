@@ -8,7 +8,7 @@ use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::turn::Turn;
 
-use super::{Replica, Reports, built, monitoring, start_epmd};
+use super::{Replica, Reports, alerts, built, monitoring, start_epmd};
 
 const OLD: &str = "01H3N1Z2K0";
 const NEW: &str = "01J7Q5W8XC";
@@ -21,7 +21,7 @@ fn new_image_raises_nothing_and_passes_the_gate() -> Result<()> {
 #[test]
 #[ignore = "waits for minutes: cargo xtask test --all repeats"]
 fn two_images_side_by_side_fire_no_alert() -> Result<()> {
-    deploy(monitoring::SLOW_STEP).map(drop)
+    deploy(alerts::SLOW_STEP).map(drop)
 }
 
 #[test]
@@ -54,10 +54,9 @@ fn deploy(pause: Duration) -> Result<App> {
 
     let first = app.restart(0, NEW)?;
     first.gate("--first-round")?;
+    app.reports.until_calm(&first, "peers_listed: 0");
     app.reports
-        .until_condition(&first, false, "peers_listed: 0");
-    app.reports
-        .until_condition(&app.machines[0], false, "peers_connected: 1");
+        .until_calm(&app.machines[0], "peers_connected: 1");
     app.reports.stay_quiet(pause);
 
     // The DNS follows this restart late, and a machine with the new image sees that.
@@ -77,6 +76,7 @@ fn deploy(pause: Duration) -> Result<App> {
     app.machines = vec![first, second, third];
     app.reports.until_whole(&app.machines);
     app.reports.stay_quiet(Duration::ZERO);
+    app.reports.assert_no_alert();
     Ok(app)
 }
 

@@ -4,6 +4,7 @@
 //! Each test has a twin in the long tier, which waits out every delayed warning and then causes a
 //! fault that lasts. The deploy with the strategy `kubernetes` is in `kubernetes/deploy.rs`.
 
+mod alerts;
 mod boots;
 mod compose;
 mod fly;
@@ -61,7 +62,6 @@ impl Reports {
             "WARN ",
             "ERROR ",
             "[error] cluster",
-            monitoring::ALERT,
         ];
         let log = self.read("app.log");
         let lines = log.lines();
@@ -198,7 +198,9 @@ impl Replica {
             .replace(" N", " 2");
         // The time-out is for a busy machine.
         let script = format!("PATH=$PWD/app/bin:$PATH; {} --timeout=60s", line.trim());
-        self.host.run("sh", &["-c", &script]).map(drop)
+        let said = self.host.run("sh", &["-c", &format!("{script} 2>&1")])?;
+        ensure!(!said.contains("waiting for EPMD"), "{said}");
+        Ok(())
     }
 
     /// Empty while the agent doesn't answer.

@@ -1,6 +1,7 @@
 //! The lines for `:telemetry` in `docs/guides/alarms.md`. `fly.rs` runs them through a new image.
 
 use std::path::PathBuf;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -10,19 +11,15 @@ use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::turn::Turn;
 use trunkline_interop::workspace;
 
+use super::alerts::{FAULT, LASTING, SLOW_STEP, TOO_SMALL};
 use super::{Replica, Reports, built};
-
-/// What the script prints when the condition has held for two minutes.
-pub(super) const ALERT: &str = "the alert fires";
-
-/// Longer than those two minutes.
-pub(super) const SLOW_STEP: Duration = Duration::from_secs(130);
 
 const QUERY: &str = "web.internal";
 
 #[test]
 fn deploy_in_place_and_onto_a_new_host_is_calm_and_a_kill_is_not() -> Result<()> {
     let (app, [first, second]) = deploy(Duration::ZERO)?;
+    app.reports.stay_quiet(Duration::ZERO);
 
     // A frozen node reads both changes of the alarm afterwards.
     first.process.signal(Signal::STOP);
@@ -33,7 +30,8 @@ fn deploy_in_place_and_onto_a_new_host_is_calm_and_a_kill_is_not() -> Result<()>
 
     second.process.signal(Signal::KILL);
     app.until_logged(&first, "lost app@10.20.0.3 connection_closed false");
-    app.reports.until_condition(&first, true, "peers_absent: 1");
+    app.reports
+        .until_alerts(&first, "peers_absent: 1", SLOW_STEP, &[FAULT]);
     Ok(())
 }
 
@@ -44,18 +42,21 @@ fn slow_deploy_fires_no_alert() -> Result<()> {
 }
 
 #[test]
-fn each_fault_meets_the_condition_and_an_alarm_of_a_source_ends() -> Result<()> {
+fn each_fault_meets_the_rule_and_logs_an_error_and_an_alarm_of_a_source_ends() -> Result<()> {
     let (mut app, nodes) = faults()?;
+    for node in &nodes[..2] {
+        app.until_logged(node, "[error] cluster: app@10.20.0.3: ");
+    }
     app.until_logged(&nodes[2], "[error] cluster: ");
     let record = Record::address("none.internal", [10, 20, 0, 3]);
     app.server.serve("internal", vec![record])?;
     app.until_logged(&nodes[2], "trunkline.alarm.cleared no_results");
-    app.reports.until_condition(&nodes[2], false, "");
+    app.reports.until_calm(&nodes[2], "");
 
     app.server.host().firewall(&["reject"])?;
     app.until_logged(&nodes[2], "trunkline.alarm.raised source_failed");
     app.reports
-        .until_condition(&nodes[2], true, "sources_failing: 2");
+        .until_alerts(&nodes[2], "sources_failing: 2", SLOW_STEP, &[FAULT]);
     Ok(())
 }
 
@@ -63,43 +64,71 @@ fn each_fault_meets_the_condition_and_an_alarm_of_a_source_ends() -> Result<()> 
 #[ignore = "waits for minutes: cargo xtask test --all repeats"]
 fn each_fault_fires_the_alert() -> Result<()> {
     let (app, nodes) = faults()?;
-    nodes.iter().for_each(|node| app.until_logged(node, ALERT));
+    app.reports
+        .until(FAULT, || app.reports.alerts() == vec![[FAULT]; nodes.len()]);
     Ok(())
 }
 
-/// Restarts the second node in place, and then moves it. Each step lasts `step`.
+#[test]
+fn lone_node_without_figures_or_with_healthy_ones_fires_an_alert() -> Result<()> {
+    let mut app = App::new(5)?;
+    app.list(&[4, 5])?;
+    app.hosts[2].route_multicast()?;
+    app.hosts[4].firewall(&["meta l4proto tcp reject with tcp reset"])?;
+    let no_query = r#"[{Trunkline, query: System.get_env("DNS_CLUSTER_QUERY") || :ignore}]"#;
+    let gossip = "[{Trunkline, topologies: [lan: [strategy: Cluster.Strategy.Gossip]]}]";
+    let learn = r#"[{Trunkline, query: "web.internal", node_basename: "learn"}]"#;
+    let cases = [
+        ("CHILDREN", no_query, "[]", FAULT),
+        ("RELEASE_DISTRIBUTION", "none", "[]", FAULT),
+        ("CHILDREN", gossip, "attached: 1", TOO_SMALL),
+        ("CHILDREN", learn, "attached: 1", TOO_SMALL),
+    ];
+
+    let _turn = Turn::of(1)?;
+    for (n, (variable, value, figure, alert)) in (1..).zip(cases) {
+        let node = app.start(n, &[(variable, value.to_owned())])?;
+        node.seen_at_start();
+        app.reports.until_alerts(&node, figure, LASTING, &[alert]);
+    }
+    Ok(())
+}
+
+/// Restarts the second node in place, and then moves it. Each stopped node stays listed for `step`, and
+/// the new host is listed for half of that before its node starts.
 fn deploy(step: Duration) -> Result<(App, [Replica; 2])> {
     let mut app = App::new(3)?;
     let turn = Turn::of(2)?;
     app.list(&[1, 2])?;
     let [first, second] = [app.start(1, &[])?, app.start(2, &[])?];
-    app.reports
-        .until_condition(&first, false, "peers_connected: 1");
+    app.reports.until_calm(&first, "peers_connected: 1");
     second.seen_at_start();
     drop(turn);
 
     second.stop()?;
     app.until_logged(&first, "lost app@10.20.0.2 connection_closed true");
     app.reports
-        .until_condition(&first, false, "peers_away_as_planned: 1");
+        .until_alerts(&first, "peers_away_as_planned: 1", LASTING, &[]);
     app.reports.stay_quiet(step);
     let turn = Turn::of(2)?;
     app.hosts[1].open_firewall()?;
     let second = app.start(2, &[])?;
 
+    // The log rightly warns of a host without a node after 40 s. The rule gives it two minutes.
     app.list(&[1, 2, 3])?;
+    thread::sleep(step / 2);
     let third = app.start(3, &[])?;
     for node in [&first, &second, &third] {
-        app.reports
-            .until_condition(node, false, "peers_connected: 2");
+        app.reports.until_calm(node, "peers_connected: 2");
     }
     drop(turn);
     second.stop()?;
+    thread::sleep(step);
     app.list(&[1, 3])?;
     for node in [&first, &third] {
-        app.reports.until_condition(node, false, "peers_listed: 1");
+        app.reports.until_calm(node, "peers_listed: 1");
     }
-    app.reports.stay_quiet(step);
+    app.reports.assert_no_alert();
     Ok((app, [first, third]))
 }
 
@@ -144,7 +173,7 @@ fn faults() -> Result<(App, [Replica; 4])> {
     ];
     for (node, (cause, figure)) in nodes.iter().zip(signs) {
         app.reports.until_shown(node, cause);
-        app.reports.until_condition(node, true, figure);
+        app.reports.until_alerts(node, figure, SLOW_STEP, &[FAULT]);
     }
     Ok((app, nodes))
 }
@@ -153,18 +182,6 @@ fn faults() -> Result<(App, [Replica; 4])> {
 pub(super) fn variable() -> (&'static str, String) {
     let script = workspace::root().join("interop/fixtures/monitoring.exs");
     ("MONITORING", script.display().to_string())
-}
-
-impl Reports {
-    /// Waits until the last poll of this node has `figure`, and the condition `holds` or doesn't.
-    pub(super) fn until_condition(&self, node: &Replica, holds: bool, figure: &str) {
-        let verdict = format!("monitoring: {holds}");
-        self.until(&format!("{verdict} with {figure}"), || {
-            let log = node.process.output();
-            let last = log.lines().rfind(|it| it.starts_with("monitoring: "));
-            last.is_some_and(|it| it.starts_with(&verdict) && it.contains(figure))
-        });
-    }
 }
 
 struct App {
