@@ -33,6 +33,10 @@ pub(super) fn translate(row: &Strategy, options: &mut Options, env: &Env) -> Vec
     let mut notes = Vec::from_iter(prefer_url(options, &in_url));
     notes.extend(fill_gaps(options, &in_url, env));
     notes.extend(translate_tls(options, &in_url));
+    notes.extend(get(options, "configure").map(|_| {
+        let what = "ignoring configure: it is not called, so the agent lacks any password or host that it sets";
+        Note::new(what, "give this topology those options in its place")
+    }));
     notes.extend(remove_unread(row, options));
     notes
 }
