@@ -1,5 +1,5 @@
 // Replaces the agent's stream with a generated cluster. The query gives the number of nodes and the faults:
-// /?nodes=200&cookies&links&mailbox&draining&frozen&twins&address
+// /?nodes=200&cookies&links&mailbox&draining&frozen&twins&address. With name=a@host-N each N is a node's number, and two names alternate.
 window.fetch = async () => {
   const query = new URLSearchParams(location.search);
   const has = (fault) => query.has(fault);
@@ -7,7 +7,7 @@ window.fetch = async () => {
   const isLarge = size > 20;
   const all = [...Array(size).keys()];
   const markup = "<img src=x onerror=alert(1)>";
-  const name = (n) => `${n === 77 ? markup + "w".repeat(90) : ["shop", "worker"][n % 2]}@10.20.0.${1 + (n >> 1)}`;
+  const name = (n) => query.getAll("name").at(-(n % 2))?.replaceAll("N", n) ?? `${n === 77 ? markup + "w".repeat(90) : ["shop", "worker"][n % 2]}@10.20.0.${1 + (n >> 1)}`;
   const refuses = (n) => has("cookies") && n % 73 === 4;
   const drained = has("draining") ? size - 1 : undefined;
   const up = all.filter((n) => !refuses(n) && n !== drained);

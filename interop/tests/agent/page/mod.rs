@@ -330,6 +330,28 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
         assert_eq!(browser.run(is_on_first_screen)?, true, "{nodes} nodes");
     }
 
+    for (name, label) in [
+        ("hello-01H9RK9EYO9@fdaa:0:1::N", "…@fdaa:0:1::2"),
+        (
+            "hello-01H9RK9EYO9@fdaa:0:1da8:a7b:ac2:5a3f:1cNd:2",
+            "…1c2d:2",
+        ),
+        (
+            "hello@hello-N.hello.shop.svc.cluster.local",
+            "…@hello-2.hello",
+        ),
+        ("hello@storefront-backend-N.hello.shop.svc", "…2.hello.shop"),
+        ("storefront-backend-N@127.0.0.1", "…2@127.0.0.1"),
+        (
+            "app@storefront-backend-N&name=app@storefront-frontend-N",
+            "front…3",
+        ),
+        ("app@10.0.0.N", "app@10.0.0.2"),
+    ] {
+        browser.open(&format!("{PAGE}?nodes=4&name={name}"))?;
+        browser.shows("#matrix tbody", label)?;
+    }
+
     browser.open(&format!("{PAGE}?nodes=5&draining&membership=draining"))?;
     browser.shows("#verdict", "4 of 4 nodes connected 2 draining")?;
     browser.open(&format!("{PAGE}?nodes=5&draining"))?;

@@ -70,5 +70,5 @@ function label(node, { point, width, radius }) {
   const size = Math.min(130, width / 4.2);
   const centre = Math.sign(x) * Math.min(Math.abs(x) * (1 + 58 / radius), (width - size) / 2);
   return svg("foreignObject", { x: centre - size / 2, y: y < 1 ? y - 58 : y + 26, width: size, height: 34 },
-    html("b", { class: "clip" }, node.alive), html("span", { class: "clip muted" }, node.host));
+    html("b", { class: "clip" }, node.alive), html("span", { class: "clip muted" }, node.hostLabel));
 }

@@ -45,7 +45,7 @@ function drawTable() {
     return html("td", { class: `cell ${state}`, "aria-label": sentence(from, to) }, CELLS[state]?.sign);
   };
   const name = (node) => html("th", { scope: "row", title: node.name },
-    html("span", { class: "clip" }, html("span", { class: "number" }, node.number), node.name));
+    html("span", { class: "clip" }, html("span", { class: "number" }, node.number), node.label));
   show("matrix",
     html("thead", {}, html("tr", {}, html("td", {}, "from ↓ to →"),
       nodes.map((node) => html("th", { scope: "col", "aria-label": node.name }, node.number)))),
