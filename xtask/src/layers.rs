@@ -242,7 +242,7 @@ const CLI: Layers = Layers {
         "doctor/links",
         "doctor/process",
         "doctor/wanted",
-        "doctor/attachment",
+        "doctor/agents",
         "doctor/sources",
         "doctor/absent",
         "doctor/examination",

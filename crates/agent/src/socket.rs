@@ -30,7 +30,9 @@ use trunkline_proto::Cookie;
 use crate::admin::routes;
 use crate::http;
 use crate::identity::rotation::NodeCookie;
-pub use crate::local_agent::{Claim, ClaimError, LocalAgent, LocalError, all_use_defaults, served};
+pub use crate::local_agent::{
+    Claim, ClaimError, LocalAgent, LocalError, SilentAgent, all_use_defaults, served,
+};
 pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
 use crate::state::LiveStatus;

@@ -5,6 +5,7 @@
 mod claim;
 
 use std::io;
+use std::io::ErrorKind::{TimedOut, WouldBlock};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -38,6 +39,27 @@ pub struct LocalAgent {
     /// The status as the agent sent it. It may have keys that this version doesn't know.
     pub json: String,
     socket: PathBuf,
+}
+
+/// An agent on this host that runs, but doesn't answer. No part of the promise of compatibility.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct SilentAgent {
+    socket: PathBuf,
+}
+
+impl SilentAgent {
+    /// The node in its socket's file name. For a long name it is a hash.
+    pub fn node(&self) -> String {
+        let name = self.socket.file_stem().unwrap_or_default();
+        name.to_string_lossy().into_owned()
+    }
+
+    /// Whether it is the agent of `node`.
+    pub fn serves(&self, node: &NodeName) -> bool {
+        let dir = self.socket.parent().unwrap_or_else(|| Path::new("/"));
+        path_in(dir, node.as_str(), "sock") == self.socket
+    }
 }
 
 /// Why no agent on this host can be asked.
@@ -166,7 +188,7 @@ impl LocalAgent {
     /// When there is none, or more than one, or it doesn't answer.
     #[doc(hidden)]
     pub async fn own(release: Option<&Path>, folders: &Folders) -> Result<Self, LocalError> {
-        let (mut all, mut silent) = Self::look(folders).await;
+        let (mut all, mut silent) = Self::look(folders, TIMEOUT).await;
         if let Some(release) = release {
             let nodes = names(&all, &silent);
             if all.iter().any(|agent| agent.serves_release(release)) {
@@ -184,8 +206,8 @@ impl LocalAgent {
             let nodes = names(&all, &silent);
             return Err(LocalError::Several { nodes });
         }
-        if let Some(socket) = silent.into_iter().next() {
-            let node = node_of(&socket);
+        if let Some(agent) = silent.into_iter().next() {
+            let (node, socket) = (agent.node(), agent.socket);
             return Err(LocalError::Silent { node, socket });
         }
         all.pop().ok_or_else(|| none(served_here(), folders))
@@ -196,16 +218,13 @@ impl LocalAgent {
     /// # Errors
     /// When there is none, or it doesn't answer.
     pub async fn of(node: &NodeName, folders: &Folders) -> Result<Self, LocalError> {
-        let (mut all, silent) = Self::look(folders).await;
+        let (mut all, silent) = Self::look(folders, TIMEOUT).await;
         if let Some(at) = all.iter().position(|agent| agent.node == *node) {
             return Ok(all.swap_remove(at));
         }
-        let is_its = |socket: &&PathBuf| {
-            let dir = socket.parent().unwrap_or_else(|| Path::new("/"));
-            path_in(dir, node.as_str(), "sock") == **socket
-        };
+        let frozen = silent.iter().find(|it| it.serves(node)).cloned();
         let node = node.to_string();
-        if let Some(socket) = silent.iter().find(is_its).cloned() {
+        if let Some(SilentAgent { socket }) = frozen {
             return Err(LocalError::Silent { node, socket });
         }
         let mut served = served_here();
@@ -222,13 +241,14 @@ impl LocalAgent {
     /// Every agent that answers, sorted by the names of their nodes. Sockets of dead agents and of
     /// other users are ignored.
     pub async fn all(folders: &Folders) -> Vec<Self> {
-        Self::look(folders).await.0
+        Self::look(folders, TIMEOUT).await.0
     }
 
-    /// The agents that answer, and the sockets of those that don't answer in time.
-    async fn look(folders: &Folders) -> (Vec<Self>, Vec<PathBuf>) {
+    /// The agents that answer within `limit`, and those that don't.
+    #[doc(hidden)]
+    pub async fn look(folders: &Folders, limit: Duration) -> (Vec<Self>, Vec<SilentAgent>) {
         let asked = folders.sockets().into_iter().map(async |socket| {
-            let answer = Self::at(&socket).await;
+            let answer = Self::at(&socket, limit).await;
             (socket, answer)
         });
         let mut found = Vec::new();
@@ -236,7 +256,10 @@ impl LocalAgent {
         for (socket, answer) in join_all(asked).await {
             match answer {
                 Ok(agent) => found.push(agent),
-                Err(error) if error.kind() == io::ErrorKind::TimedOut => silent.push(socket),
+                // Earlier commands may have filled the backlog of a frozen agent.
+                Err(error) if matches!(error.kind(), TimedOut | WouldBlock) => {
+                    silent.push(SilentAgent { socket })
+                }
                 Err(error) => tracing::debug!("{}: {error}", socket.display()),
             }
         }
@@ -244,8 +267,8 @@ impl LocalAgent {
         (found, silent)
     }
 
-    async fn at(socket: &Path) -> io::Result<Self> {
-        let body = get(socket, "/api/v1/status").await?;
+    async fn at(socket: &Path, limit: Duration) -> io::Result<Self> {
+        let (_, body) = ask(socket, "GET", "/api/v1/status", limit).await?;
         let status: AgentStatus = serde_json::from_slice(&body)?;
         let node = status.node.name.parse().map_err(io::Error::other)?;
         let json = String::from_utf8_lossy(&body).into_owned();
@@ -282,7 +305,7 @@ impl LocalAgent {
     /// The same agent with its present status.
     #[doc(hidden)]
     pub async fn again(&self) -> io::Result<Self> {
-        Self::at(&self.socket).await
+        Self::at(&self.socket, TIMEOUT).await
     }
 
     /// Whether its first round of connects had ended when it sent the status. `None` from an older
@@ -402,17 +425,11 @@ fn none(nodes: Vec<String>, folders: &Folders) -> LocalError {
 }
 
 /// The nodes of all agents, sorted.
-fn names(all: &[LocalAgent], silent: &[PathBuf]) -> Vec<String> {
+fn names(all: &[LocalAgent], silent: &[SilentAgent]) -> Vec<String> {
     let nodes = all.iter().map(|agent| agent.node.to_string());
-    let mut nodes: Vec<_> = nodes.chain(silent.iter().map(|s| node_of(s))).collect();
+    let mut nodes: Vec<_> = nodes.chain(silent.iter().map(SilentAgent::node)).collect();
     nodes.sort();
     nodes
-}
-
-/// The node in a socket's file name. For a long name it is a hash.
-fn node_of(socket: &Path) -> String {
-    let name = socket.file_stem().unwrap_or_default();
-    name.to_string_lossy().into_owned()
 }
 
 /// Sends a GET request and returns the body.

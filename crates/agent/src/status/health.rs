@@ -29,6 +29,9 @@ pub struct Health {
     /// The listed hosts on which `learn` finds no node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOutHost>,
+    /// The listed hosts whose EPMD has not answered `learn` yet. They may still be starting.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub awaited_hosts: BTreeSet<String>,
 }
 
 /// A listed host that has been without a node for longer than a restart takes.

@@ -6,7 +6,7 @@
 //! through `ask` in `cluster.rs`, which avoids bad links.
 
 mod absent;
-mod attachment;
+mod agents;
 mod checks;
 mod cluster;
 mod each_member;

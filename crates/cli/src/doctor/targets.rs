@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_agent::identity::{self, name};
-use trunkline_agent::socket::LocalAgent;
+use trunkline_agent::socket::{LocalAgent, SilentAgent};
 use trunkline_proto::{NodeName, Reason};
 
 use super::finding::Finding;
@@ -130,6 +130,12 @@ impl Targets {
     pub(super) fn has_node_of(&self, agent: &LocalAgent, request: &Request<'_>) -> bool {
         let is_served = |node: &NodeName| node.canonical() == agent.node.canonical();
         request.connection.via.is_none() && self.nodes.iter().any(is_served)
+    }
+
+    /// Whether this agent's node would be examined if the agent answered.
+    pub(super) fn needs(&self, agent: &SilentAgent, request: &Request<'_>) -> bool {
+        let is_named = self.nodes.iter().any(|node| agent.serves(node));
+        request.connection.via.is_none() && (request.nodes.is_empty() || is_named)
     }
 
     /// Fails if there is no node to examine, and no source has listed one.

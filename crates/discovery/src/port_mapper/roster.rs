@@ -97,6 +97,17 @@ pub(super) struct Heard {
     pub(super) stays_empty: bool,
 }
 
+impl Heard {
+    /// Whether it has no names, and is silent. The first request may still be running.
+    pub(super) const fn is_unheard(&self) -> bool {
+        match &self.failed {
+            Some(HostFailure::Mapper(MapperFailure::Silent(_))) => self.names.is_empty(),
+            Some(_) => false,
+            None => !self.answered,
+        }
+    }
+}
+
 /// Why a host gave no names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum HostFailure {

@@ -9,11 +9,13 @@ use trunkline_interop::agent::{Agent, Place};
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::epmd_on;
-use trunkline_interop::wait;
+use trunkline_interop::quota::Quota;
+use trunkline_interop::{wait, workspace};
 
 use crate::doctor::site::{COOKIE, PATIENCE, node_on};
 
 const TWO: &str = "strategy = 'epmd'\nhosts = ['app@10.20.0.1', 'app@10.20.0.2']\n";
+const LEARN: &str = "strategy = 'dns'\nquery = 'web.internal'\nnode_basename = 'learn'";
 
 #[test]
 fn doctor_waits_for_the_attachment_and_fails_without_one() -> Result<()> {
@@ -53,21 +55,25 @@ fn learned_hosts_without_a_node_are_named_and_only_silence_beside_no_peer_fails(
     let [own, silent, refusing, empty] = [1, 2, 3, 4].map(|n| lab.host(n).unwrap());
     silent.firewall(&["drop"])?;
     epmd_on(&empty)?;
-    let mut dns = NameServer::start(&lab.host(53)?, 1)?;
-    let records = (1..=4).map(|n| Record::address("web.internal", [10, 20, 0, n]));
-    dns.serve("internal", records.collect())?;
-    own.resolve_with(&[dns.host().private().into()], &[])?;
+    let mut dns = name_server(&lab, &own, 4)?;
     let _node = node_on(&own, "app", "")?;
-    let (place, _agent) = agent(
-        &own,
-        "strategy = 'dns'\nquery = 'web.internal'\nnode_basename = 'learn'",
-    )?;
+    let (place, agent) = agent(&own, LEARN)?;
     let doctor = |code, named: &[&Host]| -> Result<()> {
         let said = place.say(&["doctor", "--json", "--timeout=60s"])?;
         let is_named = |host: &&Host| said.out.contains(&format!("lists {}, but", host.private()));
         assert!(said.code == code && named.iter().all(is_named), "{said:?}");
         Ok(())
     };
+
+    // The gate of a deploy runs long before the agent reports the silent host.
+    place.say(&["wait", "--first-round", "--timeout=60s"])?;
+    until_status(&place, "EPMD has not answered yet on 10.20.0.2");
+    doctor(1, &[&silent])?;
+    assert!(
+        !agent.output().contains("answered yet"),
+        "{}",
+        agent.output()
+    );
 
     let status = until_status(&place, "no node was found on 3 listed hosts");
     assert!(
@@ -85,6 +91,64 @@ fn learned_hosts_without_a_node_are_named_and_only_silence_beside_no_peer_fails(
     drop(peer);
     until_status(&place, "no node was found on 1 listed host");
     doctor(0, &[&refusing])
+}
+
+#[test]
+fn gate_under_learn_passes_when_a_silent_host_was_only_starting() -> Result<()> {
+    let lab = Lab::new()?;
+    let hosts = [lab.host(1)?, lab.host(2)?];
+    let _nodes = [
+        node_on(&hosts[0], "app", "")?,
+        node_on(&hosts[1], "app", "")?,
+    ];
+    hosts[1].firewall(&["drop"])?;
+    let _dns = name_server(&lab, &hosts[0], 2)?;
+    let (place, _agent) = agent(&hosts[0], LEARN)?;
+    until_status(&place, "EPMD has not answered yet");
+
+    let mut doctor = hosts[0].start(place.command(&["doctor", "--timeout=60s"]), "doctor.log")?;
+    wait::until("doctor waits", PATIENCE, || {
+        doctor.output().find("waiting for EPMD on 10.20.0.2")
+    });
+    hosts[1].open_firewall()?;
+    assert!(doctor.wait(PATIENCE).success(), "{}", doctor.output());
+    Ok(())
+}
+
+#[test]
+fn frozen_agent_fails_and_neither_a_throttled_nor_a_dead_one_does() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let node = node_on(&host, "app", "")?;
+    let (place, mut agent) = agent(&host, "strategy = 'epmd'\nhosts = ['app@10.20.0.1']")?;
+    until_status(&place, "no peers");
+    let fails = |args: &[&str]| -> Result<bool> {
+        let said = wait::seen(place.say(&[&["doctor", "--json"], args].concat())?);
+        assert!(said.out.contains("@10.20.0.1"), "{said:?}");
+        Ok(said.code == 1 && said.out.contains("agent_silent"))
+    };
+
+    agent.process().signal(Signal::STOP);
+    assert!(fails(&[])?);
+    // A container's health checks fill the socket's backlog.
+    let checks = "for n in $(seq 70); do \"$0\" status & done; wait";
+    host.run(
+        "sh",
+        &["-c", checks, workspace::trunkline().to_str().unwrap()],
+    )?;
+    assert!(fails(&["app@10.20.0.1"])?);
+    assert!(!fails(&["other@10.20.0.1"])?);
+    agent.process().signal(Signal::CONT);
+    until_status(&place, "no peers");
+
+    host.limit_cpu(Quota::POD)?;
+    node.eval("[spawn(fun Spin() -> Spin() end) || _ <- lists:seq(1, 10)], ok")?;
+    assert!(!fails(&[])?);
+
+    drop(node);
+    agent.kill();
+    assert!(!fails(&[])?);
+    Ok(())
 }
 
 #[test]
@@ -126,6 +190,15 @@ fn commands_without_an_agent_point_to_the_log_of_the_application() -> Result<()>
         assert!(said.err.contains("read the application's log"), "{said:?}");
     }
     Ok(())
+}
+
+/// The name server of `own`. It lists the hosts up to `last`.
+fn name_server(lab: &Lab, own: &Host, last: u8) -> Result<NameServer> {
+    let mut dns = NameServer::start(&lab.host(53)?, 1)?;
+    let records = (1..=last).map(|n| Record::address("web.internal", [10, 20, 0, n]));
+    dns.serve("internal", records.collect())?;
+    own.resolve_with(&[dns.host().private().into()], &[])?;
+    Ok(dns)
 }
 
 fn agent(host: &Host, topology: &str) -> Result<(Place, Agent)> {

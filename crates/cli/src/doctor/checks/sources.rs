@@ -4,6 +4,7 @@ use trunkline_agent::socket::LocalAgent;
 use trunkline_proto::NodeName;
 
 use crate::console::output::list;
+use crate::doctor::agents::awaited_hosts;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::sources::SOURCE;
@@ -45,5 +46,15 @@ fn left_out(agent: &LocalAgent, exam: &Examination) -> Vec<Finding> {
         let finding = SOURCE.fail("left_out", text, it.cure);
         finding.warning_if(!(it.silent && is_alone))
     });
-    hosts.collect()
+
+    let awaited = awaited_hosts(agent);
+    let undecided = (is_alone && !awaited.is_empty()).then(|| {
+        let text = format!("EPMD has not answered yet on {}", list(awaited));
+        SOURCE.fail(
+            "left_out",
+            text,
+            "check that the host is up, and open EPMD's port in its firewall",
+        )
+    });
+    hosts.chain(undecided).collect()
 }

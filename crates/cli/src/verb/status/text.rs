@@ -10,7 +10,7 @@ use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologySta
 
 use super::away::{urgency, why_not};
 use super::link;
-use crate::console::output::{SyntaxFlag, counted, visible};
+use crate::console::output::{SyntaxFlag, counted, list, visible};
 use crate::cookie_change::CookieChange;
 use crate::other_image::Apart;
 
@@ -124,6 +124,10 @@ fn head(
         (_, true, 0) if !health.left_out.is_empty() => {
             let hosts = counted(health.left_out.len(), "listed host");
             format!("no peers, because no node was found on {hosts}")
+        }
+        (_, true, 0) if !health.awaited_hosts.is_empty() => {
+            let hosts = list(&health.awaited_hosts);
+            format!("no peers, because EPMD has not answered yet on {hosts}")
         }
         (_, true, 0) => "no peers are listed".to_owned(),
         (_, true, _) => peers_connected(peers, health, syntax),
