@@ -11,7 +11,7 @@ use trunkline_interop::process::{Process, run};
 use trunkline_interop::verb::Said;
 use trunkline_interop::{hex, otp, release, wait, workspace};
 
-use crate::release_hello::{COOKIE, PATIENCE};
+use crate::release_hello::{COOKIE, PATIENCE, block};
 use crate::release_with_package::{NO_LIMIT, TOPOLOGIES, assert_refused, line};
 use crate::release_without_step::{mix, project};
 
@@ -178,6 +178,61 @@ fn distribution_that_starts_after_the_child_is_named() -> Result<()> {
         said.out.contains(advice) && !said.out.contains(":ignore"),
         "{said:?}"
     );
+    Ok(())
+}
+
+#[test]
+fn renamed_node_is_logged_and_joins_under_its_new_name() -> Result<()> {
+    let site = Site::new()?;
+    let [host, other] = &site.hosts;
+    let peer = boot(other, &[("NO_AGENT", "1")])?;
+    line(&peer, "init: peers");
+    let children = format!(
+        r#"{{:ok, _}} = Node.start(:"old@10.20.0.1")
+           {} ++ [{{Task, fn -> Node.stop(); SingletonApp.Hold.until(fn -> not Node.alive?() end); Node.start(:"{}") end}}]"#,
+        child(),
+        name(host)
+    );
+    otp::epmd_on(host)?;
+    let node = boot(
+        host,
+        &[("RELEASE_DISTRIBUTION", "none"), (CHILDREN, &children)],
+    )?;
+
+    line(
+        &node,
+        "this node was renamed from old@10.20.0.1 to app@10.20.0.1",
+    );
+    let wait = ["wait", "app@10.20.0.1", "--min-peers=1", "--timeout=60s"];
+    run(host
+        .command(workspace::trunkline())
+        .args(wait)
+        .envs([COOKIE]))?;
+    assert!(!node.output().contains("DNS"), "{}", node.output());
+    Ok(())
+}
+
+#[test]
+fn dashboard_of_the_recipe_for_fly_answers_at_the_private_address_with_its_token() -> Result<()> {
+    let site = Site::new()?;
+    let [host, proxy] = &site.hosts;
+    configure(host, &block("docs/page.md", "[::]"))?;
+    let node = boot(host, &[("TRUNKLINE_ADMIN_TOKEN", "0123456789abcdef")])?;
+    line(&node, "init: peers");
+
+    let url = format!("http://[{}]:4370/api/v1/status", host.fly6());
+    for (token, status) in [("0123456789abcdef", "200"), ("wrong", "401")] {
+        let mut curl = proxy.command("curl");
+        curl.args([
+            "-si",
+            "-H",
+            "Host: 127.0.0.1:4370",
+            "--oauth2-bearer",
+            token,
+            &url,
+        ]);
+        assert_eq!(run(&mut curl)?.split(' ').nth(1), Some(status));
+    }
     Ok(())
 }
 
