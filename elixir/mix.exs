@@ -16,7 +16,7 @@ defmodule Trunkline.MixProject do
       package: [
         licenses: ["MIT", "Apache-2.0"],
         links: if(repository(), do: %{"Source" => repository()}, else: %{}),
-        files: ~w(lib mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
+        files: ~w(lib priv mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
       ],
       docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
       compilers: if(File.exists?(@packed), do: Mix.compilers(), else: compilers()),

@@ -119,18 +119,29 @@ fn stage_binary(folder: &Path, binary: &Path, profile: Profile) -> Result<()> {
         // The unoptimized binary is too large for Hex.
         Profile::Debug => format!("#!/bin/sh\nexec '{}' \"$@\"\n", binary.display()).into_bytes(),
     };
-    fs::write(&packed, content)?;
+    write_program(&packed, &content)
+}
+
+fn write_program(path: &Path, content: &[u8]) -> Result<()> {
+    fs::write(path, content)?;
     Ok(fs::set_permissions(
-        packed,
+        path,
         fs::Permissions::from_mode(0o755),
     )?)
 }
 
-/// Copies `elixir/`. `packed.txt` makes its `mix.exs` depend on the binaries.
+/// Copies `elixir/`. `packed.txt` makes its `mix.exs` depend on the binaries. A script gives the
+/// command the path that it has with git and `vendor/`.
 fn stage_library(folder: &Path) -> Result<()> {
     let mut copy = Command::new("cp");
     output(copy.arg("-R").arg(root().join("elixir")).arg(folder))?;
     fs::write(folder.join("packed.txt"), REPOSITORY)?;
+    let script = fs::read_to_string(root().join("packaging/hex/trunkline.in"))?;
+    fs::create_dir_all(folder.join("priv"))?;
+    write_program(
+        &folder.join("priv/trunkline"),
+        script.replace("@VERSION@", VERSION).as_bytes(),
+    )?;
     let readme = folder.join("README.md");
     let text = with_absolute_links(&fs::read_to_string(&readme)?, REPOSITORY);
     Ok(fs::write(readme, text)?)

@@ -7,6 +7,9 @@ defmodule Trunkline.Binary do
   # The Hex packages that have a binary as priv/trunkline.
   @packages [amd64: :trunkline_linux_amd64, arm64: :trunkline_linux_arm64, "macos-arm64": :trunkline_macos_arm64]
 
+  # In the package for Hex, priv/trunkline is only a script that runs one of those. An image may have no shell.
+  @own if File.exists?(Path.expand("../../packed.txt", __DIR__)), do: [], else: [:trunkline]
+
   @example """
       config :trunkline,
         release: "the URL or the folder of the release files",
@@ -64,7 +67,7 @@ defmodule Trunkline.Binary do
   @doc "The binary for this machine in one of `applications/0`, if there is one. It needs no Mix."
   @spec bundled() :: Path.t() | nil
   def bundled do
-    folders = for app <- [:trunkline, @packages[here()]], app, do: :code.priv_dir(app)
+    folders = for app <- @own ++ [@packages[here()]], app, do: :code.priv_dir(app)
     Enum.find(for(folder when is_list(folder) <- folders, do: Path.join(folder, "trunkline")), &File.exists?/1)
   end
 

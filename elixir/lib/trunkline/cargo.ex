@@ -61,9 +61,7 @@ defmodule Trunkline.Cargo do
   defp toolchain(checkout, needed) do
     case Regex.run(~r/^release: (\d+\.\d+).*^host: (\S+)/ms, output("cargo", ["-vV"], checkout) || "") do
       nil ->
-        {:error,
-         "no working cargo is on the PATH · install Rust #{needed} or newer (https://rustup.rs), or " <>
-           Trunkline.Launch.add_to_dockerfile()}
+        {:error, without_cargo(System.find_executable("cargo"), needed)}
 
       [_, version, triple] ->
         if Version.compare(version <> ".0", needed <> ".0") == :lt,
@@ -72,6 +70,16 @@ defmodule Trunkline.Cargo do
              "Rust #{version} is too old · use #{needed} or newer: run `rustup update`, and set RUSTUP_TOOLCHAIN=stable if you pin one"},
           else: {:ok, triple}
     end
+  end
+
+  defp without_cargo(nil, needed) do
+    "cargo is not on the PATH · install Rust #{needed} or newer (https://rustup.rs), or " <>
+      Trunkline.Launch.add_to_dockerfile()
+  end
+
+  defp without_cargo(path, needed) do
+    "#{path} can't be run · `cargo -vV` shows why; install Rust #{needed} or newer for this system, " <>
+      "on Alpine with the lines of deps/trunkline/docs/install.md#on-alpine"
   end
 
   # The arguments and these variables take precedence over the user's variables and .cargo/config.toml.

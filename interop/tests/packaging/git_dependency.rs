@@ -50,6 +50,16 @@ fn release_warns_without_cargo_fails_with_it_and_clusters_after_one_build() {
         "{out}{err}"
     );
 
+    // As on Alpine, the program's loader is missing.
+    desk.install_cargo();
+    desk.ok("sed -i '1s|/bin/sh|/lib64/none|' ../cargo");
+    let said = desk.ok(AGAIN);
+    assert!(
+        said.contains("cargo can't be run") && said.contains("#on-alpine"),
+        "{said}"
+    );
+    assert!(!said.contains(DOCKERFILE), "{said}");
+
     desk.install_cargo();
     for command in [AGAIN, "MIX_ENV=prod mix release"] {
         let said = desk.sh(&format!("BREAKS=1 {command}"));
@@ -116,6 +126,35 @@ fn development_calls_cargo_only_for_mix_trunkline() {
     let said = desk.ok("mix do trunkline version + run -e 'IO.puts(Trunkline.Binary.bundled())'");
     assert!(
         said.contains("_build/dev/lib/trunkline/priv/trunkline\n"),
+        "{said}"
+    );
+}
+
+#[test]
+fn advice_for_a_test_that_needs_its_topology_brings_the_binary() {
+    let desk = Desk::with_a_small_repository();
+    desk.install_cargo();
+    let host = desk.lab.host(1).unwrap();
+    let test = || {
+        let child = "{Trunkline, topologies: [laptop: [strategy: :local_epmd]]}";
+        let script =
+            format!("Supervisor.start_link([{child}], strategy: :one_for_one); Logger.flush()");
+        let mix = format!(
+            "MIX_ENV=test elixir --name a@127.0.0.1 --cookie test -S mix run --no-start -e '{script}'"
+        );
+        host.inside(|| desk.ok(&format!("XDG_RUNTIME_DIR=$PWD {mix}")))
+            .unwrap()
+    };
+
+    desk.ok("mix deps.get");
+    let said = test();
+    let advice = said
+        .split('`')
+        .find(|it| it.ends_with("mix trunkline version"));
+    desk.ok(advice.unwrap_or_else(|| panic!("{said}")));
+    let said = test();
+    assert!(
+        said.contains("trunkline: serving") && !said.contains("no binary"),
         "{said}"
     );
 }

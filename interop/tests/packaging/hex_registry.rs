@@ -17,6 +17,8 @@ use trunkline_interop::process::{Process, run};
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{otp, release, wait, workspace};
 
+use crate::release_hello::line;
+
 const PATIENCE: Duration = Duration::from_secs(240);
 
 const DEPENDENCY: &str = r#"{:trunkline, "~> 0.1"}"#;
@@ -64,6 +66,7 @@ fn one_line_in_mix_exs_forms_clusters_on_fly_with_dns_and_on_droplets() -> Resul
     let lab = Lab::new()?;
     let registry = Registry::start(lab.host(1)?)?;
     let built = registry.mix_release()?;
+    command_has_the_paths_of_the_manual(&registry, &built)?;
     has_one_binary_with_its_notices(&built)?;
     if env::var_os("REAL_DIST").is_some() {
         println!("not run: the release of rebar3, because Debian 12's unpacks at most 8 MiB");
@@ -75,9 +78,30 @@ fn one_line_in_mix_exs_forms_clusters_on_fly_with_dns_and_on_droplets() -> Resul
     on_droplets(&built).context("on Droplets")
 }
 
+/// Afterwards the script can't run, as in an image without a shell. The agents must start without it.
+fn command_has_the_paths_of_the_manual(registry: &Registry, release: &Path) -> Result<()> {
+    let path = |page, start| line(page, start).split(' ').next().unwrap().to_owned();
+    let in_release = path("docs/guides/moving-from-dns_cluster.md", "/app/lib/");
+    let in_release = release.join(in_release.trim_start_matches("/app/"));
+    let in_build = path("docs/guides/laptop.md", "_build/").replace("/dev/", "/prod/");
+    for command in [&in_release, Path::new(&in_build)] {
+        let said = registry.sh(&format!("cd shop; {} version", command.display()))?;
+        assert!(said.starts_with("trunkline "), "{said}");
+    }
+    Ok(fs::write(in_release, "#!/no/shell\n")?)
+}
+
 fn has_one_binary_with_its_notices(release: &Path) -> Result<()> {
     let mut find = Command::new("find");
-    let found = run(find.arg(release).args(["-name", "trunkline", "-type", "f"]))?;
+    let found = run(find.arg(release).args([
+        "-name",
+        "trunkline",
+        "-type",
+        "f",
+        "!",
+        "-path",
+        "*/lib/trunkline-*",
+    ]))?;
     let [binary] = Vec::from_iter(found.lines().map(Path::new))[..] else {
         panic!("expected one binary: {found}");
     };
