@@ -64,6 +64,28 @@ fn readme_shows_doctor_in_a_release_before_any_cargo_command() {
     assert_eq!(example(top), example(&page("elixir/README.md")));
 }
 
+#[test]
+fn readme_index_and_each_platform_lead_to_the_alerts_and_the_gate() {
+    let guides = [
+        "fly",
+        "kubernetes",
+        "docker",
+        "droplets",
+        "systemd",
+        "other-platforms",
+    ];
+    let guides = guides.map(|name| format!("docs/guides/{name}.md"));
+    let leads =
+        |line: &str| line.contains("alarms.md#telemetry") && line.contains("#after-a-deploy");
+    for name in guides
+        .iter()
+        .map(String::as_str)
+        .chain(["README.md", "docs/README.md"])
+    {
+        assert!(page(name).lines().any(leads), "{name}");
+    }
+}
+
 /// A `*` in its place would fail under `kubectl exec`, which starts no shell.
 #[test]
 fn path_of_the_command_in_a_release_has_this_version() {
