@@ -20,13 +20,14 @@ fn deleted_pod_is_dropped_by_busy_pods_before_the_tick() -> Result<()> {
     Ok(())
 }
 
+/// Beside so many processes even a dead host may stay, so this test can miss a wrongful drop.
 #[test]
+#[ignore = "a repeat: cargo xtask test --all repeats"]
 fn overloaded_pods_keep_an_unlisted_one_that_is_overloaded_in_a_blip_or_frozen() -> Result<()> {
     living_pod_stays(100)
 }
 
 #[test]
-#[ignore = "a repeat: cargo xtask test --all repeats"]
 fn busy_pods_keep_an_unlisted_one_that_is_busy_in_a_blip_or_frozen() -> Result<()> {
     living_pod_stays(10)
 }
