@@ -17,7 +17,7 @@ jobs:
       matrix:
         part: [lints, crates, topics]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: ${{ matrix.part == 'topics' && 120 || 60 }}
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm
@@ -28,7 +28,7 @@ jobs:
       - uses: ./.github/actions/prepare
         with:
           cache: ${{ matrix.part }}
-      - run: .ci/run ${{ matrix.part }}
+      - run: . .github/root-cgroup.sh && .ci/run ${{ matrix.part }}
   macos:
     runs-on: macos-15
     timeout-minutes: 60

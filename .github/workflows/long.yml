@@ -37,7 +37,12 @@ jobs:
       - uses: ./.github/actions/prepare
         with:
           cache: ${{ matrix.part }}
-      - run: cargo xtask test --all ${{ matrix.part }}
+      # As in release.yml, so that the binary has musl.
+      - if: matrix.part == 'dist'
+        run: rustup target add x86_64-unknown-linux-musl
+      - if: matrix.part == 'dist'
+        run: apt-get update && apt-get install -y --no-install-recommends musl-tools
+      - run: . .github/root-cgroup.sh && cargo xtask test --all ${{ matrix.part }}
   # A new advisory needs no commit, so it is checked here and fails no pull request.
   advisories:
     runs-on: ubuntu-24.04

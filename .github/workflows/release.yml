@@ -46,7 +46,7 @@ jobs:
       - run: cargo xtask dist
       - run: dist/trunkline demo --once
       - if: matrix.processor == 'x86_64'
-        run: REAL_DIST=1 NEXTEST_PROFILE=long cargo xtask test packaging
+        run: . .github/root-cgroup.sh && REAL_DIST=1 NEXTEST_PROFILE=long cargo xtask test packaging
       - uses: actions/upload-artifact@v7
         with:
           name: built-${{ matrix.processor }}

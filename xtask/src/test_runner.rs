@@ -5,7 +5,7 @@
 //! thread of its scheduling group. Beside 16 busy processes on two cores, a boot in embedded mode
 //! takes 20 s in their group, and 0.6 s in its own. `setsid` makes such a group where Linux has
 //! autogroups (see `sched(7)`), so one test's load doesn't make the nodes of another look frozen.
-//! Outside the root CPU cgroup, as in most containers, it changes nothing.
+//! Outside the root CPU cgroup, as in most containers, it changes nothing. So the workflows move there.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
