@@ -4,6 +4,8 @@ defmodule Trunkline.ChildTest do
 
   import ExUnit.CaptureLog
 
+  @moduletag :capture_log
+
   alias Trunkline.Topologies
 
   @web [web: [strategy: :digitalocean, config: [token: "hush"]]]
@@ -77,7 +79,6 @@ defmodule Trunkline.ChildTest do
     end
   end
 
-  @tag :capture_log
   test "an application stops while its supervisor restarts the child" do
     :ok = :application.load({:application, :with_child, mod: {App, []}})
     :ok = Application.start(:with_child)

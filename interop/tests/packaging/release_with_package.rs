@@ -12,6 +12,7 @@ use rustix::process::Signal;
 use trunkline_interop::agent::SHORT_WAITS;
 use trunkline_interop::certificates::{self, Certificates};
 use trunkline_interop::netns::{Host, Lab};
+use trunkline_interop::otp::Release;
 use trunkline_interop::process::{Process, run};
 use trunkline_interop::{hex, release, wait, workspace};
 
@@ -350,8 +351,17 @@ pub(crate) const TOPOLOGIES: (&str, &str) = (
 /// The boot stops before the application starts, and the reason has `name`.
 pub(crate) fn assert_refused(mut node: Process, name: &str) {
     assert!(!node.wait(PATIENCE).success());
-    let reason = line(&node, "the configuration of Trunkline has a mistake");
-    assert!(reason.contains(name), "{}", node.output());
+    // OTP 26 can halt before it has printed the application's reason.
+    let start = match Release::default().number() {
+        26 => "[error] trunkline",
+        _ => "the configuration of Trunkline has a mistake",
+    };
+    let log = node.output();
+    assert!(
+        log.lines()
+            .any(|it| it.contains(start) && it.contains(name)),
+        "{log}"
+    );
     // OTP prints a reason that is not ASCII as a list of numbers.
     for part in ["init: peers", "<<116,104,101"] {
         assert!(!node.output().contains(part), "{}", node.output());
