@@ -79,6 +79,16 @@ fn mixed_cluster_forms_by_the_guide_and_renews_without_restart() -> Result<()> {
             &format!("cp -rp {folder} .\n{}", block("sh install")?),
         )?;
     }
+    if Release::mixed().iter().any(|it| it.number() == 26) {
+        let option = block("erlang signatures")?;
+        let edit = format!(
+            r"sed -i 's/{{client, \[/&{}/' /run/etc-trunkline/tls/ssl_dist.conf",
+            option.trim()
+        );
+        for host in &hosts {
+            type_on(host, &edit)?;
+        }
+    }
     let export = block("sh flags")?;
     let flags = type_on(&hosts[0], &format!("{export}echo $ERL_FLAGS"))?;
     let arguments: Vec<_> = flags.split_whitespace().collect();
