@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rustix::process::Signal;
+use trunkline_interop::otp::Release;
 use trunkline_interop::pty::Pty;
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
@@ -100,7 +101,10 @@ fn iex_edits_completes_and_interrupts() -> Result<()> {
     enter(&pty, CTRL_C, "^C")?;
     enter(&pty, "raise \"no\"\r", "** (RuntimeError) no")?;
     enter(&pty, "misspelt\r", "CompileError")?;
-    pty.shows("undefined ")?;
+    // Since Elixir 1.15 the details go to stderr, which the shell copies from OTP 27 on.
+    if Release::default().number() != 26 {
+        pty.shows("undefined ")?;
+    }
     pty.screenshot("iex")?;
 
     // The second shell needs the application that the first one started.

@@ -124,7 +124,7 @@ fn plain_node_keeps_no_process_or_port() -> Result<()> {
         atoms.push(node.eval("erlang:system_info(atom_count)")?);
     }
     assert_eq!(atoms[0], atoms[1]);
-    if otp::Release::default().number() > 25 {
+    if otp::Release::default().number() >= 27 {
         becomes_empty(|| node.eval("[Name || {Name, _} <- trace:session_info(all)] -- [legacy]"))?;
     }
     assert!(!node.output().contains("REPORT"), "{}", node.output());
