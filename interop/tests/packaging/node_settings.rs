@@ -189,7 +189,12 @@ fn renamed_node_is_logged_and_joins_under_its_new_name() -> Result<()> {
     line(&peer, "init: peers");
     let children = format!(
         r#"{{:ok, _}} = Node.start(:"old@10.20.0.1")
-           {} ++ [{{Task, fn -> Node.stop(); SingletonApp.Hold.until(fn -> not Node.alive?() end); Node.start(:"{}") end}}]"#,
+           {} ++ [{{Task, fn ->
+             SingletonApp.Hold.until(fn -> :init.get_status() == {{:started, :started}} end)
+             Node.stop()
+             SingletonApp.Hold.until(fn -> not Node.alive?() end)
+             Node.start(:"{}")
+           end}}]"#,
         child(),
         name(host)
     );

@@ -170,7 +170,10 @@ impl Member {
             Way::Package => &mut stop,
             Way::Exec => stop.env("PATH", path_with_trunkline()),
         };
-        run(stop.arg("stop")).unwrap();
+        // The command calls `System.stop/0`, so the node may end before its reply is sent.
+        if let Err(why) = run(stop.arg("stop")) {
+            assert!(why.to_string().contains(":nodedown"), "{why}");
+        }
         let status = self.process.wait(PATIENCE);
         assert!(status.success(), "{status}: {}", self.process.output());
     }
