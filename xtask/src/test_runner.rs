@@ -7,7 +7,7 @@
 //! autogroups (see `sched(7)`), so one test's load doesn't make the nodes of another look frozen.
 //! Outside the root CPU cgroup, as in most containers, it changes nothing. So the workflows move there.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 use std::{env, fs};
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
 
 fn in_folder(test: &mut Command, folder: &Path) -> Result<()> {
     // An earlier runner may have had the same process id.
-    match fs::remove_dir_all(folder) {
+    match remove(folder) {
         Err(why) if why.kind() != ErrorKind::NotFound => Err(why),
         _ => fs::create_dir(folder),
     }
@@ -68,8 +68,18 @@ fn in_folder(test: &mut Command, folder: &Path) -> Result<()> {
     let path = folder.display();
     ensure!(status.success(), "{status}; the logs stay in {path}");
     // A daemon that is still ending may write there. That is no failure of the test.
-    fs::remove_dir_all(folder).ok();
+    remove(folder).ok();
     Ok(())
+}
+
+/// Nomad leaves a tmpfs mounted for each task, and a folder with a mount can't be removed.
+fn remove(folder: &Path) -> io::Result<()> {
+    let mounts = fs::read_to_string("/proc/mounts").unwrap_or_default();
+    let points = mounts.lines().rev().filter_map(|it| it.split(' ').nth(1));
+    for point in points.filter(|it| Path::new(it).starts_with(folder)) {
+        Command::new("umount").args(["--lazy", point]).status()?;
+    }
+    fs::remove_dir_all(folder)
 }
 
 #[cfg(test)]
