@@ -20,7 +20,7 @@ fn deleted_pod_is_dropped_by_busy_pods_before_the_tick() -> Result<()> {
     Ok(())
 }
 
-/// Beside so many processes even a dead host may stay, so this test can miss a wrongful drop.
+/// Beside 100 busy processes an agent may keep even a dead host, so this test can miss a wrongful drop.
 #[test]
 #[ignore = "a repeat: cargo xtask test --all repeats"]
 fn overloaded_pods_keep_an_unlisted_one_that_is_overloaded_in_a_blip_or_frozen() -> Result<()> {
