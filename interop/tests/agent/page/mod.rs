@@ -276,6 +276,10 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.shows("#problems", "two nodes have the name worker@10.20.0.1")?;
     browser.open(&format!("{PAGE}?nodes=3&address"))?;
     browser.shows("#verdict", "address is gone from this host")?;
+    // The widest figure of a link.
+    browser.open(&format!("{PAGE}?nodes=3&links"))?;
+    browser.shows("#link-figures .bad", "KiB of 128 MiB")?;
+    browser.audit()?;
 
     browser.open(&format!("{PAGE}?nodes=200&cookies&links&mailbox"))?;
     browser.shows("#verdict", "197 of 200 nodes")?;
