@@ -35,6 +35,8 @@ fn compare(elixir: &mut Beam, terms: &[Term]) {
 
 /// Removes what differs between versions of Elixir. We print what all of them read.
 fn comparable(mut text: String) -> String {
+    text = text.replace("\\x{FFFE}", "\\uFFFE");
+
     // Only newer ones write `:a_я` without quotes.
     if text.contains('_') && text.contains(|c| matches!(c, 'Α'..='ӿ')) {
         text.retain(|c| c != '"');

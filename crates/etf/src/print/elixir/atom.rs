@@ -64,7 +64,8 @@ pub(super) fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
             _ if is_invisible(c) => write!(f, "\\u{:04X}", u32::from(c))?,
             _ if is_printable(c) => f.write_char(c)?,
             _ if u32::from(c) < 0x100 => write!(f, "\\x{:02X}", u32::from(c))?,
-            _ => write!(f, "\\x{{{:X}}}", u32::from(c))?,
+            // `inspect/2` writes `\x{FFFE}`, which Elixir 1.20 doesn't read.
+            _ => write!(f, "\\u{:04X}", u32::from(c))?,
         }
     }
     f.write_str("\"")
