@@ -1,7 +1,5 @@
 //! One run of the suite: a port mapper, a launcher for subjects, and the driver.
 
-use std::path::PathBuf;
-use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -20,22 +18,24 @@ const SUITE: Duration = Duration::from_secs(1200);
 
 /// Runs the suite against `kind`.
 pub(crate) fn run(kind: Kind) -> Result<()> {
-    run_lanes("start", kind)
+    // OTP 29 refuses some binary patterns of these groups as OTP 25 compiles them.
+    run_lanes("start", kind, Release::default())
 }
 
 /// Runs the groups for visible nodes. They start nodes of all releases themselves.
 pub(crate) fn run_visible(kind: Kind) -> Result<()> {
-    run_lanes("start_visible", kind)
+    run_lanes("start_visible", kind, Release::oldest())
 }
 
-fn run_lanes(function: &str, kind: Kind) -> Result<()> {
+fn run_lanes(function: &str, kind: Kind, compiler: Release) -> Result<()> {
     let start = Instant::now();
     let epmd = Epmd::start()?;
-    let launcher = launcher::start(kind, beams()?, epmd.port)?;
+    let beams = compile(compiler)?;
+    let launcher = launcher::start(kind, beams.path().to_owned(), epmd.port)?;
     let certificates = option_files()?;
     let dir = trunkline_interop::folder::new("suite-")?;
     let log = dir.path().join("driver.log");
-    let mut command = erl(Release::default(), &beams()?, epmd.port)?;
+    let mut command = erl(Release::default(), beams.path(), epmd.port)?;
     command
         .args(["-name", "driver@127.0.0.1", "-setcookie", "monster"])
         .args(["-connect_all", "false", "-s", "conform", function])
@@ -98,24 +98,15 @@ fn option_files() -> Result<Certificates> {
     Ok(ca)
 }
 
-/// The suite's modules, compiled once by the older release: the newer runs them too.
-fn beams() -> Result<PathBuf> {
-    static BEAMS: OnceLock<TempDir> = OnceLock::new();
-    static MADE: OnceLock<Result<(), String>> = OnceLock::new();
-    let dir =
-        BEAMS.get_or_init(|| trunkline_interop::folder::new("suite-").expect("a folder for beams"));
-    let made = MADE.get_or_init(|| compile(dir).map_err(|why| format!("{why:#}")));
-    made.as_ref().map_err(|why| anyhow::anyhow!("{why}"))?;
-    Ok(dir.path().to_owned())
-}
-
-fn compile(dir: &TempDir) -> Result<()> {
+/// Returns a folder with the suite's modules.
+fn compile(release: Release) -> Result<TempDir> {
+    let dir = trunkline_interop::folder::new("suite-")?;
     let source = workspace::root().join("interop/conformance");
     let files = std::fs::read_dir(&source).context("the suite")?;
     let modules = files.filter_map(|file| Some(file.ok()?.path()));
     let modules = modules.filter(|path| path.extension().is_some_and(|found| found == "erl"));
-    let mut erlc = Release::oldest().command("erlc");
+    let mut erlc = release.command("erlc");
     erlc.args(["-Wall", "-Werror", "-o"]).arg(dir.path());
     process::run(erlc.args(modules))?;
-    Ok(())
+    Ok(dir)
 }
