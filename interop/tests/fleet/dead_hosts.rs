@@ -216,7 +216,8 @@ fn fleet_with_agents_of_80059234_drops_a_host_and_takes_it_back() -> Result<()> 
     Ok(())
 }
 
-/// Twenty debug agents that all knock overload two cores, and an agent that is late counts no miss.
+/// Twenty agents run `knock.erl` 1,800 times a second here, which fills two cores, and a late knock
+/// is no miss. So this fails with debug agents, or when that program gets more expensive.
 #[test]
 #[ignore = "a large fleet: cargo xtask test --all repeats"]
 fn ten_of_thirty_nodes_stay_while_they_drain_and_are_dropped_when_they_vanish() -> Result<()> {
