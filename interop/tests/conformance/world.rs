@@ -18,7 +18,7 @@ const SUITE: Duration = Duration::from_secs(1200);
 
 /// Runs the suite against `kind`.
 pub(crate) fn run(kind: Kind) -> Result<()> {
-    // OTP 29 refuses some binary patterns of these groups as OTP 25 compiles them.
+    // OTP 29 can't load `wire.erl` and others if OTP 25 has compiled them.
     run_lanes("start", kind, Release::default())
 }
 

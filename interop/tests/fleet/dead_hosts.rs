@@ -216,7 +216,7 @@ fn fleet_with_agents_of_80059234_drops_a_host_and_takes_it_back() -> Result<()> 
     Ok(())
 }
 
-/// Twenty agents run `knock.erl` 1,800 times a second here, which fills two cores, and a late knock
+/// Twenty agents run `knock.erl` 1,800 times a second here, which fills two cores. A late knock
 /// is no miss. So this fails with debug agents, or when that program gets more expensive.
 #[test]
 #[ignore = "a large fleet: cargo xtask test --all repeats"]
