@@ -22,8 +22,8 @@ jobs:
     env:
       TEST_OTP: ${{ matrix.otp }}
     runs-on: ubuntu-24.04
-    # The four tests of `days` run one after the other, because they judge times.
-    timeout-minutes: ${{ matrix.part == 'days' && 290 || 120 }}
+    # `days` plays three days side by side, and then five.
+    timeout-minutes: ${{ matrix.part == 'days' && 180 || 120 }}
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:
       image: rust:1.95-bookworm
