@@ -42,6 +42,8 @@ fn start(settings: &'static str) -> Result<(Server, u16)> {
 #[test]
 fn nodes_find_each_other_through_consul() -> Result<()> {
     let (mut consul, http) = start("acl { enabled = false }")?;
+    // https://github.com/hashicorp/consul/issues/2644. Its lists are samples, so a short one ends no link.
+    consul.answers_during_replay = true;
     let at = |port| {
         format!(
             "strategy = 'consul'\nbase_url = 'http://127.0.0.1:{port}'\nservice_name = 'my-app'\n"

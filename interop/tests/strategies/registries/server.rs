@@ -16,6 +16,8 @@ use crate::registries::PATIENCE;
 type Start = Box<dyn Fn(&Path) -> Command>;
 
 pub(crate) struct Server {
+    /// After a restart it may answer before it has read all its entries.
+    pub(crate) answers_during_replay: bool,
     dir: TempDir,
     port: u16,
     command: Start,
@@ -26,6 +28,7 @@ impl Server {
     /// Starts a server that will listen at `port`.
     pub(crate) fn new(port: u16, command: impl Fn(&Path) -> Command + 'static) -> Self {
         let mut server = Self {
+            answers_during_replay: false,
             dir: trunkline_interop::folder::new("server-").expect("a folder"),
             port,
             command: Box::new(command),
