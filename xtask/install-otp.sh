@@ -34,8 +34,8 @@ mkdir programs
 for program in dialyzer epmd erl erl_call erlc escript; do ln -s "../lib/erlang/bin/$program" programs/; done
 for program in elixir elixirc iex mix; do ln -s "../lib/elixir/bin/$program" programs/; done
 
-# Debian 12's rebar3 doesn't start on OTP 28.
-if [ "$1" -ge 28 ]; then
+# Debian 12's rebar3 doesn't start on OTP 28. On 27 the nodetool of its releases crashes, because escripts are now compiled.
+if [ "$1" -ge 27 ]; then
     from_debian trixie rebar3
     mv usr/bin/rebar3 programs/
 fi
