@@ -68,7 +68,7 @@ fn one_line_in_mix_exs_forms_clusters_on_fly_with_dns_and_on_droplets() -> Resul
     let built = registry.mix_release()?;
     command_has_the_paths_of_the_manual(&registry, &built)?;
     has_one_binary_with_its_notices(&built)?;
-    if env::var_os("REAL_DIST").is_some() {
+    if env::var_os("REAL_DIST").is_some() && otp::Release::default().number() < 27 {
         println!("not run: the release of rebar3, because Debian 12's unpacks at most 8 MiB");
     } else {
         has_one_binary_with_its_notices(&registry.rebar3_release()?)?;
