@@ -236,6 +236,20 @@ async fn crash_reaches_the_caller_and_counts_as_a_restart() {
     assert!(matches!(&error, Error::TooManyRestarts(name) if name.as_str() == "witness"));
 }
 
+/// The runtime has one thread, so the name server removes the name only when the call yields.
+#[tokio::test]
+async fn call_right_after_the_end_of_a_local_owner_reaches_the_next_one() {
+    let (fleet, node) = (Fleet::new(), alone().await);
+    let server = fleet.singleton(&node, no_restarts()).await;
+    node_of(&server).await;
+
+    let owner = node.global().whereis(atom!("witness")).unwrap();
+    node.process().exit(&owner, Term::atom("kill")).unwrap();
+    server.call::<String>(Request::Node, LIMIT).await.unwrap();
+    let expected = ["alone starts", "alone ends :shutdown", "alone starts"];
+    assert_eq!(fleet.journal(), expected);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn transient_singleton_that_ends_normally_is_left_to_the_other_nodes() {
     let fleet = Fleet::new();

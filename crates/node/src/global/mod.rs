@@ -128,13 +128,11 @@ impl Global {
     pub fn whereis(&self, name: impl Into<Term>) -> Option<Pid> {
         let server = self.0.as_ref()?;
         let name = name.into();
-        let pid = server
-            .read(|state| Some(state.table.get(&name)?.pid.clone()))
-            .ok()??;
-        (pid.node != server.pid.node || server.node.is_alive(&pid)).then_some(pid)
+        let owner = server.read(|state| server.owner(state, &name).cloned());
+        owner.ok()?
     }
 
-    /// Waits until the owner of a name, or the lack of one, is `wanted`. Unlike a monitor of the
+    /// Waits until the result of [`whereis`](Self::whereis) is `wanted`. Unlike a monitor of the
     /// owner, this dials no node. For the crate `trunkline`, and no part of the stable API.
     ///
     /// # Errors
@@ -145,9 +143,9 @@ impl Global {
         name: &Term,
         wanted: impl Fn(Option<&Pid>) -> bool,
     ) -> Result<(), GlobalError> {
-        let look =
-            |state: &mut State| wanted(state.table.get(name).map(|it| &it.pid)).then_some(());
-        self.server()?.wait(look).await
+        let server = self.server()?;
+        let look = |state: &mut State| wanted(server.owner(state, name)).then_some(());
+        server.wait(look).await
     }
 
     /// Notes that a peer has announced its stop, so that its loss causes no warning. For the crate

@@ -89,6 +89,13 @@ impl Server {
             .ok_or(GlobalError::Stopped)
     }
 
+    /// As in OTP, a local process that has ended owns no name, although the table keeps its entry
+    /// until the server has handled the exit.
+    pub(super) fn owner<'a>(&self, state: &'a State, name: &Term) -> Option<&'a Pid> {
+        let pid = &state.table.get(name)?.pid;
+        (pid.node != self.pid.node || self.node.is_alive(pid)).then_some(pid)
+    }
+
     /// Waits until `look` finds something.
     pub(super) async fn wait<T>(
         &self,

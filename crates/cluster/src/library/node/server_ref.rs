@@ -136,7 +136,7 @@ impl<S: GenServer> ServerRef<S> {
                 result => return result,
             };
 
-            // The name of a process that has ended stays in the table for a moment.
+            // The name of a remote process that has ended stays in the table for a moment.
             let is_new = |owner: Option<&Pid>| owner.is_some() && owner != tried.as_ref();
             let owned = global.wait_for_owner(name, is_new);
             let owned = timeout(limit.saturating_sub(begun.elapsed()), owned).await;
