@@ -1,5 +1,8 @@
 //! Slow lines between the bridges of a lab. Some kernels lack `netem`, so each bridge has a TAP
 //! device, and this process passes its frames on to all others after a delay.
+//!
+//! Address resolution has no delay. A real host resolves only its router, so its first connection
+//! to a far host takes one round trip, and not two.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,6 +33,8 @@ pub(crate) struct Regions {
 struct Region {
     tap: AsyncFd<Iface>,
     sent: broadcast::Sender<(Instant, Arc<[u8]>)>,
+    /// The frames of address resolution, which overtake the others.
+    resolution: broadcast::Sender<Arc<[u8]>>,
     /// A line has the longer round trip of its two ends, unless it has one of its own.
     round_trip: watch::Sender<Duration>,
 }
@@ -69,13 +74,16 @@ impl Regions {
         let region = Arc::new(Region {
             tap,
             sent: broadcast::Sender::new(QUEUE),
+            resolution: broadcast::Sender::new(QUEUE),
             round_trip: watch::Sender::new(round_trip),
         });
 
         for (number, other) in &self.all {
             let own = lines.iter().find(|it| it.0 == *number).map(|it| it.1);
-            tokio::spawn(line(Arc::clone(&region), Arc::clone(other), own));
-            tokio::spawn(line(Arc::clone(other), Arc::clone(&region), own));
+            for (from, to) in [(&region, other), (other, &region)] {
+                tokio::spawn(line(Arc::clone(from), Arc::clone(to), own));
+                tokio::spawn(resolution_line(Arc::clone(from), Arc::clone(to)));
+            }
         }
         tokio::spawn(read(Arc::clone(&region)));
         self.all.insert(n, region);
@@ -89,11 +97,23 @@ async fn read(region: Arc<Region>) {
         .async_io(Interest::READABLE, |it| it.recv(&mut frame))
         .await
     {
+        let frame = Arc::from(&frame[..length]);
         // The first region has no line yet.
-        region
-            .sent
-            .send((Instant::now(), frame[..length].into()))
-            .ok();
+        if is_resolution(&frame) {
+            region.resolution.send(frame).ok();
+        } else {
+            region.sent.send((Instant::now(), frame)).ok();
+        }
+    }
+}
+
+/// Whether an Ethernet frame is ARP, or a neighbor solicitation or advertisement (RFC 4861).
+fn is_resolution(frame: &[u8]) -> bool {
+    match frame.get(12..14) {
+        Some([0x08, 0x06]) => true,
+        // IPv6's next header is ICMPv6, and its type follows the 40 bytes of the header.
+        Some([0x86, 0xdd]) => matches!((frame.get(20), frame.get(54)), (Some(58), Some(135 | 136))),
+        _ => false,
     }
 }
 
@@ -109,12 +129,22 @@ async fn line(from: Arc<Region>, to: Arc<Region>, own: Option<Duration>) {
     }
 }
 
+async fn resolution_line(from: Arc<Region>, to: Arc<Region>) {
+    let mut frames = from.resolution.subscribe();
+    loop {
+        if let Ok(frame) = frames.recv().await {
+            to.tap.get_ref().send(&frame).ok();
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use std::net::TcpStream;
+    use std::net::{IpAddr, TcpStream, UdpSocket};
 
     use super::*;
     use crate::netns::Lab;
+    use crate::wait;
 
     #[test]
     fn line_between_regions_has_its_round_trip_and_a_blip_interrupts_it() -> Result<()> {
@@ -133,7 +163,6 @@ mod tests {
             hosts[0].inside(|| TcpStream::connect(address))??;
             anyhow::Ok(began.elapsed())
         };
-        connect()?;
         assert!(connect()? >= round_trip);
 
         let (blip, mut longest) = (lab.blip(2, Duration::from_secs(3)), Duration::ZERO);
@@ -155,11 +184,35 @@ mod tests {
 
         let address = (hosts[2].private(), 80);
         let _listener = hosts[2].listen(address)?;
-        // The second connection needs no ARP.
-        for host in [&hosts[0], &hosts[0], &hosts[1], &hosts[1]] {
+        for host in &hosts[..2] {
             let began = Instant::now();
             host.inside(|| TcpStream::connect(address))??;
             assert!(began.elapsed() >= round_trip);
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn address_of_a_far_host_is_resolved_without_its_round_trip() -> Result<()> {
+        let mut lab = Lab::new()?;
+        let (near, far) = (lab.host(1)?, lab.host(2)?);
+        lab.set_round_trip(2, Duration::from_secs(3600))?;
+
+        let pairs: [(IpAddr, IpAddr); 2] = [
+            (near.private().into(), far.private().into()),
+            (near.fly6().into(), far.fly6().into()),
+        ];
+        for (from, to) in pairs {
+            let socket = near.inside(|| UdpSocket::bind((from, 0)))??;
+            wait::until(
+                format!("the entry of {to}"),
+                Duration::from_secs(30),
+                || {
+                    socket.send_to(&[], (to, 9)).ok()?;
+                    let entry = near.run("ip", &["neigh", "show", &to.to_string()]);
+                    wait::seen(entry).ok()?.find("lladdr")
+                },
+            );
         }
         Ok(())
     }
