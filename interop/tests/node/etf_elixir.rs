@@ -54,9 +54,9 @@ fn comparable(mut text: String) -> String {
     text
 }
 
-/// Elixir evaluates our output, with character lists as `~c"…"`. Two things that `inspect/2` prints
-/// cannot be read back: the atoms U+0080 to U+009F (in `:"\x80"`, `\x` is a byte), and functions
-/// whose names need an escape.
+/// Elixir evaluates our output, with character lists as `~c"…"`. Three things that `inspect/2` prints
+/// cannot be read back: the atoms U+0080 to U+009F (in `:"\x80"`, `\x` is a byte), functions whose
+/// names need an escape, and a prefix such as U+0600 before a quote, which the fixture allows for.
 fn read_back(elixir: &mut Beam, terms: &[Term]) {
     let texts = terms.iter().map(|term| (term, term.elixir().to_string()));
     let unreadable = |text: &str| ["\\x8", "\\x9", "&"].iter().any(|part| text.contains(part));
@@ -83,6 +83,15 @@ fn printed_terms_read_back_in_elixir() {
         let terms: Vec<_> = (0..BATCH).map(|_| plain(&random.term(3))).collect();
         read_back(&mut elixir, &terms);
     }
+}
+
+/// We print these as `inspect/2` does, although Elixir can't read the first and the last.
+#[test]
+fn prefix_before_a_quote_prints_as_inspect_prints_it() {
+    let terms = ["\u{600}", "a\u{600}b", "\u{600}\""].map(Term::from);
+    let mut elixir = Beam::elixir("inspect_port.exs");
+    compare(&mut elixir, &terms);
+    read_back(&mut elixir, &terms);
 }
 
 /// Covers every string of up to three significant characters, every operator, and some words.
