@@ -31,6 +31,16 @@ impl Mesh {
         self.restart_node(n)
     }
 
+    /// As [`Mesh::arrive`], with these flags of `erl`.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn arrive_with(&mut self, n: u8, flags: &'static [&'static str]) -> Result<()> {
+        self.prepare(n)?;
+        self.machine_mut(n).flags = flags;
+        self.restart_node(n)
+    }
+
     /// A new member starts, and is not listed: a pod that is not ready yet.
     ///
     /// # Errors
@@ -102,9 +112,7 @@ impl Mesh {
     /// # Errors
     /// When it does not start.
     pub fn arrive_and_set_cookie(&mut self, n: u8, after: Duration) -> Result<()> {
-        self.prepare(n)?;
-        self.machine_mut(n).flags = &["-setcookie", "cookie-of-the-release"];
-        self.restart_node(n)?;
+        self.arrive_with(n, &["-setcookie", "cookie-of-the-release"])?;
         thread::sleep(after);
         let call = format!("erlang:set_cookie('{COOKIE}')");
         self.machine(n).eval(&call).map(drop)

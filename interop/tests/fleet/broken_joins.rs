@@ -20,6 +20,9 @@ const LOOK: Duration = Duration::from_millis(500);
 /// Several dials over a broken path time out within this time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// The broken paths between a member and two arrivals.
+const TO_ARRIVALS: &[(u8, u8)] = &[(2, 4), (2, 5)];
+
 #[test]
 fn arrival_with_a_broken_path_costs_one_cut_and_is_then_held() {
     let (outcome, was_linked) = arrival_with_a_broken_path(Player::Agents);
@@ -34,27 +37,36 @@ fn tested_arrival_with_a_broken_path_costs_no_link() {
 }
 
 #[test]
-fn two_arrivals_that_cannot_reach_a_member_form_no_second_cluster_and_both_paths_are_named() {
-    const PATHS: &[(u8, u8)] = &[(2, 4), (2, 5)];
-    let trial = Trial::new(&Fault {
-        name: "two-arrivals-with-broken-paths",
-        begin: |mesh| {
-            mesh.prepare(4)?;
-            mesh.prepare(5)?;
-            mesh.cut(PATHS)?;
-            mesh.arrive(4)?;
-            mesh.arrive(5)
-        },
-        end: Mesh::repair,
-        ..known("arrival")
-    });
+fn two_arrivals_that_are_in_first_keep_out_the_member_that_they_cannot_reach() {
+    let trial = two_arrivals(|mesh| two_arrive(mesh, &["-kernel", "net_setuptime", "4"]));
     let (outcome, ()) = finish(&trial, |mesh| {
-        until_one_is_held(mesh, PATHS);
-        paths_stay_named(mesh, PATHS);
+        until_one_is_held(mesh, TO_ARRIVALS);
+        assert_eq!(first_out(mesh), Some(2));
+        paths_stay_named(mesh, TO_ARRIVALS);
         Ok(())
     });
     assert_eq!(outcome.still_apart, 1, "{outcome:?}");
     assert!(outcome.wrongful <= 3 * cut(5), "{outcome:?}");
+}
+
+/// At most one node is kept out, so the agents dial the two again, and the cuts have no bound.
+#[test]
+fn two_arrivals_are_dialled_again_and_named_when_the_member_is_in_first() {
+    let trial = two_arrivals(|mesh| two_arrive(mesh, &["-kernel", "net_setuptime", "12"]));
+    finish(&trial, |mesh| {
+        until("both are back, and named", mesh, || {
+            let events = mesh.events();
+            let links = |n| {
+                events
+                    .iter()
+                    .filter(move |it| it.on == 1 && it.kind == Kind::Up(n))
+            };
+            links(4).count() > 1 && links(5).count() > 1 && are_named(mesh, TO_ARRIVALS)
+        });
+        assert_ne!(first_out(mesh), Some(2));
+        paths_stay_named(mesh, TO_ARRIVALS);
+        Ok(())
+    });
 }
 
 /// No node can be the only one out, so the agents dial again and again.
@@ -168,6 +180,31 @@ fn arrival_with_a_broken_path(player: Player) -> (Outcome, bool) {
         let warnings = || mesh.log().matches("(kept_out): this node is alone").count();
         until("the lone node warns", mesh, || warnings() > 0);
         Ok(events.iter().any(|it| it.kind == Kind::Up(4)))
+    })
+}
+
+fn two_arrivals(begin: fn(&mut Mesh) -> Result<()>) -> Trial {
+    Trial::new(&Fault {
+        name: "two-arrivals-with-broken-paths",
+        begin,
+        end: Mesh::repair,
+        ..known("arrival")
+    })
+}
+
+/// The end of a path whose dial times out first stays in, and `global` throws the other one out. The
+/// member gives up after 7 s. With equal times both ends go, and a race decides which is back first.
+fn two_arrive(mesh: &mut Mesh, setup_time: &'static [&'static str]) -> Result<()> {
+    (4..=5).try_for_each(|n| mesh.prepare(n))?;
+    mesh.cut(TO_ARRIVALS)?;
+    (4..=5).try_for_each(|n| mesh.arrive_with(n, setup_time))
+}
+
+/// The first peer that host 1 has lost.
+fn first_out(mesh: &Mesh) -> Option<u8> {
+    mesh.events().into_iter().find_map(|it| match it.kind {
+        Kind::Down(peer, _) if it.on == 1 => Some(peer),
+        _ => None,
     })
 }
 
