@@ -11,8 +11,8 @@ use crate::run::{cargo, output, root, shown};
 
 /// Builds `trunkline` in the folder `dist` for this machine, and returns its path.
 ///
-/// On Linux it is static: with musl if the toolchain has that target, else with glibc. Static glibc
-/// can't look up names, and the command never asks it to.
+/// On Linux it is static. The optimized one has musl if the toolchain has that target, and each other
+/// one glibc. Static glibc can't look up names, and the command never asks it to.
 pub(super) fn build(profile: Profile, dist: &Path) -> Result<PathBuf> {
     let built = compile(profile)?;
     must_be_static(&built)?;
@@ -27,25 +27,43 @@ pub(super) fn build(profile: Profile, dist: &Path) -> Result<PathBuf> {
 
 /// Builds the binary and returns its path in cargo's folder.
 pub(crate) fn compile(profile: Profile) -> Result<PathBuf> {
-    let (target, flags) = target()?;
-    let (profile, binary, flags) = match profile {
-        Profile::Dist => ("dist", "dist/trunkline", flags),
-        Profile::Debug => (
-            "dev",
-            "debug/trunkline",
-            flags + " -C debuginfo=0 -C strip=symbols",
-        ),
-    };
     let folder = target_folder()?;
     let mut build = cargo();
-    build
-        .args(["build", "--profile", profile, "--package", "trunkline-cli"])
-        .args(["--target", &target, "--target-dir"])
-        .arg(&folder)
-        .env("RUSTFLAGS", flags)
-        .env("TRUNKLINE_BUILD_COMMIT", commit().unwrap_or_default());
+    build.arg("build");
+    build.env("TRUNKLINE_BUILD_COMMIT", commit().unwrap_or_default());
+    let binary = match profile {
+        Profile::Dist => optimized(&mut build, &folder)?,
+        Profile::Debug => from_libraries_of_tests(&mut build, &folder),
+    };
     shown(&mut build)?;
-    Ok(folder.join(&target).join(binary))
+    Ok(binary)
+}
+
+fn optimized(build: &mut Command, folder: &Path) -> Result<PathBuf> {
+    let (target, flags) = target()?;
+    build
+        .args(["--profile", "dist", "--package", "trunkline-cli"])
+        .args(["--target", &target, "--target-dir"])
+        .arg(folder)
+        .env("RUSTFLAGS", flags);
+    Ok(folder.join(target).join("dist/trunkline"))
+}
+
+/// Compiles only the command's own crate, and links it with the libraries that `cargo test` has built.
+fn from_libraries_of_tests(build: &mut Command, folder: &Path) -> PathBuf {
+    // With the examples the dependencies have the features of `cargo test`.
+    build.args(["--bin", "trunkline", "--examples"]);
+    // Cargo ignores a wrapper's flags. This setting keeps the build apart from that of the tests.
+    let strip = "profile.dev.package.trunkline-cli.strip = 'symbols'";
+    build.args(["--config", strip]);
+    if cfg!(target_os = "linux") {
+        build.env("RUSTC_WRAPPER", root().join("xtask/link-statically.sh"));
+    }
+
+    let results = folder.join("static");
+    build.env("CARGO_BUILD_BUILD_DIR", folder);
+    build.arg("--target-dir").arg(&results);
+    results.join("debug/trunkline")
 }
 
 /// The commit for `--version`. A copy in another project's `vendor/` must not get that project's.
@@ -88,7 +106,7 @@ pub(super) fn target() -> Result<(String, String)> {
 }
 
 /// The system call itself: a static program has no symbol to look it up by, and the fallback is a
-/// device file that an empty root does not have.
+/// device file that an empty root does not have. `.cargo/config.toml` sets it for the debug build.
 const RANDOM: &str = "--cfg getrandom_backend=\"linux_getrandom\"";
 
 /// An ELF file that asks for an interpreter would not start in an empty root.
