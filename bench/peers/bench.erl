@@ -168,7 +168,7 @@ transfer(To, Count, Size, Transfers) ->
         Self = self(),
         spawn_link(fun() ->
             Store = meet(store, To),
-            Binary = binary:copy(<<7>>, Size),
+            Binary = binary:copy(binary:copy(<<7>>, 1000), Size div 1000),
             Self ! begun,
             Begun = erlang:monotonic_time(),
             [begin

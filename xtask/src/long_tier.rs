@@ -15,7 +15,7 @@ type Step = (
     &'static str,
 );
 
-/// `.ci/run` has the first two parts, with a fixed seed.
+/// `.ci/run` has the first two parts, with a fixed seed and fewer cases.
 #[rustfmt::skip]
 const STEPS: &[Step] = &[
     ("crates", &[], "test --no-fail-fast"),
@@ -45,7 +45,7 @@ pub(crate) fn run(parts: &[String]) -> Result<()> {
         let mut step = cargo();
         step.args(args.split(' ')).envs(variables.iter().copied());
         step.env("TEST_SEED", &seed).env("PROPTEST_RNG_SEED", &seed);
-        step.env("NEXTEST_PROFILE", "long");
+        step.env("NEXTEST_PROFILE", "long").env("ALL_CASES", "1");
         if let Err(error) = shown(&mut step) {
             eprintln!("xtask: {error:#}");
             failed.push(*part);

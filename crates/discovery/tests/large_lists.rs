@@ -179,14 +179,15 @@ async fn prepare(strategy: &str) -> Option<Prepared> {
             let uid = pod["metadata"]["uid"].as_str().unwrap().to_owned();
             let pod = pod.to_string();
             let pods = addresses().map(|own| {
-                let pod = pod
-                    .replace(&ip, &own)
+                pod.replace(&ip, &own)
                     .replace(&name, &own)
-                    .replace(&uid, &own);
-                serde_json::from_str(&pod).unwrap()
+                    .replace(&uid, &own)
             });
-            list["items"] = Value::Array(pods.collect());
-            kubernetes::stand_in("t", ok(list.to_string())).await
+            list["items"] = json!(["PODS"]);
+            let list = list
+                .to_string()
+                .replace("\"PODS\"", &Vec::from_iter(pods).join(","));
+            kubernetes::stand_in("t", ok(list)).await
         }
         "postgres" => {
             let server = PostgresServer::start("my_app", Postgres::Tells(names())).await;

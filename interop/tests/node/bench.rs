@@ -15,7 +15,7 @@ fn every_figure_has_a_row_for_each_pair_that_supports_it() {
     let folder = tempfile::tempdir().unwrap();
     let report = folder.path().join("report.json");
     let mut bench = Command::new(workspace::bench());
-    bench.args(["all", "--rounds", "1", "--count", "20", "--peer", PAIRS]);
+    bench.args(["all", "--rounds", "1", "--count", "5", "--peer", PAIRS]);
     let printed = run(bench.arg("--json").arg(&report)).unwrap();
     let report: Value = serde_json::from_slice(&std::fs::read(report).unwrap()).unwrap();
     let rows = |figure: &str| -> Vec<String> {

@@ -4,6 +4,8 @@ use trunkline_etf::{Atom, Limits, Term};
 use trunkline_interop::otp::Release;
 use trunkline_interop::terms::{Beam, Random, plain};
 
+use crate::sample::sample;
+
 /// Terms that are printed on both sides.
 const TERMS: usize = 50_000;
 /// Terms that Elixir's compiler reads.
@@ -70,7 +72,7 @@ fn read_back(elixir: &mut Beam, terms: &[Term]) {
 #[test]
 fn terms_print_as_inspect_prints_them() {
     let (mut random, mut elixir) = (Random::from_environment(), Beam::elixir("inspect_port.exs"));
-    for _ in 0..TERMS / BATCH {
+    for _ in 0..sample(TERMS) / BATCH {
         let terms: Vec<_> = (0..BATCH).map(|_| plain(&random.term(4))).collect();
         compare(&mut elixir, &terms);
     }

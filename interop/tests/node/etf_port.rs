@@ -3,6 +3,8 @@
 use trunkline_etf::{Limits, Term, View};
 use trunkline_interop::terms::{Beam, Random, plain};
 
+use crate::sample::sample;
+
 /// Terms in each direction.
 const TERMS: usize = 100_000;
 /// Terms in a packet.
@@ -12,7 +14,7 @@ const BATCH: usize = 1_000;
 fn otp_decodes_our_terms() {
     let mut random = Random::from_environment();
     let mut otp = Beam::escript("etf_port.escript");
-    for batch in 0..TERMS / BATCH {
+    for batch in 0..sample(TERMS) / BATCH {
         let pairs: Vec<Term> = (0..BATCH)
             .map(|_| random.term(4))
             .map(|term| {
@@ -33,7 +35,7 @@ fn we_decode_otps_terms() {
     let mut otp = Beam::escript("etf_port.escript");
     let limits = Limits::default();
     let mut printed = 0;
-    for batch in 0..TERMS / BATCH {
+    for batch in 0..sample(TERMS) / BATCH {
         let seed = Term::from(random.number() >> 8);
         let made = otp.ask(&Term::tuple([Term::atom("make"), Term::from(BATCH), seed]));
         let mut back = Vec::new();
@@ -58,7 +60,10 @@ fn we_decode_otps_terms() {
         let answer = otp.ask(&Term::tuple([Term::atom("compare"), Term::list(back)]));
         assert!(answer.is_atom("ok"), "batch {batch}: {}", readable(&answer));
     }
-    assert!(printed > TERMS / 4, "only {printed} terms were printed");
+    assert!(
+        printed > sample(TERMS) / 4,
+        "only {printed} terms were printed"
+    );
 }
 
 #[test]

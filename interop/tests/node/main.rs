@@ -12,6 +12,8 @@ mod process;
 mod resolves;
 mod round_trip;
 mod rust_api;
+#[path = "../../../crates/etf/tests/etf/sample.rs"]
+mod sample;
 mod serving;
 mod slow_readers;
 mod spawned;

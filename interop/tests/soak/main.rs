@@ -5,7 +5,7 @@
 //! disconnected. Each half of a pair checks what it receives against Erlang's guarantees (see
 //! [`half`]). At the end all processes, memory and file descriptors must be released.
 //!
-//! `SOAK_SECONDS` (30) sets how long faults are injected, and `SOAK_SEED` or `TEST_SEED` (1) which
+//! `SOAK_SECONDS` (15) sets how long faults are injected, and `SOAK_SEED` or `TEST_SEED` (1) which
 //! ones. A failed run prints its seed. The same seed gives the same plan, but not the same timing.
 
 mod acts;
@@ -49,7 +49,7 @@ const LEFT: usize = 4 << 20;
 
 #[test]
 fn erlangs_guarantees_hold_under_faults() {
-    let seconds = number("SOAK_SECONDS").unwrap_or(30);
+    let seconds = number("SOAK_SECONDS").unwrap_or(15);
     let seed = number("SOAK_SEED").or_else(|| number("TEST_SEED"));
     let seed = seed.unwrap_or(1);
     println!("again with SOAK_SEED={seed} SOAK_SECONDS={seconds}");

@@ -164,6 +164,13 @@ mod tests {
         })
     }
 
+    /// The strategy makes no difference to the keys outside its topology, so only the first one tries them.
+    fn is_tried(row: &Strategy, line: &str) -> bool {
+        let key = line.trim_start_matches('#').split(' ').next();
+        let own = row.fields.iter().chain(COMMON).map(|field| field.name);
+        row.name == TABLE[0].name || own.chain(["strategy"]).any(|name| Some(name) == key)
+    }
+
     #[test]
     fn every_key_can_be_activated_as_shown() {
         // Not every system has the example's file of certificates.
@@ -183,7 +190,7 @@ mod tests {
             };
             let off: Vec<_> = (0..lines.len()).filter(|n| is_off(lines[*n])).collect();
             assert!(off.len() > 15, "{text}");
-            for at in off {
+            for at in off.into_iter().filter(|at| is_tried(row, lines[*at])) {
                 let mut set: Vec<_> = lines.clone();
                 set[at] = &lines[at][1..];
                 assert_eq!(mistakes(&set.join("\n")), [""; 0], "{}", lines[at]);
@@ -241,7 +248,7 @@ mod tests {
             let lines: Vec<_> = text.lines().map(|l| l.trim_start_matches('#')).collect();
             let keys = lines
                 .iter()
-                .filter(|l| !l.starts_with(' ') && l.contains(" = "));
+                .filter(|l| !l.starts_with(' ') && l.contains(" = ") && is_tried(row, l));
             let keys: Vec<_> = keys
                 .filter_map(|l| l.split_once(" = "))
                 .map(|(k, _)| k)

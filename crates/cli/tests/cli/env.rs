@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 
+use crate::sample::sample;
 use crate::support::{Metadata, after_eval, seen, sh, stdout, trunkline};
 use insta::assert_snapshot;
 use proptest::prelude::*;
@@ -551,7 +552,7 @@ fn evaluating_twice_changes_nothing() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(sample(64)))]
 
     /// The shell gets exactly the bytes of a value.
     #[test]

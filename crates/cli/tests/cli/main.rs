@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "../../../etf/tests/etf/sample.rs"]
+mod sample;
 mod support;
 mod text_direction;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::sample::sample;
 use crate::support;
 use crate::support::dns_server::{
     A, AAAA, Answer, Asked, CNAME, DnsServer, Message, Rr, SRV, encode,
@@ -216,7 +217,7 @@ fn odd_name(chance: &mut StdRng) -> Vec<u8> {
 #[tokio::test]
 async fn any_bytes_end_the_lookup_without_invalid_names() {
     let seed = seed();
-    for round in 0..150 {
+    for round in 0..sample(150) {
         let server = server(seed.wrapping_mul(1000) + round, hostile).await;
         let names = if round % 2 == 0 { "address" } else { "host" };
         let nodes = nodes(&options(&server, names), Duration::from_millis(120)).await;

@@ -39,15 +39,20 @@ async fn until_lists(running: &mut Running, expected: &[&str]) {
 
 #[tokio::test]
 async fn nodes_of_one_host_share_the_port_and_hear_each_other() {
-    let (taken, address) = listener().await;
-    drop(taken);
-    for secret in ["", "secret = 'x'", "secret = 'x'\nformat = 'authenticated'"] {
+    let with = async |secret| {
+        let (taken, address) = listener().await;
+        drop(taken);
         let options = options(address.port(), secret);
         let mut both = BOTH.map(|name| start_announcing(&options, name, &support::cx()));
         for running in &mut both {
             until_lists(running, &BOTH).await;
         }
-    }
+    };
+    tokio::join!(
+        with(""),
+        with("secret = 'x'"),
+        with("secret = 'x'\nformat = 'authenticated'")
+    );
 }
 
 #[tokio::test]

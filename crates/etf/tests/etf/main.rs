@@ -4,6 +4,7 @@
 
 mod counting;
 mod mutate;
+mod sample;
 mod support;
 
 mod allocation;

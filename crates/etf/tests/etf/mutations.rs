@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::counting::measured;
 use crate::mutate::Random;
+use crate::sample::sample;
 use crate::support;
 use crate::support::{malformed, release};
 use bytes::Bytes;
@@ -28,7 +29,7 @@ fn damaged_terms_give_errors_or_valid_terms() {
         .filter(|bytes| bytes.len() < 1_000)
         .collect();
     let mut sound = 0;
-    for _ in 0..CASES {
+    for _ in 0..sample(CASES) {
         let mut bytes = random.of(&vectors).to_vec();
         let other = random.of(&vectors).clone();
         random.damage(&mut bytes, &other);
@@ -48,7 +49,7 @@ fn damaged_terms_give_errors_or_valid_terms() {
         }
     }
     assert!(
-        sound > CASES / 50,
+        sound > sample(CASES) / 50,
         "only {sound} got through: too much damage"
     );
 }
@@ -67,7 +68,7 @@ fn damaged_frame_terms_give_errors_or_valid_terms() {
         .into_iter()
         .filter(|bytes| bytes.len() < 300)
         .collect();
-    for _ in 0..CASES / 4 {
+    for _ in 0..sample(CASES) / 4 {
         let mut bytes = random.of(&vectors).slice(1..).to_vec();
         // References to existing atoms and to missing ones.
         let at = random.below(bytes.len());

@@ -10,7 +10,11 @@ use bytes::{Bytes, BytesMut};
 use proptest::{collection::vec, prelude::*};
 use trunkline_etf::{Atom, Export, Limits, Pid, Port, Record, Reference, Term, View};
 
+use crate::sample::sample;
+
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(sample(256)))]
+
     #[test]
     fn terms_survive_encoding_and_decoding(term in term()) {
         let encoded: Bytes = term.to_vec().into();

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod allocator;
+#[path = "../../../etf/tests/etf/sample.rs"]
+mod sample;
 #[path = "../node/support/mod.rs"]
 mod support;
 

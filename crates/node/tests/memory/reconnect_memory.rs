@@ -2,6 +2,7 @@
 
 use crate::allocator::bytes_in_use;
 use crate::alone;
+use crate::sample::sample;
 use crate::support::{LIMIT, pair, target, until};
 use tokio::runtime::Builder;
 use tokio::time::Instant;
@@ -35,15 +36,18 @@ async fn rounds(one: &Node, two: &Node, count: usize) {
 }
 
 #[test]
-fn memory_does_not_grow_over_5000_reconnects() {
+fn memory_does_not_grow_with_reconnects() {
     alone(Builder::new_current_thread(), async {
         let (one, two) = pair().await;
         rounds(&one, &two, WARM).await;
         let before = bytes_in_use();
-        rounds(&one, &two, ROUNDS).await;
+        rounds(&one, &two, sample(ROUNDS)).await;
         let grown = || bytes_in_use().saturating_sub(before);
         println!("{} KiB more", grown() >> 10);
-        until("the last connections are freed", || grown() <= GROWTH).await;
+        until("the last connections are freed", || {
+            grown() <= sample(GROWTH)
+        })
+        .await;
         assert!(one.shutdown(LIMIT).await.is_clean() && two.shutdown(LIMIT).await.is_clean());
     });
 }

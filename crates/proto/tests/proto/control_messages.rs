@@ -1,5 +1,6 @@
 //! Every operation of the specification: its bytes, its fields, and its way through a connection.
 
+use crate::sample::sample;
 use crate::support::hex;
 use proptest::prelude::*;
 use trunkline_etf::{Atom, Limits as TermLimits, Pid, Reference, Term, atom};
@@ -537,7 +538,7 @@ fn control() -> impl Strategy<Value = Control> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(sample(64)))]
 
     #[test]
     fn every_control_message_survives_a_round_trip(messages in prop::collection::vec((control(), term()), 1..12), headers in any::<bool>()) {

@@ -8,6 +8,8 @@ mod counting;
 mod fuzz;
 #[path = "../../../etf/tests/etf/mutate.rs"]
 mod mutate;
+#[path = "../../../etf/tests/etf/sample.rs"]
+mod sample;
 mod support;
 
 mod atom_cache_cost;

@@ -3,6 +3,7 @@
 
 use crate::counting::{kept, measured};
 use crate::mutate::Random;
+use crate::sample::sample;
 use crate::support::{Connection, Dir, Frame, scenarios};
 use trunkline_etf::{Limits as TermLimits, Term};
 use trunkline_proto::conn::{DEFAULT_TICK_TIME, Inbound, Limits, Outbound, Payload, Signal};
@@ -104,7 +105,8 @@ fn damaged_connections() {
     let mut random = Random::seeded();
     let streams = streams();
     let (mut signals, mut errors) = (0, 0);
-    for _ in 0..20_000 {
+    let cases = sample(20_000);
+    for _ in 0..cases {
         let stream = random.of(&streams);
         let begin = random.below(stream.frames.len());
         let begin = if stream.headers { begin.min(12) } else { begin };
@@ -139,7 +141,7 @@ fn damaged_connections() {
             "{peak} bytes for {wire:?}"
         );
     }
-    assert!(signals > 20_000 && errors > 2_000, "{signals} {errors}");
+    assert!(signals > cases && errors > cases / 10, "{signals} {errors}");
 }
 
 /// The number of signals, and whether an error ended them.

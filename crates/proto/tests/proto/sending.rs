@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::counting::measured;
 use crate::mutate::{Random, seeds};
+use crate::sample::sample;
 use bytes::{BufMut, Bytes};
 use trunkline_etf::{Atom, Limits as TermLimits, Pid, Term, atom};
 use trunkline_proto::conn::{
@@ -313,7 +314,7 @@ fn message(number: u64, len: usize) -> Term {
 /// receiver the messages arrive in order, once, and without losses.
 #[test]
 fn between_two_processes_order_is_kept() {
-    for seed in seeds(40) {
+    for seed in seeds(sample(40)) {
         one_run(&mut Random(seed));
     }
 }

@@ -5,6 +5,8 @@
 mod invariants;
 mod known;
 mod recordings;
+#[path = "../../../etf/tests/etf/sample.rs"]
+mod sample;
 mod scenarios;
 mod watch;
 mod yardstick;

@@ -7,6 +7,8 @@ use trunkline_reconcile::healing::HealingEvent;
 use trunkline_sim::otp::{Otp, OtpConfig};
 use trunkline_sim::{Answers, Cluster as _, Fault, Line, Rule, Scenario, Source, World, check};
 
+use crate::sample::sample;
+
 /// Seeds of fixed faults that `cargo xtask sim` found. Add yours.
 const FOUND: [u64; 23] = [
     57, 346, 441, 1392, 1873, 2047, 3356, 3573, 4532, 4603, 4679, 4869, 4891, 5288, 5578, 6242,
@@ -36,7 +38,7 @@ fn holds(scenario: &Scenario) {
 
 #[test]
 fn one_fault_costs_no_more_links_than_without_agents() {
-    for scenario in (0..60).map(Scenario::simple).map(in_turn) {
+    for scenario in (0..sample(60)).map(Scenario::simple).map(in_turn) {
         // `"auto"` keeps at most one node out, so it dials across several broken paths.
         let is_several = matches!(&scenario.faults[0].fault, Fault::Broken(it) if it.len() > 1);
         if is_several && scenario.rule == Rule::Auto {
@@ -51,7 +53,7 @@ fn one_fault_costs_no_more_links_than_without_agents() {
 
 #[test]
 fn several_faults_at_once_heal() {
-    (0..60)
+    (0..sample(60))
         .map(Scenario::random)
         .map(in_turn)
         .for_each(|scenario| holds(&scenario));
@@ -154,7 +156,7 @@ fn three_nodes_with_a_lossy_path_settle() {
 /// torn again.
 #[test]
 fn partition_that_ends_while_nodes_notice_it_heals() {
-    for seed in 0..20 {
+    for seed in 0..sample(20) {
         let side = Fault::Partition(vec![0, 3, 4, 5, 7]);
         let outcome = check(&Scenario::of(8, side, secs(50), seed));
         assert!(outcome.whole_after.is_some(), "seed {seed}");

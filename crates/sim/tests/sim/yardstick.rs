@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use trunkline_sim::{Case, Comparison, Rule, Source, Trouble};
 
+use crate::sample::sample;
+
 /// The first cases of a trouble with this source.
 fn cases(trouble: Trouble, source: Source, count: usize) -> impl Iterator<Item = Case> {
     let cases = (0..).map(Case::random);
@@ -25,7 +27,8 @@ fn sum(cases: impl Iterator<Item = Case>, rule: Rule) -> Comparison {
 #[test]
 fn agents_are_no_worse_than_plain_dialling() {
     for trouble in Trouble::ALL {
-        for rule in Rule::JOINS {
+        // The first rule is the default.
+        for rule in Rule::JOINS.into_iter().take(sample(Rule::JOINS.len())) {
             let play = |count| {
                 let sources = Source::ALL.into_iter();
                 sum(sources.flat_map(|it| cases(trouble, it, count)), rule)
