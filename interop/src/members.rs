@@ -68,9 +68,12 @@ impl Members {
     pub fn start(&mut self, turn: Turn, commands: Vec<(u8, Command)>) -> Result<()> {
         let mut started: Vec<u8> = Vec::new();
         for (n, mut command) in commands {
-            if !self.is_embedded {
-                command.env("RELEASE_MODE", "interactive");
-            }
+            let mode = if self.is_embedded {
+                "embedded"
+            } else {
+                "interactive"
+            };
+            command.env("RELEASE_MODE", mode);
             self.member_mut(n).start(command)?;
             started.push(n);
         }

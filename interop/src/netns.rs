@@ -220,8 +220,8 @@ impl Host {
     }
 
     /// A command that will run on this host, with its own `/run`, and an environment that holds
-    /// nothing of the test's own but `PATH` and `ERL_ZFLAGS`, in which `cargo xtask test` turns
-    /// busy waiting off.
+    /// nothing of the test's own but `PATH`, and the variables with which `cargo xtask test` saves
+    /// CPU time.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
         let group = quota::processes(&self.namespace.name);
         let mut command = Command::new("ip");
@@ -239,7 +239,10 @@ impl Host {
             .arg(program)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
-            .envs(std::env::var_os("ERL_ZFLAGS").map(|flags| ("ERL_ZFLAGS", flags)))
+            .envs(
+                std::env::vars_os()
+                    .filter(|(name, _)| name == "ERL_ZFLAGS" || name == "RELEASE_MODE"),
+            )
             .env("HOME", &self.dir)
             .env("LANG", "C.UTF-8")
             .current_dir(&self.dir);

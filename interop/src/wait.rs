@@ -13,6 +13,9 @@ use crate::folder;
 /// The shortest polling interval. Tests measure how long a change takes.
 const STEP: Duration = Duration::from_millis(20);
 
+/// The shortest one in a long wait.
+const LATE_STEP: Duration = Duration::from_millis(100);
+
 /// The longest one, after a look that has run a command.
 const LONG_STEP: Duration = Duration::from_millis(500);
 
@@ -90,10 +93,13 @@ fn poll<T>(limit: Duration, mut look: impl FnMut() -> Option<T>) -> Result<T, St
     }
 }
 
-/// A test that waits for a command's output would keep a core busy. So a slow `look` is followed by
-/// a longer pause, which adds at most a twentieth to the time that the test has `waited`.
+/// Looks cost CPU time, most of all those that run a command. So the pauses grow, but they add at
+/// most a twentieth to the time that the test has `waited`.
 fn interval(look: Duration, waited: Duration) -> Duration {
-    (look * 9).min(waited / 20).clamp(STEP, LONG_STEP)
+    (look * 9)
+        .clamp(LATE_STEP, LONG_STEP)
+        .min(waited / 20)
+        .max(STEP)
 }
 
 struct Wait {
@@ -142,13 +148,14 @@ impl Wait {
 pub fn stays(what: impl Display, span: Duration, mut look: impl FnMut() -> Result<(), String>) {
     let start = Instant::now();
     while start.elapsed() < span {
+        let looked = Instant::now();
         if let Err(complaint) = look() {
             panic!(
                 "{what} lasted {:?} of {span:?}: {complaint}",
                 start.elapsed()
             );
         }
-        std::thread::sleep(STEP);
+        std::thread::sleep(interval(looked.elapsed(), start.elapsed()));
     }
 }
 

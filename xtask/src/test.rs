@@ -26,8 +26,9 @@ const TOPICS: &[&str] = &[
 ];
 
 /// A scheduler that runs out of work spins before it sleeps. With a hundred nodes on two cores that
-/// starves those that have work.
-const NO_BUSY_WAIT: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";
+/// starves those that have work. The process table has the size of OTP 25's, because each boot and
+/// each `processes/0` goes through all of it.
+const LESS_CPU: &str = "+sbwt none +sbwtdcpu none +sbwtdio none +P 262144";
 
 /// Installs what the tests need and runs them. The arguments after the topic go to the test runner.
 pub(crate) fn run(args: &[String]) -> Result<()> {
@@ -120,7 +121,11 @@ pub(crate) fn nextest(verb: &str) -> Command {
 
 /// Sets the environment of a test.
 pub(crate) fn set_variables(command: &mut Command) -> &mut Command {
-    otp::set_variables(command).env("ERL_ZFLAGS", NO_BUSY_WAIT);
+    otp::set_variables(command).env("ERL_ZFLAGS", LESS_CPU);
+    // A release that loads all its modules needs three times the CPU time to boot.
+    if env::var_os("ALL_CASES").is_none() {
+        command.env("RELEASE_MODE", "interactive");
+    }
     // With this variable the Hex package would download a release, and not take the binary under
     // test.
     command.env_remove(dist::RELEASE_SETTING)

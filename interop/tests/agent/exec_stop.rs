@@ -120,6 +120,7 @@ fn a_release_is_stopped_at_every_moment_of_its_start() -> Result<()> {
             .args(["exec", "--"])
             .arg(&script)
             .arg("start")
+            .env("RELEASE_MODE", "embedded")
             .envs([("RELEASE_NODE", name.as_str()), ("RELEASE_COOKIE", COOKIE)])
             .env("XDG_RUNTIME_DIR", host.dir());
         let log = format!("stop-{}.log", moment.as_millis());

@@ -281,6 +281,7 @@ fn broken_path_costs_what_otp_alone_loses() {
 }
 
 #[test]
+#[ignore = "repeats a scenario: cargo xtask test --all repeats"]
 fn broken_path_noticed_by_both_ends_costs_what_otp_alone_loses() {
     let outcome = run(known("broken-path-noticed-together"));
     assert!(outcome.wrongful <= BOTH_NOTICE, "{outcome:?}");

@@ -114,7 +114,6 @@ fn has_one_binary_with_its_notices(release: &Path) -> Result<()> {
 /// `env.sh` is the one of `fly launch`, without its `DNS_CLUSTER_QUERY`.
 fn on_fly(built: &Path) -> Result<()> {
     let mut fly = Fly::new(fly::Settings::default())?;
-    fly.boot_embedded();
     let lines = fly::GUIDE.lines();
     let env_sh = Vec::from_iter(lines.filter(|it| !it.contains("DNS_CLUSTER_QUERY"))).join("\n");
     let mut nodes = Vec::new();
@@ -152,7 +151,6 @@ fn with_dns_cluster_query(built: &Path, lab: &Lab) -> Result<()> {
 /// `env.sh` is the script of libcluster-droplet's README.
 fn on_droplets(built: &Path) -> Result<()> {
     let mut fleet = Fleet::new(fleet::Settings::default())?;
-    fleet.boot_embedded();
     let (mut nodes, mut health_checks) = (Vec::new(), Vec::new());
     for n in [1, 2] {
         fleet.create(n, Naming::Seed)?;
@@ -176,7 +174,7 @@ fn install(built: &Path, host: &Host, env_sh: &str) -> Result<Command> {
     release::copy(built, &root)?;
     fs::write(root.join("releases/0.1.0/env.sh"), env_sh)?;
     let mut start = host.command(root.join("bin/shop"));
-    start.arg("start");
+    start.arg("start").env("RELEASE_MODE", "embedded");
     Ok(start)
 }
 

@@ -27,7 +27,6 @@ fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
     let built = project.build("built");
 
     let mut fly = Fly::new(Settings::default())?;
-    fly.boot_embedded();
     let mut nodes = Vec::new();
     for n in [1, 2] {
         fly.create(n, &machine::App::hello())?;
@@ -35,7 +34,9 @@ fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
         let mut start = app.bin("server");
         start.envs(fly.machine(n).environment());
         let image = format!("registry.fly.io/hello:deployment-01K000000{n}");
-        start.env("FLY_IMAGE_REF", image).envs([COOKIE]);
+        start
+            .env("FLY_IMAGE_REF", image)
+            .envs([COOKIE, ("RELEASE_MODE", "embedded")]);
         nodes.push((app, start));
     }
     let records = fly.zone_of(&[1, 2]);
