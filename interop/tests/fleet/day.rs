@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::reliability::day::{Day, Event, Network};
-use trunkline_interop::reliability::{Mesh, Source, Trial};
+use trunkline_interop::reliability::{Kind, Mesh, Player, Source, Trial};
 use trunkline_interop::terms::Random;
 use trunkline_interop::wait;
 
@@ -54,6 +54,30 @@ fn deploy_in_place(source: Source) -> Result<()> {
     };
     let tally = day.run()?;
     assert_eq!((tally.events, tally.surprises), (1, vec![]));
+    Ok(())
+}
+
+/// The manual's way to prevent OTP's fault 4. The wait is shorter than OTP's own for a dead host.
+#[test]
+fn restart_beside_a_dead_host_leaves_one_singleton_with_await_above_dead_after() -> Result<()> {
+    let mut setup = Trial::new(&known("app-power-loss")).setup;
+    setup.player = Player::DeadAfter;
+    setup.flags = &["-trunkline", "start", "child", "await", "30000"];
+    let mut mesh = Mesh::start(setup)?;
+
+    mesh.crash_host(2)?;
+    mesh.stop_node(1)?;
+    mesh.reboot(1)?;
+    wait::until("the second boot", Duration::from_secs(120), || {
+        let events = mesh.events().into_iter();
+        events
+            .filter(|it| it.on == 1 && it.kind == Kind::Name)
+            .nth(1)
+    });
+    mesh.until_whole(Duration::from_secs(90))
+        .context("the drop")?;
+    assert_eq!(mesh.singletons().len(), 1, "{:?}", mesh.events());
+    assert!(!mesh.log().contains("starts anyway"), "{}", mesh.report());
     Ok(())
 }
 

@@ -7,11 +7,13 @@
 //! | `source` | says which events a source has, and how long a drop may take under it |
 //! | `cluster` | carries them out |
 //! | `surprises` | judges the records, and lists the warnings that an event justifies |
+//! | `lasting` | names what only a restart ends |
 //! | `table` | writes the counts into `interop/RESULTS.md` |
 //! | `comparison` | measures a deploy and a deleted host under each source |
 
 mod cluster;
 pub mod comparison;
+mod lasting;
 mod script;
 mod source;
 mod surprises;
@@ -25,10 +27,11 @@ use std::{fmt, fs, thread};
 use anyhow::{Result, ensure};
 
 use self::cluster::Cluster;
+use self::lasting::{overwritten_name, split_or_duplicate};
 pub use self::script::Event;
 use self::script::{Action, Cue, Step};
 pub use self::surprises::Surprise;
-use self::surprises::{Timeline, split_or_duplicate};
+use self::surprises::Timeline;
 pub use self::table::{row, write_row};
 use super::machine::VISITOR;
 use super::mesh::now;
@@ -230,7 +233,25 @@ impl Day {
             _ => true,
         });
 
-        let mut lines = vec![format!("{self}, step {number}: {:?}", step.events)];
+        let hosts = BTreeSet::from_iter(cluster.mesh.living());
+        let known = overwritten_name(timeline.events, &hosts, timeline.crashed, &warnings);
+        self.print(cluster, number, &timeline, &found)?;
+        if let Some(fault) = known {
+            println!("  {fault}");
+            found.retain(|(it, _)| !matches!(it, Surprise::SecondSingleton | Surprise::Unsettled));
+            restart(cluster)?;
+        }
+        Ok(found.into_iter().map(|(kind, _)| kind).collect())
+    }
+
+    fn print(
+        &self,
+        cluster: &Cluster,
+        number: usize,
+        timeline: &Timeline<'_>,
+        found: &[(Surprise, String)],
+    ) -> Result<()> {
+        let mut lines = vec![format!("{self}, step {number}: {:?}", timeline.step.events)];
         if !found.is_empty() {
             let folder = workspace::target().join(format!("reliability/{self}-step-{number}"));
             lines.extend(
@@ -239,12 +260,12 @@ impl Day {
                     .map(|(kind, facts)| format!("  {kind:?}: {facts}")),
             );
             cluster.mesh.keep_logs(&folder)?;
-            lines.extend(lines_of(&timeline));
+            lines.extend(lines_of(timeline));
             fs::write(folder.join("timeline"), lines.join("\n") + "\n")?;
             lines.push(format!("  see {}", folder.display()));
         }
         println!("{}", lines.join("\n"));
-        Ok(found.into_iter().map(|(kind, _)| kind).collect())
+        Ok(())
     }
 }
 
@@ -265,17 +286,21 @@ impl fmt::Display for Day {
 
 /// Each step begins with a healthy cluster. Returns the fault that only a restart has ended.
 fn recover(cluster: &mut Cluster) -> Result<Option<String>> {
-    let mut lasting = None;
-    if settle(cluster, SETTLES / 2).is_err() {
-        lasting = split_or_duplicate(
-            &cluster.mesh.events(),
-            &BTreeSet::from_iter(cluster.mesh.living()),
-        );
-        cluster.start_over()?;
-        settle(cluster, PATIENCE)?;
+    if settle(cluster, SETTLES / 2).is_ok() {
+        cluster.take_warnings();
+        return Ok(None);
     }
-    cluster.take_warnings();
+    let hosts = BTreeSet::from_iter(cluster.mesh.living());
+    let lasting = split_or_duplicate(&cluster.mesh.events(), &hosts);
+    restart(cluster)?;
     Ok(lasting)
+}
+
+fn restart(cluster: &mut Cluster) -> Result<()> {
+    cluster.start_over()?;
+    settle(cluster, PATIENCE)?;
+    cluster.take_warnings();
+    Ok(())
 }
 
 fn settle(cluster: &Cluster, limit: Duration) -> Result<()> {

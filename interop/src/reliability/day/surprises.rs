@@ -7,7 +7,6 @@ use chrono::DateTime;
 
 use super::Network;
 use super::script::{self, Action, Cue, LATE, Step};
-use crate::reliability::impact::singletons;
 use crate::reliability::{Break, Event, Kind, Source, name, wrongful};
 
 /// A kind of surprise.
@@ -69,11 +68,7 @@ impl Timeline<'_> {
         }
 
         for (host, line) in self.warnings {
-            let time = line
-                .split(' ')
-                .next()
-                .and_then(|it| DateTime::parse_from_rfc3339(it).ok());
-            let logged = time.map_or(0, |it| it.timestamp_millis().cast_unsigned());
+            let logged = logged_at(line);
             let mut earlier = self.actions.iter().filter(|(at, _)| *at <= logged);
             if !earlier.any(|(_, cue)| justifies(cue, *host, line))
                 && !self.is_about_dead_host(line, logged)
@@ -235,28 +230,11 @@ impl Timeline<'_> {
     }
 }
 
-/// Names two singletons or a missing link among these hosts, at the end of `events`. A link to a dead
-/// host is neither.
-pub(super) fn split_or_duplicate(events: &[Event], hosts: &BTreeSet<u8>) -> Option<String> {
-    let holders = &singletons(events) & hosts;
-    if holders.len() > 1 {
-        return Some(format!("singletons still run on {holders:?}"));
-    }
-
-    let is_linked = |host, peer| {
-        let mut own = events.iter().rev().filter(|it| it.on == host);
-        own.find_map(|it| match it.kind {
-            Kind::Up(other) if other == peer => Some(true),
-            Kind::Down(other, _) if other == peer => Some(false),
-            Kind::Start => Some(false),
-            _ => None,
-        }) == Some(true)
-    };
-    let mut pairs = hosts
-        .iter()
-        .flat_map(|a| hosts.iter().map(move |b| (*a, *b)));
-    let (host, peer) = pairs.find(|&(a, b)| a != b && !is_linked(a, b))?;
-    Some(format!("host {host} still has no link to {peer}"))
+/// The time at the start of a log line.
+pub(super) fn logged_at(line: &str) -> u64 {
+    let word = line.split(' ').next();
+    let time = word.and_then(|it| DateTime::parse_from_rfc3339(it).ok());
+    time.map_or(0, |it| it.timestamp_millis().cast_unsigned())
 }
 
 /// The host of the first address in a line.
@@ -283,7 +261,7 @@ const SILENCE: [&str; 3] = [
 ];
 
 /// How the package and a Rust node say that a boot goes on without the peers.
-const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
+pub(super) const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
 
 /// Whether this action justifies a later warning on host `on`. A warning that is missing here is a
 /// surprise: fix the product, and don't add it.
@@ -479,27 +457,5 @@ mod tests {
         assert_eq!(judge(&[Action::Kill], &[], &lost(1)), []);
         assert_eq!(judge(&[Action::Kill], &[], &lost(11)), [Surprise::Warning]);
         assert_eq!(judge(&[Action::Stop], &[], &lost(1)), [Surprise::Warning]);
-    }
-
-    #[test]
-    fn duplicate_and_missing_link_are_lasting_and_a_link_to_a_dead_host_is_not() {
-        let after = |last: Kind| {
-            let events = [
-                (1, Kind::Singleton(true)),
-                (1, Kind::Up(2)),
-                (2, Kind::Up(1)),
-                (2, last),
-            ];
-            let events = events.map(|(on, kind)| Event { at: 0, on, kind });
-            split_or_duplicate(&events, &[1, 2].into())
-        };
-        assert_eq!(after(Kind::Up(3)), None);
-        assert_eq!(
-            after(Kind::Singleton(true)).unwrap(),
-            "singletons still run on {1, 2}"
-        );
-        for end in [Kind::Start, Kind::Down(1, "disconnect".to_owned())] {
-            assert_eq!(after(end).unwrap(), "host 2 still has no link to 1");
-        }
     }
 }
