@@ -401,6 +401,17 @@ fn dead_member_is_dropped_although_a_newcomer_has_taken_its_place_in_the_ring() 
     assert_eq!(agent.dropped(), Some((7, nodes(&[1]))));
 }
 
+#[test]
+fn dead_member_is_dropped_although_its_watcher_restarts_between_two_steps() {
+    let mut agent = Agent::watching(&[1, 2, 3]);
+    agent.dead_after(5);
+    agent.steps(2, hosts(&[], DEAD));
+    agent.tell(Input::Down(node(1)));
+    agent.tell(Input::Up(node(1)));
+    agent.steps(8, hosts(&[2], DEAD));
+    assert_eq!(agent.dropped(), Some((7, nodes(&[2]))));
+}
+
 impl Agent {
     /// Lists the nodes 10 to 29, but for `departed`.
     pub(super) fn list_many(&mut self, departed: &[u8]) {

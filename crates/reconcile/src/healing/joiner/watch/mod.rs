@@ -53,7 +53,7 @@ pub(super) struct Watch {
     step: Option<Step>,
     /// The number of steps so far. Members take turns by it, so that a frozen one blocks nothing.
     turn: usize,
-    /// The next listed member of the last step.
+    /// The next listed member of the last step, or the one after it if its link has ended since.
     followed: Option<NodeName>,
     episode: Option<Episode>,
     /// The departed members that have answered a knock since they departed.
@@ -126,6 +126,10 @@ impl Watch {
     pub(super) fn link_down(&mut self, scene: Scene<'_>, peer: &NodeName) {
         let creation = self.creations.remove(peer).flatten();
         self.draining.remove(peer);
+        // If it restarts before the next step, it never links to a dead member that it has watched.
+        if self.followed.as_ref() == Some(peer) {
+            self.followed = scene.next_member().cloned();
+        }
         if let Some(step) = &mut self.step {
             step.nodes.remove(peer);
         }
