@@ -245,7 +245,7 @@ pub struct Report {
 /// What a running source can use.
 #[derive(Debug)]
 pub struct SourceCx {
-    id: SourceId,
+    pub(crate) id: SourceId,
     reports: mpsc::Sender<Report>,
     me: watch::Receiver<Option<NodeName>>,
     runs: watch::Receiver<bool>,
