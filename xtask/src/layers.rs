@@ -52,6 +52,7 @@ const NODE: Layers = Layers {
         "wakers",
         "target",
         "lifetime",
+        "program",
         "events",
         // Sockets, and what a connection needs.
         "socket",

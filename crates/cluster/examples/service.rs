@@ -46,6 +46,7 @@ fn topology() -> Result<Topology> {
     }
     let token = env::var("DIGITALOCEAN_TOKEN").context("DIGITALOCEAN_TOKEN is not set")?;
     let droplets = Topology::new("digitalocean").option("tag_name", "web");
+    let droplets = droplets.option("health_check", ("tcp", 8080, "500ms"));
     Ok(droplets.option("token", token))
 }
 
@@ -54,7 +55,8 @@ async fn main() -> Result<()> {
     tracing_subscriber::fmt().init();
     let mut sigterm = signal(SignalKind::terminate())?;
     let mut sigint = signal(SignalKind::interrupt())?;
-    let node = Node::from_env()?.strict().port(9370).start().await?;
+    let node = Node::from_env()?.strict().own_thread().port(9370);
+    let node = node.start().await?;
 
     // Subscribe before the join, so that no peer's broadcast is missed.
     let mut visits = node.subscribe::<(String, u64)>(PUBSUB, "visits").await?;
@@ -66,7 +68,8 @@ async fn main() -> Result<()> {
         }
     });
 
-    // `singleton` waits for the peers, so the port normally opens when the node is in the cluster.
+    // Bind before the join: peers dial only a node that passes the health check. Requests wait until `serve`.
+    let listener = TcpListener::bind("[::]:8080").await?;
     node.join(topology()?).await?;
     let counter = node.singleton("counter", Restart::default(), Counter::default);
     let peers = async |State((node, _)): App| Json(node.list());
@@ -76,7 +79,7 @@ async fn main() -> Result<()> {
         .with_state((node.clone(), counter.await?));
 
     let (stop, stopping) = tokio::sync::oneshot::channel::<()>();
-    let http = axum::serve(TcpListener::bind("[::]:8080").await?, app);
+    let http = axum::serve(listener, app);
     let http = http.with_graceful_shutdown(async { stopping.await.unwrap_or(()) });
     let http = tokio::spawn(http.into_future());
 

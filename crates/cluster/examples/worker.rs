@@ -50,7 +50,7 @@ impl GenServer for Words {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let cookie = std::env::var("RELEASE_COOKIE")?;
     let node = Node::builder("worker@127.0.0.1").cookie(cookie).strict();
-    let node = node.start().await?;
+    let node = node.own_thread().start().await?;
     let restart = Restart::permanent();
     node.supervise("words", restart, Words::default).await?;
     Ok(node.run().await?)

@@ -12,6 +12,7 @@ use trunkline_proto::{Cookie, Creation, Flags, NodeName};
 use crate::establish::handshake::initiator::OnAlive;
 use crate::establish::route::Route;
 use crate::message_limits::MessageLimits;
+use crate::program::Program;
 use crate::router::Settings;
 use crate::{Family, Resolve, SystemResolver, Tls, epmd};
 
@@ -79,6 +80,7 @@ impl Default for Options {
             sending: Sending::default(),
             auto_connect: true,
             strict: false,
+            program: Program::default(),
             mailboxes: 1 << 30,
             messages: MessageLimits::default(),
             calls: 10_000,
@@ -326,6 +328,17 @@ impl<C, N> NodeBuilder<C, N> {
     #[must_use]
     pub const fn strict(mut self) -> Self {
         self.options.settings.strict = true;
+        self
+    }
+
+    /// Runs the program's processes and exports on `runtime`. With `None` they share the node's
+    /// runtime, and one that blocks it draws a warning.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn program_on(mut self, runtime: Option<tokio::runtime::Handle>) -> Self {
+        let timed = || Program::Timed(Arc::default());
+        self.options.settings.program = runtime.map_or_else(timed, Program::Apart);
         self
     }
 

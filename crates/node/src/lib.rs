@@ -93,6 +93,7 @@ pub mod pg;
 pub mod probe;
 mod process;
 mod process_table;
+mod program;
 mod registration;
 mod router;
 mod rpc;

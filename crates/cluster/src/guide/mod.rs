@@ -26,6 +26,7 @@
 #![doc = include_str!("rust.md")]
 
 pub mod services {
+    //! [blocking]: super::operating#code-that-blocks
     //! [dead hosts]: super::operating#dead-hosts
     //! [guide]: super
     //! [operating]: super::operating
@@ -52,6 +53,7 @@ pub mod terms {
 }
 
 pub mod serving {
+    //! [blocking]: super::operating#code-that-blocks
     //! [guide]: super#export-a-function
     //!
     #![doc = include_str!("serving.md")]

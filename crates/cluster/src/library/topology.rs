@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use toml::{Table, Value};
 use trunkline_discovery::config::BuildCx;
-use trunkline_discovery::strategies;
+use trunkline_discovery::strategies::{self, Names};
 
 use crate::Error;
 
@@ -47,15 +47,21 @@ impl Topology {
         Self::new("epmd").option("hosts", names.collect::<Vec<_>>())
     }
 
-    /// Sets an option of the strategy. Durations are text: `"5s"`.
+    /// Sets an option of the strategy. Durations are text: `"5s"`. A `health_check` is
+    /// `("tcp", 80, "500ms")`, with its port and its timeout.
     pub fn option(mut self, key: &str, value: impl Serialize) -> Self {
         let value = Value::try_from(value).ok();
         self.options.push((key.to_owned(), value));
         self
     }
 
-    /// Builds the sources. `earlier` counts the node's topologies, to keep their names apart.
-    pub(crate) fn build(self, earlier: usize, cx: &BuildCx) -> Result<strategies::Topology, Error> {
+    /// Builds the sources, and says how they name nodes.
+    /// `earlier` counts the node's topologies, to keep their names apart.
+    pub(crate) fn build(
+        self,
+        earlier: usize,
+        cx: &BuildCx,
+    ) -> Result<(strategies::Topology, Names), Error> {
         let name = match earlier {
             0 => self.strategy.clone(),
             _ => format!("{}_{}", self.strategy, earlier + 1),
@@ -70,6 +76,7 @@ impl Topology {
             table.insert(key, value);
         }
         strategies::build(&name, &table, cx)
+            .map(|built| (built, Names::of(&table, &cx.env)))
             .map_err(|error| Error::Invalid(format!("{error} · {}", error.cure())))
     }
 }

@@ -101,12 +101,14 @@ impl Global {
             method: wire::default_method(),
         };
         let request = term!({register, (&entry.name), (pid), (&entry.method)});
-        let check = || {
-            if let Some(owner) = self.whereis(&entry.name) {
+        let global = self.clone();
+        let check = move || {
+            if let Some(owner) = global.whereis(&entry.name) {
                 return Err(GlobalError::NameTaken(owner));
             }
-            self.server()?
-                .read(|state| match state.table.name_of(pid) {
+            global
+                .server()?
+                .read(|state| match state.table.name_of(&entry.pid) {
                     Some(name) => Err(GlobalError::AlreadyNamed(name.clone())),
                     None if state.table.has_room_for(&entry) => Ok(()),
                     None => Err(GlobalError::Full),
@@ -252,28 +254,36 @@ impl Global {
     async fn change(
         &self,
         request: Term,
-        check: impl FnOnce() -> Result<(), GlobalError>,
+        check: impl FnOnce() -> Result<(), GlobalError> + Send + 'static,
     ) -> Result<(), GlobalError> {
-        let server = self.server()?;
-        let _turn = server.registrar.lock().await;
-        let lock = server.lock(&term!(global), Nodes::Partition).await?;
-        let checked = check();
-        let caller = Arc::clone(server);
-        let (done, result) = oneshot::channel();
-        // In a task, so that every node gets the request even if this future is dropped.
-        server
-            .node
-            .router
-            .life
-            .spawn("changing a global name", async move {
+        let server = Arc::clone(self.server()?);
+        let (mut done, result) = oneshot::channel();
+        // In a task of the node, so that a caller whose thread blocks doesn't keep the cluster's lock.
+        // With the lock, every node gets the request even if this future is dropped.
+        let change = async move {
+            let locking = async {
+                let turn = server.registrar.lock().await;
+                (turn, server.lock(&term!(global), Nodes::Partition).await)
+            };
+            let (_turn, lock) = tokio::select! {
+                biased;
+                () = done.closed() => return,
+                locked = locking => locked,
+            };
+            let changed = async {
+                let (lock, checked) = (lock?, check());
                 if checked.is_ok() {
-                    caller
+                    server
                         .call_all(&lock.held.by, &lock.held.nodes, &request)
                         .await;
                 }
                 lock.release().await;
-                done.send(checked).ok();
-            });
+                checked
+            };
+            done.send(changed.await).ok();
+        };
+        let life = &self.server()?.node.router.life;
+        life.spawn("changing a global name", change);
         result.await.unwrap_or(Err(GlobalError::Stopped))
     }
 

@@ -20,7 +20,7 @@ use trunkline_etf::{Atom, Pid, Reference, atom};
 pub use reason::ExitReason;
 pub use receive::{Mark, RecvError};
 pub use remote_spawn::SpawnError;
-pub(crate) use spawn::{Task, panicked};
+pub(crate) use spawn::{Role, Task, panicked};
 pub use typed::Typed;
 
 use self::receive::Received;

@@ -4,17 +4,19 @@ use std::any::Any;
 use std::cell::Cell;
 use std::mem;
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo, catch_unwind};
+use std::pin::pin;
 use std::sync::{Arc, Once};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{AbortHandle, AbortRegistration, Abortable, Aborted};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tracing::Instrument as _;
-use trunkline_etf::{Pid, Reference, Term, atom};
+use trunkline_etf::{Atom, Pid, Reference, Term, atom};
 
 use super::{ExitReason, Process};
 use crate::Node;
 use crate::process_table::Inner;
+use crate::program::Program;
 use crate::router::Router;
 
 impl Node {
@@ -57,6 +59,17 @@ impl Process {
         R: ExitReason,
     {
         self.router.new_task().run(body)
+    }
+
+    /// As [`spawn`](Self::spawn), for a server. The log uses `name`, which need not be registered here.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn spawn_server<F>(&self, name: Option<Atom>, body: impl FnOnce(Self) -> F) -> Pid
+    where
+        F: Future<Output = Term> + Send + 'static,
+    {
+        let role = name.map_or(Role::Process, Role::Server);
+        self.router.new_task().with_role(role).run(body)
     }
 
     /// Starts a process that is linked to this one from its beginning.
@@ -112,7 +125,11 @@ impl Router {
             reason,
             awaited: None,
         };
-        Task { end, aborted }
+        Task {
+            end,
+            aborted,
+            role: Role::Process,
+        }
     }
 
     /// A process has ended by itself, or its future is gone.
@@ -125,6 +142,28 @@ impl Router {
 pub(crate) struct Task {
     end: End,
     aborted: AbortRegistration,
+    role: Role,
+}
+
+/// Whose code a process runs.
+pub(crate) enum Role {
+    /// A function that peers call to see whether the node lives, or to join it.
+    BuiltIn,
+    Process,
+    Server(Atom),
+    /// The module and the function.
+    Export([Atom; 2]),
+}
+
+impl Role {
+    fn describe(&self, process: &Inner) -> String {
+        match (self, &*process.name()) {
+            (Self::Server(name), _) => format!("the server {name}"),
+            (Self::Export([module, function]), _) => format!("the export {module}:{function}"),
+            (_, Some(name)) => format!("the process {name}"),
+            (_, None) => "a process".to_owned(),
+        }
+    }
 }
 
 /// Ends a process. This is dropped after its future, so that other processes learn of the end when
@@ -144,6 +183,10 @@ impl Task {
         self
     }
 
+    pub(crate) fn with_role(self, role: Role) -> Self {
+        Self { role, ..self }
+    }
+
     pub(crate) fn pid(&self) -> Pid {
         self.end.inner.pid.clone()
     }
@@ -154,7 +197,7 @@ impl Task {
         R: ExitReason,
     {
         note_panics();
-        let Self { end, aborted } = self;
+        let Self { end, aborted, role } = self;
         let pid = end.inner.pid.clone();
         if end.inner.is_over() {
             // The node or the linked process has ended.
@@ -164,12 +207,21 @@ impl Task {
         let process = Process::new(Arc::clone(&end.router), Arc::clone(&end.inner));
         match catch_unwind(AssertUnwindSafe(|| body(process))) {
             Ok(body) => {
-                let tasks = end.router.life.processes.clone();
+                let router = Arc::clone(&end.router);
+                let is_built_in = matches!(role, Role::BuiltIn);
                 let span = tracing::debug_span!(parent: None, "process", %pid);
                 let run = async move {
                     let inner = &end.inner;
                     // What becomes of the value is code of the process too.
-                    let ends = async { reason_of(body.await, &end.router, inner) };
+                    let ends = async {
+                        let body = pin!(body);
+                        let name = || [role.describe(inner), inner.pid.to_string()];
+                        let value = match &end.router.settings.program {
+                            Program::Timed(warned) if !is_built_in => warned.time(body, name).await,
+                            _ => body.await,
+                        };
+                        reason_of(value, &end.router, inner)
+                    };
                     let ends = AssertUnwindSafe(ends).catch_unwind();
                     let reason = match Abortable::new(ends, aborted).await {
                         Ok(Ok(reason)) => reason,
@@ -178,7 +230,12 @@ impl Task {
                     };
                     end.with(reason);
                 };
-                tasks.spawn(run.instrument(span));
+                let (run, life) = (run.instrument(span), &router.life);
+                match &router.settings.program {
+                    Program::Apart(_) if is_built_in => life.processes.spawn_on(run, &life.runtime),
+                    Program::Apart(runtime) => life.processes.spawn_on(run, runtime),
+                    _ => life.processes.spawn(run),
+                };
             }
             Err(panic) => {
                 let reason = panicked(&end.router, &end.inner, &*panic);

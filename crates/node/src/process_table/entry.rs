@@ -75,7 +75,7 @@ impl Inner {
 
     /// The registered name. Only [`Processes`](super::Processes) changes it, under the lock of its
     /// table of names.
-    pub(super) fn name(&self) -> MutexGuard<'_, Option<Atom>> {
+    pub(crate) fn name(&self) -> MutexGuard<'_, Option<Atom>> {
         lock(&self.name)
     }
 

@@ -51,6 +51,7 @@ use crate::lock::{lock, read, write};
 use crate::message_limits::MessageLimits;
 use crate::peers::{Peers, closed};
 use crate::process_table::{Inner, Processes};
+use crate::program::Program;
 use crate::signals::Signals;
 use crate::{Target, system};
 
@@ -75,6 +76,7 @@ pub(crate) struct Settings {
     pub(crate) auto_connect: bool,
     /// Whether Rust values are read as [`Strict`](trunkline_etf::Strict).
     pub(crate) strict: bool,
+    pub(crate) program: Program,
     /// The budget for waiting bytes from other nodes. Above it, peers above their fair share are
     /// throttled.
     pub(crate) mailboxes: usize,

@@ -14,7 +14,7 @@ use super::meters::{Fate, Meter};
 use super::queue::{Place, Queue, Turn, Waiting};
 use crate::Process;
 use crate::budget::Charge;
-use crate::process::{Task, panicked};
+use crate::process::{Role, Task, panicked};
 use crate::router::Router;
 
 /// The error for a request to run a fun.
@@ -110,13 +110,17 @@ impl Call {
         let charge = router
             .connection(caller)
             .map(|connection| connection.account.charge(size));
+        let role = match is_of_program {
+            true => Role::Export(call.name.clone()),
+            false => Role::BuiltIn,
+        };
         Ok(Admitted {
             call,
             caller: caller.clone(),
             function,
             place,
             meter,
-            task: router.new_task().holding(token),
+            task: router.new_task().with_role(role).holding(token),
             held: (permit, charge),
         })
     }

@@ -7,12 +7,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use trunkline_discovery::config::BuildCx;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::conn::Sending;
 use trunkline_proto::{Cookie, NodeName};
 
+use super::own_thread::OwnThread;
 use super::platform_name::PlatformName;
 use super::port_mapper::{self, PortMapper};
 use super::{Node, Options};
@@ -58,6 +60,7 @@ struct Settings {
     cookie: Result<Cookie, String>,
     hidden: bool,
     strict: bool,
+    own_thread: bool,
     drops_abandoned: bool,
     shutdown_limit: Duration,
     atom_cache: bool,
@@ -88,6 +91,7 @@ impl NodeBuilder {
             cookie: Err("it is not set".to_owned()),
             hidden: false,
             strict: false,
+            own_thread: false,
             drops_abandoned: true,
             shutdown_limit: SHUTDOWN_LIMIT,
             atom_cache: true,
@@ -143,6 +147,21 @@ impl<C> NodeBuilder<C> {
     ///   `Error::Timeout`.
     pub const fn strict(mut self) -> Self {
         self.settings.strict = true;
+        self
+    }
+
+    /// Runs the node's own work on a thread of its own: connections, ticks, `global`, `pg`, the port
+    /// mapper, discovery and the failure detector. Use it for a node that joins a cluster. Without
+    /// it, one handler that blocks can stall `global` on all nodes, however many threads there are.
+    ///
+    /// Your servers, processes and exports run on the runtime that calls [`start`](Self::start).
+    /// While they block, their callers still fail by their timeouts. The node stays a member, so its
+    /// singletons don't move. The option has [a price](crate::guide::operating#code-that-blocks).
+    ///
+    /// The thread ends at [`Node::shutdown`], when the last clone of the node is dropped, and with
+    /// that runtime. A test's paused clock doesn't reach it.
+    pub const fn own_thread(mut self) -> Self {
+        self.settings.own_thread = true;
         self
     }
 
@@ -284,6 +303,19 @@ impl<C> NodeBuilder<C> {
 
 impl Settings {
     async fn start(self) -> Result<Node, Error> {
+        if !self.own_thread {
+            return self.start_here(None).await;
+        }
+        let thread = OwnThread::start().await?;
+        let node = thread
+            .run(self.start_here(Some(Handle::current())))
+            .await??;
+        node.shared.own_thread.set(thread).ok();
+        Ok(node)
+    }
+
+    /// Starts the node's tasks on this runtime. The `program` may have another.
+    async fn start_here(self, program: Option<Handle>) -> Result<Node, Error> {
         let name: NodeName = match &self.name {
             Name::Given(text) => text
                 .parse()
@@ -349,7 +381,7 @@ impl Settings {
             }
         }
 
-        let core = core.start().await?;
+        let core = core.program_on(program).start().await?;
         let options = Options {
             hidden: self.hidden,
             strict: self.strict,

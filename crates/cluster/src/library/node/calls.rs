@@ -1,5 +1,6 @@
 //! Sends and calls with Rust values.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use trunkline_etf::{Term, atom};
 use trunkline_node::{CallError, Dest, MaxMailbox, Process, RpcError, SendError, WhenFull};
 use trunkline_proto::NodeName;
 
-use crate::library::convert::{decode, encode};
+use crate::library::convert::encode;
 use crate::library::exception;
 use crate::lock::lock;
 use crate::{Error, Node, To};
@@ -32,22 +33,32 @@ impl Node {
         request: impl Serialize,
         limit: Duration,
     ) -> Result<R, Error> {
-        let reply = self
-            .call_for_term(to.into(), encode(request)?, limit)
-            .await?;
-        decode(&self.client(), &reply)
+        let to = to.into();
+        let reply = self.call_for_term(&to, encode(request)?, limit, limit);
+        self.decode_reply(&reply.await?, &to)
     }
 
+    pub(super) fn decode_reply<R: DeserializeOwned>(
+        &self,
+        reply: &Term,
+        from: impl Display,
+    ) -> Result<R, Error> {
+        let decoded = self.client().convert(reply);
+        decoded.map_err(|why| Error::Decode(format!("{why} · the reply of {from}")))
+    }
+
+    /// Waits for the time that is `left` of the caller's `limit`.
     pub(super) async fn call_for_term(
         &self,
-        to: To<'_>,
+        to: &To<'_>,
         request: Term,
         limit: Duration,
+        left: Duration,
     ) -> Result<Term, Error> {
         let mut found = None;
         let client = self.client();
         let dest = to.resolve(self, &mut found)?;
-        let reply = client.call(dest.clone(), request, limit).await;
+        let reply = client.call(dest.clone(), request, left).await;
 
         reply.map_err(|why| match why {
             CallError::NoProcess => Error::NoProcess(to.to_string()),
@@ -109,7 +120,10 @@ impl Node {
         let value = self.core().erpc(node, module, function, args, limit).await;
 
         let explain = |why| self.rpc_error(why, node, (module, function, arity), limit);
-        decode(&self.client(), &value.map_err(explain)?)
+        self.decode_reply(
+            &value.map_err(explain)?,
+            format_args!("{module}:{function}/{arity} on {node}"),
+        )
     }
 
     fn rpc_error(

@@ -6,6 +6,8 @@ mod builder;
 mod calls;
 mod exports;
 mod from_env;
+mod listed_name;
+mod own_thread;
 mod peers;
 mod platform_name;
 mod port_mapper;
@@ -62,6 +64,8 @@ pub(crate) struct Shared {
     pub(crate) given_up: watch::Sender<Option<Atom>>,
     stopped: CancellationToken,
     port_mapper: port_mapper::PortMapper,
+    /// Declared last, so that it ends after all that runs on it.
+    own_thread: OnceLock<own_thread::OwnThread>,
 }
 
 /// The settings of the builder that a running node reads.
@@ -103,6 +107,7 @@ impl Node {
             given_up: watch::Sender::new(None),
             stopped: CancellationToken::new(),
             port_mapper,
+            own_thread: OnceLock::new(),
         });
         Self { shared }
     }

@@ -10,6 +10,7 @@ use trunkline_discovery::Env;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{NodeEvents, NodeType, Target};
 use trunkline_proto::NodeName;
+use trunkline_reconcile::{PeerState, Verdict};
 
 use super::Shared;
 use crate::cluster::change::Change;
@@ -32,14 +33,15 @@ impl Node {
     pub async fn join(&self, topology: Topology) -> Result<(), Error> {
         let mut cx = build_cx(Env::from_process());
         cx.epmd_port = self.shared.probing.epmd_port;
-        let mut change = Change::default();
-        {
+        let (built, names) = {
             let mut count = lock(&self.shared.topologies);
-            change.set.push(topology.build(*count, &cx)?);
-            *count += 1;
-        }
+            topology.build(*count, &cx).inspect(|_| *count += 1)?
+        };
         self.core().leave_warnings_to_engine();
         let cluster = self.shared.cluster.get_or_init(|| self.start_cluster());
+        self.check_listed_name(cluster.clone(), built.name.clone(), names);
+        let mut change = Change::default();
+        change.set.push(built);
         cluster.change(change).await;
         *lock(&self.shared.waited) = CancellationToken::new();
         Ok(())
@@ -94,6 +96,7 @@ impl Node {
     }
 
     fn start_cluster(&self) -> Cluster {
+        let _entered = self.shared.own_thread.get().map(|it| it.runtime.enter());
         let (member, events) = self.member();
         let mut config = ClusterConfig::new(Vec::new());
         config.resolver = std::sync::Arc::clone(&self.shared.probing.resolver);
@@ -180,6 +183,12 @@ impl Peers for Weak<Shared> {
         }
     }
 
+    fn failing_their_check(&self) -> Vec<NodeName> {
+        let failing =
+            |shared: std::sync::Arc<Shared>| shared.cluster.get().map(failing_their_check);
+        self.upgrade().and_then(failing).unwrap_or_default()
+    }
+
     fn link_change(&self) -> BoxFuture<'static, ()> {
         let events = self.upgrade().map(|shared| shared.core.monitor_nodes());
         Box::pin(async move {
@@ -232,7 +241,17 @@ fn failures(cluster: &Cluster) -> Vec<String> {
     let peers = status.peers.into_iter();
     let peers = peers.filter(|peer| peer.connected_for.is_none());
     let peers = peers.filter_map(|peer| Some(Error::connect(peer.node, peer.reason?).to_string()));
-    sources.chain(peers).collect()
+    let unhealthy = failing_their_check(cluster).into_iter();
+    let unhealthy =
+        unhealthy.map(|it| format!("{it} fails its health_check, so it is not dialled"));
+    sources.chain(peers).chain(unhealthy).collect()
+}
+
+fn failing_their_check(cluster: &Cluster) -> Vec<NodeName> {
+    let peers = cluster.status().engine.peers.into_iter();
+    let failing =
+        peers.filter(|it| it.state == PeerState::Checking && it.health == Verdict::Failing);
+    failing.map(|it| it.node).collect()
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use trunkline_etf::{Pid, Term};
 
 use super::to::OwnedTo;
-use crate::library::convert::{decode, encode};
+use crate::library::convert::encode;
 use crate::{Error, GenServer, Node, To};
 
 /// A [`GenServer`] of the type `S`, on this node or another. [`Node::server`] and
@@ -94,7 +94,11 @@ impl<S: GenServer> ServerRef<S> {
             OwnedTo::Global(name) if self.waits_for_owner => {
                 self.call_owner(name, request, limit).await?
             }
-            to => self.node.call_for_term(to.as_to(), request, limit).await?,
+            to => {
+                self.node
+                    .call_for_term(&to.as_to(), request, limit, limit)
+                    .await?
+            }
         };
 
         let server = || self.to.as_to().to_string();
@@ -104,7 +108,8 @@ impl<S: GenServer> ServerRef<S> {
             let server = server();
             return Err(Error::BadRequest { server, why });
         }
-        decode(&self.node.client(), &reply).map_err(|mismatch| match error.and_then(text) {
+        let decoded = self.node.decode_reply(&reply, self.to.as_to());
+        decoded.map_err(|mismatch| match error.and_then(text) {
             Some(why) => Error::Failed {
                 server: server(),
                 why,
@@ -126,13 +131,10 @@ impl<S: GenServer> ServerRef<S> {
             let tried = global.whereis(name);
             let error = match self
                 .node
-                .call_for_term(self.to.as_to(), request.clone(), left)
+                .call_for_term(&self.to.as_to(), request.clone(), limit, left)
                 .await
             {
                 Err(error @ Error::NoProcess(_)) => error,
-                Err(Error::NoAnswer { callee, .. }) => {
-                    return Err(Error::NoAnswer { callee, limit });
-                }
                 result => return result,
             };
 

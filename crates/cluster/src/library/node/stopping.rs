@@ -120,6 +120,9 @@ impl Node {
         let rest = limit.saturating_sub(begun.elapsed()).max(left / 4);
         let report = self.core().shutdown(rest).await;
         self.shared.port_mapper.stop();
+        if let Some(thread) = self.shared.own_thread.get() {
+            thread.end();
+        }
         self.shared.stopped.cancel();
         report
     }

@@ -55,6 +55,11 @@ impl Claimant {
 
                 match global.register(name.clone(), pid).await {
                     Err(GlobalError::NameTaken(_)) => {}
+                    // A later claim is a takeover. A peer that fails its check then is a new host, and dials us.
+                    Ok(()) if is_first => {
+                        warn_of_failing_checks(&*self.peers, name);
+                        return Ok(());
+                    }
                     result => return result,
                 }
             }
@@ -71,4 +76,16 @@ impl Claimant {
         }
         claimed
     }
+}
+
+fn warn_of_failing_checks(peers: &dyn Peers, name: &Term) {
+    let failing = match &peers.failing_their_check()[..] {
+        [] => return,
+        [only] => format!("{only} fails"),
+        [first, more @ ..] => format!("{first} and {} more fail", more.len()),
+    };
+    tracing::warn!(
+        "a singleton may start twice: {failing} the health_check, and may run it already · {name} · \
+         open the check's port before join"
+    );
 }

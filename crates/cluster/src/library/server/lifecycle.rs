@@ -109,7 +109,7 @@ pub(super) async fn start<S: GenServer>(
 
     let (report, started) = oneshot::channel();
     let mut taken = None;
-    let pid = starter.spawn(|process| {
+    let pid = starter.spawn_server(name.clone(), |process| {
         taken = name
             .clone()
             .filter(|name| stand_in.is_none() && !process.register(name));

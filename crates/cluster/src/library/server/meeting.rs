@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
 use tokio::time::{Instant, sleep, timeout};
+use trunkline_proto::NodeName;
 
 /// How long a program waits to meet its peers, as with the Elixir package.
 pub(crate) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
@@ -18,6 +19,11 @@ const INTERVAL: Duration = Duration::from_millis(10);
 /// What the wait needs of a node.
 pub(crate) trait Peers: Send + Sync {
     fn view(&self) -> View;
+
+    /// The listed peers that are not dialled, because they fail their health check.
+    fn failing_their_check(&self) -> Vec<NodeName> {
+        Vec::new()
+    }
 
     /// Returns when a visible link has begun or ended since this call.
     fn link_change(&self) -> BoxFuture<'static, ()>;

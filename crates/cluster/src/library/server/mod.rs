@@ -42,6 +42,15 @@ pub trait GenServer: Sized + Send + 'static {
         async {}
     }
 
+    /// Implement this instead of [`init`](Self::init) to use `?`. An error makes the start fail, for
+    /// the reason `{:error, text}`.
+    fn try_init(&mut self, cx: &mut Context) -> impl Future<Output = Result<(), BoxError>> + Send {
+        async {
+            self.init(cx).await;
+            Ok(())
+        }
+    }
+
     /// `handle_call/3`. Any serializable value becomes a [`Reply`] with `.into()`. Default: answers
     /// with `{:error, {:bad_request, text}}`.
     fn call(

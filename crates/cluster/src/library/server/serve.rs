@@ -28,10 +28,14 @@ impl<S: GenServer> Running<S> {
     /// Reports the result of `init` to `started`, serves, and returns the exit reason. A panic is
     /// passed on to the node, which writes the crash report.
     pub(super) async fn run(mut self, started: oneshot::Sender<Result<(), Term>>) -> Term {
-        let init = AssertUnwindSafe(self.server.init(&mut self.cx));
-        if let Err(panic) = init.catch_unwind().await {
-            started.send(Err(panic_reason(&*panic))).ok();
-            resume_unwind(panic);
+        let init = AssertUnwindSafe(self.server.try_init(&mut self.cx));
+        match init.catch_unwind().await {
+            Ok(Ok(())) => {}
+            Ok(Err(why)) => self.cx.stop(Err::<(), _>(with_causes(why))),
+            Err(panic) => {
+                started.send(Err(panic_reason(&*panic))).ok();
+                resume_unwind(panic);
+            }
         }
         if let Some(reason) = self.cx.stop.take() {
             started.send(Err(reason.clone())).ok();

@@ -1,0 +1,78 @@
+//! The thread of [`NodeBuilder::own_thread`](crate::NodeBuilder::own_thread).
+
+use std::{io, panic, thread};
+
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+
+use crate::Error;
+
+/// A thread with a runtime. It ends when this is dropped, or with the runtime that has started it.
+pub(super) struct OwnThread {
+    pub(super) runtime: Handle,
+    ended: CancellationToken,
+}
+
+impl OwnThread {
+    pub(super) async fn start() -> Result<Self, Error> {
+        let ended = CancellationToken::new();
+        // The caller may drop this future.
+        let unfinished = ended.clone().drop_guard();
+        let (report, started) = oneshot::channel();
+        let until = ended.clone();
+        let thread = thread::Builder::new().name("trunkline".to_owned());
+        thread
+            .spawn(move || serve(report, &until))
+            .map_err(failed)?;
+        let runtime = started.await.map_err(failed)?.map_err(failed)?;
+
+        // A runtime that ends drops its tasks, and so the guard.
+        tokio::spawn(ended.clone().run_until_cancelled_owned(async move {
+            let _guard = unfinished;
+            std::future::pending::<()>().await;
+        }));
+        Ok(Self { runtime, ended })
+    }
+
+    /// Runs `work` on the thread, to which its sockets, timers and tasks then belong.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, Error> {
+        let ended = self.runtime.spawn(work).await;
+        ended.map_err(|why| {
+            why.try_into_panic()
+                .map_or_else(failed, |it| panic::resume_unwind(it))
+        })
+    }
+
+    pub(super) fn end(&self) {
+        self.ended.cancel();
+    }
+}
+
+impl Drop for OwnThread {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+/// The runtime is built here, because async code must not drop one.
+fn serve(report: oneshot::Sender<io::Result<Handle>>, until: &CancellationToken) {
+    match Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => {
+            report.send(Ok(runtime.handle().clone())).ok();
+            runtime.block_on(until.cancelled());
+            // A lookup of a name may hang.
+            runtime.shutdown_background();
+        }
+        Err(why) => drop(report.send(Err(why))),
+    }
+}
+
+fn failed(why: impl std::fmt::Display) -> Error {
+    Error::Invalid(format!(
+        "cannot start the node's thread: {why} · raise the limits on threads and files, or remove .own_thread()"
+    ))
+}

@@ -1,0 +1,67 @@
+//! Where the processes of the program run, and the warning about one that blocks the node.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use tokio::runtime::Handle;
+
+use crate::lock::lock;
+
+/// A process blocks when one poll takes longer than this. A peer's heartbeat waits as long.
+const BLOCKS: Duration = Duration::from_secs(1);
+
+/// The log names the same server, process or export at most once in this time.
+const REPEAT: Duration = Duration::from_secs(60);
+
+/// How the processes of the program stand to the node's own tasks.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Program {
+    /// They run on the runtime that spawns them.
+    #[default]
+    Untimed,
+    /// The same, and one that blocks draws a warning.
+    Timed(Arc<Warned>),
+    /// They run on this runtime, and the node on another.
+    Apart(Handle),
+}
+
+/// What the log has named lately. Each entry has cost a thread a second, which bounds the list.
+#[derive(Debug, Default)]
+pub(crate) struct Warned(Mutex<Vec<(String, Instant)>>);
+
+impl Warned {
+    /// Runs `future`, and warns after a long poll. `name` says what runs, and where.
+    pub(crate) fn time<F: Future>(
+        &self,
+        mut future: Pin<&mut F>,
+        name: impl Fn() -> [String; 2],
+    ) -> impl Future<Output = F::Output> {
+        poll_fn(move |cx| {
+            // A test can pause or advance tokio's clock, so both clocks must agree.
+            let begun = (Instant::now(), tokio::time::Instant::now());
+            let polled = future.as_mut().poll(cx);
+            let took = begun.0.elapsed();
+            if took > BLOCKS && begun.1.elapsed() > BLOCKS {
+                self.warn(name(), took);
+            }
+            polled
+        })
+    }
+
+    #[cold]
+    fn warn(&self, [what, place]: [String; 2], took: Duration) {
+        let mut warned = lock(&self.0);
+        warned.retain(|(_, at)| at.elapsed() < REPEAT);
+        if warned.iter().any(|(known, _)| *known == what) {
+            return;
+        }
+        warned.push((what.clone(), Instant::now()));
+        drop(warned);
+        tracing::warn!(
+            "{what} blocked its thread for {took:.1?}, which can stall this node's links and global in the whole \
+             cluster · {place} · move that work to spawn_blocking, or start the node with own_thread"
+        );
+    }
+}
