@@ -9,15 +9,18 @@ use crate::figure::{Figure, Kind};
 pub(crate) enum Flavour {
     Multi,
     Current,
+    /// The multi-thread one, and our node has `own_thread`.
+    Own,
 }
 
 impl Flavour {
-    pub(crate) const ALL: &[Self] = &[Self::Multi, Self::Current];
+    pub(crate) const ALL: &[Self] = &[Self::Multi, Self::Current, Self::Own];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Multi => "multi",
             Self::Current => "current",
+            Self::Own => "own",
         }
     }
 
@@ -25,7 +28,8 @@ impl Flavour {
         match text {
             "multi" => Ok(Self::Multi),
             "current" => Ok(Self::Current),
-            _ => bail!("there is no flavour {text:?}: multi, current"),
+            "own" => Ok(Self::Own),
+            _ => bail!("there is no flavour {text:?}: multi, current, own"),
         }
     }
 }
@@ -140,8 +144,12 @@ impl Pair {
             flavour,
             tls: name.ends_with("-tls"),
         };
+        let are_ours = sender == Peer::Rust && receiver == Peer::Rust;
+        let flavours = flavours
+            .iter()
+            .filter(|it| are_ours || **it != Flavour::Own);
         Ok(match sender.has_flavour() || receiver.has_flavour() {
-            true => flavours.iter().map(|f| pair(Some(*f))).collect(),
+            true => flavours.map(|f| pair(Some(*f))).collect(),
             false => vec![pair(None)],
         })
     }

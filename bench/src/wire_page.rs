@@ -11,7 +11,8 @@ pub(crate) fn tables(report: &Report) -> (String, String) {
     let plain = all().filter_map(|table| beside_otp(table, "", ""));
     let tls = all().filter_map(|table| beside_otp(table, "-tls", " over TLS 1.3"));
     let otp = markdown(
-        "Trunkline and OTP | better | multi-thread | current-thread | OTP | multi-thread ÷ OTP | current-thread ÷ OTP",
+        "Trunkline and OTP | better | multi-thread | current-thread | own thread | OTP | multi-thread ÷ OTP \
+         | current-thread ÷ OTP | own thread ÷ OTP",
         plain.chain(tls),
     );
     let others = markdown(
@@ -27,10 +28,11 @@ fn beside_otp(table: &Table, pair_suffix: &str, title_suffix: &str) -> Option<Ve
     if multi.is_empty() && current.is_empty() {
         return None;
     }
+    let own = rounds(table, &format!("rust{pair_suffix} own"));
     let otp = rounds(table, &format!("otp{pair_suffix}"));
     let mut cells = heading(table.figure, title_suffix);
-    cells.extend([multi, current, otp].map(median_and_spread));
-    cells.extend([multi, current].map(|ours| ratio(ours, otp)));
+    cells.extend([multi, current, own, otp].map(median_and_spread));
+    cells.extend([multi, current, own].map(|ours| ratio(ours, otp)));
     Some(cells)
 }
 
@@ -113,6 +115,7 @@ mod tests {
             &[
                 ("rust multi", &[3.0, 4.0, 6.0]),
                 ("rust current", &[8.0, 12.0, 9.0]),
+                ("rust own", &[3.0]),
                 ("rust-otp multi", &[99.0]),
                 ("otp", &[1.0, 2.0, 3.0]),
                 ("libei", &[2.5]),
@@ -122,7 +125,7 @@ mod tests {
         assert_eq!(
             otp,
             [
-                "| Small messages, M/s | higher | 4.00 (3.00–6.00) | 9.00 (8.00–12.0) | 2.00 (1.00–3.00) | 2.00 | 4.50 |"
+                "| Small messages, M/s | higher | 4.00 (3.00–6.00) | 9.00 (8.00–12.0) | 3.00 | 2.00 (1.00–3.00) | 2.00 | 4.50 | 1.50 |"
             ]
         );
         assert_eq!(
