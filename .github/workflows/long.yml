@@ -22,7 +22,7 @@ jobs:
     env:
       TEST_OTP: ${{ matrix.otp }}
     runs-on: ubuntu-24.04
-    # `days` runs three scenarios of up to 50 minutes in parallel, and then five more.
+    # `days` runs four scenarios of up to 50 minutes, three at a time, and then five more.
     timeout-minutes: ${{ matrix.part == 'days' && 180 || 120 }}
     # The tests install Debian 12's packages, and make namespaces and containers as root.
     container:

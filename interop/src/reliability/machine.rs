@@ -10,7 +10,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 
 use super::libraries;
-use super::lists::{Source, query};
+use super::lists::Source;
 use super::record::{self, Broadcast, Event};
 use super::rust_member::RustMember;
 use super::service;
@@ -50,6 +50,9 @@ pub(super) const EVENTS: &str = "events";
 
 /// Where a Rust service writes the node of its singleton's owner.
 pub(super) const OWNER: &str = "owner";
+
+/// Where a Rust service reads for how long it must block.
+pub(super) const BLOCK: &str = "block";
 
 /// Where `small_app.erl` lists the broadcasts that it has received.
 const BROADCASTS: &str = "broadcasts";
@@ -239,7 +242,8 @@ impl Machine {
         }
         if let Some(program) = &setup.service {
             let mut command = self.host.command(program);
-            command.arg(service::VERB).arg(&self.dir).arg(query(self.n));
+            command.arg(service::VERB).arg(&self.dir).arg(config);
+            command.envs((setup.source == Source::Api).then_some(("DIGITALOCEAN_TOKEN", token)));
             command.envs([("RELEASE_NODE", &*self.name), ("RELEASE_COOKIE", COOKIE)]);
             self.service = Some(Process::start(command, self.dir.join(LOG))?);
             return Ok(());
@@ -326,6 +330,13 @@ impl Machine {
             None if setup.application => drop(self.eval("small_app:stop()")?),
             None => drop(self.eval("timer:apply_after(50, init, stop, [])")?),
         }
+        Ok(())
+    }
+
+    /// Makes a handler of its Rust service block the program's only thread.
+    pub(super) fn block(&self, millis: u64) -> Result<()> {
+        fs::write(self.dir.join(BLOCK), millis.to_string())?;
+        self.service.iter().for_each(|it| it.signal(Signal::USR1));
         Ok(())
     }
 

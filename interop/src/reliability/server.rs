@@ -72,9 +72,12 @@ impl Mesh {
         Ok(())
     }
 
-    /// The argument `Source` of `small_app:start/3` on this host.
+    /// The argument `Source` of `small_app:start/3` on this host, or that of a Rust service.
     pub(super) fn application_source(&self, n: u8) -> Result<String> {
+        let (is_rust, ca) = (self.setup.service.is_some(), self.lab.dir().join("ca.pem"));
         let (strategy, config) = match self.setup.source {
+            Source::Dns if is_rust => return Ok(query(n)),
+            Source::Api if is_rust => return Ok(ca.display().to_string()),
             Source::Dns => return Ok(format!("{:?}", query(n))),
             Source::File => bail!("libcluster reads no file of nodes"),
             // A node keeps the list of its boot.
@@ -87,7 +90,7 @@ impl Mesh {
                 )
             }
             Source::Api => {
-                let (token, ca) = (self.api.token(), self.lab.dir().join("ca.pem"));
+                let token = self.api.token();
                 let config = format!(
                     r#"{{token, <<{token:?}>>}}, {{tag_name, <<"web">>}}, {{node_basename, <<"app">>}},
                        {{health_check, {{tcp, [{{port, 80}}]}}}}, {{api_ca_file, <<{ca:?}>>}}"#

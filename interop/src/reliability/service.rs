@@ -1,8 +1,9 @@
 //! The Rust counterpart of `small_app.erl`: a service with a singleton, which each node calls ten
-//! times a second. The program `reliability` runs it as `reliability service FOLDER QUERY`.
+//! times a second. The program `reliability` runs it as `reliability service FOLDER SOURCE`.
+//! `SOURCE` is a DNS name, or with `DIGITALOCEAN_TOKEN` the file with the API's CA.
 //!
 //! It appends what `recorder.erl` writes to `FOLDER/events`, and keeps the node of the singleton's
-//! owner in `FOLDER/owner`.
+//! owner in `FOLDER/owner`. At SIGUSR1 a handler blocks for the milliseconds in `FOLDER/block`.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -11,10 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use tokio::net::TcpListener;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use trunkline::{Context, GenServer, Node, Reply, Restart, ServerRef, Term, Topology};
 
-use super::machine::{EVENTS, OWNER};
+use super::machine::{BLOCK, EVENTS, OWNER};
 use super::mesh::now;
 use super::rust_member::record;
 
@@ -22,7 +25,7 @@ use super::rust_member::record;
 pub const VERB: &str = "service";
 
 /// A singleton that runs and answers nobody for this long has stalled.
-const STALL: Duration = Duration::from_secs(2);
+pub(super) const STALL: Duration = Duration::from_secs(2);
 
 const NAME: &str = "singleton";
 
@@ -31,7 +34,7 @@ const NAME: &str = "singleton";
 /// # Errors
 /// When the node does not start.
 #[tokio::main(worker_threads = 1)]
-pub async fn run(folder: &Path, query: &str) -> Result<()> {
+pub async fn run(folder: &Path, source: &str) -> Result<()> {
     let debug = std::env::var_os("TRUNKLINE_LOG").is_some();
     let level = [tracing::Level::INFO, tracing::Level::DEBUG][usize::from(debug)];
     let log = tracing_subscriber::fmt().with_max_level(level);
@@ -39,13 +42,19 @@ pub async fn run(folder: &Path, query: &str) -> Result<()> {
 
     let mut file = File::options();
     let file = file.create(true).append(true).open(folder.join(EVENTS))?;
-    let node = Node::from_env()?.start().await?;
+    let node = Node::from_env()?.own_thread().start().await?;
     record(&node, file.try_clone()?)?;
     tokio::spawn(show_owner(node.clone(), folder.join(OWNER)));
 
     let events = Events(Arc::new(file));
+    let signals = signal(SignalKind::user_defined1())?;
+    let blocker = node.server(&node.start_server("blocker", Blocker).await?);
+    tokio::spawn(block_at(signals, blocker, folder.join(BLOCK)));
+    let endpoint = TcpListener::bind("0.0.0.0:8080").await?;
+    tokio::spawn(async move { while endpoint.accept().await.is_ok() {} });
+
     events.write("waits");
-    node.join(Topology::dns(query)).await?;
+    node.join(topology(source)).await?;
     let of_singleton = events.clone();
     let new = move || Singleton {
         events: of_singleton.clone(),
@@ -57,9 +66,40 @@ pub async fn run(folder: &Path, query: &str) -> Result<()> {
     };
     let (singleton, ()) = tokio::join!(node.singleton(NAME, Restart::default(), new), booted);
     events.write("name");
+    events.write("listens");
 
     tokio::spawn(call_steadily(singleton?));
     Ok(node.run().await?)
+}
+
+fn topology(source: &str) -> Topology {
+    let Ok(token) = std::env::var("DIGITALOCEAN_TOKEN") else {
+        return Topology::dns(source);
+    };
+    Topology::new("digitalocean")
+        .option("token", token)
+        .option("api_ca_file", source)
+        .option("tag_name", "web")
+        .option("node_basename", "app")
+        .option("health_check", ("tcp", 8080, "500ms"))
+}
+
+struct Blocker;
+
+impl GenServer for Blocker {
+    type Call = ();
+    type Cast = u64;
+
+    async fn cast(&mut self, millis: u64, _: &mut Context) {
+        std::thread::sleep(Duration::from_millis(millis));
+    }
+}
+
+async fn block_at(mut signals: Signal, blocker: ServerRef<Blocker>, file: PathBuf) -> Result<()> {
+    while signals.recv().await.is_some() {
+        blocker.cast(fs::read_to_string(&file)?.parse()?).await?;
+    }
+    Ok(())
 }
 
 #[derive(Clone)]

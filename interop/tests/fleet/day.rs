@@ -187,3 +187,14 @@ fn hundred_events_of_rust_services_stay_below_the_ceiling() -> Result<()> {
     };
     day.run()?.judge(LAN_CEILING)
 }
+
+#[test]
+#[ignore = "the long tier: 40 minutes"]
+fn hundred_events_of_rust_services_on_droplets_stay_below_the_ceiling() -> Result<()> {
+    let day = Day {
+        source: Source::Api,
+        service: Some(env!("CARGO_BIN_EXE_reliability").into()),
+        ..Day::new(Random::from_environment().number(), 100, Network::Lan)
+    };
+    day.run()?.judge(LAN_CEILING)
+}

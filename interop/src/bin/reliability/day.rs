@@ -70,7 +70,7 @@ impl Wanted {
             .players
             .retain(|it| !it.is_library() || wanted.libraries.is_some());
         let source = wanted.source;
-        wanted.with_rust &= source == Source::Dns;
+        wanted.with_rust &= matches!(source, Source::Dns | Source::Api);
         wanted.players.retain(|it| match it {
             Player::DnsCluster => source == Source::Dns,
             Player::Libcluster => source.is_in_libcluster(),

@@ -104,7 +104,7 @@ impl Cluster {
                 ..Step::default()
             })?;
             // The next host dials this one only when it passes its health check.
-            if self.mesh.setup.source == Source::Api {
+            if self.mesh.setup.source == Source::Api && self.mesh.setup.service.is_none() {
                 let check = "{ok, _} = gen_tcp:connect({127, 0, 0, 1}, 80, [])";
                 wait::until(check, PATIENCE, || self.mesh.eval(host, check).ok());
             }
@@ -197,6 +197,13 @@ impl Cluster {
             Action::Blip(ms) => self
                 .running
                 .push(mesh.lab.blip(host, Duration::from_millis(ms))),
+            Action::Block(ms) => {
+                mesh.machine(host).block(ms)?;
+                self.running.push(thread::spawn(move || {
+                    thread::sleep(Duration::from_millis(ms));
+                    Ok(())
+                }));
+            }
             Action::Shell => self.open_shell(host),
             Action::KillAgent | Action::Command(_) if mesh.setup.player.is_library() => {}
             Action::KillAgent if mesh.setup.service.is_some() => {}

@@ -100,14 +100,19 @@ fn measure(day: &Day) -> Result<Figures> {
     let mut cluster = Cluster::start(day)?;
     settle(&cluster, PATIENCE)?;
 
-    let deploy = match day.source.has(Event::DeployInPlace) {
-        true => Event::DeployInPlace,
-        false => Event::DeployThatStops,
+    let only = match day.source.has(Event::DeployInPlace) {
+        true => &[Event::DeployInPlace],
+        false => &[Event::DeployThatStops],
     };
     let begun = now();
     // The table has no deploy of that player.
     if day.player != Player::DeadAfter {
-        cluster.play(&script::steps(day.seed, 1, day.source, &[deploy])[0])?;
+        let deploy = Day {
+            events: 1,
+            only,
+            ..day.clone()
+        };
+        cluster.play(&script::steps(&deploy)[0])?;
     }
     // The runs delete their hosts at different moments between two polls, and between two ticks.
     thread::sleep(Duration::from_millis(7000 + 3300 * day.seed));

@@ -147,7 +147,7 @@ impl Day {
     /// # Panics
     /// When the events of [`Day::only`] don't fit the cluster.
     pub fn run(&self) -> Result<Tally> {
-        let steps = script::steps(self.seed, self.events, self.source, self.only);
+        let steps = script::steps(self);
         let mut cues = steps.iter().flat_map(|step| &step.cues);
         ensure!(
             cues.all(|cue| cue.host < VISITOR),
@@ -173,6 +173,10 @@ impl Day {
             cluster.mesh.remove_dead_hosts();
         }
         Ok(tally)
+    }
+
+    fn has(&self, event: Event) -> bool {
+        self.source.has(event) && (event != Event::Block || self.service.is_some())
     }
 
     /// Until when a slow source may keep the cluster from settling.
@@ -214,6 +218,7 @@ impl Day {
             step,
             source: self.source,
             network: self.network,
+            opens_port_late: self.source == Source::Api && self.service.is_none(),
             actions: &actions,
             events: &cluster.mesh.events(),
             window: begun..now(),

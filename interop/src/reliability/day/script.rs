@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::reliability::Source;
+use super::Day;
 use crate::terms::Random;
 
 /// The size of the cluster between two steps.
@@ -41,10 +41,11 @@ pub enum Event {
     DeployTogether,
     Outage,
     LongDrain,
+    Block,
 }
 
 /// An event that doesn't fit the cluster or the step is drawn again.
-const WEIGHTS: [(Event, usize); 20] = [
+const WEIGHTS: [(Event, usize); 21] = [
     (Event::DeployThatStops, 2),
     (Event::DeployThatVanishes, 2),
     (Event::ScaleUp, 3),
@@ -65,6 +66,7 @@ const WEIGHTS: [(Event, usize); 20] = [
     (Event::DeployTogether, 2),
     (Event::Outage, 3),
     (Event::LongDrain, 3),
+    (Event::Block, 6),
 ];
 
 /// What is done to one host.
@@ -90,6 +92,8 @@ pub(super) enum Action {
     LoseAnswer,
     /// It has no network for this many milliseconds.
     Blip(u64),
+    /// A handler of its Rust service blocks for this many milliseconds.
+    Block(u64),
     /// The source fails for all hosts.
     BeginOutage,
     EndOutage,
@@ -115,12 +119,13 @@ pub(super) struct Step {
     pub(super) late: Option<Cue>,
 }
 
-/// The steps of a day with this many events. It begins with the hosts 1 to 3, and no number is
+/// The steps of a day. It begins with the hosts 1 to 3, and no number is
 /// used twice. Unless `only` is empty, each step has exactly those events.
-pub(super) fn steps(seed: u64, mut events: usize, source: Source, only: &[Event]) -> Vec<Step> {
+pub(super) fn steps(day: &Day) -> Vec<Step> {
+    let (mut events, only) = (day.events, day.only);
     let mut script = Script {
-        source,
-        random: Random::new(seed),
+        day,
+        random: Random::new(day.seed),
         hosts: vec![1, 2, 3],
         last_host: 3,
         step: Step::default(),
@@ -144,8 +149,8 @@ pub(super) fn steps(seed: u64, mut events: usize, source: Source, only: &[Event]
     steps
 }
 
-struct Script {
-    source: Source,
+struct Script<'a> {
+    day: &'a Day,
     random: Random,
     /// The hosts that run at the end of the step.
     hosts: Vec<u8>,
@@ -153,7 +158,7 @@ struct Script {
     step: Step,
 }
 
-impl Script {
+impl Script<'_> {
     /// When a second event begins. After an outage it overlaps the scale-up.
     fn overlap(&mut self) -> u64 {
         let end = self
@@ -165,7 +170,7 @@ impl Script {
     }
 
     fn draw_event(&mut self, at: u64) -> Option<()> {
-        let all = WEIGHTS.iter().filter(|(event, _)| self.source.has(*event));
+        let all = WEIGHTS.iter().filter(|(event, _)| self.day.has(*event));
         let all = all.flat_map(|(event, weight)| vec![*event; *weight]);
         let event = self.choose(all.collect())?;
         self.add_event(event, at)
@@ -193,6 +198,10 @@ impl Script {
             Event::Blip => {
                 let lasts = self.between(1000, 3000);
                 self.disturb(at, Action::Blip(lasts))
+            }
+            Event::Block => {
+                let lasts = self.between(3000, 20_000);
+                self.disturb(at, Action::Block(lasts))
             }
             Event::Shell => self.disturb(at, Action::Shell),
             Event::Doctor => self.disturb(at, Action::Command("doctor")),
@@ -386,6 +395,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::reliability::Source;
+    use crate::reliability::day::Network;
 
     #[test]
     fn seed_repeats_the_day_and_the_cluster_keeps_its_size() {
@@ -393,7 +404,12 @@ mod tests {
     }
 
     fn check_days(source: Source) {
-        let steps = |seed, events| steps(seed, events, source, &[]);
+        let day = |seed, events| Day {
+            source,
+            service: (source == Source::Api).then(Default::default),
+            ..Day::new(seed, events, Network::Lan)
+        };
+        let steps = |seed, events| steps(&day(seed, events));
         assert_eq!(steps(7, 100), steps(7, 100));
         assert_ne!(steps(7, 100), steps(8, 100));
 
@@ -413,7 +429,10 @@ mod tests {
             }
         }
         assert_eq!(events.len(), 5000);
-        let kinds = WEIGHTS.iter().map(|it| it.0).filter(|it| source.has(*it));
+        let kinds = WEIGHTS
+            .iter()
+            .map(|it| it.0)
+            .filter(|it| day(0, 0).has(*it));
         assert_eq!(BTreeSet::from_iter(events), kinds.collect());
     }
 }

@@ -7,6 +7,7 @@ use chrono::DateTime;
 
 use super::Network;
 use super::script::{self, Action, Cue, LATE, Step};
+use crate::reliability::service::STALL;
 use crate::reliability::{Break, Event, Kind, Source, name, wrongful};
 
 /// A kind of surprise.
@@ -36,6 +37,8 @@ pub(super) struct Timeline<'a> {
     pub(super) step: &'a Step,
     pub(super) source: Source,
     pub(super) network: Network,
+    /// Whether a node passes its health check only after its boot.
+    pub(super) opens_port_late: bool,
     pub(super) window: Range<u64>,
     pub(super) actions: &'a [(u64, Cue)],
     /// Those of the whole day.
@@ -52,7 +55,7 @@ impl Timeline<'_> {
         let mut found = self.of_singletons();
         found.extend(self.of_boots());
         // No port is open yet, so each node starts alone. That is a known limit.
-        if self.source == Source::Api && self.step.events.contains(&script::Event::DeployTogether) {
+        if self.opens_port_late && self.step.events.contains(&script::Event::DeployTogether) {
             found.clear();
         }
         found.extend(self.of_calls());
@@ -62,7 +65,9 @@ impl Timeline<'_> {
         found.extend(lost.map(|event| (Surprise::Nodedown, format!("{event:?}"))));
 
         for Event { at, on, kind } in self.events {
-            if let (Kind::Stalled(millis), true) = (kind, self.window.contains(at)) {
+            if let (Kind::Stalled(millis), true) = (kind, self.window.contains(at))
+                && *millis >= self.blocked(*on) + STALL.as_millis() as u64
+            {
                 found.push((Surprise::Stall, format!("on host {on} for {millis} ms")));
             }
         }
@@ -220,6 +225,15 @@ impl Timeline<'_> {
         }
     }
 
+    /// For how many milliseconds the step blocks the program on this host.
+    fn blocked(&self, host: u8) -> u64 {
+        let millis = self.actions.iter().map(|(_, cue)| match cue.action {
+            Action::Block(millis) if cue.host == host => millis,
+            _ => 0,
+        });
+        millis.sum()
+    }
+
     fn blips(&self) -> impl Iterator<Item = (u8, Range<u64>)> {
         self.actions
             .iter()
@@ -330,6 +344,7 @@ mod tests {
             step: &step,
             source,
             network,
+            opens_port_late: source == Source::Api,
             window: 1000..30_000,
             actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
             events: &Vec::from_iter(events),
@@ -438,6 +453,7 @@ mod tests {
         let stall = |at| [(at, 1, Kind::Stalled(2500))];
         assert_eq!(judge(&[], &stall(4000), ""), [Surprise::Stall]);
         assert_eq!(judge(&[], &stall(500), ""), []);
+        assert_eq!(judge(&[Action::Block(2400)], &stall(4000), ""), []);
     }
 
     #[test]

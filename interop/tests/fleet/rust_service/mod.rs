@@ -3,6 +3,7 @@
 
 mod bad_days;
 mod far_peers;
+mod first_day;
 mod joint_return;
 
 use std::collections::BTreeMap;
@@ -28,21 +29,26 @@ fn singleton_runs_once_in_a_deploy_and_leaves_a_deleted_fly_machine() {
 
 #[test]
 fn singleton_runs_once_in_a_deploy_and_leaves_a_deleted_droplet() {
-    let example = workspace::example("service");
+    deploy_and_delete(on_droplets(workspace::example("service")));
+}
+
+#[test]
+fn guide_shows_the_examples() {
+    let read = |path: &str| std::fs::read_to_string(workspace::root().join(path)).unwrap();
+    for name in ["counter", "service"] {
+        let example = read(&format!("crates/cluster/examples/{name}.rs"));
+        let (_, code) = example.split_once("\n\n").unwrap();
+        let block = format!("```rust,no_run\n{code}```\n");
+        assert!(read("docs/guides/rust-services.md").contains(&block));
+    }
+}
+
+fn on_droplets(program: PathBuf) -> Service<Fleet> {
     let mut fleet = Fleet::new(fleet::Settings::default()).unwrap();
     for n in ALL {
         fleet.create(n, Naming::Trunkline).unwrap();
     }
-    deploy_and_delete(Service::new(fleet, example));
-}
-
-#[test]
-fn guide_shows_the_example() {
-    let read = |path| std::fs::read_to_string(workspace::root().join(path)).unwrap();
-    let example = read("crates/cluster/examples/service.rs");
-    let (_, code) = example.split_once("\n\n").unwrap();
-    let block = format!("```rust,no_run\n{code}```\n");
-    assert!(read("docs/guides/rust-services.md").contains(&block));
+    Service::new(fleet, program)
 }
 
 fn on_fly(program: PathBuf) -> Service<Fly> {
@@ -73,7 +79,10 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
         service.visit_each();
         assert_eq!(service.starts(), starts, "{}", service.logs());
     }
-    let logs = service.logs();
+    // The first Droplet starts its singleton while the others are listed, and their ports closed.
+    let logs = service
+        .logs()
+        .replacen(" WARN trunkline::library::server::claim", "", 1);
     for unwanted in ["lost its name", " WARN ", " ERROR "] {
         assert!(!logs.contains(unwanted), "{unwanted}:\n{logs}");
     }
