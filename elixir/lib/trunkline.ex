@@ -127,6 +127,17 @@ defmodule Trunkline do
   end
 
   @doc """
+  Checks the options of [the child](`child_spec/1`) before a deploy. An error has the text that would stop the boot.
+
+      assert Trunkline.check(query: "web.internal") == :ok
+
+  It needs no distribution, starts no agent and sends no request, so it works in `bin/my_app eval` and in ExUnit.
+  It does need the binary, and the variables and files that the options name. Without a binary the error says how to get one.
+  """
+  @spec check(keyword()) :: :ok | {:error, String.t()}
+  defdelegate check(options), to: Trunkline.Child
+
+  @doc """
   The status of this node's agent: a map with the keys of `trunkline status --json`, as atoms. Names of nodes are strings.
 
   Returns `{:error, :no_agent}` where the package runs no agent, as in `mix test`, and `{:error, :timeout}` after 5 s without an answer.

@@ -66,8 +66,7 @@ defmodule Trunkline.Application do
       :ok
     else
       Logger.flush()
-      # OTP prints its last line as a list of numbers unless it is ASCII.
-      {:error, "the configuration of Trunkline has a mistake: " <> Log.ascii(mistake)}
+      {:error, Launch.mistake(mistake)}
     end
   end
 

@@ -19,8 +19,8 @@ defmodule Trunkline.Topologies do
   @spec empty?() :: boolean()
   def empty?, do: Application.fetch_env(:trunkline, :topologies) != :error and not configured?()
 
-  @spec line() :: String.t()
-  def line, do: "term:" <> Base.encode64(:erlang.term_to_binary(get()))
+  @spec line(term()) :: String.t()
+  def line(topologies \\ get()), do: "term:" <> Base.encode64(:erlang.term_to_binary(topologies))
 
   @doc "The command calls this through `bin/my_app eval` or `mix run`, to learn the settings outside of the node."
   @spec print() :: :ok
@@ -50,15 +50,15 @@ defmodule Trunkline.Topologies do
 
   @doc "Puts `place/0` into a line of the agent, which takes all topologies for the configuration's."
   @spec name_origin(String.t()) :: String.t()
-  def name_origin(text) do
-    if of_children() == %{} do
-      text
-    else
-      text
-      |> String.replace("· #{@config} ·", "· #{@child} ·")
-      |> String.replace("· #{@config} ", "· #{@child}, topology ")
-      |> String.replace("config :trunkline says so", "#{@child} says so")
-    end
+  def name_origin(text), do: if(of_children() == %{}, do: text, else: name_child(text))
+
+  @doc "The same for the topologies of a child."
+  @spec name_child(String.t()) :: String.t()
+  def name_child(text) do
+    text
+    |> String.replace("· #{@config} ·", "· #{@child} ·")
+    |> String.replace("· #{@config} ", "· #{@child}, topology ")
+    |> String.replace("config :trunkline says so", "#{@child} says so")
   end
 
   defp sum(children), do: children |> Map.values() |> Enum.concat() |> Enum.uniq()

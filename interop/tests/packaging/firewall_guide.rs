@@ -18,7 +18,7 @@ fn command_of_a_release_gets_the_variables_that_runtime_exs_needs() -> Result<()
     let runtime = format!(
         r#"import Config
         "{URL}" = System.fetch_env!("DATABASE_URL")
-        config :trunkline, topologies: [web: [strategy: :epmd, config: [hosts: [:"hello@10.0.0.5", :"hello@10.0.0.6"]]]]"#
+        config :trunkline, start: :child, topologies: [web: [strategy: :epmd, config: [hosts: [:"hello@10.0.0.5", :"hello@10.0.0.6"]]]]"#
     );
     project.write("config/runtime.exs", &runtime);
     project.build("my_app");
@@ -35,5 +35,12 @@ fn command_of_a_release_gets_the_variables_that_runtime_exs_needs() -> Result<()
     let function = block("docs/guides/firewall.md", "systemd-run");
     let said = systemd.sh(&format!("{function}\n{command}"))?;
     assert!(said.code == 0 && said.out.contains("10.0.0.6"), "{said:?}");
+
+    // The child may get other topologies.
+    let said = systemd.sh(&format!("{function}\n{command} --apply 2>&1"))?;
+    assert!(
+        said.code != 0 && said.out.contains("the firewall is unchanged"),
+        "{said:?}"
+    );
     Ok(())
 }

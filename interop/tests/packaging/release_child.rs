@@ -43,6 +43,8 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let host = lab.host(7)?;
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
+    check_has_the_text_of_the_boot(&release)?;
+    stop_during_the_wait_starts_no_later_child(&release)?;
     needs_a_binary_for_this_system(&project, &release)
 }
 
@@ -54,6 +56,43 @@ fn check_names_the_child(project: &Path, release: &Release<'_>) -> Result<()> {
         assert!(said.contains("not checked: the topologies"), "{said}");
         assert!(!said.contains("no mistakes"), "{said}");
     }
+    Ok(())
+}
+
+fn check_has_the_text_of_the_boot(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(21)?;
+    let options = |key| {
+        format!(
+            r#"topologies: [web: [strategy: :digitalocean, config: [token: "hush", {key}: "web"]]]"#
+        )
+    };
+    let (good, bad) = (options("tag_name"), options("tag_nmae"));
+    let code = format!(
+        r#":ok = Trunkline.check({good}); :ok = Trunkline.check(query: "web.internal")
+           {{:error, _}} = Trunkline.check(query: "web.internal", interval: :soon)
+           {{:error, text}} = Trunkline.check({bad}); IO.write(text)"#
+    );
+    let text = run(release.script(&host).args(["eval", &code]))?;
+    assert!(
+        text.contains("tag_nmae") && !text.contains("hush"),
+        "{text}"
+    );
+    line(
+        &release.start(&host, &[(CHILDREN, &format!("[{{Trunkline, {bad}}}]"))])?,
+        &text,
+    );
+    Ok(())
+}
+
+fn stop_during_the_wait_starts_no_later_child(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(22)?;
+    let slow = r#"strategy: :exec, config: [command: ["sleep", "200"], timeout: "5m"]"#;
+    let children = format!("[{{Trunkline, topologies: [slow: [{slow}]]}}]");
+    let mut node = release.start(&host, &[(CHILDREN, &children)])?;
+    line(&node, "trunkline: attached");
+    node.signal(Signal::TERM);
+    assert!(node.wait(PATIENCE).success(), "{}", node.output());
+    assert!(!node.output().contains("init: peers"), "{}", node.output());
     Ok(())
 }
 
@@ -209,6 +248,16 @@ fn needs_a_binary_for_this_system(project: &Path, release: &Release<'_>) -> Resu
         Ok(())
     };
 
+    let check_fails = |what: &str| -> Result<()> {
+        let code = r#"{:error, text} = Trunkline.check(query: "web"); IO.puts(text)"#;
+        let text = run(release.script(&host).args(["eval", code]))?;
+        assert!(
+            text.contains(what) && text.contains("cargo xtask dist"),
+            "{text}"
+        );
+        Ok(())
+    };
+
     let set_mode = |mode| fs::set_permissions(release.binary(), fs::Permissions::from_mode(mode));
     set_mode(0o644)?;
     assert_fails("Trunkline's binary can't be executed", "chmod +x /")?;
@@ -218,7 +267,9 @@ fn needs_a_binary_for_this_system(project: &Path, release: &Release<'_>) -> Resu
     // A program for macOS begins with these bytes.
     fs::write(release.binary(), b"\xcf\xfa\xed\xfe")?;
     assert_fails(no_binary, "cargo xtask dist")?;
+    check_fails("is for another system")?;
     fs::remove_file(release.binary())?;
+    check_fails(no_binary)?;
     assert_fails(no_binary, "cargo xtask dist")?;
 
     release.log_of_boot(10, &[child, ("NO_AGENT", "1")])?;

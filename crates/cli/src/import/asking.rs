@@ -43,34 +43,56 @@ pub(crate) enum Unread {
         /// The command that shows the error.
         command: String,
     },
-    /// They are the options of a child in the supervision tree.
-    Child,
+    /// They are the options of a child in the supervision tree. If the configuration could not be
+    /// evaluated, this command shows the error.
+    Child(Option<String>),
+}
+
+/// What a command takes for the topologies of a child.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum OfChild {
+    /// `config :trunkline, topologies:`, where that is set.
+    Assume,
+    Unknown,
 }
 
 /// Gives `cx` the topologies that the boot would get, if this command belongs to a release or runs
 /// under `mix trunkline`.
 pub(crate) fn ask(cx: &Context) -> Answer {
-    ask_for(Purpose::Check, cx)
+    ask_for(Purpose::Check, OfChild::Assume, cx)
 }
 
-fn ask_for(purpose: Purpose, cx: &Context) -> Answer {
-    if child::is_configured(&cx.env) {
-        return Answer::Unread(Unread::Child);
+fn ask_for(purpose: Purpose, of_child: OfChild, cx: &Context) -> Answer {
+    let application = Application::of_command(&cx.env);
+    let printed = application.as_ref().map(|it| it.run(&cx.env));
+    let text = printed.as_ref().and_then(|it| it.as_deref().ok());
+    text.inspect(|it| dead_after::take(it, cx));
+    // `runtime.exs` may have the setting.
+    let has_child = child::is_configured(&cx.env)
+        || text.is_some_and(|it| it.lines().any(|line| line == child::SETTING));
+    if has_child && of_child == OfChild::Unknown {
+        return Answer::Unread(Unread::Child(None));
     }
 
-    let answer = match Application::of_command(&cx.env) {
-        Some(application) => match application
-            .run(&cx.env)
-            .inspect(|it| dead_after::take(it, cx))
-        {
-            // `runtime.exs` has the setting.
-            Ok(printed) if printed.lines().any(|line| line == child::SETTING) => {
-                Answer::Unread(Unread::Child)
-            }
-            printed => application.answer(printed, purpose, cx),
-        },
+    let answer = match application.zip(printed) {
+        Some((application, printed)) => application.answer(printed, purpose, cx),
         None => Answer::Read(Vec::new()),
     };
+    if has_child {
+        match answer {
+            Answer::Unread(Unread::Failed { command, .. }) => {
+                return Answer::Unread(Unread::Child(Some(command)));
+            }
+            _ if cx.file_with_topologies().is_some() => return Answer::Unread(Unread::Child(None)),
+            Answer::Read(_) if cx.fallback().is_none() => {
+                return Answer::Unread(Unread::Child(None));
+            }
+            _ => stderr::write(format!(
+                "trunkline: assuming that the child {{Trunkline, ...}} gets config :trunkline, topologies: · {}\n",
+                child::SETTING
+            )),
+        }
+    }
 
     // Mix reads `dev` by default, and most topologies are written for `prod`.
     if let (Some(name), Answer::Read(_) | Answer::Refused(_)) = (cx.env.text(MIX_ENV), &answer) {
@@ -83,11 +105,11 @@ fn ask_for(purpose: Purpose, cx: &Context) -> Answer {
 
 /// As [`ask`], for a command that only uses the topologies. It prints the warnings, and fails for a
 /// mistake.
-pub(crate) fn use_topologies(cx: &Context) -> Result<Option<Unread>, Failure> {
+pub(crate) fn use_topologies(of_child: OfChild, cx: &Context) -> Result<Option<Unread>, Failure> {
     if cx.file_with_topologies().is_some() {
         return Ok(None);
     }
-    match ask_for(Purpose::Discover, cx) {
+    match ask_for(Purpose::Discover, of_child, cx) {
         Answer::Read(warnings) => {
             warnings.iter().for_each(Failure::warn);
             Ok(None)
@@ -180,11 +202,11 @@ impl Unread {
     /// The usual fix.
     pub(crate) const fn cure(&self) -> &'static str {
         match self {
-            Self::Failed { .. } => {
+            Self::Failed { .. } | Self::Child(Some(_)) => {
                 "that command shows the error; set the variables that runtime.exs needs"
             }
-            Self::Child => {
-                "the child checks them when it starts; then trunkline status shows its peers"
+            Self::Child(None) => {
+                "check them with Trunkline.check/1; when the child runs, trunkline status shows its peers"
             }
         }
     }
@@ -196,7 +218,14 @@ impl Unread {
                 let what = format!("did not read config :trunkline, topologies: {why}");
                 Failure::operation(what, command, cure)
             }
-            Self::Child => {
+            Self::Child(Some(command)) => {
+                let what = format!(
+                    "did not read the topologies for {}: evaluating the configuration failed",
+                    child::SETTING
+                );
+                Failure::operation(what, command, cure)
+            }
+            Self::Child(None) => {
                 let what = "the topologies are options of the child {Trunkline, ...}, which this command can't see";
                 Failure::operation(what, child::SETTING, cure)
             }

@@ -20,7 +20,7 @@ use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag, SyntaxFlag};
 use crate::context::Context;
 use crate::flags::duration;
-use crate::import::asking::{self, Unread};
+use crate::import::asking::{self, OfChild, Unread};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -41,9 +41,9 @@ pub(crate) struct Args {
 const OWN_NAME_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
-    match asking::use_topologies(cx)? {
+    match asking::use_topologies(OfChild::Assume, cx)? {
         // The node never uses the environment's topology, so its peers would mislead.
-        Some(child @ Unread::Child) => return Err(child.failure(child.cure())),
+        Some(child @ Unread::Child(_)) => return Err(child.failure(child.cure())),
         Some(unread) => unread.failure(unread.cure()).warn(),
         None => {}
     }

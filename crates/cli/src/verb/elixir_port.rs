@@ -54,6 +54,9 @@ pub(crate) struct Args {
     /// The release was built without the package's step
     #[arg(long)]
     without_step: bool,
+    /// Only check the configuration, for `Trunkline.check/1`
+    #[arg(long)]
+    check: bool,
 }
 
 /// What the agent tells the node. Only names of variants and fields become atoms, so their number
@@ -61,6 +64,8 @@ pub(crate) struct Args {
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Message {
+    /// This binary knows `--check`, so an error that follows is about the configuration.
+    Checking,
     /// The configuration is accepted.
     Started,
     /// Another agent serves the node, and this one ends.
@@ -93,6 +98,12 @@ enum Message {
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     open_files::raise_limit();
     let topologies = args.topologies.then(first_line);
+    if args.check {
+        stderr::write_answer(Message::Checking.line());
+        let (config, _) = configuration(args, topologies.as_deref(), Purpose::Check, cx)?;
+        config.build(&build_cx(&cx.env)?)?;
+        return output::done();
+    }
     let mut requests = read_requests()?;
 
     block_on(async {
@@ -176,8 +187,25 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
         node: node_arg::resolve(&args.node, None, cx).await?,
         source: "its application".to_owned(),
     };
+    let (config, has_topologies) = configuration(args, topologies, Purpose::Run, cx)?;
+    // A child's topologies never name the node.
+    if has_topologies && !config.has_written_topology() && cx.env.get(CHILD).is_none() {
+        refuse_blind_name(&identity, &config, cx)?;
+    }
+    let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
+    let cookie = cookie.ok_or_else(cookies::none)?;
+    Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
+}
+
+/// Also returns whether the application has topologies.
+fn configuration(
+    args: &Args,
+    topologies: Option<&str>,
+    purpose: Purpose,
+    cx: &Context,
+) -> Result<(AgentConfig, bool), Failure> {
     if let Some(line) = topologies {
-        application::take(line, Purpose::Run, cx)?
+        application::take(line, purpose, cx)?
             .iter()
             .for_each(Failure::warn);
     }
@@ -191,13 +219,7 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
         let what = "mode = \"member\" is for trunkline run: here the release is the node";
         return Err(Failure::usage(what, "[node]", "remove the key"));
     }
-    // A child's topologies never name the node.
-    if has_topologies && !config.has_written_topology() && cx.env.get(CHILD).is_none() {
-        refuse_blind_name(&identity, &config, cx)?;
-    }
-    let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
-    let cookie = cookie.ok_or_else(cookies::none)?;
-    Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
+    Ok((config, has_topologies))
 }
 
 /// Fails if `env` has named the node without knowing the application's topologies. Its peers may

@@ -11,7 +11,7 @@ use crate::console::output::{self, JsonFlag};
 use crate::context::Context;
 use crate::firewall::{self, Backend, Network, PortRange, Report, Request};
 use crate::flags::duration;
-use crate::import::asking::{self, Unread};
+use crate::import::asking::{self, OfChild, Unread};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
@@ -97,12 +97,17 @@ fn ask_application(args: &Args, is_local: bool, cx: &Context) -> Result<Option<F
     if args.remove || args.no_discovery {
         return Ok(None);
     }
-    let Some(unread) = asking::use_topologies(cx)? else {
+    let of_child = if args.apply {
+        OfChild::Unknown
+    } else {
+        OfChild::Assume
+    };
+    let Some(unread) = asking::use_topologies(of_child, cx)? else {
         return Ok(None);
     };
     let cure = match unread {
-        Unread::Child => "name a file with the same topologies in --config",
-        Unread::Failed { .. } => unread.cure(),
+        Unread::Child(None) => "name a file with the same topologies in --config",
+        Unread::Child(Some(_)) | Unread::Failed { .. } => unread.cure(),
     };
     if !args.apply {
         return Ok(Some(unread.failure(cure)));

@@ -404,7 +404,7 @@ fn release_with_the_package_leaves_the_warning_of_no_topology_to_its_agent() {
 }
 
 #[test]
-fn check_and_discover_say_that_a_child_has_the_topologies() {
+fn check_and_discover_assume_that_a_child_gets_the_topologies_that_are_set() {
     const SETTING: &str = "config :trunkline, start: :child";
     let with_child = |config| {
         let release = Release::new(config);
@@ -413,7 +413,8 @@ fn check_and_discover_say_that_a_child_has_the_topologies() {
         release
     };
 
-    let in_runtime_exs = format!("echo {SETTING}; {}", print_topology("{node_basename, a}"));
+    // The term is `[]`.
+    let in_runtime_exs = format!("echo {SETTING}; echo term:g2o=");
     for (release, eval) in [
         (with_child(""), "exit 3"),
         (Release::new(""), &in_runtime_exs),
@@ -430,6 +431,27 @@ fn check_and_discover_say_that_a_child_has_the_topologies() {
                 "{seen}"
             );
         }
+    }
+
+    for (verb, option, start, part) in [
+        (
+            "config check --strict",
+            "node_basename",
+            "exit 0",
+            "topology web (dns)",
+        ),
+        ("discover", "node_basename", "exit 0", "shop@127.0.0.1"),
+        (
+            "config check",
+            "polling_interval",
+            "exit 2",
+            "polling_interval",
+        ),
+    ] {
+        let seen =
+            with_child("").own_with_eval(verb, &print_topology(&format!("{{{option}, shop}}")));
+        assert!(seen.starts_with(start) && seen.contains(part), "{seen}");
+        assert_eq!(seen.matches("assuming that the child").count(), 1, "{seen}");
     }
 
     // The file is still checked, and its topologies take precedence.

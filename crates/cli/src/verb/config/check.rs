@@ -43,7 +43,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 
     // A file that the user names may be meant for another host or application.
     let answer = args.file.is_none().then(|| asking::ask(cx));
-    let is_childs = matches!(answer, Some(Answer::Unread(Unread::Child)))
+    let is_childs = matches!(answer, Some(Answer::Unread(Unread::Child(_))))
         && cx.file_with_topologies().is_none();
     if is_childs {
         cx.fall_back_on_nothing()?;
