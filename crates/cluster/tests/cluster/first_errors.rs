@@ -112,3 +112,13 @@ async fn shutdown_of_the_core_crashes_a_node() {
     until(|| client.list().is_empty()).await;
     assert_eq!(logs.with("terminates"), [""; 0]);
 }
+
+#[tokio::test]
+async fn other_basename_under_dns_is_named() {
+    let (logs, node) = (Logs::start(), alone().await);
+    node.join(Topology::dns("localhost").option("node_basename", "app"))
+        .await
+        .unwrap();
+    logs.wait_for("this node is alone@127.0.0.1, but its peers look for app@127.0.0.1")
+        .await;
+}

@@ -26,7 +26,13 @@ impl Slowdown {
         let Quota {
             remaining, limit, ..
         } = quota;
-        match self.change(wait > interval) {
+        // A wait that is hardly longer is not worth a line, but it is no recovery either.
+        let least = if self.until_recovery == 0 {
+            interval.saturating_add(interval / 2)
+        } else {
+            interval
+        };
+        match self.change(wait > least) {
             Some(Change::Slowed) => tracing::warn!(
                 "polls slow down from {interval:?} to {wait:.1?} or more, so a deleted host is dropped later: \
                  {remaining} of the API's {limit} requests are left · {source} · raise polling_interval, or give \

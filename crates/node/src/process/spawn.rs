@@ -72,6 +72,16 @@ impl Process {
         self.router.new_task().with_role(role).run(body)
     }
 
+    /// As [`spawn`](Self::spawn), for work of the node that must go on while the program blocks.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn spawn_built_in<F>(&self, body: impl FnOnce(Self) -> F) -> Pid
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.router.new_task().with_role(Role::BuiltIn).run(body)
+    }
+
     /// Starts a process that is linked to this one from its beginning.
     ///
     /// # Panics
@@ -147,7 +157,7 @@ pub(crate) struct Task {
 
 /// Whose code a process runs.
 pub(crate) enum Role {
-    /// A function that peers call to see whether the node lives, or to join it.
+    /// The node's own, such as a function that peers call to see whether it lives.
     BuiltIn,
     Process,
     Server(Atom),

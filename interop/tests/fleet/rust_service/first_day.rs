@@ -57,6 +57,7 @@ fn other_basename_and_low_quota_are_logged() -> Result<()> {
     let guest = with_basename(&fleet, 2)?;
     line(&guest, "polls slow down from 5s to 12.");
 
+    fleet.api.destroy(fleet.droplet(2).id);
     let service = with_basename(&fleet, 1)?;
     let warning = line(&service, "its peers look for app@10.20.0.1");
     let own = format!("this node is {}", fleet.member(1).node);

@@ -80,9 +80,11 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
         assert_eq!(service.starts(), starts, "{}", service.logs());
     }
     // The first Droplet starts its singleton while the others are listed, and their ports closed.
-    let logs = service
-        .logs()
-        .replacen(" WARN trunkline::library::server::claim", "", 1);
+    let logs = service.logs().replacen(
+        " WARN trunkline::library::server::claim: a singleton may start twice: web-2",
+        "",
+        1,
+    );
     for unwanted in ["lost its name", " WARN ", " ERROR "] {
         assert!(!logs.contains(unwanted), "{unwanted}:\n{logs}");
     }

@@ -159,7 +159,8 @@ impl<C> NodeBuilder<C> {
     /// singletons don't move. The option has [a price](crate::guide::operating#code-that-blocks).
     ///
     /// The thread ends at [`Node::shutdown`], when the last clone of the node is dropped, and with
-    /// that runtime. A test's paused clock doesn't reach it.
+    /// that runtime. A test's paused clock doesn't reach it. Your [`resolver`](Self::resolver) and your
+    /// subscriber of the log also run there, and must not block.
     pub const fn own_thread(mut self) -> Self {
         self.settings.own_thread = true;
         self

@@ -14,6 +14,9 @@ use crate::cluster::Cluster;
 /// A cloud may list a new host this long after its program has started.
 const LISTED_WITHIN: Duration = Duration::from_secs(60);
 
+/// A guest of a running application has a link after this time.
+const FIRST_LINK: Duration = Duration::from_secs(1);
+
 const INTERVAL: Duration = Duration::from_millis(200);
 
 impl Node {
@@ -31,14 +34,16 @@ impl Node {
             while !lists_this_host(&cluster, &topology) {
                 sleep(INTERVAL).await;
             }
+            sleep(FIRST_LINK).await;
+            let has_link = !cluster.status().engine.links.is_empty();
             let here = client::names(epmd.into(), limit).await;
-            if here.is_ok_and(|it| it.iter().any(|it| it.alive == basename.as_str())) {
+            if has_link || here.is_ok_and(|it| it.iter().any(|it| it.alive == basename.as_str())) {
                 return;
             }
             let listed = format!("{basename}@{}", me.host());
             tracing::warn!(
-                "this node is {me}, but its peers look for {listed}, which doesn't run · node_basename of the \
-                 topology {topology} · set RELEASE_NODE={listed}, or remove node_basename"
+                "this node is {me}, but its peers look for {listed} · node_basename of the topology {topology} · \
+                 unless another program here is that node, set RELEASE_NODE={listed}, or remove node_basename"
             );
         };
         let stopped = self.shared.stopped.clone();
@@ -46,9 +51,19 @@ impl Node {
     }
 }
 
+/// A cloud knows our host under any name. DNS lists it as a peer.
 fn lists_this_host(cluster: &Cluster, topology: &str) -> bool {
-    let topologies = cluster.status().engine.topologies;
-    topologies
+    let status = cluster.status().engine;
+    let Some(known) = status
+        .topologies
         .iter()
-        .any(|it| it.topology.0 == topology && it.lists_self)
+        .find(|it| it.topology.0 == topology)
+    else {
+        return false;
+    };
+    let mut peers = status
+        .peers
+        .iter()
+        .filter(|it| it.topologies.contains(&known.topology));
+    known.lists_self || peers.any(|it| it.node.host() == status.me.host())
 }

@@ -65,7 +65,9 @@ pub(crate) fn subscribe<M>(
             topics: Arc::clone(topics),
         };
         pool.start_worker(&subscription.process, &adapter)?;
-        core.spawn(|process| pool.follow_size(process));
+        subscription
+            .process
+            .spawn_built_in(|process| pool.follow_size(process));
         pubsubs.insert(adapter, Arc::clone(topics));
     }
     Ok(subscription)
@@ -183,7 +185,7 @@ impl Pool {
 
     fn start_worker(&self, starter: &Process, name: &Atom) -> Result<(), Error> {
         let mut result = Err(Error::NameTaken(name.clone()));
-        let worker = starter.spawn(|process| {
+        let worker = starter.spawn_built_in(|process| {
             if process.register(name) {
                 result = self.pg.join(name, &process.pid()).map_err(Error::from);
             }

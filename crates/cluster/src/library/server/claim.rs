@@ -86,6 +86,6 @@ fn warn_of_failing_checks(peers: &dyn Peers, name: &Term) {
     };
     tracing::warn!(
         "a singleton may start twice: {failing} the health_check, and may run it already · {name} · \
-         open the check's port before join"
+         if the program runs there, it must open the check's port before join"
     );
 }
