@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use tokio::time::{Instant, sleep};
 pub use trunkline_proto::handshake::Greeting;
 use trunkline_proto::handshake::Local;
@@ -13,6 +14,7 @@ pub use trunkline_tls::Names;
 use crate::establish::deadline::{deadline, left};
 use crate::establish::handshake::Framed;
 use crate::establish::handshake::initiator::{self, OnAlive};
+use crate::establish::location::Location;
 use crate::establish::route::Route;
 pub use crate::establish::steps::StepReport;
 use crate::establish::steps::Steps;
@@ -125,7 +127,7 @@ pub async fn probe(config: &ProbeConfig, target: &Target) -> Probe {
 /// # Errors
 /// When a step up to the TLS handshake fails.
 pub async fn certificate(config: &ProbeConfig, target: &Target) -> Result<Option<Names>, Reason> {
-    let framed = route(config).walk(target, deadline(config.timeout)).await?;
+    let (framed, _) = route(config).walk(target, deadline(config.timeout)).await?;
     Ok(framed.into_parts().0.peer_names())
 }
 
@@ -172,7 +174,7 @@ async fn take_steps(
         }
 
         let mut framed = route.secure(stream, target, deadline, steps).await?;
-        match shake(config, target, &mut framed, steps).await {
+        match shake(config, target, &location, &mut framed, steps).await {
             Ok(greeting) => {
                 found.greeting = Some(greeting);
                 return Ok(found);
@@ -196,11 +198,13 @@ async fn take_steps(
 async fn shake(
     config: &ProbeConfig,
     target: &Target,
+    location: &Location,
     framed: &mut Framed,
     steps: &mut Steps,
 ) -> Result<Greeting, Reason> {
     let me = Local::new(config.me.clone(), Flags::hidden_default(), PROBE_CREATION);
     let greet = initiator::greet(framed, me, &target.name, || OnAlive::GiveUp);
+    let greet = greet.map_err(|why| location.explain(why));
     let greeted = steps.watch(Step::Greeting, greet).await?;
     let greeting = greeted.greeting().clone();
     if let (Some(cookie), Depth::Handshake) = (&config.cookie, config.depth) {

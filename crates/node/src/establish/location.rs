@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
+use trunkline_proto::epmd::Registration;
 use trunkline_proto::{Reason, Step};
 
 use super::deadline::left;
@@ -36,6 +37,8 @@ pub(crate) struct Location {
 pub(super) struct Registered {
     pub(super) alive: String,
     pub(super) epmd_port: u16,
+    /// The newest version of the handshake that the node has registered, if EPMD has told it.
+    pub(super) version: Option<u16>,
 }
 
 impl Location {
@@ -67,6 +70,18 @@ impl Location {
         }
     }
 
+    /// Explains a failed greeting. A node before OTP 23 closes the connection without a reply, and
+    /// only its entry in EPMD shows the reason.
+    pub(crate) fn explain(&self, why: Reason) -> Reason {
+        let version = self.registered.as_ref().and_then(|it| it.version);
+        match (why, version) {
+            (Reason::Closed { .. }, Some(old @ ..Registration::HIGHEST)) => Reason::Incompatible {
+                detail: format!("it speaks version {old} of the handshake, as OTP 22 and older do"),
+            },
+            (why, _) => why,
+        }
+    }
+
     /// Explains why the port is closed on `ip`, if the node listens on the other address family
     /// only.
     async fn listens_elsewhere(&self, ip: IpAddr) -> Option<String> {
@@ -95,7 +110,10 @@ impl Location {
     /// Whether the node is still registered with this port after [`ENDING`]. A node that ends
     /// closes its port first.
     async fn is_registered_later(&self, ip: IpAddr) -> bool {
-        let Some(Registered { alive, epmd_port }) = &self.registered else {
+        let Some(Registered {
+            alive, epmd_port, ..
+        }) = &self.registered
+        else {
             return false;
         };
         tokio::time::sleep(ENDING).await;
@@ -139,7 +157,7 @@ pub(super) async fn first_success<T, E>(
 
 #[cfg(test)]
 mod tests {
-    use trunkline_proto::epmd::{NodeType, Registration};
+    use trunkline_proto::epmd::NodeType;
 
     use super::*;
     use crate::epmd::server::Server;
@@ -162,6 +180,7 @@ mod tests {
             registered: Some(Registered {
                 alive: "app".to_owned(),
                 epmd_port: epmd.port(),
+                version: None,
             }),
         };
         (epmd, held.unwrap(), location)

@@ -68,13 +68,14 @@ impl Route {
             });
         }
         let asked = self.ask_epmd(target.name.alive(), &addresses.usable, deadline);
-        let port = steps.watch(Step::Epmd, asked).await?;
+        let (port, version) = steps.watch(Step::Epmd, asked).await?;
         Ok(Location {
             addresses,
             port,
             registered: Some(Registered {
                 alive: target.name.alive().to_owned(),
                 epmd_port: self.epmd_port,
+                version,
             }),
         })
     }
@@ -109,32 +110,40 @@ impl Route {
     }
 
     /// All steps.
-    pub(crate) async fn walk(&self, target: &Target, deadline: Instant) -> Result<Framed, Reason> {
+    pub(crate) async fn walk(
+        &self,
+        target: &Target,
+        deadline: Instant,
+    ) -> Result<(Framed, Location), Reason> {
         // Only probes keep a record of the steps.
         let steps = &mut Steps::default();
         let addresses = self.resolve(target, deadline, steps).await?;
         let location = self.locate(target, addresses, deadline, steps).await?;
         let (stream, _) = self.open(&location, deadline, steps).await?;
-        self.secure(stream, target, deadline, steps).await
+        let framed = self.secure(stream, target, deadline, steps).await?;
+        Ok((framed, location))
     }
 
+    /// The node's port, and its newest version of the handshake.
     async fn ask_epmd(
         &self,
         alive: &str,
         ips: &[IpAddr],
         deadline: Instant,
-    ) -> Result<u16, Reason> {
+    ) -> Result<(u16, Option<u16>), Reason> {
         let answer = first_success(ips.iter().map(async |ip| {
             let addr = SocketAddr::new(*ip, self.epmd_port);
             let answer = client::port_please(addr, alive, left(deadline)).await;
             answer.map_err(|why| (addr, why))
         }));
         let failures = match answer.await {
-            Ok(registration) => return Ok(registration.port),
+            Ok(registration) => return Ok((registration.port, Some(registration.highest))),
             Err(failures) => failures,
         };
         match failures.into_iter().max_by_key(|(_, why)| rank(*why)) {
-            Some((addr, QueryError::NotRegistered)) => Box::pin(find_in_names(addr, alive)).await,
+            Some((addr, QueryError::NotRegistered)) => {
+                Ok((Box::pin(find_in_names(addr, alive)).await?, None))
+            }
             Some((addr, why)) => Err(why.to_reason(addr, alive)),
             None => Err(Reason::Timeout {
                 step: Step::Resolve,

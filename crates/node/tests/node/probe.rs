@@ -9,8 +9,10 @@ use crate::support::{LIMIT, cookie, name};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use trunkline_node::Target;
+use trunkline_node::epmd::client::register;
+use trunkline_node::epmd::server::Server;
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
-use trunkline_proto::epmd::{NameEntry, NamesResponse, PortResponse};
+use trunkline_proto::epmd::{NameEntry, NamesResponse, NodeType, PortResponse, Registration};
 use trunkline_proto::{Flags, Reason, Step};
 
 /// Why a probe of the whole handshake fails.
@@ -139,4 +141,28 @@ async fn probe_finds_a_node_that_registers_between_two_epmd_requests() {
             step: Step::Greeting
         }
     );
+}
+
+#[tokio::test]
+async fn closed_greeting_is_incompatible_only_if_epmd_lists_version_5() {
+    for (highest, code) in [(5, "incompatible"), (6, "closed")] {
+        let epmd = Server::bind(&[(Ipv4Addr::LOCALHOST, 0).into()]).expect("a free port");
+        let mute = peer(|mut wire| drop(wire.read()));
+        let entry = Registration {
+            highest,
+            ..Registration::new("old", mute.port.expect("it listens"), NodeType::HIDDEN)
+        };
+        let _held = register(epmd.addrs()[0], entry, LIMIT)
+            .await
+            .expect("the name is free");
+
+        let config = ProbeConfig {
+            epmd_port: epmd.port(),
+            depth: Depth::Greeting,
+            timeout: LIMIT,
+            ..ProbeConfig::new(name("trunkline-probe-app@127.0.0.1"))
+        };
+        let probe = probe(&config, &Target::new(name("old@127.0.0.1"))).await;
+        assert_eq!(probe.result.expect_err("the node closes").code(), code);
+    }
 }

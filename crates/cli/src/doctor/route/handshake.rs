@@ -1,11 +1,7 @@
 //! The distribution flags that a node announces before the cookie is needed.
 
-use std::net::IpAddr;
-
 use trunkline_agent::caller::host_towards;
-use trunkline_node::epmd::client::port_please;
 use trunkline_node::probe::Greeting;
-use trunkline_proto::epmd::Registration;
 use trunkline_proto::{Flags, NameError, NameForm, NodeName, Reason};
 
 use crate::doctor::finding::{Check, Finding};
@@ -26,25 +22,6 @@ pub(crate) async fn probe_name(peer: &Peer) -> Result<NodeName, Reason> {
     name.map_err(|why: NameError| Reason::BadName {
         detail: why.to_string(),
     })
-}
-
-/// A node before OTP 23 closes the connection without a reply. Only its entry in EPMD shows the
-/// reason.
-pub(crate) async fn too_old(peer: &Peer, addresses: &[IpAddr]) -> Option<Reason> {
-    if peer.target().port.is_some() {
-        return None;
-    }
-    for ip in addresses {
-        let epmd = (*ip, peer.epmd_port).into();
-        if let Ok(Registration { highest, .. }) =
-            port_please(epmd, peer.node.alive(), peer.timeout).await
-        {
-            let detail =
-                format!("it speaks version {highest} of the handshake, as OTP 22 and older do");
-            return (highest < Registration::HIGHEST).then_some(Reason::Incompatible { detail });
-        }
-    }
-    None
 }
 
 pub(crate) fn check(greeting: &Greeting) -> Finding {

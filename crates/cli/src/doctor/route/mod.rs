@@ -145,9 +145,6 @@ async fn take_steps(
     let greeting = match probe(&config, &target).await.result {
         // The node may allow only the name under which all verbs connect.
         Err(Reason::NotAllowed { .. }) => None,
-        Err(closed @ Reason::Closed { .. }) => {
-            return Err(handshake::too_old(peer, addresses).await.unwrap_or(closed));
-        }
         result => result?.greeting,
     };
     findings.extend(tls::check(&config, &target).await?);

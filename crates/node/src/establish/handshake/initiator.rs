@@ -28,8 +28,9 @@ pub(crate) async fn connect(
     cookie: &Cookie,
     deadline: Instant,
 ) -> Result<(Connected, Framed), Reason> {
-    let mut framed = route.walk(target, deadline).await?;
-    let greeted = greet(&mut framed, me, &target.name, on_alive).await?;
+    let (mut framed, location) = route.walk(target, deadline).await?;
+    let greeted = greet(&mut framed, me, &target.name, on_alive).await;
+    let greeted = greeted.map_err(|why| location.explain(why))?;
     // One poll can run through the whole handshake if its thread is preempted. The caller can
     // cancel a dial only between two polls, and after the proof the peer has a connection.
     tokio::task::yield_now().await;
