@@ -191,7 +191,8 @@ impl Protocol {
             notes.push(self.self_test.alone());
         }
         notes.extend(self.unsent.iter().cloned());
-        notes.extend(self.refusals.notes(now));
+        let is_alone = self.members.names().all(|name| me == Some(name));
+        notes.extend(self.refusals.notes(now, is_alone));
 
         let others = self.members.names().filter(|name| me != Some(*name));
         let own = me.map(|me| Peer {

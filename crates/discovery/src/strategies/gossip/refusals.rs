@@ -21,12 +21,16 @@ impl Refusals {
         }
     }
 
-    /// One sentence for each reason of late.
-    pub(super) fn notes(&self, now: Instant) -> impl Iterator<Item = String> {
+    /// One sentence for each reason of late. Clusters may share a network, so another secret is a
+    /// fault only for a node that hears no peer.
+    pub(super) fn notes(&self, now: Instant, is_alone: bool) -> impl Iterator<Item = String> {
         let late = self
             .0
             .iter()
-            .filter(move |(_, (_, last))| now.duration_since(*last) < SILENCE);
+            .filter(move |(_, (_, last))| now.duration_since(*last) < SILENCE)
+            .filter(move |(why, _)| {
+                is_alone || !matches!(why, Refusal::Unreadable | Refusal::Clear)
+            });
         late.map(|(why, (sender, _))| format!("ignores packets of {sender}: {why}"))
     }
 }

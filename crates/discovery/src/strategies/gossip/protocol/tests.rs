@@ -259,3 +259,16 @@ fn each_reason_to_ignore_packets_is_told_with_one_sender() {
     one.wait(1);
     assert!(!one.answer().unwrap().1.contains(&note.to_owned()));
 }
+
+#[test]
+fn another_secret_is_told_only_without_a_peer() {
+    let [mut one, mut two] = [1, 2].map(|n| Host::new(n, Format::Authenticated, &[]));
+    let mut other = Host::new(7, Format::Authenticated, &[]);
+    other.protocol.packets.secret = Some(SecretText::new("another"));
+    one.beat();
+    one.receive(other.address, true, &other.heartbeat().0);
+    assert!(one.answer().unwrap().1.concat().contains("another secret"));
+
+    one.receive(two.address, true, &two.heartbeat().0);
+    assert_eq!(one.answer().unwrap().1, [""; 0]);
+}
