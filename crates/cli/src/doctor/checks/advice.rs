@@ -1,5 +1,6 @@
 //! Gives a failed dial the cause that only a list shows, in the words of the log and of `status`.
 
+use trunkline_agent::status::TopologyStatus;
 use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::advice::{OPEN_PORT, Unreached};
 
@@ -8,7 +9,12 @@ use crate::doctor::finding::Finding;
 
 /// Returns whether it has rewritten the finding on `node`.
 pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination) -> bool {
-    let advice = |why| of_agent(node, why, exam).or_else(|| of_sources(node, why, exam));
+    let advice = |why| {
+        let mut topologies = exam.agents.iter().flat_map(|it| &it.status.topologies);
+        of_agent(node, why, exam)
+            .or_else(|| of_sources(node, why, exam))
+            .or_else(|| topologies.find_map(|it| of_droplets(node, why, it)))
+    };
     let Some((text, cure)) = finding.reason.as_ref().and_then(advice) else {
         return false;
     };
@@ -32,4 +38,53 @@ fn of_sources(node: &NodeName, why: &Reason, exam: &Examination) -> Option<(Stri
         own_labels: &exam.sources.own_labels,
     };
     unreached.advice(node, why).map(|it| (it.text, it.cure))
+}
+
+/// A Droplet without EPMD that has never passed its health check may be a database. The agent has
+/// not dialled it, and so has no advice.
+fn of_droplets(
+    node: &NodeName,
+    why: &Reason,
+    topology: &TopologyStatus,
+) -> Option<(String, String)> {
+    let peer = topology.peers.iter().find(|it| it.node == node.as_str())?;
+    let has_no_epmd = matches!(why, Reason::EpmdUnreachable { .. });
+    (topology.strategy == "digitalocean" && peer.state == "checking" && has_no_epmd)
+        .then(|| (why.to_string(), format!("{}; {TAG}", why.cure())))
+}
+
+const TAG: &str =
+    "if that Droplet should run no node, set tag_name to a tag that only the nodes have";
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn tag_name_is_offered_for_a_droplet_without_epmd_that_never_passed_its_check() {
+        let node = "db@10.0.0.9".parse().unwrap();
+        let offers = |strategy: &str, state: &str, why: &Reason| {
+            let topology = json!({
+                "name": "web", "strategy": strategy, "state": "active", "listed": 2,
+                "lists_self": true, "sources": [],
+                "peers": [{
+                    "node": "db@10.0.0.9", "state": state, "health": "failing", "failures": 0,
+                    "labels": {},
+                }],
+            });
+            let advice = of_droplets(&node, why, &serde_json::from_value(topology).unwrap());
+            advice.is_some_and(|(_, cure)| cure.contains("tag_name"))
+        };
+        let no_epmd = Reason::EpmdUnreachable {
+            addr: "10.0.0.9:4369".parse().unwrap(),
+            refused: true,
+        };
+
+        assert!(offers("digitalocean", "checking", &no_epmd));
+        assert!(!offers("digitalocean", "waiting", &no_epmd));
+        assert!(!offers("digitalocean", "checking", &Reason::CookieMismatch));
+        assert!(!offers("dns", "checking", &no_epmd));
+    }
 }
