@@ -54,6 +54,7 @@ const RENAME: &str =
 
 const LIST: &str =
     "use http with the address of its API, or exec with a program that prints the nodes";
+const DROPLETS: &str = "use digitalocean with a token, a tag_name and a node_basename";
 const SERVICE: &str = "use dns on the service's name";
 const CONSUL: &str = "use dns on SERVICE.service.consul, with Consul's DNS port in nameservers";
 
@@ -65,6 +66,10 @@ const TABLE: &[(&str, &str)] = &[
         "use gossip with a secret and format = \"authenticated\"; its packets differ, \
          so during the move run both side by side, on different ports",
     ),
+    // With a dot, so that a misspelling of our own name gets its hint.
+    ("digitalocean.", DROPLETS),
+    (".digitalocean", DROPLETS),
+    ("flyio", "use fly, which finds the Machines of this app"),
     ("rancher", SERVICE),
     ("docker", "use docker with a label of the containers"),
     ("caravan", CONSUL),
@@ -87,6 +92,16 @@ const TABLE: &[(&str, &str)] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn other_libraries_for_droplets_and_fly_lead_to_our_strategies() {
+        for (module, ours) in [
+            ("ClusterDigitalOcean.TagStrategy", "use digitalocean"),
+            ("FlyioLibcluster.Strategy", "use fly"),
+        ] {
+            assert!(instead(module).unwrap().starts_with(ours), "{module}");
+        }
+    }
 
     #[test]
     fn strategies_that_are_not_built_in_have_a_substitute() {
