@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use trunkline_proto::NodeName;
 
+use crate::advice::OWN_ENTRY_UNWRITTEN;
 use crate::evidence::{OWN_ENTRY_UNSEEN, TopologyId};
 use crate::peer::Peer;
 use crate::timer::Timer;
@@ -55,7 +56,7 @@ impl Engine {
         if topology
             .sources
             .values()
-            .any(|s| s.notes.contains(OWN_ENTRY_UNSEEN))
+            .any(|s| s.notes.contains(OWN_ENTRY_UNSEEN) || s.notes.contains(OWN_ENTRY_UNWRITTEN))
         {
             return;
         }

@@ -1,6 +1,7 @@
 //! A registry that doesn't show the entry which our own node wrote.
 
 use trunkline_reconcile::Event;
+use trunkline_reconcile::advice::OWN_ENTRY_UNWRITTEN;
 use trunkline_reconcile::evidence::{Answer, Kind, OWN_ENTRY_UNSEEN, Peer, SourceId, Unknown};
 
 use crate::world::{Behaviour, World, node};
@@ -28,7 +29,7 @@ fn hidden_entry_is_one_error_that_ends_no_alarm_and_peers_are_dialled() {
     [2, 3]
         .into_iter()
         .for_each(|i| world.set(i, Behaviour::Lives));
-    // Before our node runs, no entry is written.
+    // The empty answer raises an alarm.
     for answer in [Answer::default(), without_own_entry(&[2])] {
         world.engine.observe(world.at(), &source, Ok(answer));
         world.run(5);
@@ -53,8 +54,13 @@ fn hidden_entry_is_one_error_that_ends_no_alarm_and_peers_are_dialled() {
 fn entry_that_shows_a_moment_later_is_not_logged() {
     let (mut world, source) = (World::new(), SourceId("registry".into()));
     world.source("web", "registry", Kind::Sampling);
-    let answer = Ok(without_own_entry(&[]));
-    world.engine.observe(world.at(), &source, answer);
+    for note in [OWN_ENTRY_UNWRITTEN, OWN_ENTRY_UNSEEN] {
+        let answer = Answer {
+            peers: Vec::new(),
+            notes: vec![note.into()],
+        };
+        world.engine.observe(world.at(), &source, Ok(answer));
+    }
     world.list("registry", [1]);
     world.run(10);
     let is_noise = |event: &Event| matches!(event, Event::Alarm { .. } | Event::Note { .. });
