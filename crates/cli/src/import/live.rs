@@ -16,7 +16,7 @@ use super::data::Data;
 use super::note::Note;
 use super::original::{Original, UNREADABLE};
 use super::translation::{self, NO_SUCH_OPTION, Translation, field};
-use super::{ecto, forms, login};
+use super::{ecto, etcd, forms, login};
 
 /// What a command does with the topologies.
 #[derive(Clone, Copy)]
@@ -51,9 +51,14 @@ impl Live {
             return Err(mistake);
         }
 
+        // Under the library's name, `etcd` explains why it finds no peer.
+        let strategy = match module {
+            etcd::MODULE => module,
+            _ => row.name,
+        };
         let mut live = Self {
             row,
-            table: Table::from_iter([("strategy".to_owned(), row.name.into())]),
+            table: Table::from_iter([("strategy".to_owned(), strategy.into())]),
             warnings: notes,
         };
         for (key, value) in &options {

@@ -13,6 +13,7 @@ pub(crate) mod dead_after;
 mod ecto;
 mod elixir;
 mod environment;
+mod etcd;
 mod forms;
 mod ignored;
 pub(crate) mod live;

@@ -10,7 +10,7 @@ use trunkline_discovery::strategies::{COMMON, Strategy, find, instead, renamed};
 use super::data::Data;
 use super::note::Note;
 use super::original::Original;
-use super::{ecto, forms, postgrex};
+use super::{ecto, etcd, forms, postgrex};
 
 /// A topology under our names.
 pub(super) struct Translation {
@@ -34,6 +34,9 @@ impl Translation {
         let mut notes = Vec::new();
         if ecto::applies(row, module) {
             notes = ecto::translate(row, &mut options, env);
+        }
+        if module == etcd::MODULE {
+            etcd::translate(&mut options);
         }
 
         let options = postgrex::flattened(row.name, &options);

@@ -205,6 +205,10 @@ impl Sources {
 /// The row of a strategy, by its name or by that of a libcluster module.
 pub fn find(name: &str) -> Option<&'static Strategy> {
     let module = name.strip_prefix("Elixir.").unwrap_or(name);
+    #[cfg(feature = "etcd")]
+    if etcd::AS_LIBRARY.modules.contains(&module) {
+        return Some(&etcd::AS_LIBRARY);
+    }
     TABLE
         .iter()
         .copied()

@@ -1,6 +1,10 @@
 //! What strategies with a registry write, and when they write nothing.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+
+use tokio::sync::watch;
+use trunkline_reconcile::advice::OWN_ENTRY_UNWRITTEN;
 
 use crate::support;
 use crate::support::http_server::{HttpServer, Reply, Request, Then, ok, status};
@@ -47,6 +51,30 @@ async fn etcd_entry_is_written_once_and_withdrawn_at_the_end() {
 }
 
 #[tokio::test]
+async fn etcd_under_the_name_of_the_library_warns_until_its_first_peer() {
+    for (strategy, warns) in [("LibclusterEtcd.Strategy", true), ("etcd", false)] {
+        let lists = AtomicUsize::new(0);
+        let server = HttpServer::start(move |request| match request.target.as_str() {
+            "/v3/kv/range" if lists.fetch_add(1, Ordering::Relaxed) != 1 => {
+                ok(fixture("etcd/range_empty.json"))
+            }
+            _ => etcd(request),
+        })
+        .await;
+        let options = format!(
+            "strategy = '{strategy}'\netcd_nodes = ['{}']\ndirectory = 'my_app'\npolling_interval = 100\n",
+            server.url()
+        );
+
+        let mut running = start(&options, Some("app@10.0.0.1"));
+        for expected in [warns, false, false] {
+            let notes = running.next().await.answer.unwrap().notes.concat();
+            assert_eq!(notes.contains("libcluster_etcd"), expected, "{strategy}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn etcd_tells_changes_to_a_client_with_a_certificate() {
     let signed = tls::signed();
     let folder = tempfile::tempdir().unwrap();
@@ -80,6 +108,23 @@ async fn etcd_tells_changes_to_a_client_with_a_certificate() {
     let mut running = start(&options, None);
     for _ in 0..2 {
         running.next().await.answer.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn empty_registry_is_excused_only_for_a_node_that_will_register() {
+    let server = HttpServer::start(|_| ok(fixture("etcd/range_empty.json"))).await;
+    let (_runs, runs) = watch::channel(false);
+    for register in [true, false] {
+        let options = format!(
+            "strategy = 'etcd'\netcd_nodes = ['{}']\ndirectory = 'my_app'\nregister = {register}\n",
+            server.url()
+        );
+        let mut running = support::run(&options, Some("app@h"), &cx(), |source, reports, me| {
+            source.start_beside_node(reports, me, runs.clone(), None)
+        });
+        let notes = running.next().await.answer.unwrap().notes;
+        assert_eq!(notes == [OWN_ENTRY_UNWRITTEN], register);
     }
 }
 

@@ -92,6 +92,12 @@ fn of_topology(node: &NodeName, topology: &TopologyStatus) -> Option<Cause<'stat
             "set seeds to the addresses of other hosts, open the UDP port, and use one secret on all",
         ),
         "mdns" => unheard("open UDP port 5353, or use a strategy that needs no multicast"),
+        "etcd" if topology.peers.is_empty() && local_address(node).is_none() => Some(Cause {
+            text: format!(
+                "{name} (etcd) lists no other node, and can't see entries of libcluster_etcd"
+            ),
+            fix: "if other hosts use that library, run it beside Trunkline until all hosts have both",
+        }),
         // Nodes with one name share one entry in a registry, and each takes it for its own.
         "consul" | "etcd" | "postgres" | "redis" => {
             let address = local_address(node)?;
@@ -145,6 +151,11 @@ mod tests {
         assert_eq!(under("postgres", "app@172.31.0.3"), "");
         assert_eq!(under("postgres", "app@web.test"), "");
         assert_eq!(under("dns", "app@172.18.0.3"), "");
+    }
+
+    #[test]
+    fn etcd_without_a_peer_names_the_library() {
+        assert!(said("app@10.0.0.5", &[topology("etcd", None)]).contains("libcluster_etcd"));
     }
 
     #[test]

@@ -284,3 +284,26 @@ fn cookie_is_no_channel_elsewhere() {
         );
     }
 }
+
+#[test]
+fn etcd_addresses_get_the_defaults_of_the_library_only_under_its_name() {
+    for (options, address) in [
+        (
+            r#"{etcd_nodes, ["http://10.0.0.9"]}"#,
+            "http://10.0.0.9:2379",
+        ),
+        (r#"{etcd_nodes, ["h"]}, {etcd_port, 1}"#, "http://h:2379"),
+        (r#"{etcd_nodes, ["http://h:80"]}"#, "http://h:80"),
+        (r#"{etcd_nodes, ["http://[::1]/"]}"#, "http://[::1]:2379/"),
+        (r#"{etcd_nodes, ["https://me:pw@h"]}"#, "https://h:2379"),
+        (r#"{etcd_host, "h"}, {etcd_nodes, ["x"]}"#, "http://h:2379"),
+        (r#"{etcd_host, "h"}, {etcd_port, 4001}"#, "http://h:4001"),
+    ] {
+        let seen = seen(etcd::MODULE, &format!("{options}, {{directory, app}}"));
+        assert!(seen.contains(&format!("= [{address:?}]")), "{seen}");
+        assert!(seen.contains(etcd::MODULE) && !seen.contains('|'), "{seen}");
+    }
+
+    let ours = seen("etcd", r#"{etcd_nodes, ["https://h"]}, {directory, app}"#);
+    assert!(ours.contains(r#"["https://h"]"#), "{ours}");
+}

@@ -4,6 +4,7 @@
 mod api;
 mod refusal;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -37,11 +38,21 @@ pub(super) const STRATEGY: Strategy = Strategy {
         ("http_opts", "a request has a limit of 10 s"),
     ],
     example: "etcd_nodes = [\"http://10.0.0.1:2379\"]\ndirectory = \"my_app\"\n",
-    build,
+    build: |place, table, cx| build(place, table, cx, false),
     names: registry::any_name,
     suspicious: alone,
     unconfigured: None,
 };
+
+/// The strategy under the library's name, which suggests that other hosts still use the library.
+pub(super) const AS_LIBRARY: Strategy = Strategy {
+    build: |place, table, cx| build(place, table, cx, true),
+    ..STRATEGY
+};
+
+const LIBRARY_UNSEEN: &str = "no other node is listed, and Trunkline can't see the entries of \
+    libcluster_etcd, which uses etcd's v2 API · if other hosts use that library, run it beside \
+    Trunkline until all hosts have both; otherwise change the strategy's name to etcd";
 
 const DIRECTORY: &str = "a string that is not empty, \"my_app\"";
 
@@ -71,7 +82,12 @@ options! {
     }
 }
 
-fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, ConfigError> {
+fn build(
+    place: &Place<'_>,
+    table: &Table,
+    cx: &BuildCx,
+    as_library: bool,
+) -> Result<Sources, ConfigError> {
     let config = Config::read(place.path, table)?;
     let path = place.path;
     let interval = config.polling_interval.get();
@@ -104,6 +120,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
         ttl,
         lease: Mutex::default(),
         own: OwnEntry::new(ttl, "etcd".into(), HIDDEN),
+        warns_of_library: as_library.into(),
     };
 
     // A lease ends when the agent does. The node beside it may live on.
@@ -141,6 +158,8 @@ struct Etcd {
     /// The lease of our own entry.
     lease: Mutex<Option<Lease>>,
     own: OwnEntry,
+    /// Ends with the first peer, so that this peer's restart causes no warning.
+    warns_of_library: AtomicBool,
 }
 
 #[derive(Clone, Debug)]
@@ -184,8 +203,15 @@ impl Etcd {
                 entries = self.api.list(&self.prefix).await?;
             }
         }
+
         let names = entries.keys().map(|key| &key[self.prefix.len()..]);
-        self.own.check(me.as_ref(), registry::nodes(names, cx.me()))
+        let mut answer = registry::nodes(names, cx.me());
+        if answer.peers.iter().any(|peer| !peer.is_self) {
+            self.warns_of_library.store(false, Ordering::Relaxed);
+        } else if self.warns_of_library.load(Ordering::Relaxed) {
+            answer.notes.push(LIBRARY_UNSEEN.into());
+        }
+        self.own.check(me.as_ref(), answer)
     }
 }
 
