@@ -123,6 +123,10 @@ impl Cluster {
         self.draining.contains(node.as_str())
     }
 
+    pub(super) fn is_foreign(&self, node: &NodeName) -> bool {
+        self.members.get(node).is_some_and(|it| it.is_foreign)
+    }
+
     /// What `node` has said about itself, if it is a BEAM node and has answered.
     pub(super) fn facts(&self, node: &NodeName) -> Option<&Facts> {
         self.members.get(node)?.facts.as_ref().ok()
@@ -309,6 +313,7 @@ impl Cluster {
             (way.with_overload(found.is_some()), answer)
         });
 
+        let is_foreign = matches!(answer, Ok((_, Answer::Foreign)));
         let (facts, links, excuse) = match answer {
             Ok((way, Answer::Rust(nodes))) => {
                 let is_hidden = way.route(Duration::ZERO).ends_hidden();
@@ -321,6 +326,7 @@ impl Cluster {
                 let facts = facts.map(|it| *it).ok_or(RpcError::NotSupported);
                 (facts, links, None)
             }
+            Ok((_, Answer::Foreign)) => (Err(RpcError::NotSupported), Links::new(), None),
             Ok((_, Answer::Alive)) => {
                 (Err(RpcError::Timeout), Links::new(), Some(Silence::OwnPath))
             }
@@ -339,6 +345,7 @@ impl Cluster {
             partition,
             facts,
             rust,
+            is_foreign,
             excuse,
             links,
             load,
@@ -398,6 +405,8 @@ enum Answer {
     Rust(BTreeSet<NodeName>),
     /// A BEAM node that can't evaluate Erlang has neither facts nor links.
     Full(Option<Box<Facts>>, Links),
+    /// It takes no spawn requests.
+    Foreign,
     /// It has answered a request that fits into one packet.
     Alive,
     /// It has told only its run queue in time.
@@ -416,6 +425,10 @@ fn is_full(link: &LinkHealth) -> bool {
 /// Asks the last node on `way`.
 async fn read(way: &Way, plan: &Plan, challenge: u32) -> Result<Read, RpcError> {
     way.open(plan.dial).await?;
+    // Our calls would go to its `rex`, which need not exist.
+    if way.ends_visible_without_spawn() {
+        return Ok((Answer::Foreign, None));
+    }
     let way = way.clone().with_overload(false);
     // The run queue is read at high priority, so an overloaded node tells it even when the other
     // requests time out.
@@ -443,7 +456,12 @@ async fn read_state(way: &Way, plan: &Plan, challenge: u32) -> Result<Answer, Rp
             let nodes = route.call("erlang", "nodes", vec![]).await?;
             return Ok(Answer::Rust(member_names(&nodes)));
         }
-        Err(RpcError::NotSupported) => return Ok(Answer::Full(None, Links::new())),
+        Err(RpcError::NotSupported) => {
+            return Ok(match route.call("erlang", "node", vec![]).await {
+                Err(RpcError::NotSupported) => Answer::Foreign,
+                _ => Answer::Full(None, Links::new()),
+            });
+        }
         facts => facts?,
     };
     let reading = Reading::read(route).await.unwrap_or_default();

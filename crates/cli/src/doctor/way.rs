@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 use trunkline::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
-use trunkline_proto::NodeName;
+use trunkline_proto::{Flags, NodeName};
 
 use crate::reach::agent_ways::AgentWays;
 use crate::reach::cookie_pair::CookiePair;
@@ -97,6 +97,13 @@ impl Way {
     /// Whether it is a connection of our own, and open.
     pub(super) fn is_open_and_direct(&self) -> bool {
         self.hops.is_empty() && self.me.connection(&self.first.name).is_some()
+    }
+
+    /// Whether it is a connection of our own, to a visible node that offers no spawn requests.
+    pub(super) fn ends_visible_without_spawn(&self) -> bool {
+        let flags = self.me.connection(&self.first.name).map(|it| it.peer_flags);
+        self.hops.is_empty()
+            && flags.is_some_and(|it| it.contains(Flags::PUBLISHED) && !it.contains(Flags::SPAWN))
     }
 
     /// Connects to the first node, unless it is connected. After a timeout the attempt goes on.

@@ -22,18 +22,19 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
 
     let [mut silent, mut unknown, mut syncs, mut own_lock, mut locks] =
         [const { BTreeSet::new() }; 5];
+    let mut foreign = BTreeSet::new();
     for (node, facts) in answers {
         if !facts.global_answers {
             silent.insert(node.to_string());
         } else if facts.connect_all.is_none() {
             unknown.insert(node.to_string());
         }
-        syncs.extend(
-            facts
-                .syncing
-                .iter()
-                .map(|peer| format!("{node} waits for {peer}")),
-        );
+        for peer in &facts.syncing {
+            match exam.cluster.is_foreign(peer) {
+                true => foreign.insert(peer),
+                false => syncs.insert(format!("{node} waits for {peer}")),
+            };
+        }
         for lock in &facts.locks {
             let holder = processes.on_node(&lock.holder, &lock.pid);
             // `global`'s own lock blocks every registration. An application may hold its lock on
@@ -71,6 +72,15 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
         };
         let finding = GLOBAL.fail("sync_pending", text, cure_of_wait(&exam.survey, cure));
         findings.push(finding.effect_if(is_behind_lock));
+    }
+
+    if !foreign.is_empty() {
+        let text = format!(
+            "global waits for a visible member that is no BEAM node: {}",
+            list(foreign)
+        );
+        let cure = "make it a hidden node: until then global:sync/0 hangs, and boots are slower";
+        findings.push(GLOBAL.fail("sync_pending", text, cure));
     }
 
     if !locks.is_empty() {

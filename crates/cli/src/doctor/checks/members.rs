@@ -19,6 +19,7 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     let mut answered = Vec::new();
     let mut draining = Vec::new();
     let mut unable = Vec::new();
+    let mut foreign = Vec::new();
     let mut rust = Vec::new();
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
@@ -32,6 +33,7 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
         };
         tracing::debug!("{node} did not report its state: {why}");
         match survey.silences.get(node) {
+            None if member.is_foreign => foreign.push(node),
             None => unable.push(node),
             Some(_) if cluster.is_draining(node) => draining.push(node),
             Some(Silence::Overloaded) => {}
@@ -56,6 +58,13 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     if !draining.is_empty() {
         let text = format!("stopping as planned, and not asked: {}", list(draining));
         findings.push(MEMBERS.warn("draining", text, "no action needed during a deploy"));
+    }
+    if !foreign.is_empty() {
+        let text = format!(
+            "no BEAM node, as it takes no spawn requests: {}",
+            list(foreign)
+        );
+        findings.push(MEMBERS.warn("not_checked", text, "make it a hidden node"));
     }
     if !unable.is_empty() {
         let text = format!("cannot evaluate Erlang: {}", list(unable));

@@ -35,6 +35,38 @@ fn node_without_the_child_is_dialled_at_once_and_a_c_node_gets_no_message() -> R
 }
 
 #[test]
+fn visible_member_without_global_is_named_by_the_boot_and_by_doctor() -> Result<()> {
+    let mut site = Site::new(FIXED)?;
+    let host = site.host(2).clone();
+    epmd_on(&host)?;
+    let script = host.dir().join("foreign.escript");
+    std::fs::write(&script, include_str!("foreign.escript"))?;
+    let mut escript = host.command("escript");
+    escript.arg(script).arg(COOKIE);
+    let foreign = host.start(escript, "foreign.log")?;
+    wait::until("its name", PATIENCE, || foreign.output().find("registered"));
+
+    let node = site.boot(1)?;
+    node.until_printed("make it a hidden node");
+    let log = node.process.output();
+    assert!(!log.contains("starts anyway"), "{log}");
+
+    let is_named = || {
+        let said = site.doctor().unwrap();
+        assert!(
+            said.out.contains("is no BEAM node: app@10.20.0.2"),
+            "{said:?}"
+        );
+        assert!(!said.out.contains("restart"), "{said:?}");
+    };
+    is_named();
+    // Now only the node's link leads there.
+    host.firewall(&["iifname eth0 tcp dport 4369 reject with tcp reset"])?;
+    is_named();
+    Ok(())
+}
+
+#[test]
 fn rust_node_dials_a_restarted_node_at_its_child() -> Result<()> {
     // Only the Rust node dials.
     let mut site =
