@@ -7,8 +7,6 @@ defmodule Trunkline.Application do
 
   alias Trunkline.{Keys, LateDistribution, Launch, Libcluster, SlowBoot}
 
-  @default_await 5_000
-
   # In milliseconds, for the agent to accept or refuse its configuration. A secret in a pipe may take 5 s.
   @start_limit 10_000
 
@@ -48,7 +46,8 @@ defmodule Trunkline.Application do
   defp await({:error, _} = refused), do: refused
 
   defp await({binary, _options}) do
-    limit = limit(Application.get_env(:trunkline, :await, @default_await))
+    limit = Launch.await_limit()
+    warn_of_await(Application.get_env(:trunkline, :await, limit), limit)
     deadline = System.monotonic_time(:millisecond) + limit
 
     case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
@@ -83,15 +82,12 @@ defmodule Trunkline.Application do
     :ok
   end
 
-  # The upper bound is that of `receive … after`.
-  defp limit(limit) when limit in 0..0xFFFFFFFF, do: limit
+  defp warn_of_await(limit, limit), do: :ok
 
-  defp limit(other) do
+  defp warn_of_await(other, limit) do
     Log.warning(
-      "trunkline: #{inspect(other)} is not a number of milliseconds, using #{@default_await} · " <>
+      "trunkline: #{inspect(other)} is not a number of milliseconds, using #{limit} · " <>
         "config :trunkline, await: · write an integer, or 0 to start at once"
     )
-
-    @default_await
   end
 end

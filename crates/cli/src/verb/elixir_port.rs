@@ -10,7 +10,7 @@ use std::io::{BufRead as _, Read as _, stdin};
 use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Once;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -128,7 +128,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         let mut events = agent.events();
         let mut alarms = AlarmChanges::default();
         {
-            let mut first_round = pin!(agent.first_round().fuse());
+            let mut first_round = pin!(await_first_round(&agent, cx).fuse());
             let mut round_trips = pin!(report_round_trips(&agent).fuse());
             loop {
                 tokio::select! {
@@ -157,6 +157,19 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         agent.shutdown().await;
         output::done()
     })
+}
+
+/// A child whose source has failed may use the rest of its `await`. The round ends then, because
+/// `Trunkline.await/1` may have no limit.
+async fn await_first_round(agent: &Agent, cx: &Context) {
+    let began = Instant::now();
+    agent.first_round().await;
+    if let Some(Ok(limit @ 1..)) = cx.env.text(CHILD_AWAIT).map(str::parse) {
+        let rest = Duration::from_millis(limit).saturating_sub(began.elapsed());
+        tokio::time::timeout(rest, agent.answer_or_link())
+            .await
+            .ok();
+    }
 }
 
 fn answer_status(agent: &Agent) {
@@ -384,6 +397,9 @@ const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
 
 /// The package sets this variable when a child in the supervision tree has given the topologies.
 const CHILD: &str = "TRUNKLINE_CHILD";
+
+/// With `start: :child` the package sets this variable to its `await`, in milliseconds.
+const CHILD_AWAIT: &str = "TRUNKLINE_CHILD_AWAIT";
 
 /// A node has its links after this time, even over the slowest line.
 const BOOT_SECONDS: u32 = 20;

@@ -33,6 +33,22 @@ impl Cluster {
         self.round(may_connect, port, resolver).await;
     }
 
+    /// Continues the first round of a child whose source has failed. The peers have left this node
+    /// alone until now, so their dial is still to come. It has no limit. No part of the stable API.
+    #[doc(hidden)]
+    pub async fn answer_or_link(&self, port: u16, resolver: &dyn Resolve) {
+        let topologies = self.shared.waiting_for_child().clone();
+        let waits = || depends_on_a_dial(&self.shared.engine_status(), &topologies);
+        if !waits() {
+            return;
+        }
+        tracing::info!("a source has failed, so the child waits for its answer or a peer's dial");
+        while waits() {
+            sleep(POLL_INTERVAL).await;
+        }
+        self.first_round(port, resolver).await;
+    }
+
     async fn round(&self, is_awaited: Filter, port: u16, resolver: &dyn Resolve) {
         let mut peers = awaited(self, is_awaited);
         let mut answered = BTreeSet::new();
@@ -59,6 +75,14 @@ impl Cluster {
             };
         }
     }
+}
+
+/// Whether the node has no link, and a source of one of these topologies has never answered.
+fn depends_on_a_dial(engine: &Status, waiting_for_child: &BTreeSet<String>) -> bool {
+    let topologies = engine.topologies.iter();
+    let waiting = topologies.filter(|it| waiting_for_child.contains(&it.topology.0));
+    let mut sources = waiting.flat_map(|it| &it.sources);
+    engine.links.is_empty() && sources.any(|it| it.age.is_none())
 }
 
 /// The peers that the round waits for. A join that is held back until a person acts counts as
@@ -232,6 +256,29 @@ mod tests {
         let cure = "wait".into();
         engine.observe(NOW, &slow, Err(Unknown { what, cure }));
         assert_eq!(names(&mut engine).unwrap(), "bc");
+    }
+
+    #[test]
+    fn child_waits_for_an_answer_or_a_link_only_where_its_peers_wait_for_it() {
+        let waits = |engine: &Engine, topology: &str| {
+            depends_on_a_dial(&engine.status(NOW), &[topology.to_owned()].into())
+        };
+        let mut engine = Engine::new(node("a"), Config::default(), 1);
+        let source = SourceId("postgres".into());
+        engine.add_source(source.clone(), web(), Kind::Sampling);
+        engine.me_up(NOW, &BTreeSet::new());
+        let (what, cure) = ("refused".into(), "wait".into());
+        engine.observe(NOW, &source, Err(Unknown { what, cure }));
+        assert!(waits(&engine, "web"));
+        assert!(!waits(&engine, "other"));
+
+        let mut dialled = engine.clone();
+        dialled.link_up(NOW, &node("b"));
+        assert!(!waits(&dialled, "web"));
+
+        let (peers, notes) = Default::default();
+        engine.observe(NOW, &source, Ok(Answer { peers, notes }));
+        assert!(!waits(&engine, "web"));
     }
 
     #[test]

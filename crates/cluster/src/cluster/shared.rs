@@ -1,6 +1,6 @@
 //! The engine, the plans and the subscribers of a running cluster, behind their locks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use tokio::sync::{Notify, mpsc};
@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
     meters: Mutex<BTreeMap<SourceId, Meter>>,
+    /// The topologies whose nodes get time to reach their child.
+    waiting_for_child: Mutex<BTreeSet<String>>,
     /// These two and `engine` are locked in the order `plans`, `held`, `engine`.
     plans: Mutex<Plans>,
     held: Mutex<Held>,
@@ -58,6 +60,7 @@ impl Shared {
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),
+            waiting_for_child: Mutex::default(),
             plans: Mutex::new(Plans::new(me)),
             held: Mutex::default(),
             drops: Mutex::default(),
@@ -124,6 +127,10 @@ impl Shared {
 
     pub(crate) fn set_detached(&self, reason: Option<Reason>) {
         *lock(&self.detached) = reason;
+    }
+
+    pub(crate) fn waiting_for_child(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        lock(&self.waiting_for_child)
     }
 
     pub(crate) fn set_meters(&self, meters: BTreeMap<SourceId, Meter>) {

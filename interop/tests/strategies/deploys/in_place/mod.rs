@@ -15,6 +15,8 @@ use trunkline_interop::{postgres, workspace};
 use self::site::{BY_CHILD, FIXED, Site, WITH_PEER, end};
 use super::COOKIE;
 
+const POSTGRES: &str = r#"strategy: LibclusterPostgres.Strategy, config: [hostname: "10.20.0.9", channel_name: "app"]"#;
+
 #[test]
 fn node_of_a_fixed_list_joins_at_its_child() -> Result<()> {
     let mut site = Site::new(FIXED)?;
@@ -30,9 +32,7 @@ fn node_under_gossip_joins_at_its_child() -> Result<()> {
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn killed_node_under_postgres_joins_at_its_child() -> Result<()> {
-    let mut site = Site::new(
-        r#"strategy: LibclusterPostgres.Strategy, config: [hostname: "10.20.0.9", channel_name: "app"]"#,
-    )?;
+    let mut site = Site::new(POSTGRES)?;
     let database = site.lab.host(9)?;
     let _server = postgres::serve(&site.lab, &database)?;
     let [peer, old] = site.pair()?;
@@ -40,6 +40,21 @@ fn killed_node_under_postgres_joins_at_its_child() -> Result<()> {
     site.host(2).pull_the_plug()?;
     site.host(2).cable(true)?;
     drop(old);
+    let new = site.start_held(2)?;
+    site.joins_at_its_child(&peer, &new)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn far_node_is_dialled_at_its_child_while_postgres_is_down() -> Result<()> {
+    let mut site = Site::new(POSTGRES)?;
+    let database = site.lab.host(9)?;
+    let _server = postgres::serve(&site.lab, &database)?;
+    let [peer, old] = site.pair()?;
+    site.reports.until_shown(&peer, "1 of 1 peers connected");
+    database.firewall(&["iifname eth0 ip protocol tcp reject with tcp reset"])?;
+    end(old, Signal::TERM);
+    site.lab.set_round_trip(2, Duration::from_millis(200))?;
     let new = site.start_held(2)?;
     site.joins_at_its_child(&peer, &new)
 }
@@ -89,13 +104,14 @@ fn droplet_joins_quietly_before_its_port_opens_and_again_at_its_child() -> Resul
     Ok(())
 }
 
-/// The peer has to dial within the 2 s in which the new agent retries its request.
+/// A refused token is not retried, so the source fails long before the far peer's dial.
 #[test]
 fn droplet_is_dialled_at_its_child_while_the_api_fails() -> Result<()> {
     let (mut site, api) = Site::of_droplets(80)?;
     let [peer, old] = site.pair()?;
     end(old, Signal::TERM);
-    api.fault(Trouble::Status(500));
+    api.fault(Trouble::Status(401));
+    site.lab.set_round_trip(2, Duration::from_millis(200))?;
     let new = site.start_held(2)?;
     site.joins_at_its_child(&peer, &new)
 }
