@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod args_file;
 mod bench;
 mod etf_elixir;
 mod etf_port;

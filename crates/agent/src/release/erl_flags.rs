@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use trunkline_discovery::platform::Env;
 
-use super::{ATTACHING, is_relx};
+use super::{ATTACHING, CMD, is_relx, quoting};
 
 /// The variables with flags, in the order in which `erl` reads them. Elixir's scripts pass the
 /// second one on. `erl` reads the flags of its command between the second and the third.
@@ -76,9 +76,17 @@ impl ErlFlags {
         let before = before.iter().filter_map(|name| variable(name));
         let after = after.iter().filter_map(|name| variable(name));
         let places = before.chain(command).chain(after);
-        places.fold(Self::default(), |all, (name, text)| {
-            all.with(name, words(&text))
-        })
+        places.fold(Self::default(), Self::with_text)
+    }
+
+    /// Appends the flags in the text of a place.
+    pub(super) fn with_text(self, (name, text): (String, String)) -> Self {
+        // A shell reads these first, so their quotes may enclose several flags.
+        if name == CMD || name == "ELIXIR_ERL_OPTIONS" || name.ends_with("env.sh") {
+            return self.with(name, words(&text));
+        }
+        let words = quoting::split(&text).into_iter();
+        self.with(name, words.take_while(|word| word != "-extra"))
     }
 
     /// Appends the words of a place.
@@ -188,22 +196,7 @@ pub fn vm_args(path: &Path) -> String {
     if read.is_err() {
         return String::new();
     }
-    let text = String::from_utf8_lossy(&text);
-    let lines = text.lines().map(without_comment);
-    lines.collect::<Vec<_>>().join("\n")
-}
-
-/// For `erl`, a `#` between quotes begins no comment.
-fn without_comment(line: &str) -> &str {
-    let mut quote = None;
-    let begins_comment = |c| {
-        quote = match quote {
-            None => Some(c).filter(|c| matches!(c, '"' | '\'')),
-            open => open.filter(|it| *it != c),
-        };
-        c == '#' && quote.is_none()
-    };
-    line.split(begins_comment).next().unwrap_or_default()
+    quoting::without_comments(&String::from_utf8_lossy(&text))
 }
 
 /// The file that a release passes to `erl`. With mix, commands that connect to the running node use
@@ -300,11 +293,19 @@ mod tests {
     }
 
     #[test]
-    fn comment_begins_outside_quotes() {
-        assert_eq!(
-            without_comment(r##"-x "#a'" b # it's"##),
-            r##"-x "#a'" b "##
-        );
+    fn cookie_in_vm_args_is_the_one_that_erl_reads() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (text, cookie) in [
+            ("-setcookie \"a #b'\" # it's", "a #b'"),
+            (r"-setcookie a\#b\\c'\d'", r"a#b\c\d"),
+            (r"-setcookie a\' # -setcookie b", "a'"),
+            ("-x 'y\nz' # -setcookie b\n-setcookie a", "a"),
+            ("-setcookie a -extra -setcookie b", "a"),
+        ] {
+            fs::write(&file, text).unwrap();
+            let said = flags(&[("RELEASE_VM_ARGS", file.path().to_str().unwrap())]);
+            assert_eq!(said.all("-setcookie"), [cookie], "{text}");
+        }
     }
 
     #[test]

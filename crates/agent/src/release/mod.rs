@@ -7,6 +7,7 @@ mod beam;
 mod env_sh;
 pub mod erl_flags;
 pub mod gleam;
+mod quoting;
 pub mod relx;
 mod remote_flags;
 
@@ -21,7 +22,7 @@ use trunkline_proto::NodeName;
 
 pub use self::beam::Beam;
 pub use self::env_sh::EnvSh;
-use self::erl_flags::{ErlFlags, VARIABLES, release_folder, variable, vm_args, words};
+use self::erl_flags::{ErlFlags, VARIABLES, release_folder, variable, vm_args};
 pub use self::remote_flags::RemoteFlags;
 
 /// The commands of a release that start its node (`RELEASE_COMMAND`).
@@ -246,7 +247,7 @@ impl Launch<'_> {
         let flags = ErlFlags::default().with(CMD.to_owned(), argv);
         let variables = VARIABLES.iter().filter_map(|name| variable(env, name));
         let places = variables.chain(self.vm_args());
-        places.fold(flags, |all, (place, text)| all.with(place, words(&text)))
+        places.fold(flags, ErlFlags::with_text)
     }
 
     fn vm_args(self) -> Option<(String, String)> {
