@@ -31,6 +31,13 @@ impl Tls {
         self.files(|role| role.cacertfile.as_deref())
     }
 
+    /// The option file, if it begins with a byte order mark. We skip the mark, but OTP doesn't.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn marked_optfile(&self) -> Option<&str> {
+        self.0.roles.has_mark.then_some(&self.0.origin)
+    }
+
     fn files(&self, pick: fn(&Role) -> Option<&Path>) -> Vec<&Path> {
         let roles = self.0.roles.server.iter().chain(&self.0.roles.client);
         let mut files: Vec<_> = roles.filter_map(pick).collect();

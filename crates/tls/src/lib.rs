@@ -156,6 +156,7 @@ impl TlsBuilder {
                 ..self.role
             }),
             unused: Vec::new(),
+            has_mark: false,
         };
         Tls::new("the TLS options".to_owned(), roles)
     }

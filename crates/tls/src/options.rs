@@ -56,6 +56,8 @@ pub(crate) struct Roles {
     pub(crate) server: Option<Role>,
     /// Options without an effect here that their author may rely on.
     pub(crate) unused: Vec<String>,
+    /// Whether their file begins with a byte order mark.
+    pub(crate) has_mark: bool,
 }
 
 /// A wrong path (`/dev/zero`) must not fill memory.
@@ -75,6 +77,7 @@ pub(crate) enum Beside {
 struct Sections {
     server: Option<Vec<Term>>,
     client: Option<Vec<Term>>,
+    has_mark: bool,
 }
 
 /// Reads an option file.
@@ -115,6 +118,7 @@ pub(crate) fn of_both(text: &str, words: &[&str], beside: Beside) -> Result<Role
     let sections = Sections {
         server: combine(words.server, file.server),
         client: combine(words.client, file.client),
+        has_mark: file.has_mark,
     };
     sections.roles()
 }
@@ -131,6 +135,7 @@ impl Sections {
             client,
             server,
             unused,
+            has_mark: self.has_mark,
         })
     }
 }
@@ -141,7 +146,10 @@ fn sections_of_file(text: &str) -> Result<Sections, Refusal> {
     let sections = sections.map_err(|why| Refusal::of_syntax(&why, text))?;
     let shape = || "is not a list of {server, […]} and {client, […]}".to_owned();
     let sections = sections.filter(|_| terms.next().is_none());
-    let mut found = Sections::default();
+    let mut found = Sections {
+        has_mark: text.starts_with('\u{feff}'),
+        ..Sections::default()
+    };
     for section in sections
         .as_ref()
         .and_then(Term::as_list)

@@ -246,6 +246,7 @@ fn check_names_each_fault() -> Result<()> {
             "certificate_expires",
         ),
         ("sed -i s/true/false/ ssl_dist.conf", "not_mutual"),
+        ("sed -i '1s/^/\u{feff}/' ssl_dist.conf", "byte order mark"),
         (&expired, "certificate_expired"),
     ] {
         let dir = trunkline_interop::folder::new("tls-")?;

@@ -23,6 +23,13 @@ const HANDSHAKE: Check = Check("handshake");
 /// Checks permissions, chain, names and dates. The certificate must be for `host`.
 pub(crate) fn files(tls: &Tls, host: Option<&str>) -> Vec<Finding> {
     let mut findings: Vec<_> = tls.keyfiles().into_iter().map(key_mode).collect();
+    findings.extend(tls.marked_optfile().map(|file| {
+        FILES.fail(
+            "unusable_file",
+            format!("{file} begins with a byte order mark, so OTP won't start with it"),
+            "save the file as UTF-8 without a byte order mark",
+        )
+    }));
     findings.extend(chain_and_names(tls, host));
     for file in tls.certfiles().into_iter().chain(tls.cacertfiles()) {
         findings.extend(
