@@ -9,6 +9,7 @@ pub(crate) mod families;
 mod hosts;
 mod lookup;
 mod message;
+mod of_node;
 mod race;
 mod records;
 mod servers;
@@ -36,6 +37,8 @@ use lookup::Upstream;
 use message::Found;
 use servers::SystemConfig;
 
+use crate::env::Env;
+
 /// The limit for one lookup, with all servers and names. It is shorter than a polling timeout, so
 /// that the error says "DNS" and not "timeout".
 const DEADLINE: Duration = Duration::from_secs(8);
@@ -50,6 +53,8 @@ pub struct Resolver {
 struct Inner {
     /// Fixed servers (`nameservers`). If empty, those of the system are used.
     servers: Vec<SocketAddr>,
+    /// The servers of the local node, which are asked first.
+    of_node: Vec<SystemConfig>,
     deadline: Duration,
     built: Mutex<Option<Arc<Built>>>,
 }
@@ -57,7 +62,7 @@ struct Inner {
 struct Built {
     /// The last change of the system's configuration; `None` for fixed servers.
     stamp: Stamp,
-    upstream: Upstream,
+    groups: Vec<Upstream>,
     hosts: Hosts,
     cache: Cache,
 }
@@ -128,7 +133,12 @@ impl Resolver {
     /// silent for 2 s, the next one is asked. If one says that the name doesn't exist, no later
     /// one is asked.
     pub fn with_servers(servers: Vec<SocketAddr>) -> Self {
-        Self::new(servers, DEADLINE)
+        Self::new(servers, Vec::new(), DEADLINE)
+    }
+
+    /// Asks the name servers that the local node has of its own, and then the system's.
+    pub(crate) fn of_node(env: &Env) -> Self {
+        Self::new(Vec::new(), of_node::groups(env), DEADLINE)
     }
 
     /// The same servers, with `deadline` as the limit for one lookup; the default is 8 s. The new
@@ -137,7 +147,11 @@ impl Resolver {
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self {
             fresh: self.fresh,
-            ..Self::new(self.inner.servers.clone(), deadline)
+            ..Self::new(
+                self.inner.servers.clone(),
+                self.inner.of_node.clone(),
+                deadline,
+            )
         }
     }
 
@@ -151,10 +165,11 @@ impl Resolver {
         }
     }
 
-    fn new(servers: Vec<SocketAddr>, deadline: Duration) -> Self {
+    fn new(servers: Vec<SocketAddr>, of_node: Vec<SystemConfig>, deadline: Duration) -> Self {
         Self {
             inner: Arc::new(Inner {
                 servers,
+                of_node,
                 deadline,
                 built: Mutex::default(),
             }),
@@ -218,7 +233,7 @@ impl Resolver {
             return Ok(known);
         }
         let until = Instant::now() + self.inner.deadline;
-        let found = Arc::new(built.upstream.resolve(&parsed, kind, until).await?);
+        let found = Arc::new(of_node::resolve(&built.groups, &parsed, kind, until).await?);
         built.cache.put(name, kind, Arc::clone(&found));
         Ok(found)
     }
@@ -331,9 +346,10 @@ impl Resolver {
         } else {
             (SystemConfig::fixed(fixed), Hosts::default())
         };
+        let groups = self.inner.of_node.iter().cloned().chain([config]);
         let built = Arc::new(Built {
             stamp,
-            upstream: Upstream::new(config),
+            groups: groups.map(Upstream::new).collect(),
             hosts,
             cache: Cache::default(),
         });

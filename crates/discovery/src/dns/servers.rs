@@ -104,6 +104,11 @@ impl SystemConfig {
         }
     }
 
+    pub(super) fn with_search<'a>(mut self, domains: impl Iterator<Item = &'a str>) -> Self {
+        self.search = domains.filter_map(complete).take(MAX_SEARCH).collect();
+        self
+    }
+
     /// The system's servers and search list. Without a file or a server in it, the resolver is on
     /// this host, as in resolv.conf(5).
     pub(super) fn from_system() -> Result<Self, DnsFailure> {

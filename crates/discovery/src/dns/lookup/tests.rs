@@ -8,6 +8,8 @@ use hickory_proto::rr::{RData, Record};
 use tokio::net::UdpSocket;
 
 use super::*;
+use crate::dns::{of_node, records};
+use crate::env::Env;
 
 /// The scripted server's answer for a name and type.
 enum Say {
@@ -78,7 +80,7 @@ async fn search(
     let found = Upstream::new(config).resolve(&name, kind, until).await;
     let text = match found {
         Ok(found) => {
-            let ips = found.data.iter().filter_map(super::super::records::address);
+            let ips = found.data.iter().filter_map(records::address);
             ips.map(|ip| ip.to_string()).collect()
         }
         Err(why) => why.to_string().replace(&address.to_string(), "it"),
@@ -321,4 +323,43 @@ async fn timeout_and_attempts_limit_a_silent_server() {
         );
         assert_eq!(begun.elapsed().as_secs(), seconds, "{options}");
     }
+}
+
+/// The addresses of `app` from two groups of servers, which have these answers for its A records.
+async fn of_groups(says: [fn() -> Say; 2], kind: RecordType) -> Result<String, DnsFailure> {
+    let (own, _) = server(move |name, kind| match (name, kind) {
+        ("app.consul.", RecordType::A) => says[0](),
+        _ => Say::Empty,
+    })
+    .await;
+    let (other, _) = server(move |_, _| says[1]()).await;
+    let text = format!("{own};consul\n;no.server\n{other};");
+    let groups = of_node::groups(&Env::from_iter([("TRUNKLINE_NAME_SERVERS", text)]));
+    let groups = Vec::from_iter(groups.into_iter().map(Upstream::new));
+
+    let name = Name::from_str_relaxed("app").unwrap();
+    let until = Instant::now() + Duration::from_secs(60);
+    let found = of_node::resolve(&groups, &name, kind, until).await?;
+    let ips = found.data.iter().filter_map(records::address);
+    Ok(ips.map(|ip| ip.to_string()).collect())
+}
+
+#[tokio::test]
+async fn servers_of_the_node_decide_on_both_families_of_a_name_that_they_know() {
+    let own = || Say::Here("192.0.2.1");
+    let found = of_groups([own, || Say::Here("192.0.2.2")], RecordType::A).await;
+    assert_eq!(found.unwrap(), "192.0.2.1");
+    let found = of_groups([own, || Say::Here("fdaa::2")], RecordType::AAAA).await;
+    assert_eq!(found.unwrap(), "");
+}
+
+#[tokio::test]
+async fn later_servers_fill_in_for_those_of_the_node_but_hide_no_outage() {
+    for trouble in TROUBLES {
+        let found = of_groups([trouble, || Say::Here("192.0.2.2")], RecordType::A).await;
+        assert_eq!(found.unwrap(), "192.0.2.2");
+    }
+    let fails = || Say::Code(ResponseCode::ServFail);
+    let found = of_groups([fails, || Say::Empty], RecordType::A).await;
+    assert!(found.unwrap_err().is_transient());
 }

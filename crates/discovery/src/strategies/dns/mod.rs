@@ -288,14 +288,16 @@ fn check_types(place: &Place<'_>, table: &Table, types: &[RecordType]) -> Result
     }
 }
 
-/// The name servers of the configuration, otherwise the caller's, otherwise the system's.
+/// The name servers of the configuration, otherwise the caller's, otherwise the node's and the
+/// system's.
 pub(super) fn resolver(
     place: &Place<'_>,
     servers: &[String],
     cx: &BuildCx,
 ) -> Result<Resolver, ConfigError> {
     if servers.is_empty() {
-        return Ok(cx.resolver.clone().unwrap_or_default());
+        let given = cx.resolver.clone();
+        return Ok(given.unwrap_or_else(|| Resolver::of_node(&cx.env)));
     }
     let parsed = servers.iter().map(|text| {
         parse_nameserver(text).map_err(|_| {
