@@ -16,6 +16,15 @@ defmodule Trunkline.NodePort do
     end
   end
 
+  @doc "The value for `ERL_EPMD_PORT`. `erl` turns that variable into a flag, which a node may also get directly."
+  @spec of_epmd() :: charlist() | nil
+  def of_epmd do
+    case :init.get_argument(:epmd_port) do
+      {:ok, [[port | _] | _]} -> port
+      _ -> nil
+    end
+  end
+
   # The agent sees neither `--erl` nor `sys.config`.
   defp fixed do
     {:ok, port} = :erl_epmd.listen_port_please(~c"", ~c"")

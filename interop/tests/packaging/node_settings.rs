@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use trunkline_interop::certificates::Certificates;
+use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::{Process, run};
 use trunkline_interop::verb::Said;
@@ -74,6 +75,69 @@ fn port_in_a_configuration_file_is_followed() -> Result<()> {
         Ok(start(host))
     };
     Site::new()?.clusters(set_up).map(drop)
+}
+
+#[test]
+fn name_servers_of_an_inetrc_and_the_flag_for_the_port_of_epmd_are_followed() -> Result<()> {
+    let site = Site::new()?;
+    let mut dns = NameServer::start(&site.lab.host(53)?, 1)?;
+    let record = Record::address("app.service.consul", site.hosts[0].private());
+    dns.serve("consul", vec![record])?;
+    let epmd = |host: &Host| {
+        let mut epmd = host.command("epmd");
+        epmd.args(["-port", "4400"]);
+        let process = host.start(epmd, "epmd.log").unwrap();
+        let names = || run(host.command("epmd").args(["-port", "4400", "-names"])).ok();
+        wait::until("EPMD", PATIENCE, names);
+        process
+    };
+    let _epmds = site.hosts.each_ref().map(epmd);
+
+    let with_inetrc = |_: &Site, host: &Host| {
+        let file = host.dir().join("inetrc");
+        let entries = [
+            r#"{resolv_conf, ""}."#,
+            "{nameserver, {10,20,0,53}, 53}.",
+            r#"{search, ["service.consul"]}."#,
+        ];
+        fs::write(&file, entries.join("\n") + "\n")?;
+        nest(host, "-start_epmd false -epmd_port 4400")?;
+        let mut command = start(host);
+        command.env("ERL_INETRC", file).env_remove(TOPOLOGIES.0);
+        command.env(CHILDREN, r#"[{Trunkline, query: "app"}]"#);
+        Ok(command)
+    };
+    site.clusters(with_inetrc).map(drop)
+}
+
+#[test]
+fn cookie_with_a_dash_is_named_unless_the_application_sets_its_own() -> Result<()> {
+    let site = Site::new()?;
+    let cause = "not RELEASE_COOKIE: it begins with -";
+    let own = format!("Node.set_cookie(:{:?}); {}", COOKIE.1, child());
+    let mut nodes = Vec::new();
+    for (host, children) in site.hosts.iter().zip([own, child()]) {
+        let variables = [
+            (COOKIE.0, "-Jx3Qm8vT0aLw5_eRk2ZpB7y"),
+            ("HOME", host.dir().to_str().unwrap()),
+            (CHILDREN, &children),
+        ];
+        let node = boot(host, &variables)?;
+        line(&node, "init: peers []");
+        nodes.push(node);
+    }
+
+    line(&nodes[1], cause);
+    assert!(line(&nodes[1], "trunkline: the cookie is").contains(".erlang.cookie"));
+    for ((host, node), is_named) in site.hosts.iter().zip(&nodes).zip([false, true]) {
+        let mut doctor = host.command(workspace::trunkline());
+        let said = Said::of(doctor.args(["doctor", "--timeout=60s"]))?;
+        for text in [said.out, node.output()] {
+            assert_eq!(text.contains(cause), is_named, "{text}");
+            assert!(!text.contains("Jx3Q"), "{text}");
+        }
+    }
+    Ok(())
 }
 
 #[test]
@@ -264,7 +328,7 @@ fn log_without_a_locale_is_valid_utf_8() -> Result<()> {
 struct Site {
     hosts: [Host; 2],
     authority: Certificates,
-    _lab: Lab,
+    lab: Lab,
 }
 
 impl Site {
@@ -277,7 +341,7 @@ impl Site {
         Ok(Self {
             hosts,
             authority: Certificates::new("cluster")?,
-            _lab: lab,
+            lab,
         })
     }
 

@@ -71,6 +71,7 @@ fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
     let has_variable = env.get("RELEASE_COOKIE").is_some();
     let ignores_variable = |cmd: Launch<'_>| cmd.typed_name().is_some() || Shipment::of(cmd).is_some();
     match asker {
+        Asker::Run if env.get(IGNORED).is_some() => vec![File, Config, User, Variable],
         Asker::Run => vec![File, Config, Flags, Variable, Release, User],
         Asker::Exec(cmd) if ignores_variable(cmd) => vec![Command(cmd), File, Config, Flags, User, Variable],
         Asker::Exec(cmd) => vec![Command(cmd), File, Config, Flags, Variable, EnvSh(cmd), Release, User],
@@ -82,6 +83,10 @@ fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
         Asker::Check(agent) => vec![File, Config, Flags, Variable, Release, AgentOverUser(agent), User],
     }
 }
+
+/// The Elixir package sets this variable when OTP has ignored `RELEASE_COOKIE`. Messages then name
+/// the file that the node has read.
+const IGNORED: &str = "TRUNKLINE_COOKIE_IGNORED";
 
 type Found = Result<Option<FoundCookie>, ConfigError>;
 

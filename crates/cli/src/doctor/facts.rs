@@ -35,6 +35,8 @@ pub(super) struct Facts {
     pub(super) ahead: (i64, i64),
     pub(super) ticktime: Option<u64>,
     pub(super) secret_digests: Option<Digests>,
+    /// Whether it has the cookie of the user's file, because `RELEASE_COOKIE` begins with a dash.
+    pub(super) ignores_cookie: bool,
     pub(super) global_answers: bool,
     /// Whether it has begun an orderly stop.
     pub(super) is_stopping: bool,
@@ -109,6 +111,7 @@ impl Facts {
             ahead: (ahead_of(SystemTime::now())?, ahead_of(asked)?),
             ticktime: get("ticktime").and_then(Term::as_u64),
             secret_digests: get("cookie_digests").and_then(digests),
+            ignores_cookie: get("ignores_cookie").and_then(Term::as_bool) == Some(true),
             global_answers: get("global").is_some(),
             is_stopping: global("stopping").and_then(Term::as_bool) == Some(true),
             connect_all: global("connect_all").and_then(Term::as_bool),

@@ -22,6 +22,7 @@ const CHECKS: &[Row] = &[
     Row::Ask(|exam| name::duplicates(exam).boxed_local()),
     Row::Cluster(members::check),
     Row::Compare(&[member_cookies::compare, release::compare, settings::compare]),
+    Row::Beam(member_cookies::ignored),
     Row::Beam(name::without_dot),
     Row::Beam(family::of_members),
     Row::Beam(global::check),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline_discovery::platform::FoundCookie;
+use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_proto::NodeName;
 
 use crate::console::output::list;
@@ -106,6 +106,20 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
     } else {
         None
     }
+}
+
+/// The members whose `RELEASE_COOKIE` has no effect. Their agents have the cookie in use, so no dial
+/// shows this.
+pub(super) fn ignored(exam: &Examination) -> Vec<Finding> {
+    let why = Weakness::LeadingDash;
+    let members = exam.answers().into_iter();
+    let findings = members
+        .filter(|(_, it)| it.ignores_cookie)
+        .map(|(node, _)| {
+            let text = format!("{node} uses .erlang.cookie, not RELEASE_COOKIE: {why}");
+            COOKIE.warn("weak_cookie", text, why.cure())
+        });
+    findings.collect()
 }
 
 /// The nodes with the old cookie and those with the new one. `None` unless a session has two
