@@ -81,8 +81,9 @@ impl ErlFlags {
 
     /// Appends the flags in the text of a place.
     pub(super) fn with_text(self, (name, text): (String, String)) -> Self {
-        // A shell reads these first, so their quotes may enclose several flags.
-        if name == CMD || name == "ELIXIR_ERL_OPTIONS" || name.ends_with("env.sh") {
+        // A shell's quotes may enclose several flags. And `env` must find the flags that it has
+        // appended to a variable, even after an open quote.
+        if name == CMD || VARIABLES.iter().any(|it| name.starts_with(it)) {
             return self.with(name, words(&text));
         }
         let words = quoting::split(&text).into_iter();

@@ -1,17 +1,17 @@
-//! How `erl` splits an `-args_file` or a variable into words. `interop/tests/node/args_file.rs`
+//! How `erl` splits an `-args_file` into words. `interop/tests/node/args_file.rs`
 //! compares the two.
 
-/// The text of a file without its comments. A variable has none.
+/// The text of a file without its comments.
 pub(super) fn without_comments(text: &str) -> String {
-    let kept = roles(text, true).filter(|(_, role)| *role != Role::Comment);
+    let kept = roles(text).filter(|(_, role)| *role != Role::Comment);
     kept.map(|(c, _)| c).collect()
 }
 
-/// The words of a text that has no comments.
+/// The words of a file.
 pub(super) fn split(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
-    for (c, role) in roles(text, false) {
+    for (c, role) in roles(text) {
         match role {
             Role::Literal => word.get_or_insert_default().push(c),
             // `""` is a word.
@@ -32,13 +32,13 @@ enum Role {
 }
 
 /// Quotes may span lines. Unlike in a shell, a backslash between double quotes is literal.
-fn roles(text: &str, has_comments: bool) -> impl Iterator<Item = (char, Role)> {
-    text.chars().scan(None, move |opener, c| {
+fn roles(text: &str) -> impl Iterator<Item = (char, Role)> {
+    text.chars().scan(None, |opener, c| {
         let role;
         (*opener, role) = match (*opener, c) {
             (Some('\\'), _) => (None, Role::Literal),
             (Some('#'), '\n') | (None, ' ' | '\t'..='\r') => (None, Role::Space),
-            (Some('#'), _) | (None, '#') if has_comments => (Some('#'), Role::Comment),
+            (Some('#'), _) | (None, '#') => (Some('#'), Role::Comment),
             (Some(quote), _) if quote == c => (None, Role::Quoting),
             (None, '"' | '\'' | '\\') => (Some(c), Role::Quoting),
             (opener, _) => (opener, Role::Literal),
