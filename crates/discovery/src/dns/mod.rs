@@ -33,7 +33,6 @@ pub use verdict::{Flaw, Said, Verdict};
 use cache::Cache;
 use failure::DnsFailure;
 use hosts::Hosts;
-use lookup::Upstream;
 use message::Found;
 use servers::SystemConfig;
 
@@ -62,7 +61,7 @@ struct Inner {
 struct Built {
     /// The last change of the system's configuration; `None` for fixed servers.
     stamp: Stamp,
-    groups: Vec<Upstream>,
+    groups: of_node::Groups,
     hosts: Hosts,
     cache: Cache,
 }
@@ -233,7 +232,7 @@ impl Resolver {
             return Ok(known);
         }
         let until = Instant::now() + self.inner.deadline;
-        let found = Arc::new(of_node::resolve(&built.groups, &parsed, kind, until).await?);
+        let found = Arc::new(built.groups.resolve(&parsed, kind, until).await?);
         built.cache.put(name, kind, Arc::clone(&found));
         Ok(found)
     }
@@ -349,7 +348,7 @@ impl Resolver {
         let groups = self.inner.of_node.iter().cloned().chain([config]);
         let built = Arc::new(Built {
             stamp,
-            groups: groups.map(Upstream::new).collect(),
+            groups: of_node::Groups::new(groups),
             hosts,
             cache: Cache::default(),
         });

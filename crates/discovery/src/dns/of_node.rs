@@ -1,6 +1,8 @@
 //! The name servers that the local node has of its own, as from an inetrc.
 //! `elixir/lib/trunkline/name_servers.ex` is the other end.
 
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -21,6 +23,9 @@ const VARIABLE: &str = "TRUNKLINE_NAME_SERVERS";
 /// Longer than a group waits for its first server, and shorter than the child waits at the boot.
 const HEAD_START: Duration = Duration::from_secs(3);
 
+/// The targets of SRV records come and go, so the memory of names has a bound.
+const MAX_NAMES: usize = 1024;
+
 /// The node's groups of servers, in the order of use.
 pub(super) fn groups(env: &Env) -> Vec<SystemConfig> {
     let group = |line: &str| {
@@ -33,31 +38,82 @@ pub(super) fn groups(env: &Env) -> Vec<SystemConfig> {
     lines.filter_map(group).collect()
 }
 
-/// The answer of the first group that knows `name`. If none does, the result is that of the first
-/// group: a server that lacks a private zone must not turn its outage into an empty answer.
-pub(super) async fn resolve(
-    groups: &[Upstream],
-    name: &Name,
-    kind: RecordType,
-    until: Instant,
-) -> Result<Found, DnsFailure> {
-    if let [only] = groups {
-        return only.resolve(name, kind, until).await;
+/// The groups of servers in the order of use. The system's is the last.
+pub(super) struct Groups {
+    all: Vec<Upstream>,
+    /// The group that last knew each name.
+    knew: Mutex<HashMap<Name, usize>>,
+}
+
+impl Groups {
+    pub(super) fn new(all: impl IntoIterator<Item = SystemConfig>) -> Self {
+        Self {
+            all: all.into_iter().map(Upstream::new).collect(),
+            knew: Mutex::default(),
+        }
     }
 
-    let mut of_first = Err(DnsFailure::NoAddress);
-    let mut waiting = groups.iter().enumerate();
-    let mut running = FuturesUnordered::new();
-    loop {
-        if let Some((index, group)) = waiting.next() {
-            running.push(async move { (index, ask(group, name, kind, until).await) });
+    /// The answer of the first group that knows `name`. While that group fails, no later one is
+    /// asked: a server that lacks a private zone must not turn its outage into another answer.
+    pub(super) async fn resolve(
+        &self,
+        name: &Name,
+        kind: RecordType,
+        until: Instant,
+    ) -> Result<Found, DnsFailure> {
+        if let [only] = &self.all[..] {
+            return only.resolve(name, kind, until).await;
         }
-        match timeout(HEAD_START, running.next()).await {
-            Ok(Some((_, (result, true)))) => return result,
-            Ok(Some((0, (result, false)))) => of_first = result,
-            Ok(None) => return of_first,
-            Ok(Some(_)) | Err(_) => {}
+        let (owner, first_useful) = {
+            let knew = self.knew();
+            (knew.get(name).copied(), knew.values().min().copied())
+        };
+        let is_outage = |it: &Result<_, _>| it.as_ref().is_err_and(DnsFailure::is_transient);
+
+        let mut results = Vec::new();
+        let mut waiting = self.all.iter().enumerate();
+        let mut running = FuturesUnordered::new();
+        let mut head_start = HEAD_START;
+        loop {
+            if let Some((index, group)) = waiting.next() {
+                running.push(async move { (index, ask(group, name, kind, until).await) });
+                head_start = match Some(index) {
+                    this if this == owner => Duration::MAX,
+                    // A group that is silent for good must not delay each lookup.
+                    this if this < first_useful => GRACE,
+                    _ => HEAD_START,
+                };
+            }
+            match timeout(head_start, running.next()).await {
+                Ok(Some((index, (result, true)))) => {
+                    self.remember(name, index);
+                    return result;
+                }
+                Ok(Some((index, (result, _)))) if Some(index) == owner && is_outage(&result) => {
+                    return result;
+                }
+                Ok(Some((index, (result, _)))) => results.push((index, result)),
+                Ok(None) => break,
+                Err(_) => {}
+            }
         }
+
+        // Unless a group has known the name, one that fails may have it.
+        let rank = |(index, it): &(usize, _)| (Some(*index) != owner, !is_outage(it), *index);
+        let best = results.into_iter().min_by_key(rank);
+        best.map_or(Err(DnsFailure::NoAddress), |(_, result)| result)
+    }
+
+    fn remember(&self, name: &Name, group: usize) {
+        let mut knew = self.knew();
+        if knew.len() >= MAX_NAMES {
+            knew.clear();
+        }
+        knew.insert(name.clone(), group);
+    }
+
+    fn knew(&self) -> MutexGuard<'_, HashMap<Name, usize>> {
+        self.knew.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

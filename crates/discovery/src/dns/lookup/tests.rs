@@ -335,11 +335,11 @@ async fn of_groups(says: [fn() -> Say; 2], kind: RecordType) -> Result<String, D
     let (other, _) = server(move |_, _| says[1]()).await;
     let text = format!("{own};consul\n;no.server\n{other};");
     let groups = of_node::groups(&Env::from_iter([("TRUNKLINE_NAME_SERVERS", text)]));
-    let groups = Vec::from_iter(groups.into_iter().map(Upstream::new));
+    let groups = of_node::Groups::new(groups);
 
     let name = Name::from_str_relaxed("app").unwrap();
     let until = Instant::now() + Duration::from_secs(60);
-    let found = of_node::resolve(&groups, &name, kind, until).await?;
+    let found = groups.resolve(&name, kind, until).await?;
     let ips = found.data.iter().filter_map(records::address);
     Ok(ips.map(|ip| ip.to_string()).collect())
 }
@@ -360,6 +360,31 @@ async fn later_servers_fill_in_for_those_of_the_node_but_hide_no_outage() {
         assert_eq!(found.unwrap(), "192.0.2.2");
     }
     let fails = || Say::Code(ResponseCode::ServFail);
-    let found = of_groups([fails, || Say::Empty], RecordType::A).await;
-    assert!(found.unwrap_err().is_transient());
+    for says in [[fails, || Say::Empty], [|| Say::Empty, fails]] {
+        let found = of_groups(says, RecordType::A).await;
+        assert!(found.unwrap_err().is_transient());
+    }
+}
+
+#[tokio::test]
+async fn outage_of_the_group_that_knew_a_name_is_not_filled_by_a_public_record() {
+    static IS_DOWN: std::sync::OnceLock<()> = std::sync::OnceLock::new();
+    let (own, _) = server(|_, _| match IS_DOWN.get() {
+        Some(()) => Say::Code(ResponseCode::ServFail),
+        None => Say::Here("192.0.2.1"),
+    })
+    .await;
+    let (public, _) = server(|_, _| Say::Here("192.0.2.2")).await;
+    let groups = of_node::Groups::new([own, public].map(|it| SystemConfig::fixed(&[it])));
+    let name = Name::from_str_relaxed("app.example.").unwrap();
+    let ask = || {
+        groups.resolve(
+            &name,
+            RecordType::A,
+            Instant::now() + Duration::from_secs(60),
+        )
+    };
+    assert!(ask().await.is_ok());
+    IS_DOWN.set(()).unwrap();
+    assert!(ask().await.is_err_and(|why| why.is_transient()));
 }
