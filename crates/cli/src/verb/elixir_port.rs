@@ -100,7 +100,12 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let topologies = args.topologies.then(first_line);
     if args.check {
         stderr::write_answer(Message::Checking.line());
-        let (config, _) = configuration(args, topologies.as_deref(), Purpose::Check, cx)?;
+        // A channel may be named after the cookie, which `eval` has and ExUnit lacks.
+        let purpose = cx
+            .env
+            .get("RELEASE_COOKIE")
+            .map_or(Purpose::Check, |_| Purpose::Run);
+        let (config, _) = configuration(args, topologies.as_deref(), purpose, cx)?;
         config.build(&build_cx(&cx.env)?)?;
         return output::done();
     }

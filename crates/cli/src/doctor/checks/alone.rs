@@ -96,7 +96,7 @@ fn of_topology(node: &NodeName, topology: &TopologyStatus) -> Option<Cause<'stat
             text: format!(
                 "{name} (etcd) lists no other node, and can't see entries of libcluster_etcd"
             ),
-            fix: "if other hosts use that library, run it beside Trunkline until all hosts have both",
+            fix: "give all hosts the same directory; if some use that library, run it beside Trunkline until all hosts have both",
         }),
         // Nodes with one name share one entry in a registry, and each takes it for its own.
         "consul" | "etcd" | "postgres" | "redis" => {
