@@ -101,9 +101,9 @@ mod tests {
         let (machine, tables) = tables(&serde_json::from_value(report).unwrap());
         assert_eq!(machine, "a machine; OTP 25");
         let (otp, others) = tables.split_once("\n\n").unwrap();
-        [otp, others].map(|table| {
+        [(otp, 10), (others, 8)].map(|(table, bars)| {
             let mut widths = table.lines().map(|line| line.matches('|').count());
-            assert!(widths.all(|width| width == 8), "{table}");
+            assert!(widths.all(|width| width == bars), "{table}");
             table.lines().skip(2).map(str::to_owned).collect()
         })
     }
@@ -165,7 +165,9 @@ mod tests {
         );
         assert_eq!(
             otp,
-            ["| Binaries of 64 KiB over TLS 1.3, GB/s | higher | 1.50 |  | 0.030 | 50.0 |  |"]
+            [
+                "| Binaries of 64 KiB over TLS 1.3, GB/s | higher | 1.50 |  |  | 0.030 | 50.0 |  |  |"
+            ]
         );
     }
 
@@ -176,7 +178,7 @@ mod tests {
         let [otp, _] = rows("idle", &[("rust multi", &[8.0, 9.0])]);
         assert_eq!(
             otp,
-            ["| Memory of an idle connection, KiB | lower | 8.50 (8.00–9.00) |  |  |  |  |"]
+            ["| Memory of an idle connection, KiB | lower | 8.50 (8.00–9.00) |  |  |  |  |  |  |"]
         );
     }
 }
