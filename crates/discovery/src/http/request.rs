@@ -51,6 +51,12 @@ impl Request {
         request.secret_header(AUTHORIZATION, &bearer)
     }
 
+    /// Leaves the answer's format to the server, as a request without `Accept` does. AWS's STS
+    /// answers in JSON if it is asked to, and otherwise in the XML of its reference.
+    pub(crate) fn accepting_any(self) -> Self {
+        self.header(ACCEPT, HeaderValue::from_static("*/*"))
+    }
+
     /// Adds a parameter to the query.
     pub(crate) fn parameter(mut self, name: &str, value: &str) -> Self {
         self.url.query_pairs_mut().append_pair(name, value);

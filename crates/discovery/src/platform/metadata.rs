@@ -122,7 +122,9 @@ impl Service {
         method: Method,
         path: &str,
     ) -> Result<Said, PlatformError> {
-        let mut request = Request::new(method, self.url(path)).timeout(limit);
+        let mut request = Request::new(method, self.url(path))
+            .accepting_any()
+            .timeout(limit);
         for (name, value) in &self.headers {
             request = request.header(name.clone(), value.clone());
         }

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::support::aws::{SECRET, TAGS, check, fault, first, instances, names, parameter};
 use crate::support::http_server::{HttpServer, Reply, Request, ok, status};
-use crate::support::{cx, line, start_with};
+use crate::support::{cx, fixture, line, start_with};
 use serde_json::json;
 use trunkline_discovery::config::BuildCx;
 use trunkline_discovery::{Env, strategies};
@@ -99,13 +99,10 @@ async fn pod_takes_the_role_of_its_web_identity() {
         assert_eq!(parameter("WebIdentityToken"), "header.payload");
         assert_eq!(parameter("RoleArn"), "arn:aws:iam::123456789012:role/web");
         assert!(request.header("authorization").is_none());
-        ok(format!(
-            "<AssumeRoleWithWebIdentityResponse xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\">\
-             <AssumeRoleWithWebIdentityResult><Credentials><SessionToken>session</SessionToken>\
-             <SecretAccessKey>{SECRET}</SecretAccessKey><Expiration>2100-01-01T00:00:00Z</Expiration>\
-             <AccessKeyId>ASIAEXAMPLE</AccessKeyId></Credentials></AssumeRoleWithWebIdentityResult>\
-             </AssumeRoleWithWebIdentityResponse>"
-        ))
+        ok(fixture(match request.header("accept") {
+            Some("application/json") => "aws/web_identity.json",
+            _ => "aws/web_identity.xml",
+        }))
     })
     .await;
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -125,6 +122,7 @@ async fn pod_takes_the_role_of_its_web_identity() {
 /// The metadata service of an instance, version 2.
 fn metadata(request: &Request) -> Option<Reply> {
     let path = request.target.strip_prefix("/latest/")?;
+    assert_eq!(request.header("accept"), Some("*/*"));
     if path == "api/token" {
         assert_eq!(request.method, "PUT");
         assert!(

@@ -15,6 +15,7 @@ async fn server() -> HttpServer {
 }
 
 fn service(request: &Request) -> Reply {
+    assert_eq!(request.header("accept"), Some("*/*"));
     if let Some(path) = request.target.strip_prefix("/latest/") {
         return aws(request, path);
     }

@@ -11,6 +11,7 @@ const TOKEN: &str = "sesame-0123456789";
 /// The project with the servers of the fixture and `more` of them on further pages.
 fn project(request: &Request, more: usize) -> Reply {
     assert_eq!(request.method, "GET");
+    assert_eq!(request.header("accept"), Some("application/json"));
     if request.header("authorization") != Some(&format!("Bearer {TOKEN}")) {
         return fault(401, "unauthorized", "unable to authenticate");
     }

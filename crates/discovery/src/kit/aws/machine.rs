@@ -102,13 +102,15 @@ impl Machine {
     pub(crate) async fn instance(&self, path: &str) -> Result<Option<Reply>, DiscoverError> {
         let base = self.instance_url()?;
         let at = |path: &str| client::below(&base, path);
-        let ask = Request::new(Method::PUT, at("latest/api/token"));
+        let ask = Request::new(Method::PUT, at("latest/api/token")).accepting_any();
         let ask = ask.header(TOKEN_TTL, HeaderValue::from_static("60"));
         let reply = self.ask(ask.timeout(TIMEOUT)).await;
         let reply = reply.map_err(|error| no_token(&error))?;
         let token = reply.text().filter(|_| reply.status == 200);
         let token = token.ok_or_else(|| refused(&reply))?;
-        let ask = Request::new(Method::GET, at(path)).header(TOKEN, secret_value(token)?);
+        let ask = Request::new(Method::GET, at(path))
+            .accepting_any()
+            .header(TOKEN, secret_value(token)?);
         let reply = self.ask(ask.timeout(TIMEOUT)).await?;
         match reply.status {
             200 => Ok(Some(reply)),

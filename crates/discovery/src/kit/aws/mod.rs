@@ -172,6 +172,7 @@ impl Aws {
         let signature = SecretText::new(authorization(keys, scope, signed));
 
         let mut request = Request::new(Method::POST, url.clone())
+            .accepting_any()
             .body(content.r#type, content.body.clone())
             .secret_header(AUTHORIZATION, &signature)?;
         for (name, value) in own {

@@ -178,7 +178,9 @@ impl WebIdentity {
             ("RoleSessionName", &self.session),
             ("WebIdentityToken", token.expose()),
         ]);
-        let request = Request::new(Method::POST, url).body(super::FORM, body);
+        let request = Request::new(Method::POST, url)
+            .accepting_any()
+            .body(super::FORM, body);
         let reply = machine.api_client().send(request.carrying(&token)).await?;
 
         if reply.status != 200 {

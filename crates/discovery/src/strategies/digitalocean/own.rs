@@ -68,7 +68,7 @@ impl Own {
     }
 
     async fn ask(&self) -> Option<u64> {
-        let request = Request::new(Method::GET, self.url.clone());
+        let request = Request::new(Method::GET, self.url.clone()).accepting_any();
         let reply = metadata::send(&self.client, request).await.ok()?;
         if reply.status != 200 {
             return None;

@@ -64,7 +64,7 @@ impl Account<'_> {
         ];
         fields.extend(options.as_deref().map(|options| ("options", options)));
         let reply = client
-            .send(form(&self.url("token_url")?, &fields, &subject))
+            .send(form(&self.url("token_url")?, &fields, &subject).accepting_any())
             .await?;
         let cure =
             "check that the pool's provider accepts the token's issuer, audience and attributes";
@@ -82,6 +82,7 @@ impl Account<'_> {
         let lifetime = lifetime.unwrap_or(LIFETIME);
         let bearer = SecretText::new(format!("Bearer {}", federated.expose()));
         let request = Request::new(Method::POST, self.url("service_account_impersonation_url")?)
+            .accepting_any()
             .json(&json!({"scope": [SCOPE], "lifetime": format!("{lifetime}s")}))
             .secret_header(AUTHORIZATION, &bearer)?;
         let reply = client.send(request).await?;

@@ -124,7 +124,8 @@ impl Google {
             ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
             ("assertion", signed.expose()),
         ];
-        let reply = self.client.send(form(&url, &fields, &signed)).await?;
+        let request = form(&url, &fields, &signed).accepting_any();
+        let reply = self.client.send(request).await?;
         match Token::read(&reply.body) {
             Some(token) if reply.status == 200 => Ok(token),
             _ => Err(DiscoverError::Status {

@@ -106,6 +106,7 @@ pub fn check(request: &Request) -> String {
         (request.method.as_str(), request.target.as_str()),
         ("POST", "/")
     );
+    assert_eq!(request.header("accept"), Some("*/*"));
     let header = |name| request.header(name).unwrap_or_else(|| panic!("no {name}"));
     let (service, action) = match request.header("x-amz-target") {
         Some(target) => {
