@@ -83,6 +83,22 @@ async fn addresses_of_every_kind() {
 }
 
 #[tokio::test]
+async fn ipv6_address_is_that_of_the_primary_interface_if_it_has_one() {
+    let both = support::fixture("aws/instances.xml");
+    let own = "<item><ipv6Address>2001:db8:a::1</ipv6Address></item>";
+    let only_second = both.replace(own, "");
+    for (page, expected) in [
+        (both, ["app@2001:db8:a::1", "app@2001:db8:a::2"]),
+        (only_second, ["app@2001:db8:a::2", "app@2001:db8:b::1"]),
+    ] {
+        let server = HttpServer::start(move |_| ok(page.clone())).await;
+        let access = access(&server.url(), SECRET);
+        let options = format!("{TAGS}{access}addr_type = 'public_v6'");
+        assert_eq!(names(first(&options, &[]).await), expected);
+    }
+}
+
+#[tokio::test]
 async fn part_of_a_list_is_an_error() {
     let whole = instances(&[("i-1", "10.0.0.1"), ("i-2", "10.0.0.2")], "");
     let cut = whole[..whole.len() - 60].to_owned();

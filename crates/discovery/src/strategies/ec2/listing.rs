@@ -91,6 +91,23 @@ struct State {
 struct Interface {
     #[serde(default, rename = "ipv6AddressesSet")]
     ipv6_addresses: Items<Ipv6Address>,
+    #[serde(default)]
+    attachment: Attachment,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Attachment {
+    device_index: String,
+    network_card_index: String,
+}
+
+impl Interface {
+    /// Whether the metadata service gives its address as the instance's own.
+    fn is_primary(&self) -> bool {
+        self.attachment.device_index == "0"
+            && matches!(self.attachment.network_card_index.as_str(), "" | "0")
+    }
 }
 
 #[derive(Deserialize)]
@@ -232,7 +249,11 @@ impl Address {
             Self::PublicV4 => instance.ip_address.parse().ok(),
             Self::PublicV6 => {
                 let interfaces = instance.network_interface_set.item.iter();
-                let mut all = interfaces.flat_map(|interface| &interface.ipv6_addresses.item);
+                // EC2 lists them in any order.
+                let primary = interfaces.clone().filter(|it| it.is_primary());
+                let mut all = primary
+                    .chain(interfaces)
+                    .flat_map(|it| &it.ipv6_addresses.item);
                 all.find_map(|address| address.text.parse().ok())
             }
         }
