@@ -240,6 +240,25 @@ async fn refusals_name_the_missing_permission() {
     );
 }
 
+#[tokio::test]
+async fn learned_name_spells_an_ipv6_address_as_the_local_node_does() {
+    support::hosts().list("fd20:0:0:1::", &["web"]);
+    let server = HttpServer::start(google()).await;
+    let url = server.url();
+    let options = format!(
+        "strategy = 'gce'\napi_url = '{url}/compute/v1'\nmetadata_url = '{url}/computeMetadata/v1'\n\
+         labels = {{ env = 'prod' }}\nipv6 = true\nnode_basename = 'learn'\n"
+    );
+    for (me, peer) in [
+        ("app@fd20:0:0:2::", "web@fd20:0:0:1::"),
+        ("app@fd20:0:0:2:0:0:0:0", "web@fd20:0:0:1:0:0:0:0"),
+    ] {
+        let report = start(&options, Some(me)).next().await;
+        assert_eq!(nodes(&report), [peer]);
+        assert_eq!(report.answer.unwrap().peers[0].labels["name"], "web-1");
+    }
+}
+
 /// libcluster_gce has a basename for each instance.
 #[tokio::test]
 async fn zonal_names_are_learned_from_epmd() {
