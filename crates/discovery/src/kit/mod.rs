@@ -16,6 +16,7 @@ pub(crate) mod expected_names;
 pub(crate) mod hashicorp;
 #[cfg(feature = "http-client")]
 pub(crate) mod name_options;
+pub(crate) mod nulls;
 pub(crate) mod options;
 pub(crate) mod own_entry;
 #[cfg(feature = "http-client")]

@@ -19,6 +19,7 @@ use crate::env::Env;
 use crate::http::Request;
 use crate::kit::blocking_query::{Api, Listing, Product, name_at};
 use crate::kit::hashicorp::{AgentOptions, BASE_URL};
+use crate::kit::nulls::{nullable, nullable_labels};
 use crate::kit::options::{BASENAME, Options as _, POLLING_INTERVAL, SECRET, TTL, options, takes};
 use crate::kit::own_entry::OwnEntry;
 use crate::kit::registry;
@@ -187,8 +188,8 @@ impl Consul {
         let reply = self.listing.reply(&self.api).await?;
         let found: Vec<Instance> = reply.json()?;
         let mut names = Vec::with_capacity(found.len());
-        for Instance { node, service } in found {
-            names.push(match service.meta.and_then(|mut meta| meta.remove(META)) {
+        for Instance { node, mut service } in found {
+            names.push(match service.meta.remove(META) {
                 Some(name) => name,
                 None => {
                     let address = Some(service.address).filter(|address| !address.is_empty());
@@ -253,6 +254,8 @@ struct Host {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Service {
+    #[serde(default, deserialize_with = "nullable")]
     address: String,
-    meta: Option<std::collections::BTreeMap<String, String>>,
+    #[serde(default, deserialize_with = "nullable_labels")]
+    meta: std::collections::BTreeMap<String, String>,
 }

@@ -176,6 +176,22 @@ async fn tags_and_scale_sets_select_machines() {
 }
 
 #[tokio::test]
+async fn nulls_in_unrelated_interfaces_fail_no_listing() {
+    let mut page: Value = serde_json::from_str(&fixture("azure/interfaces.json")).unwrap();
+    page["value"][1]["properties"]["ipConfigurations"] = json!([{}]);
+    page["value"][2] = json!({"name": null, "tags": null, "properties": null});
+    page["value"][3]["tags"] = json!({"owner": null});
+    let azure = azure();
+    let report = look(WEB, move |request| {
+        match request.target.starts_with("/subscriptions/") {
+            true => ok(page.to_string()),
+            false => azure(request),
+        }
+    });
+    assert_eq!(nodes(&report.await), ["app@10.1.0.4"]);
+}
+
+#[tokio::test]
 async fn flexible_scale_set_is_listed_or_named_as_the_cause() {
     const FLEX: &str = "vm_scale_set = 'flex'\n";
     let report = look(FLEX, azure()).await;

@@ -152,6 +152,23 @@ async fn tag_zone_and_kind_of_host_are_chosen() {
 }
 
 #[tokio::test]
+async fn nulls_in_unused_fields_fail_no_listing() {
+    let mut page: Value = serde_json::from_str(&fixture("gce/instances.json")).unwrap();
+    let instance = &mut page["items"]["zones/us-west1-b"]["instances"][0];
+    instance["labels"]["owner"] = Value::Null;
+    instance["tags"] = Value::Null;
+    instance["networkInterfaces"][0]["accessConfigs"] = Value::Null;
+    let google = google();
+    let report = look("", move |request| {
+        match request.target.contains("/aggregated/") {
+            true => ok(page.to_string()),
+            false => google(request),
+        }
+    });
+    assert_eq!(nodes(&report.await.0), ["app@10.128.0.2", "app@10.138.0.2"]);
+}
+
+#[tokio::test]
 async fn a_partial_answer_is_an_error_unless_the_missing_zone_is_not_wanted() {
     let partial = || {
         let google = google();

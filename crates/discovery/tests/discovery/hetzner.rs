@@ -93,6 +93,16 @@ async fn running_servers_have_the_address_in_the_wanted_network() {
 }
 
 #[tokio::test]
+async fn nulls_in_unused_fields_fail_no_listing() {
+    let mut page: Value = serde_json::from_str(&fixture("hetzner/servers.json")).unwrap();
+    page["servers"][0]["labels"]["owner"] = Value::Null;
+    page["servers"][0]["private_net"][0]["ip"] = Value::Null;
+    page["servers"][2] = json!({"id": 44, "status": "off", "private_net": null});
+    let report = look(WEB, move |_| ok(page.to_string())).await;
+    assert_eq!(nodes(&report), ["app@203.0.113.10"]);
+}
+
+#[tokio::test]
 async fn all_pages_are_read_or_none_counts() {
     let private = format!("{WEB}private_network_name = 'backend'\n");
     let report = look(&private, |request| project(request, 2)).await;

@@ -13,6 +13,7 @@ use super::login::Account;
 use crate::DiscoverError;
 use crate::http::{self, Reply};
 use crate::kit::client;
+use crate::kit::nulls::{nullable, nullable_labels};
 use crate::kit::paging::Pages;
 use crate::kit::status::Advice;
 use crate::kit::token::Session;
@@ -41,24 +42,28 @@ pub(super) struct Api {
 /// A network interface.
 #[derive(Deserialize)]
 pub(super) struct Interface {
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) name: String,
-    pub(super) tags: Option<BTreeMap<String, String>>,
+    #[serde(default, deserialize_with = "nullable_labels")]
+    pub(super) tags: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) properties: InterfaceProperties,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct InterfaceProperties {
     /// `None` if it belongs to no machine.
     pub(super) virtual_machine: Option<Reference>,
     /// Whether it is the first one of its machine.
     pub(super) primary: Option<bool>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) ip_configurations: Vec<IpConfiguration>,
 }
 
 #[derive(Deserialize)]
 pub(super) struct Reference {
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) id: String,
 }
 
@@ -69,10 +74,11 @@ pub(super) fn name_in(id: &str) -> &str {
 
 #[derive(Deserialize)]
 pub(super) struct IpConfiguration {
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) properties: IpProperties,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(super) struct IpProperties {
     #[serde(rename = "privateIPAddress")]
     pub(super) private_ip_address: Option<String>,
@@ -82,8 +88,9 @@ pub(super) struct IpProperties {
 #[derive(Deserialize)]
 pub(super) struct Machine {
     pub(super) id: String,
-    pub(super) tags: Option<BTreeMap<String, String>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable_labels")]
+    pub(super) tags: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) properties: MachineProperties,
 }
 

@@ -45,7 +45,7 @@ pub(super) async fn select(
         }
         (None, TagsOf::Machines) => {
             let mut machines = api.machines(group, cx).await?;
-            machines.retain(|it| wanted.tagged(it.tags.as_ref().unwrap_or(&BTreeMap::new())));
+            machines.retain(|it| wanted.tagged(&it.tags));
             // An interface can be in another group than its machine.
             Ok(join(machines, api.interfaces(None, cx).await?, notes))
         }
@@ -98,7 +98,7 @@ fn primary(all: Vec<Interface>) -> impl Iterator<Item = Selected> {
         it.properties.primary != Some(false) && it.properties.virtual_machine.is_some()
     });
     all.map(|mut interface| Selected {
-        tags: interface.tags.take().unwrap_or_default(),
+        tags: std::mem::take(&mut interface.tags),
         interface,
         is_deleting: false,
     })
@@ -114,7 +114,7 @@ fn join(machines: Vec<Machine>, all: Vec<Interface>, notes: &mut Vec<String>) ->
         let machine = machines.remove(&id.to_lowercase())?;
         Some(Selected {
             interface,
-            tags: machine.tags.unwrap_or_default(),
+            tags: machine.tags,
             is_deleting: machine.properties.provisioning_state.as_deref() == Some("Deleting"),
         })
     });

@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use reqwest::Url;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use trunkline_reconcile::sharing::Question;
 
 use crate::clip::clip;
 use crate::config::Renewable;
 use crate::http::{self, Client};
+use crate::kit::nulls::nullable;
 use crate::kit::paging::Pages;
 use crate::kit::status::Advice;
 use crate::source::PollCx;
@@ -219,13 +220,4 @@ fn skipped(entry: &Value, why: &serde_json::Error) -> String {
         clip(&entry["id"].to_string()),
         clip(&why.to_string())
     )
-}
-
-/// Reads `null` as an empty list.
-fn nullable<'de, T, D>(input: D) -> Result<Vec<T>, D::Error>
-where
-    T: Deserialize<'de>,
-    D: Deserializer<'de>,
-{
-    Ok(Option::deserialize(input)?.unwrap_or_default())
 }

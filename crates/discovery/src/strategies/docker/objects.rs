@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::engine::{Engine, Filters};
 use crate::DiscoverError;
+use crate::kit::nulls::nullable;
 
 /// The two lists of the API that know addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +56,7 @@ impl List {
 #[serde(rename_all = "PascalCase")]
 struct Container {
     id: String,
+    #[serde(default, deserialize_with = "nullable")]
     names: Vec<String>,
     /// `running`, `paused`, `restarting`, `exited`, …
     state: String,

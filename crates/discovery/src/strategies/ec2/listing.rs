@@ -112,12 +112,13 @@ impl Interface {
 
 #[derive(Deserialize)]
 struct Ipv6Address {
-    #[serde(rename = "ipv6Address")]
+    #[serde(default, rename = "ipv6Address")]
     text: String,
 }
 
 #[derive(Deserialize)]
 struct Tag {
+    #[serde(default)]
     key: String,
     #[serde(default)]
     value: String,

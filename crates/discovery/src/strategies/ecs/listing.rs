@@ -14,6 +14,7 @@ use crate::clip::clip;
 use crate::kit::aws::{self, Aws};
 use crate::kit::basename::Basenames;
 use crate::kit::entries::{Entry, Listed};
+use crate::kit::nulls::nullable;
 use crate::kit::paging::Pages;
 use crate::source::{Poll, PollCx};
 
@@ -53,7 +54,7 @@ struct Page {
 #[derive(Deserialize)]
 struct Described {
     tasks: Vec<Task>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     failures: Vec<Failure>,
 }
 
@@ -67,14 +68,14 @@ struct Failure {
 struct Task {
     task_arn: String,
     last_status: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     desired_status: String,
     /// `service:web` or `family:web`.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     group: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     attachments: Vec<Attachment>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     containers: Vec<Container>,
 }
 
@@ -90,7 +91,7 @@ enum State {
 
 #[derive(Deserialize)]
 struct Attachment {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     details: Vec<Detail>,
 }
 
@@ -103,7 +104,7 @@ struct Detail {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Container {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     network_interfaces: Vec<Interface>,
 }
 

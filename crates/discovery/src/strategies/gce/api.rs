@@ -15,6 +15,7 @@ use crate::DiscoverError;
 use crate::clip::clip;
 use crate::http::{self, Reply};
 use crate::kit::client;
+use crate::kit::nulls::{nullable, nullable_labels};
 use crate::kit::paging::Pages;
 use crate::kit::status::Advice;
 use crate::kit::token::Session;
@@ -39,22 +40,23 @@ pub(super) struct Api {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Instance {
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) id: String,
     pub(super) name: String,
     /// A URL.
     pub(super) zone: String,
     status: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable_labels")]
     pub(super) labels: Labels,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) tags: Tags,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) network_interfaces: Vec<Interface>,
 }
 
 #[derive(Default, Deserialize)]
 pub(super) struct Tags {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) items: Vec<String>,
 }
 
@@ -64,9 +66,9 @@ pub(super) struct Interface {
     #[serde(rename = "networkIP")]
     pub(super) network_ip: Option<String>,
     pub(super) ipv6_address: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) access_configs: Vec<Access>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) ipv6_access_configs: Vec<Access>,
 }
 
@@ -85,13 +87,13 @@ struct Page {
     #[serde(default)]
     items: BTreeMap<String, Scope>,
     next_page_token: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     unreachables: Vec<String>,
 }
 
 #[derive(Deserialize)]
 struct Scope {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     instances: Vec<Instance>,
     warning: Option<Warning>,
 }

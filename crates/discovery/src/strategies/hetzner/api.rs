@@ -10,6 +10,7 @@ use crate::DiscoverError;
 use crate::config::Renewable;
 use crate::http::{self, Client, Reply};
 use crate::kit::client;
+use crate::kit::nulls::{nullable, nullable_labels};
 use crate::kit::paging::Pages;
 use crate::kit::status::Advice;
 use crate::source::{PollCx, Quota};
@@ -32,16 +33,19 @@ pub(super) struct Api {
 #[derive(Debug, Deserialize)]
 pub(super) struct Server {
     pub(super) id: u64,
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) name: String,
     status: String,
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) public_net: PublicNet,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) private_net: Vec<PrivateNet>,
-    pub(super) labels: Option<BTreeMap<String, String>>,
+    #[serde(default, deserialize_with = "nullable_labels")]
+    pub(super) labels: BTreeMap<String, String>,
 }
 
 /// Either may be missing.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct PublicNet {
     pub(super) ipv4: Option<Ip>,
     /// A network: `2001:db8::/64`.
@@ -50,13 +54,16 @@ pub(super) struct PublicNet {
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Ip {
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) ip: String,
 }
 
 #[derive(Debug, Deserialize)]
 pub(super) struct PrivateNet {
     /// The network's id.
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) network: u64,
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) ip: String,
 }
 

@@ -225,7 +225,7 @@ impl Servers {
 
 /// `id`, `name`, and each label: `labels.role`.
 fn labels(server: Server) -> Labels {
-    let own = server.labels.unwrap_or_default().into_iter();
+    let own = server.labels.into_iter();
     let own = own.map(|(key, value)| (format!("labels.{key}"), value));
     let facts = [("id", server.id.to_string()), ("name", server.name)];
     let facts = facts.map(|(key, value)| (key.to_owned(), value));

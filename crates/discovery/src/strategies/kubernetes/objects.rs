@@ -3,7 +3,9 @@
 
 use std::net::IpAddr;
 
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
+
+use crate::kit::nulls::{nullable, nullable_labels};
 
 /// One page of a list.
 #[derive(Debug, Deserialize)]
@@ -53,7 +55,7 @@ pub(super) struct Meta {
     pub(super) name: String,
     pub(super) resource_version: Option<String>,
     deletion_timestamp: Option<String>,
-    #[serde(default, deserialize_with = "nullable")]
+    #[serde(default, deserialize_with = "nullable_labels")]
     pub(super) labels: std::collections::BTreeMap<String, String>,
 }
 
@@ -86,7 +88,7 @@ struct Endpoint {
     /// Names in place of addresses are allowed too, and are no pods.
     #[serde(default, deserialize_with = "nullable")]
     addresses: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     conditions: Conditions,
     hostname: Option<String>,
     node_name: Option<String>,
@@ -121,13 +123,6 @@ struct Address {
     hostname: Option<String>,
     node_name: Option<String>,
     target_ref: Option<TargetRef>,
-}
-
-/// The API writes `null` for some empty lists.
-fn nullable<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
-    input: D,
-) -> Result<T, D::Error> {
-    Option::deserialize(input).map(Option::unwrap_or_default)
 }
 
 /// What one object says of one pod.

@@ -16,6 +16,7 @@ use super::{Config, Machine};
 use crate::config::{BuildCx, ConfigError, Renewable, SecretText};
 use crate::http::Client;
 use crate::kit::client;
+use crate::kit::nulls::nullable;
 use crate::kit::status::Advice;
 use crate::kit::token::{Login, Session, Token, form};
 use crate::source::PollCx;
@@ -143,7 +144,9 @@ struct Listed {
 
 #[derive(Deserialize)]
 struct Device {
+    #[serde(default, deserialize_with = "nullable")]
     hostname: String,
+    #[serde(default, deserialize_with = "nullable")]
     addresses: Vec<IpAddr>,
     tags: Option<Vec<String>>,
     authorized: Option<bool>,

@@ -15,6 +15,7 @@ use crate::config::{BuildCx, ConfigError};
 use crate::http::{self, Client};
 use crate::kit::basename::of_own_family;
 use crate::kit::client;
+use crate::kit::nulls::nullable;
 use crate::kit::status::Advice;
 
 /// The daemon refuses every other host name.
@@ -116,6 +117,7 @@ struct Status {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Peer {
+    #[serde(default, deserialize_with = "nullable")]
     host_name: String,
     #[serde(rename = "TailscaleIPs")]
     ips: Option<Vec<IpAddr>>,
