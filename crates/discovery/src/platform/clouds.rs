@@ -116,15 +116,7 @@ pub(super) async fn node_name(
 
 /// The machine's address that `host` describes, from the metadata service.
 async fn address(host: &CloudHost, env: &Env) -> Result<IpAddr, PlatformError> {
-    let url = host.metadata_url.as_deref();
-    let service = match host.platform {
-        Platform::Azure => azure_metadata(url)?,
-        Platform::Ec2 => Service::new(url.unwrap_or("http://169.254.169.254/latest"))?,
-        Platform::Ecs => Service::new(url.or_else(|| env.text(TASK)).unwrap_or_default())?,
-        Platform::Gce => gce_metadata(url)?,
-        Platform::Hetzner => Service::new(url.unwrap_or(HETZNER))?,
-        _ => return Err(PlatformError::NoPlatform),
-    };
+    let service = service(host, env)?;
     let ask = || async {
         match host.platform {
             Platform::Azure => azure(&service, host).await,
@@ -143,7 +135,28 @@ async fn address(host: &CloudHost, env: &Env) -> Result<IpAddr, PlatformError> {
     })
 }
 
+/// The metadata service of the host's cloud.
+fn service(host: &CloudHost, env: &Env) -> Result<Service, PlatformError> {
+    let url = host.metadata_url.as_deref();
+    match host.platform {
+        Platform::Azure => azure_metadata(url),
+        Platform::Ec2 => Service::new(url.unwrap_or(&format!("{}/latest", ec2_metadata(env)))),
+        Platform::Ecs => Service::new(url.or_else(|| env.text(TASK)).unwrap_or_default()),
+        Platform::Gce => gce_metadata(url),
+        Platform::Hetzner => Service::new(url.unwrap_or(HETZNER)),
+        _ => Err(PlatformError::NoPlatform),
+    }
+}
+
 const HETZNER: &str = "http://169.254.169.254/hetzner/v1/metadata";
+
+/// The default address of EC2's metadata service, for the node's name and for the credentials.
+pub(crate) fn ec2_metadata(env: &Env) -> &'static str {
+    match env.text("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE") {
+        Some(mode) if mode.eq_ignore_ascii_case("ipv6") => "http://[fd00:ec2::254]",
+        _ => "http://169.254.169.254",
+    }
+}
 
 /// The metadata service of Azure.
 pub(crate) fn azure_metadata(url: Option<&str>) -> Result<Service, PlatformError> {
@@ -266,4 +279,23 @@ async fn hetzner(service: &Service, host: &CloudHost) -> Result<Option<IpAddr>, 
 
 fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Nothing is sent.
+    #[test]
+    fn name_on_ec2_follows_the_endpoint_mode() {
+        for (mode, url) in [
+            ("IPv6", "http://[fd00:ec2::254]/latest"),
+            ("IPv4", "http://169.254.169.254/latest"),
+        ] {
+            let env = Env::from_iter([("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", mode)]);
+            let service = service(&CloudHost::new(Platform::Ec2), &env).unwrap();
+            let error = format!("{:?}", service.failed("", String::new()));
+            assert!(error.contains(url), "{error}");
+        }
+    }
 }

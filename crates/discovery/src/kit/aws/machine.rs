@@ -13,10 +13,8 @@ use super::settings::Settings;
 use crate::DiscoverError;
 use crate::http::{self, Client, Reply, Request, secret_value};
 use crate::kit::client;
+use crate::platform::clouds::ec2_metadata;
 use crate::platform::{Env, TASK, metadata};
-
-const INSTANCE: &str = "http://169.254.169.254";
-const INSTANCE_IPV6: &str = "http://[fd00:ec2::254]";
 
 /// The service is on the same host. AWS's SDKs wait as long.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -132,11 +130,8 @@ impl Machine {
     }
 
     fn instance_url(&self) -> Result<Url, DiscoverError> {
-        let is = |name: &str, value: &str| {
-            let text = self.env.text(name);
-            text.is_some_and(|text| text.eq_ignore_ascii_case(value))
-        };
-        if is("AWS_EC2_METADATA_DISABLED", "true") {
+        let disabled = self.env.text("AWS_EC2_METADATA_DISABLED");
+        if disabled.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
             return Err(DiscoverError::NotReady {
                 what:
                     "the metadata of the instance is needed, and AWS_EC2_METADATA_DISABLED is set"
@@ -144,10 +139,7 @@ impl Machine {
                 cure: "remove it, or set the region and an access key".into(),
             });
         }
-        let default = match is("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", "ipv6") {
-            true => INSTANCE_IPV6,
-            false => INSTANCE,
-        };
+        let default = ec2_metadata(&self.env);
         url_in(&self.env, "AWS_EC2_METADATA_SERVICE_ENDPOINT", default)
     }
 
