@@ -162,6 +162,15 @@ async fn addresses_and_names_are_as_asked_for() {
     assert_eq!(both.peers.len(), 3);
 }
 
+/// The specification doesn't mark a reserved IP, and godo's `PublicIPv4` also takes the first.
+#[tokio::test]
+async fn first_of_two_public_addresses_is_in_the_name() {
+    let both = [("public", "203.0.113.9"), ("public", "203.0.113.1")];
+    let body = page(&[droplet(1, "web", &both, &[])], None);
+    let found = answer(look(move |_| ok(body.clone()), "network = 'public'").await);
+    assert_eq!(nodes(&found), ["web@203.0.113.9"]);
+}
+
 #[tokio::test]
 async fn filter_without_a_match_is_named() {
     let one = || droplet(1, "web", &[("private", "10.0.0.1")], &[]);
