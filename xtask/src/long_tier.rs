@@ -32,6 +32,7 @@ const STEPS: &[Step] = &[
     ("soak", &[("SOAK_SECONDS", "3600")], "xtask test soak --no-capture"),
     ("quiet", &[("QUIET_SECONDS", "600")], "xtask test fleet planned::"),
     ("cookies", &[("ALL_ORDERS", "1")], "xtask test fleet new_cookie::"),
+    ("clouds", &[], "xtask clouds"),
 ];
 
 /// Runs these parts, or all. A failure doesn't stop the following parts.

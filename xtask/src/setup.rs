@@ -61,6 +61,7 @@ const DEBIAN: &[Need] = &[
     ("/usr/include/ei.h", "erlang-dev", "node packaging strategies"),
     ("/usr/share/java/OtpErlang.jar", "erlang-jinterface", "node"),
     ("javac", "default-jdk-headless", "node"),
+    ("/usr/lib/python3.11/ensurepip", "python3-venv", "clouds"),
     ("perf", "linux-perf", "bench"),
     ("valgrind", "valgrind", "bench"),
     ("objdump", "binutils", "bench"),
@@ -100,7 +101,7 @@ const CONDA: &[Conda] = &[
 pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
     debian(|topics| match topic {
         Some(topic) => topics == "all" || topics.split(' ').any(|it| it == topic),
-        None => topics != "bench",
+        None => !["bench", "clouds"].contains(&topics),
     })?;
     let mut skipped = match topic {
         Some("system") => Vec::new(),
@@ -128,7 +129,8 @@ pub(crate) fn run() -> Result<()> {
     otp::install(None).map(drop)
 }
 
-fn debian(wanted: impl Fn(&str) -> bool) -> Result<()> {
+/// Installs the missing packages whose topics are `wanted`.
+pub(crate) fn debian(wanted: impl Fn(&str) -> bool) -> Result<()> {
     let needs = DEBIAN.iter().filter(|(.., topics)| wanted(topics));
     let missing: Vec<_> = needs.filter(|(it, ..)| !is_installed(it)).collect();
     if missing.is_empty() {
