@@ -1,4 +1,16 @@
 //! Days of ordinary events, with the package as a child.
+//!
+//! A day fails at once on what must never happen: a duplicate singleton or a missing link that
+//! outlasts its step by 30 s, or a slow source's drop or backoff by 10 s. It prints each other
+//! surprise with its timeline, and fails only above a ceiling. When a day fails, first compare its
+//! timelines with the known kinds in `interop/RESULTS.md`.
+//!
+//! OTP's fault 4 (ADR 18) can leave a duplicate when the singleton's node restarts beside a dead
+//! host. The judge recognises it by the boot's warning and the dead link. It prints the fault and
+//! restarts the nodes, and the day goes on.
+//!
+//! The rates below include runs on OTP 25. At these rates all days stay within their ceilings on
+//! about 9 nights of 10, if the events are independent.
 
 use std::thread;
 use std::time::Duration;
@@ -11,14 +23,18 @@ use trunkline_interop::wait;
 
 use crate::trials::known;
 
-/// The most surprises in 100 events. `CONTRIBUTING.md` has the rates behind both ceilings.
+/// The most surprises in 100 events, with the package or Rust services. The rate is 6 in 700.
 const LAN_CEILING: usize = 4;
+
+/// The same across regions, where the rate is 18 in 500.
 const REGIONS_CEILING: usize = 8;
 
 /// The same for 60 events under another source than DNS.
 const fn ceiling(source: Source) -> usize {
     match source {
+        // The rate is 9 in 240.
         Source::Gossip | Source::Fixed => 8,
+        // The rate is 7 in 360, so this ceiling is the likeliest to be exceeded.
         _ => 3,
     }
 }

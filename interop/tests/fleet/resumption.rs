@@ -1,5 +1,9 @@
 //! A machine that the others have dropped comes back with its old links. It must leave one
 //! singleton. `shield.rs` tests that the shield harms nothing else.
+//!
+//! The long tests fail only above a ceiling of wrong endings. The rates beside the ceilings include
+//! runs on OTP 25. At these rates all tests pass on more than 19 nights of 20, if the cases are
+//! independent.
 
 use std::thread;
 use std::time::Duration;
@@ -60,6 +64,7 @@ fn at_most_six_of_sixty_resumptions_of_each_host_in_turn_end_wrong() -> Result<(
         println!("20 resumptions of host {host}: {endings:?}");
         wrong += endings.wrong;
     }
+    // The rate is 0 in 120.
     ensure!(wrong <= 6, "{wrong} wrong endings");
     Ok(())
 }
@@ -68,6 +73,7 @@ fn at_most_six_of_sixty_resumptions_of_each_host_in_turn_end_wrong() -> Result<(
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn each_kind_of_resumption() -> Result<()> {
+    // With several schedulers the rate is 1 in 30.
     for (flags, allowed) in [(&[][..], 0), (SEVERAL_SCHEDULERS, 2)] {
         let fleets = [(2, 0), (2, 80), (3, 0), (3, 80)].map(|(size, far)| Setup {
             flags,
@@ -111,7 +117,7 @@ fn host_of_five_returns_from_dead_after() -> Result<()> {
         println!("12 returns of {:?}: {endings:?}", setup.far);
         wrong += endings.wrong;
     }
-    // `CONTRIBUTING.md` has the rate behind this ceiling.
+    // The rate is 4 in 96.
     ensure!(wrong <= 3, "{wrong} wrong endings");
     Ok(())
 }
