@@ -87,7 +87,7 @@ fn authenticated_packets_come_back_whole() {
     }
 }
 
-/// Made with Python's `cryptography` from the description in docs/strategies/gossip.md.
+/// Made with Python's `cryptography` from the description in crates/discovery/GOSSIP.md.
 #[test]
 fn documented_example_is_read() {
     let packet = unhex(&Value::from(DOCUMENTED));
