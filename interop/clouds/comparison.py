@@ -13,7 +13,7 @@ from unittest import mock
 from differences import differences
 from stand_in import ROOT, StandIn
 
-BINARY = os.environ.get("TRUNKLINE_BINARY", ROOT / "target/debug/trunkline")
+BINARY = os.environ.get("TRUNKLINE_BINARY", ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug/trunkline")
 
 # The clients' defaults name real clouds. A new namespace has no interface that is up.
 if subprocess.check_output(["ip", "link", "show", "up"]):

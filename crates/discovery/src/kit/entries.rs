@@ -2,7 +2,6 @@
 //! has the topology's basename.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use trunkline_proto::NodeName;
@@ -112,32 +111,21 @@ pub(crate) async fn shared_answer(
     is_ours: impl Fn(&[Entry]) -> bool,
     list: impl Future<Output = Result<Listed, DiscoverError>>,
 ) -> Result<Answer, DiscoverError> {
-    let shared = cx.shared::<Vec<Entry>>();
-    let (mut entries, notes) = match shared.filter(|entries| is_ours(entries)) {
-        Some(entries) => (entries, Vec::new()),
-        None => {
-            let listed = list.await?;
-            cx.share(&listed.0);
-            listed
-        }
-    };
-    spell_as_in_names(&mut entries, cx.me());
+    let (entries, notes) = shared(cx, is_ours, list).await?;
     let mut answer = answer(from, entries, basenames, cx).await?;
     answer.notes.extend(notes);
     Ok(answer)
 }
 
-/// Rewrites an API's addresses in the canonical text that derived names have: Google lists
-/// `2001:db8:1:2:0:0:0:0`. They stay if the local node shows that names follow the API's spelling.
-fn spell_as_in_names(entries: &mut [Entry], me: Option<&NodeName>) {
-    let is_listed = |me: &NodeName| entries.iter().any(|entry| entry.text == me.host());
-    if me.is_some_and(|me| me.canonical() != *me || is_listed(me)) {
-        return;
-    }
-    for entry in entries {
-        if let Ok(ip) = entry.text.parse::<IpAddr>() {
-            entry.text = ip.to_canonical().to_string();
-        }
+/// The list behind [`shared_answer`].
+pub(crate) async fn shared(
+    cx: &PollCx,
+    is_ours: impl Fn(&[Entry]) -> bool,
+    list: impl Future<Output = Result<Listed, DiscoverError>>,
+) -> Result<Listed, DiscoverError> {
+    match cx.shared::<Vec<Entry>>().filter(|entries| is_ours(entries)) {
+        Some(entries) => Ok((entries, Vec::new())),
+        None => list.await.inspect(|(entries, _)| cx.share(entries)),
     }
 }
 

@@ -5,12 +5,14 @@ mod api;
 mod federation;
 mod login;
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 use toml::{Table, Value};
+use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::{Answer, Labels};
 
 use self::api::{Api, Instance};
@@ -215,7 +217,11 @@ impl Poll for Instances {
             let project = self.api.project().await?;
             let is_ours = |found: &[Entry]| entries::all_have(found, "project", project);
             let list = self.list(project);
-            entries::shared_answer(&from, &self.basenames, cx, is_ours, list).await
+            let (mut listed, notes) = entries::shared(cx, is_ours, list).await?;
+            spell_as_in_names(&mut listed, cx.me());
+            let mut answer = entries::answer(&from, listed, &self.basenames, cx).await?;
+            answer.notes.extend(notes);
+            Ok(answer)
         })
     }
 }
@@ -294,4 +300,18 @@ fn labels(instance: Instance, project: &str) -> Labels {
     ];
     let facts = facts.map(|(key, value)| (key.to_owned(), value));
     own.chain(facts).collect()
+}
+
+/// Rewrites the API's addresses in the canonical text that derived names have: Google lists
+/// `2001:db8:1:2:0:0:0:0`. They stay if the local node shows that names follow the API's spelling.
+fn spell_as_in_names(entries: &mut [Entry], me: Option<&NodeName>) {
+    let is_listed = |me: &NodeName| entries.iter().any(|entry| entry.text == me.host());
+    if me.is_some_and(|me| me.canonical() != *me || is_listed(me)) {
+        return;
+    }
+    for entry in entries {
+        if let Ok(ip) = entry.text.parse::<IpAddr>() {
+            entry.text = ip.to_canonical().to_string();
+        }
+    }
 }
