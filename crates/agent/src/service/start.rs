@@ -1,0 +1,276 @@
+//! The steps of an agent's start. Their order matters: a mistake in the configuration must show
+//! before the node is claimed, and the cluster waits until all parts have subscribed to its events.
+
+use std::io;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, OnceLock, RwLock};
+use std::time::Instant;
+
+use futures_util::FutureExt as _;
+use tokio::net::UnixListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use trunkline::cluster::Paused;
+use trunkline::{AttachConfig, Cluster, ClusterConfig};
+use trunkline_discovery::platform::{Env, FoundCookie};
+use trunkline_discovery::strategies::Topology;
+use trunkline_node::Tls;
+
+use super::Agent;
+use super::listeners::{AdminServer, SocketServer};
+use super::optional::IfMissing;
+use super::reload::{self, Reloader};
+use super::start_log::{log_start, port_without_epmd, warn_of_missing_socket};
+use crate::configuration::{AgentConfig, Mode};
+use crate::error::AgentError;
+use crate::events::{self, LiveEvents};
+use crate::health::{self, LiveHealth};
+use crate::identity::rotation::{self, NodeCookie};
+use crate::identity::{self, Identity};
+use crate::metrics::LinkCounters;
+use crate::names::hosts::HostResolver;
+use crate::socket::{Claim, Folders};
+use crate::state::{LiveStatus, LocalNode, Strategies, first_round, strategies};
+use crate::view::LiveView;
+use crate::{hooks, page};
+
+impl Agent {
+    pub(super) async fn start_with(
+        config: AgentConfig,
+        identity: Identity,
+        cookie: FoundCookie,
+        env: &Env,
+        if_missing: IfMissing,
+    ) -> Result<Self, AgentError> {
+        // Strategies read the node's address family from this variable.
+        let env = &mut env.clone();
+        env.set("RELEASE_NODE", identity.node.as_str());
+
+        let epmd_port = identity::epmd_port(env)?;
+        if_missing.check_hooks(&config)?;
+        let topologies = config.build(&identity::build_cx(env)?)?;
+        let both = rotation::configured(&config, env)?;
+        let folders = Folders::of_agent(env);
+        let (tls, tls_files) = crate::tls::of_local_node(&config.node, &config.flags, env)?.unzip();
+
+        let (claim, unix) = claim_node(&identity, epmd_port, &folders)?;
+        let socket = unix.map(|listener| SocketServer::new(listener, &config, tls_files));
+        let admin = AdminServer::bind(&config, env, epmd_port, if_missing).await?;
+        let cookie = StartCookie::new(cookie, both, env);
+        log_start(&config, env, &identity, &topologies, admin.listener());
+
+        let start = Start {
+            config: &config,
+            identity: &identity,
+            cookie: &cookie,
+            env,
+            epmd_port,
+            port: config.node.port.or_else(|| port_without_epmd(&config, env)),
+            tls: tls.as_ref(),
+            // An application that waits for the agent runs on its host.
+            is_here: if_missing == IfMissing::Warn,
+        };
+        if start.has_defaults() {
+            claim.note_defaults();
+        }
+        let (node, view, paused) = start.cluster(topologies).await?;
+        let status = &view.status;
+
+        let stop = CancellationToken::new();
+        let mut servers = JoinSet::new();
+        let tasks = &mut servers;
+        follow_node(&node, &view, cookie.is_of_build, tasks, &stop);
+        let health = Arc::clone(&view.health);
+        let records = events::start(&view.events, health, &node, epmd_port, env, tasks, &stop);
+        let page = page::start(&view, node.sampler(), tasks, &stop);
+        let reloader = Arc::new(Reloader::new(config, env, if_missing, Arc::clone(status)));
+        hooks::start(status, &reloader.hooks(), tasks, &stop);
+        health::start(&view.health, &node, &identity.node, tls, tasks, &stop);
+        // The recorder and the hooks have subscribed.
+        drop(paused);
+
+        let orders = reload::route(Arc::clone(&reloader));
+        let beam_runs = Arc::default();
+        admin.start(&view, page, &orders, &beam_runs, tasks, &stop);
+        if let Ok(socket) = socket {
+            socket.start(&view, orders, records, tasks, &stop);
+        }
+        Ok(Self {
+            node,
+            cluster: status.cluster.clone(),
+            view,
+            reloader,
+            beam_runs,
+            servers,
+            stop,
+            _claim: claim,
+        })
+    }
+}
+
+/// Fails if the node has another agent. A missing socket is only a warning.
+fn claim_node(
+    identity: &Identity,
+    epmd_port: u16,
+    folders: &Folders,
+) -> Result<(Claim, io::Result<UnixListener>), AgentError> {
+    let (claim, unix) = Claim::take(&identity.node, epmd_port, folders)?;
+    if let Err(error) = &unix {
+        warn_of_missing_socket(error, folders);
+    }
+    Ok((claim, unix))
+}
+
+/// The node's cookie, and where it was found at the start.
+struct StartCookie {
+    shared: Arc<NodeCookie>,
+    source: String,
+    is_of_build: bool,
+}
+
+impl StartCookie {
+    fn new(cookie: FoundCookie, both: rotation::Configured, env: &Env) -> Self {
+        let source = cookie.source.to_string();
+        let is_of_build = identity::cookie::is_of_build(&cookie, env.path("RELEASE_ROOT"));
+        let shared = Arc::new(NodeCookie::new(cookie, is_of_build));
+        shared.set_both(both);
+        Self {
+            shared,
+            source,
+            is_of_build,
+        }
+    }
+}
+
+/// The settings with which the cluster starts.
+struct Start<'a> {
+    config: &'a AgentConfig,
+    identity: &'a Identity,
+    cookie: &'a StartCookie,
+    env: &'a Env,
+    epmd_port: u16,
+    /// The node's port, if EPMD is not asked for it.
+    port: Option<u16>,
+    tls: Option<&'a Tls>,
+    /// Whether the node runs on this host for certain.
+    is_here: bool,
+}
+
+impl Start<'_> {
+    /// Whether the node is reached over plain TCP, and through EPMD at its default port.
+    fn has_defaults(&self) -> bool {
+        self.tls.is_none()
+            && self.port.is_none()
+            && self.epmd_port == trunkline_proto::epmd::DEFAULT_PORT
+    }
+
+    /// Starts the cluster, which waits until [`Paused`] is dropped.
+    async fn cluster(
+        &self,
+        topologies: Vec<Topology>,
+    ) -> Result<(LocalNode, Arc<LiveView>, Paused), AgentError> {
+        let config = self.config;
+        let attach = self.attach_config();
+        let strategies = strategies(&topologies);
+        let cluster = ClusterConfig {
+            engine: config.engine.clone(),
+            ..ClusterConfig::new(topologies)
+        };
+        let (node, (cluster, paused)) = match config.node.mode {
+            Mode::Attach => {
+                LocalNode::attach(attach, self.cookie.shared.clone(), cluster, self.is_here).await?
+            }
+            Mode::Member => LocalNode::member(attach, cluster).await?,
+        };
+        self.configure(&cluster);
+        let view = self.view(&node, &cluster, strategies);
+        Ok((node, view, paused))
+    }
+
+    fn attach_config(&self) -> AttachConfig {
+        let Self {
+            config,
+            identity,
+            port,
+            epmd_port,
+            ..
+        } = *self;
+        AttachConfig {
+            port,
+            epmd_port,
+            connect_timeout: config.engine.connect_timeout,
+            max_connects: config.engine.max_connects,
+            resolver: Arc::new(HostResolver::default().here(identity.node.host())),
+            tls: self.tls.cloned(),
+            ..AttachConfig::new(identity.node.clone(), self.cookie.shared.current())
+        }
+    }
+
+    /// Applies the settings for which the released [`ClusterConfig`] has no field.
+    fn configure(&self, cluster: &Cluster) {
+        let Self { config, env, .. } = *self;
+        if self.is_here {
+            cluster.set_node_here(&self.identity.node);
+        }
+        cluster.set_env(env);
+        cluster.set_joins(config.joins);
+        cluster.set_dead_after(config.dead_after);
+        if let Some(ignored) = crate::configuration::dead_after::ignored(config, env) {
+            tracing::warn!("{ignored}");
+        }
+        // FLAME sets it for its runners, which sources need not list.
+        if env.get("FLAME_PARENT").is_some() {
+            cluster.allow_unlisted();
+        }
+    }
+
+    fn view(&self, node: &LocalNode, cluster: &Cluster, strategies: Strategies) -> Arc<LiveView> {
+        let Self { config, env, .. } = *self;
+        let status = Arc::new(LiveStatus {
+            cluster: cluster.clone(),
+            node: self.identity.node.to_string(),
+            cookie_source: self.cookie.source.clone(),
+            cookie: Arc::clone(&self.cookie.shared),
+            attached: node.attached(),
+            epmd_port: self.epmd_port,
+            port: self.port,
+            contested_port: OnceLock::new(),
+            release: RwLock::new(env.text("RELEASE_ROOT").map(str::to_owned)),
+            strategies: RwLock::new(strategies),
+            min_nodes: AtomicUsize::new(config.admin.min_nodes),
+            unready_when_silent: config.unready_when_silent.into(),
+            peer_metrics: config.peer_metrics.into(),
+            started: Instant::now(),
+            first_round: watch::Sender::new(false),
+        });
+        Arc::new(LiveView {
+            status: Arc::clone(&status),
+            health: Arc::new(LiveHealth::new(cluster.clone(), status.node.clone())),
+            events: Arc::new(LiveEvents::new(cluster.clone(), status.node.clone())),
+            links: LinkCounters::default(),
+        })
+    }
+}
+
+/// Starts the tasks that keep the status current, and that explain a refused cookie of the build.
+fn follow_node(
+    node: &LocalNode,
+    view: &Arc<LiveView>,
+    has_cookie_of_build: bool,
+    tasks: &mut JoinSet<()>,
+    stop: &CancellationToken,
+) {
+    let status = &view.status;
+    let cluster = &status.cluster;
+    tasks.spawn(Arc::clone(view).count_links(stop.clone()));
+    let rounds = first_round::follow(Arc::clone(status), cluster.events());
+    tasks.spawn(stop.clone().run_until_cancelled_owned(rounds).map(drop));
+    if has_cookie_of_build {
+        let refusal = rotation::explain_refusal(cluster.events());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(refusal).map(drop));
+    }
+    if let (LocalNode::Attached(environment), None) = (node, status.release()) {
+        tasks.spawn(Arc::clone(status).learn_release(environment.clone(), stop.clone()));
+    }
+}
