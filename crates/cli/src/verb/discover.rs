@@ -1,7 +1,7 @@
 //! `trunkline discover`: asks every topology once for its peers, or with `--watch` reports each
 //! change.
 
-mod watch;
+mod changes;
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -52,7 +52,7 @@ pub(crate) fn run(args: Args, cx: &Context) -> Result<ExitCode, Failure> {
     let topologies = config.build(&build_cx(&cx.env)?)?;
     block_on(async {
         if args.watch {
-            return watch::run(topologies, &config, &cx.env, args.output, args.syntax).await;
+            return changes::run(topologies, &config, &cx.env, args.output, args.syntax).await;
         }
         let me = local_node(&config, &cx.env).await;
         let looks = look(topologies, me, args.timeout).await;

@@ -15,11 +15,11 @@ use crate::http::{Reply, Request};
 use crate::kit::basename;
 use crate::kit::client;
 use crate::kit::hashicorp::{Agent, AgentOptions};
+use crate::kit::long_poll;
 use crate::kit::status::Advice;
-use crate::kit::watch;
 
 /// How long the server may wait for a change. It adds up to a sixteenth, and the sum is less than
-/// [`watch::LONGEST`].
+/// [`long_poll::LONGEST`].
 const WAIT: Duration = Duration::from_secs(20);
 
 /// An API with a token in one of its headers.
@@ -116,7 +116,7 @@ impl Listing {
 
     /// Returns when the list has changed since the last [`get`](Self::get).
     pub(crate) async fn changed(&self, api: &Api) {
-        watch::until_changed(|| self.blocking_query(api)).await;
+        long_poll::until_changed(|| self.blocking_query(api)).await;
     }
 
     /// Whether the list has changed, after at most [`WAIT`].
@@ -126,7 +126,7 @@ impl Listing {
         url.query_pairs_mut()
             .append_pair("index", &last.to_string())
             .append_pair("wait", &format!("{}s", WAIT.as_secs()));
-        let request = Request::new(Method::GET, url).timeout(watch::LONGEST);
+        let request = Request::new(Method::GET, url).timeout(long_poll::LONGEST);
         let reply = api.send(request).await;
         reply.is_ok_and(|reply| reply.status == 200 && index(&reply, api) != last)
     }

@@ -15,6 +15,8 @@ pub(crate) mod expected_names;
 #[cfg(feature = "http-client")]
 pub(crate) mod hashicorp;
 #[cfg(feature = "http-client")]
+pub(crate) mod long_poll;
+#[cfg(feature = "http-client")]
 pub(crate) mod name_options;
 pub(crate) mod nulls;
 pub(crate) mod options;
@@ -32,5 +34,3 @@ pub(crate) mod status;
 pub(crate) mod tcp;
 #[cfg(feature = "http-client")]
 pub(crate) mod token;
-#[cfg(feature = "http-client")]
-pub(crate) mod watch;

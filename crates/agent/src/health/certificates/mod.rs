@@ -1,11 +1,11 @@
-//! The rule of `certificate_expires`, for the agent and for `doctor`. `watch.rs` says when the
+//! The rule of `certificate_expires`, for the agent and for `doctor`. `alarm.rs` says when the
 //! agent asks, and `crates/tls/src/chain.rs` follows a chain.
 //!
 //! Each member is asked for its certificates over a link that exists. A handshake would miss a
 //! client certificate and a root, and the peer would log one that fails. The question and its
 //! answer can each fill a packet, so they can stall a link with an MTU black hole.
 
-mod watch;
+mod alarm;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -16,7 +16,7 @@ pub use trunkline_node::chain::Earliest;
 use trunkline_node::chain::Held;
 use trunkline_proto::NodeName;
 
-pub(super) use self::watch::watch;
+pub(super) use self::alarm::watch;
 use super::questions::some_of;
 use crate::status::{duration, millis};
 

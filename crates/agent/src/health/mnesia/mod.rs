@@ -1,10 +1,10 @@
-//! The rule of `mnesia_partitioned`, for the agent and for `doctor`. `watch.rs` says when the agent
+//! The rule of `mnesia_partitioned`, for the agent and for `doctor`. `alarm.rs` says when the agent
 //! asks.
 //!
 //! `mnesia:system_info(running_db_nodes)` loads the application and calls every member, unless
 //! Mnesia runs. It may stop at any moment, so the table that this function reads is read directly.
 
-mod watch;
+mod alarm;
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use trunkline::eval::{Route, node_names};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-pub(super) use self::watch::watch;
+pub(super) use self::alarm::watch;
 use super::questions::some_of;
 
 /// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes` and `db_nodes`. Each clause is

@@ -18,7 +18,7 @@ use super::refusal::{self, is_stale_login};
 use crate::DiscoverError;
 use crate::config::{Renewable, SecretText};
 use crate::http::{Client, Opened, Reply, Request};
-use crate::kit::{client, watch};
+use crate::kit::{client, long_poll};
 
 #[derive(Debug)]
 pub(super) struct Api {
@@ -98,7 +98,7 @@ impl Api {
     /// Returns when a key below `prefix` was written or deleted after the last list.
     pub(super) async fn changed(&self, prefix: &str) {
         let once = move || async move { self.watch(prefix).await.unwrap_or_default() };
-        watch::until_changed(once).await;
+        long_poll::until_changed(once).await;
     }
 
     /// Watches once, at the member that answered last. Returns whether to list again.
@@ -112,7 +112,7 @@ impl Api {
         let token = self.token.lock().await.clone();
         let index = self.current.load(Ordering::Relaxed);
         let request = self.request(index, "watch", &body, token.as_ref())?;
-        let opened = self.client.lines_of(request, watch::LONGEST).await;
+        let opened = self.client.lines_of(request, long_poll::LONGEST).await;
         if opened.is_err() {
             let other = (index + 1) % self.nodes.len();
             self.current.store(other, Ordering::Relaxed);

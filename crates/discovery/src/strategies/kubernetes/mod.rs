@@ -2,6 +2,7 @@
 //! of libcluster's `Cluster.Strategy.Kubernetes`, and follows changes as they happen.
 
 mod access;
+mod changes;
 mod config;
 mod exec;
 mod finding;
@@ -14,7 +15,6 @@ pub(crate) mod scope;
 mod server;
 mod siblings;
 mod view;
-mod watch;
 mod watching;
 
 use toml::Table;

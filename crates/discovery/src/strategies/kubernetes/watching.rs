@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep_until};
 use trunkline_reconcile::evidence::{Answer, Kind, POLLS_INSTEAD};
 
 use super::access::Access;
+use super::changes::{News, Watch};
 use super::peers::PodNames;
 use super::server::{Question, Resource, Server};
 use super::siblings;
 use super::view::View;
-use super::watch::{News, Watch};
 use crate::DiscoverError;
 use crate::polling::first_answer::FirstAnswer;
 use crate::polling::pace::Pace;
