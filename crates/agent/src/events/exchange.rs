@@ -230,7 +230,7 @@ pub struct Reply {
 
 impl Reply {
     /// An agent's JSON that has just arrived, for a request of `sent_ms`.
-    pub fn of_json(json: &[u8], sent_ms: u64) -> Self {
+    pub(crate) fn of_json(json: &[u8], sent_ms: u64) -> Self {
         let between = [sent_ms, now_ms()];
         // Escapes make a text at most six times as long.
         let json = Some(json).filter(|json| json.len() <= 7 * MAX_BYTES);
