@@ -115,16 +115,8 @@ pub fn check_with_fallback(
 
     let understood = match written {
         Some(written) if mistakes.is_empty() && !guessed => {
-            let cookie = cookie_suspicion(&written.node, &root, env);
-            warnings.extend(cookie.map(|error| {
-                let error = OptionError::new("node", Some("cookie"), error.what, error.cure);
-                Finding::option(document.as_ref(), &error)
-            }));
-            let tls = crate::tls::tls(env, &written.node).err();
-            warnings.extend(tls.map(|error| {
-                let error = OptionError::new("node.tls", None, error.what, error.cure);
-                Finding::option(document.as_ref(), &error)
-            }));
+            let lacking = lacking_on_host(&written.node, &root, env);
+            warnings.extend(lacking.map(|error| Finding::option(document.as_ref(), &error)));
             understand(
                 written,
                 path,
@@ -149,6 +141,20 @@ pub fn check_with_fallback(
         warnings,
         understood,
     }
+}
+
+/// Why this host can't use the cookie or the TLS files that `[node]` names.
+fn lacking_on_host(
+    node: &NodeOptions,
+    root: &Table,
+    env: &Env,
+) -> impl Iterator<Item = OptionError> + use<> {
+    let cookie = cookie_suspicion(node, root, env)
+        .map(|error| OptionError::new("node", Some("cookie"), error.what, error.cure));
+    let tls = crate::tls::tls(env, node)
+        .err()
+        .map(|error| OptionError::new("node.tls", None, error.what, error.cure));
+    cookie.into_iter().chain(tls)
 }
 
 /// Why this host lacks a cookie that `[node]` names.

@@ -14,7 +14,7 @@ mod running;
 mod shell;
 mod wish;
 
-pub(crate) use args::{NameArgs, ReleaseArgs, Tool};
+pub(crate) use args::{NameArgs, NoName, ReleaseArgs, Tool};
 pub(crate) use env_sh_line::env_sh_line;
 pub(crate) use exports::{Exports, Plan};
 pub(crate) use file::ExportsFile;

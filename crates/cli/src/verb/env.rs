@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use trunkline_agent::Identity;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::{self, Release, attaches, starts};
 use trunkline_agent::identity::{cookie, name};
@@ -18,7 +19,7 @@ use crate::context::Context;
 use crate::import::asking::{self, Answer, Application, Unread};
 use crate::reach::cookies;
 use crate::release::{
-    Format, NameArgs, Plan, ReleaseArgs, alone, conflicts, flags, image, is_running,
+    Format, NameArgs, NoName, Plan, ReleaseArgs, alone, conflicts, flags, image, is_running,
 };
 use crate::runtime;
 
@@ -137,15 +138,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
             tracing::debug!("no name is needed here: {}", error.failure);
             return Ok(Vec::new());
         }
-        Err(error) => {
-            let release = cx.env.get("RELEASE_NAME");
-            let alone = release.and_then(|it| alone::name(it, &error, &args.naming, cx));
-            // The node won't start, so nothing else shows that `runtime.exs` fails.
-            if let (None, Some(unread)) = (&alone, &unread) {
-                unread.failure(unread.cure()).warn();
-            }
-            alone.ok_or_else(|| cx.mistake().unwrap_or(error.failure))?
-        }
+        Err(error) => name_alone(error, unread.as_ref(), args, cx)?,
     };
     if args.needs_name(&cx.env) {
         conflicts::refuse_unbootable(named.node.as_str(), &named.source)?;
@@ -157,11 +150,7 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
     if let Some(agent) = &agent {
         warn_of_other_cookie(args, agent, &cx.env).await;
     }
-    let mut release = args.release.clone();
-    if let (Some(agent), None, None) = (&agent, release.epmd_port, cx.env.get("ERL_EPMD_PORT")) {
-        let port = agent.status.node.epmd_port;
-        release.epmd_port = port.filter(|port| *port != DEFAULT_PORT);
-    }
+    let release = with_epmd_of_node(&args.release, agent.as_ref(), &cx.env);
     let with_flags = match agent.filter(|it| it.node == named.node) {
         Some(agent) => with_flags_of_node(&agent, &cx.env).await,
         None => None,
@@ -190,6 +179,32 @@ async fn print(args: &Args, format: Format, cx: &Context) -> Result<Vec<u8>, Fai
         exports.always.push((asking::NAMED_WITHOUT, name));
     }
     format.render(&exports)
+}
+
+/// The name with which the release starts alone, or else why it has no name.
+fn name_alone(
+    error: NoName,
+    unread: Option<&Unread>,
+    args: &Args,
+    cx: &Context,
+) -> Result<Identity, Failure> {
+    let release = cx.env.get("RELEASE_NAME");
+    let alone = release.and_then(|it| alone::name(it, &error, &args.naming, cx));
+    // The node won't start, so nothing else shows that `runtime.exs` fails.
+    if let (None, Some(unread)) = (&alone, unread) {
+        unread.failure(unread.cure()).warn();
+    }
+    alone.ok_or_else(|| cx.mistake().unwrap_or(error.failure))
+}
+
+/// Adds the port of the running node's EPMD, unless the user has set one.
+fn with_epmd_of_node(release: &ReleaseArgs, agent: Option<&LocalAgent>, env: &Env) -> ReleaseArgs {
+    let mut release = release.clone();
+    if let (Some(agent), None, None) = (agent, release.epmd_port, env.get("ERL_EPMD_PORT")) {
+        let port = agent.status.node.epmd_port;
+        release.epmd_port = port.filter(|port| *port != DEFAULT_PORT);
+    }
+    release
 }
 
 /// Gives `cx` the topologies of the calling release, if the name depends on them. Returns why they

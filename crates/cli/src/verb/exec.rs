@@ -136,7 +136,12 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         ended = forward_signals(&child, &mut signals, &agent, stop, &mut dump) => ended,
         ended = async { follower.follow().await; pending().await } => ended,
     };
+    end_agent(&agent, ended, stop, dump).await;
+    Ok(ended.exit_code())
+}
 
+/// Tells the agent how the node has ended, and shuts the agent down.
+async fn end_agent(agent: &ExecAgent<'_>, ended: Ended, stop: StopSignal, dump: CrashDump) {
     // A script without a trap, or a BEAM that has just started, dies of the signal to stop.
     if !agent.is_stopping() || !stop.has_caused(ended) {
         let status = match ended {
@@ -155,7 +160,6 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
             "the agent did not end in time · exec · no action needed, the node had already ended"
         );
     }
-    Ok(ended.exit_code())
 }
 
 /// Replaces this process by CMD, which starts no node and needs no agent. CMD may also run without
@@ -199,11 +203,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         false => find_name(args, program, cx).await?,
     };
 
-    let mut env = cx.env.clone();
-    if let (Some(release), None) = (&program.release, env.get("RELEASE_ROOT")) {
-        // The release's cookie is below this folder. Its script sets the variable, too.
-        env.set("RELEASE_ROOT", &release.root);
-    }
+    let mut env = with_release_root(program, &cx.env);
     let cookie_file = args.cookie_file.as_deref();
     let cookie = cookies::find(cookie::Asker::Exec(launch), &env, cookie_file, cx).await;
     let typed = launch.typed_name();
@@ -272,6 +272,15 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
         exports,
         env,
     })
+}
+
+fn with_release_root(program: &Program, env: &Env) -> Env {
+    let mut env = env.clone();
+    if let (Some(release), None) = (&program.release, env.get("RELEASE_ROOT")) {
+        // The release's cookie is below this folder. Its script sets the variable, too.
+        env.set("RELEASE_ROOT", &release.root);
+    }
+    env
 }
 
 /// The name that `exec` finds, and whether CMD will take it. A CMD that names its node needs none.

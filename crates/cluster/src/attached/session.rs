@@ -229,24 +229,9 @@ impl Keeper {
             step: Step::Connect,
         };
 
-        let programs = Programs::parsed_by(node, &beam.name).await;
-        let is_rust = matches!(programs, Err(MemberError::Failed(_))) && beam.is_rust().await;
-        let programs = match programs {
-            Ok(programs) => Some(programs),
-            Err(MemberError::Detached) => return ended,
-            // The service tests the paths in its own joins.
-            Err(MemberError::Failed(_)) if is_rust => None,
-            Err(MemberError::Failed(why)) => {
-                let cure = "keep stdlib's erl_scan and erl_parse in the release";
-                let text = format!(
-                    "peers join without a test of all paths: {why} · {} · {cure}",
-                    beam.name
-                );
-                say(&self.events, MemberEvent::Note(text));
-                None
-            }
+        let Ok((programs, is_rust)) = self.programs(&beam).await else {
+            return ended;
         };
-
         let Ok(probing) = self.follow(&beam, is_rust).await else {
             return ended;
         };
@@ -314,6 +299,28 @@ impl Keeper {
         // The notice of a planned stop may have arrived together with the end of the connection.
         unconstrained(watching).now_or_never();
         reason
+    }
+
+    /// The programs for joins, if the node can parse them, and whether it is a Rust node.
+    async fn programs(&self, beam: &Beam) -> Result<(Option<Programs>, bool), MemberError> {
+        let programs = Programs::parsed_by(&beam.node, &beam.name).await;
+        let is_rust = matches!(programs, Err(MemberError::Failed(_))) && beam.is_rust().await;
+        let programs = match programs {
+            Ok(programs) => Some(programs),
+            Err(MemberError::Detached) => return Err(MemberError::Detached),
+            // The service tests the paths in its own joins.
+            Err(MemberError::Failed(_)) if is_rust => None,
+            Err(MemberError::Failed(why)) => {
+                let cure = "keep stdlib's erl_scan and erl_parse in the release";
+                let text = format!(
+                    "peers join without a test of all paths: {why} · {} · {cure}",
+                    beam.name
+                );
+                say(&self.events, MemberEvent::Note(text));
+                None
+            }
+        };
+        Ok((programs, is_rust))
     }
 
     fn note_old_name(&self, node: &Node) {

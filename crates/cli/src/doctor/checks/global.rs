@@ -18,10 +18,8 @@ const OWN_LOCK: &str = "global";
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     let answers = &exam.answers();
-    let processes = &exam.processes;
 
-    let [mut silent, mut unknown, mut syncs, mut own_lock, mut locks] =
-        [const { BTreeSet::new() }; 5];
+    let [mut silent, mut unknown, mut syncs] = [const { BTreeSet::new() }; 3];
     let mut foreign = BTreeSet::new();
     for (node, facts) in answers {
         if !facts.global_answers {
@@ -35,17 +33,8 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
                 false => syncs.insert(format!("{node} waits for {peer}")),
             };
         }
-        for lock in &facts.locks {
-            let holder = processes.on_node(&lock.holder, &lock.pid);
-            // `global`'s own lock blocks every registration. An application may hold its lock on
-            // purpose, so that is only a warning.
-            match lock.resource.as_str() {
-                OWN_LOCK => own_lock.insert(holder),
-                "" => locks.insert(format!("a lock by {holder}")),
-                name => locks.insert(format!("{name} by {holder}")),
-            };
-        }
     }
+    let (own_lock, locks) = held_locks(exam);
 
     let mut findings = Vec::new();
     if !silent.is_empty() {
@@ -98,6 +87,24 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     }
 
     GLOBAL.or_ok(findings, "no sync is pending, no lock stays held")
+}
+
+/// The holders of `global`'s own lock, and the other locks with their holders.
+fn held_locks(exam: &Examination) -> (BTreeSet<String>, BTreeSet<String>) {
+    let [mut own_lock, mut locks] = [const { BTreeSet::new() }; 2];
+    for (_, facts) in &exam.answers() {
+        for lock in &facts.locks {
+            let holder = exam.processes.on_node(&lock.holder, &lock.pid);
+            // `global`'s own lock blocks every registration. An application may hold its lock on
+            // purpose, so that is only a warning.
+            match lock.resource.as_str() {
+                OWN_LOCK => own_lock.insert(holder),
+                "" => locks.insert(format!("a lock by {holder}")),
+                name => locks.insert(format!("{name} by {holder}")),
+            };
+        }
+    }
+    (own_lock, locks)
 }
 
 /// Whether `node` has a pending sync, while `global`'s own lock stays held in its partition.

@@ -114,34 +114,7 @@ fn judge<'a>(
         );
     }
 
-    if let Some([from, to]) = cluster.missing.first() {
-        let opts_out = |node: &NodeName| {
-            // A Rust node doesn't report `connect_all`, so the other members' setting is used.
-            let is_rust = cluster
-                .members
-                .get(node)
-                .is_some_and(|it| it.rust.is_some());
-            let mut answers = cluster.answers();
-            answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
-        };
-        // With `connect_all` off, OTP does not complete the mesh.
-        let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
-        // `global` connects a newcomer to the other members only after its sync.
-        let is_explained = |pair: &[NodeName; 2]| {
-            blocked.has(pair) || pair.iter().any(|it| global::waits_for_lock(cluster, it))
-        };
-        let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
-        let cure = format!(
-            "run trunkline doctor {to} on {}, and the other way round",
-            from.host()
-        );
-        findings.push(
-            PATHS
-                .fail("path_missing", format!("not connected: {pairs}"), cure)
-                .warning_if(may_be_intended)
-                .effect_if(cluster.missing.iter().all(is_explained)),
-        );
-    }
+    findings.extend(of_missing_links(cluster, blocked));
 
     // A Rust node that only calls others is hidden on purpose.
     let is_client = cluster.members.values().any(Member::is_hidden_rust);
@@ -151,6 +124,36 @@ fn judge<'a>(
     PATHS.or_ok(
         findings,
         "all members that answer are connected with each other",
+    )
+}
+
+fn of_missing_links(cluster: &Cluster, blocked: &Blocked<'_>) -> Option<Finding> {
+    let [from, to] = cluster.missing.first()?;
+    let opts_out = |node: &NodeName| {
+        // A Rust node doesn't report `connect_all`, so the other members' setting is used.
+        let is_rust = cluster
+            .members
+            .get(node)
+            .is_some_and(|it| it.rust.is_some());
+        let mut answers = cluster.answers();
+        answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
+    };
+    // With `connect_all` off, OTP does not complete the mesh.
+    let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
+    // `global` connects a newcomer to the other members only after its sync.
+    let is_explained = |pair: &[NodeName; 2]| {
+        blocked.has(pair) || pair.iter().any(|it| global::waits_for_lock(cluster, it))
+    };
+    let pairs = list(cluster.missing.iter().map(|[a, b]| format!("{a} - {b}")));
+    let cure = format!(
+        "run trunkline doctor {to} on {}, and the other way round",
+        from.host()
+    );
+    Some(
+        PATHS
+            .fail("path_missing", format!("not connected: {pairs}"), cure)
+            .warning_if(may_be_intended)
+            .effect_if(cluster.missing.iter().all(is_explained)),
     )
 }
 

@@ -54,20 +54,9 @@ pub(super) fn text(
     let mut away = columns(away.collect());
     away.extend(apart.lines());
     section(&mut out, "not connected", away);
-    let left_out = health.left_out.iter().map(|it| {
-        let says = format!("left_out: {} · {}", it.text, it.cure);
-        (it.host.clone(), says)
-    });
-    section(
-        &mut out,
-        "listed hosts without a node",
-        columns(left_out.collect()),
-    );
-    let paths = status.broken_paths.iter().map(|pair @ [one, other]| {
-        let fix = status.cause_of(pair).map_or(OPEN_PORTS, |why| &why.cure);
-        format!("{} - {} · {fix}", syntax.node(one), syntax.node(other))
-    });
-    section(&mut out, "can't connect to each other", paths.collect());
+    section(&mut out, "listed hosts without a node", left_out(health));
+    let paths = broken_paths(status, syntax);
+    section(&mut out, "can't connect to each other", paths);
     let (leaving, unlisted): (Vec<_>, Vec<_>) = status
         .unlisted
         .iter()
@@ -84,11 +73,7 @@ pub(super) fn text(
         lines.push(change.verdict().to_owned());
         section(&mut out, "cookies", lines);
     }
-    let sources = status.topologies.iter().flat_map(|t| &t.sources);
-    let mut sources: Vec<_> = sources.collect();
-    sources.sort_by_key(|source| source.error.is_none());
-    let sources = sources.iter().map(|s| (s.id.clone(), answered(s)));
-    section(&mut out, "sources", columns(sources.collect()));
+    section(&mut out, "sources", sources(status));
     let draining = draining
         .iter()
         .map(|peer| named(peer, on_its_way(peer, health)));
@@ -102,6 +87,31 @@ pub(super) fn text(
         .map(|peer| named(peer, link::text(peer, health)));
     section(&mut out, title, columns(here.collect()));
     out
+}
+
+fn left_out(health: &Health) -> Vec<String> {
+    let left_out = health.left_out.iter().map(|it| {
+        let says = format!("left_out: {} · {}", it.text, it.cure);
+        (it.host.clone(), says)
+    });
+    columns(left_out.collect())
+}
+
+fn broken_paths(status: &AgentStatus, syntax: SyntaxFlag) -> Vec<String> {
+    let paths = status.broken_paths.iter().map(|pair @ [one, other]| {
+        let fix = status.cause_of(pair).map_or(OPEN_PORTS, |why| &why.cure);
+        format!("{} - {} · {fix}", syntax.node(one), syntax.node(other))
+    });
+    paths.collect()
+}
+
+/// Failing sources come first.
+fn sources(status: &AgentStatus) -> Vec<String> {
+    let sources = status.topologies.iter().flat_map(|t| &t.sources);
+    let mut sources: Vec<_> = sources.collect();
+    sources.sort_by_key(|source| source.error.is_none());
+    let sources = sources.iter().map(|s| (s.id.clone(), answered(s)));
+    columns(sources.collect())
 }
 
 /// `app@10.0.0.5: 3 of 4 peers connected`

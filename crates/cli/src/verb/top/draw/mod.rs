@@ -8,11 +8,13 @@ use ratatui::text::Line;
 use ratatui::widgets::Paragraph;
 use trunkline::health::LinkState;
 
+use super::processes::Order;
 use super::text::{Lines, Tone, height, line, rule, span};
 use super::view::{Mode, Page, View};
 use super::{ets, keys, links, members, processes, table};
 use crate::top::cluster::{Cluster, Member};
 use crate::top::focus::Found;
+use crate::top::processes::Scan;
 
 pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, view: &mut View) {
     let [top, body, bottom] = Layout::vertical([Length(2), Fill(1), Length(1)]).areas(frame.area());
@@ -26,7 +28,50 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
         return members::overview(frame, body, cluster, view);
     };
 
-    let width = body.width;
+    let (order, is_by_size) = (view.order, view.is_by_size);
+    let (mut head, rows) = match content(cluster, found, node, page, order, is_by_size, body.width)
+    {
+        Content::Table(head, rows) => (head, rows),
+        Content::Text(lines) => return scrolled(frame, body, lines, scroll),
+    };
+
+    // A low window keeps half of its height for the rows, and the heading of their columns above
+    // them.
+    let room = usize::from(body.height.div_ceil(2)).max(2);
+    if head.len() > room {
+        head.drain(room - 1..head.len() - 1);
+    }
+    let [above, below] = Layout::vertical([Length(height(head.len())), Fill(1)]).areas(body);
+    frame.render_widget(Paragraph::new(head), above);
+
+    let is_stale = *page != Page::Detail && trouble(cluster, node, found).is_some();
+    let rows = if is_stale { dimmed(rows) } else { rows };
+    match (page, &found.scan) {
+        (Page::Processes, Some(scan)) => {
+            view.processes
+                .draw(frame, below, &view.order.pids(scan), rows)
+        }
+        _ => scrolled(frame, below, rows, scroll),
+    }
+}
+
+/// What a member's page shows.
+enum Content {
+    /// A head that stays in place, and rows that scroll.
+    Table(Lines, Lines),
+    /// Says why there are no rows.
+    Text(Lines),
+}
+
+fn content(
+    cluster: &Cluster,
+    found: &Found,
+    node: &str,
+    page: &Page,
+    order: Order,
+    is_by_size: bool,
+    width: u16,
+) -> Content {
     // The title, and what is wrong with the figures below it.
     let head = |title: String| {
         [rule(&title, width)]
@@ -40,12 +85,8 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
             None => "not read yet".to_owned(),
         })
     };
-    let age = found
-        .at
-        .map(|at| span(at.elapsed().as_secs()))
-        .unwrap_or_default();
 
-    let (mut head, rows) = match page {
+    let (head, rows) = match page {
         Page::Detail => (Vec::new(), members::detail(cluster, node, width)),
         Page::Links => {
             let mut head = head(format!("Links of {node}"));
@@ -61,15 +102,16 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
                 rule(node, width),
                 line("a Rust node has no BEAM processes and no ETS tables"),
             ];
-            return scrolled(frame, body, lines, scroll);
+            return Content::Text(lines);
         }
         Page::Tables => {
-            let order = if view.is_by_size { "size" } else { "memory" };
+            let order = if is_by_size { "size" } else { "memory" };
             let mut head = head(format!("ETS tables of {node} by {order}"));
             let Some(tables) = &found.tables else {
-                return scrolled(frame, body, [head, vec![waiting()]].concat(), scroll);
+                return Content::Text([head, vec![waiting()]].concat());
             };
-            let mut rows = ets::lines(tables, view.is_by_size, width);
+            let age = age(found);
+            let mut rows = ets::lines(tables, is_by_size, width);
             head.extend([
                 line(&format!("{} tables · read {age} ago", tables.count)),
                 rows.remove(0),
@@ -91,45 +133,38 @@ pub(super) fn screen(frame: &mut Frame<'_>, cluster: &Cluster, found: &Found, vi
             (head, rows)
         }
         Page::Processes => {
-            let mut head = head(format!("Processes of {node} by {}", view.order.label()));
+            let mut head = head(format!("Processes of {node} by {}", order.label()));
             let Some(scan) = &found.scan else {
-                return scrolled(frame, body, [head, vec![waiting()]].concat(), scroll);
+                return Content::Text([head, vec![waiting()]].concat());
             };
-            let rates = match scan.span_ms {
-                Some(millis) => format!("rates over {}", span(millis / 1000)),
-                None => "rates come with the next scan".to_owned(),
-            };
-            let mut rows = processes::lines(scan, view.order, width);
+            let mut rows = processes::lines(scan, order, width);
             head.extend([
-                line(&format!(
-                    "{} processes · scanned {age} ago · {rates}",
-                    scan.count
-                )),
+                scan_summary(scan, &age(found)),
                 processes::schedulers(scan),
                 rows.remove(0),
             ]);
             (head, rows)
         }
     };
+    Content::Table(head, rows)
+}
 
-    // A low window keeps half of its height for the rows, and the heading of their columns above
-    // them.
-    let room = usize::from(body.height.div_ceil(2)).max(2);
-    if head.len() > room {
-        head.drain(room - 1..head.len() - 1);
-    }
-    let [above, below] = Layout::vertical([Length(height(head.len())), Fill(1)]).areas(body);
-    frame.render_widget(Paragraph::new(head), above);
+fn age(found: &Found) -> String {
+    found
+        .at
+        .map(|at| span(at.elapsed().as_secs()))
+        .unwrap_or_default()
+}
 
-    let is_stale = *page != Page::Detail && trouble(cluster, node, found).is_some();
-    let rows = if is_stale { dimmed(rows) } else { rows };
-    match (page, &found.scan) {
-        (Page::Processes, Some(scan)) => {
-            view.processes
-                .draw(frame, below, &view.order.pids(scan), rows)
-        }
-        _ => scrolled(frame, below, rows, scroll),
-    }
+fn scan_summary(scan: &Scan, age: &str) -> Line<'static> {
+    let rates = match scan.span_ms {
+        Some(millis) => format!("rates over {}", span(millis / 1000)),
+        None => "rates come with the next scan".to_owned(),
+    };
+    line(&format!(
+        "{} processes · scanned {age} ago · {rates}",
+        scan.count
+    ))
 }
 
 fn summary(cluster: &Cluster) -> Lines {
