@@ -35,6 +35,8 @@ fn release_keeps_only_the_typed_atoms() -> Result<()> {
     start
         .env("RELEASE_NODE", NODE)
         .env("RELEASE_COOKIE", COOKIE);
+    // A module that loads later adds its atoms.
+    start.env("RELEASE_MODE", "embedded");
     let turn = Turn::of(1)?;
     let _running = host.start(start, "app.log")?;
     wait::until("the application", PATIENCE, || app.eval("1").ok());
