@@ -151,3 +151,15 @@ pub(crate) fn or_own<'a>(
         cure: format!("set {key}, or wait until the node is up"),
     })
 }
+
+/// The name of a node of which only the address is known: its basename is the configured one, else
+/// that of the local node.
+#[cfg(feature = "http-client")]
+pub(crate) fn name_at(
+    address: &str,
+    basename: Option<&str>,
+    me: Option<&NodeName>,
+) -> Result<String, DiscoverError> {
+    let basename = or_own(basename, "node_basename", me)?;
+    Ok(format!("{basename}@{address}"))
+}

@@ -9,13 +9,13 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::Url;
 use reqwest::header::{AUTHORIZATION, HeaderName};
 
-use super::blocking_query::Product;
-use super::client;
-use super::options::{Declaration, options, takes};
-use super::own_server::{ENCRYPT, ServerOptions, check_secret, identity_in};
+use super::Product;
 use crate::config::{BuildCx, ConfigError, Renewable, Secret, SecretText};
 use crate::env::Env;
 use crate::http::{self, Client, Reply, Request, Route, TlsName};
+use crate::kit::client;
+use crate::kit::options::{Declaration, options, takes};
+use crate::kit::own_server::{ENCRYPT, ServerOptions, check_secret, identity_in};
 use crate::{DiscoverError, short_file};
 
 pub(crate) const BASE_URL: Declaration = takes("an address with http or https, or unix:///PATH");
