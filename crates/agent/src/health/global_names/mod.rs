@@ -1,11 +1,11 @@
 //! The rule of `global_disagrees`, for the agent and for `doctor`: linked nodes name different
-//! owners of a `global` name. `watch.rs` says when the agent looks.
+//! owners of a `global` name. `returned_links.rs` says when the agent looks.
 
 mod disagreement;
+mod returned_links;
 mod table;
 #[cfg(test)]
 mod tests;
-mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,8 +15,8 @@ use trunkline::Pid;
 use trunkline_proto::NodeName;
 
 pub use self::disagreement::Disagreement;
+pub(super) use self::returned_links::{Returns, watch};
 pub use self::table::{MAX_NAMES, Table, Unread, is_alive, read};
-pub(super) use self::watch::{Returns, watch};
 
 /// Names come and go all the time. A difference counts only if it is the same after this time.
 const SECOND_LOOK: Duration = Duration::from_secs(3);

@@ -12,7 +12,7 @@ use trunkline::attached::Sampler;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::is_helper;
 
-use super::{Comparison, Tables, Unread, compare, is_alive, read};
+use super::{Comparison, Disagreement, Tables, Unread, compare, is_alive, read};
 use crate::health::code::GLOBAL_DISAGREES;
 use crate::health::questions::{AT_ONCE, Answer, Questions};
 use crate::health::{ActiveAlarm, LiveHealth};
@@ -39,13 +39,13 @@ struct State {
     /// When to compare, and with which peer first.
     due: Option<(Instant, NodeName)>,
     /// The disagreement with that peer, as long as its link lasts.
-    text: Option<String>,
+    disagreement: Option<Disagreement>,
 }
 
 impl Returns {
     pub(crate) fn link_up(&self, peer: &NodeName) {
         self.change(peer, |state| {
-            if state.lost.contains(peer) && state.text.is_none() {
+            if state.lost.contains(peer) && state.disagreement.is_none() {
                 state.due = Some((Instant::now(), peer.clone()));
             }
             state.lost.retain(|it| it != peer);
@@ -56,7 +56,7 @@ impl Returns {
         self.change(peer, |state| {
             // A restart is planned, but the join after it must show whether it has helped.
             let is_compared = state.due.as_ref().is_some_and(|(_, it)| it == peer);
-            let disagreed = state.text.take_if(|_| is_compared).is_some();
+            let disagreed = state.disagreement.take_if(|_| is_compared).is_some();
             if !is_planned || disagreed {
                 state.lost.push_front(peer.clone());
                 state.lost.truncate(MAX_LOST);
@@ -71,7 +71,7 @@ impl Returns {
         self.0.send_if_modified(|state| {
             change(state);
             // Another link that flaps must not keep an alarm from its next check.
-            let waits_for_calm = state.text.is_none();
+            let waits_for_calm = state.disagreement.is_none();
             if let Some((at, _)) = state.due.as_mut().filter(|_| waits_for_calm) {
                 *at = Instant::now() + CALM;
             }
@@ -87,7 +87,7 @@ enum Found {
     Undecided,
     /// The local node may have ended, or may come back with the same table.
     Detached,
-    Disagreement(NodeName, String),
+    Disagreement(NodeName, Disagreement),
 }
 
 /// Runs until it is dropped.
@@ -96,7 +96,8 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
     loop {
         let (due, text) = {
             let state = changes.borrow_and_update();
-            (state.due.clone(), state.text.clone())
+            let text = state.disagreement.as_ref().map(Disagreement::text);
+            (state.due.clone(), text)
         };
         let alarm = text.map(|text| ActiveAlarm {
             text,
@@ -118,11 +119,11 @@ pub(crate) async fn watch(health: Arc<LiveHealth>, sampler: Sampler, own: NodeNa
 
         let again = Instant::now() + AGAIN;
         health.returns.0.send_modify(|state| match found {
-            Found::Nothing => (state.due, state.text) = (None, None),
-            Found::Detached => (state.due, state.text) = (Some((again, peer)), None),
+            Found::Nothing => (state.due, state.disagreement) = (None, None),
+            Found::Detached => (state.due, state.disagreement) = (Some((again, peer)), None),
             Found::Undecided => state.due = Some((again, peer)),
-            Found::Disagreement(peer, text) => {
-                (state.due, state.text) = (Some((again, peer)), Some(text))
+            Found::Disagreement(peer, disagreement) => {
+                (state.due, state.disagreement) = (Some((again, peer)), Some(disagreement))
             }
         });
     }
@@ -144,12 +145,13 @@ async fn look(health: &LiveHealth, sampler: &Sampler, own: &NodeName, first: &No
         if !questions.may_ask(&peer) {
             return Found::Undecided;
         }
-        let found = compare_pair(&questions, own, &peer).await;
+        let mut found = compare_pair(&questions, own, &peer).await;
+        let disagreement = found.disagreements.drain(..).next();
         let unread = |node| found.tables.get(node)?.as_ref().err().copied();
         tracing::debug!("compared the global names with those of {peer}");
 
-        match (found.disagreements.first(), unread(own), unread(&peer)) {
-            (Some(disagreement), ..) => return Found::Disagreement(peer, disagreement.text()),
+        match (disagreement, unread(own), unread(&peer)) {
+            (Some(disagreement), ..) => return Found::Disagreement(peer, disagreement),
             (_, Some(Unread::Silent), _) | (.., Some(Unread::Silent)) => return Found::Undecided,
             _ if found.is_undecided => return Found::Undecided,
             (_, None, _) if found.nodes().is_empty() => {}
