@@ -60,21 +60,32 @@ pub(crate) const fn kind(basenames: &Basenames) -> Kind {
     }
 }
 
+/// Why bytes are no list, as one clause.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Unreadable {
+    #[error("it has more than {MOST_BYTES} bytes")]
+    TooLarge,
+    #[error("it is not UTF-8")]
+    NotUtf8,
+    /// With the parser's message, which may quote a value.
+    #[error("{NOT_JSON}: {0}")]
+    NotJson(String),
+}
+
+/// The clause of [`Unreadable::NotJson`] without the parser's message.
+pub(crate) const NOT_JSON: &str = "it is not a JSON list of strings";
+
 /// Reads one entry a line, in which `#` begins a comment, or a JSON list of strings. Lines end with
-/// LF, CRLF or CR. The error is one clause.
-pub(crate) fn read(bytes: &[u8]) -> Result<Vec<Entry>, String> {
+/// LF, CRLF or CR.
+pub(crate) fn read(bytes: &[u8]) -> Result<Vec<Entry>, Unreadable> {
     if bytes.len() > MOST_BYTES {
-        return Err(format!("it has more than {MOST_BYTES} bytes"));
+        return Err(Unreadable::TooLarge);
     }
-    let text = std::str::from_utf8(bytes).map_err(|_| "it is not UTF-8".to_owned())?;
+    let text = std::str::from_utf8(bytes).map_err(|_| Unreadable::NotUtf8)?;
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.starts_with('[') {
-        let texts: Vec<&str> = serde_json::from_str(text).map_err(|why| {
-            format!(
-                "it is not a JSON list of strings: {}",
-                clip(&why.to_string())
-            )
-        })?;
+        let texts: Vec<&str> = serde_json::from_str(text)
+            .map_err(|why| Unreadable::NotJson(clip(&why.to_string())))?;
         return Ok(texts.into_iter().map(Entry::from).collect());
     }
     let lines = text.split(['\n', '\r']).map(without_comment);
@@ -200,7 +211,7 @@ mod tests {
 
     #[test]
     fn lines_and_json_are_read_as_people_save_them() {
-        let texts = |bytes: &[u8]| -> Result<Vec<String>, String> {
+        let texts = |bytes: &[u8]| -> Result<Vec<String>, Unreadable> {
             Ok(read(bytes)?.into_iter().map(|entry| entry.text).collect())
         };
         let both = Ok(vec!["app@10.0.0.5".to_owned(), "10.0.0.6".to_owned()]);
@@ -219,7 +230,7 @@ mod tests {
             (b"[\"a\", 5]", "it is not a JSON list of strings: "),
             (&[b'a'; MOST_BYTES + 1], "it has more than 1048576 bytes"),
         ] {
-            let error = texts(bytes).unwrap_err();
+            let error = texts(bytes).unwrap_err().to_string();
             assert!(error.starts_with(why), "{error}");
         }
     }

@@ -15,7 +15,7 @@ use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Millis, SecretText};
 use crate::env::Env;
 use crate::kit::basename::Basenames;
-use crate::kit::entries::{self, Entry, Listed, MOST_BYTES};
+use crate::kit::entries::{self, Entry, Listed, MOST_BYTES, NOT_JSON, Unreadable};
 use crate::kit::options::{HOST_BASENAME, Options as _, POLLING_INTERVAL, options, takes};
 use crate::polling::Polling;
 use crate::source::{Poll, PollCx};
@@ -129,10 +129,9 @@ impl Program {
             secret_text: SecretText::new(clip(text)),
         };
 
-        // The JSON parser's message follows the colon, and may quote a value.
-        let mut entries = entries::read(printed).map_err(|why| match why.split_once(": ") {
-            Some((what, detail)) => wrong(what.to_owned(), detail),
-            None => self.unusable(why),
+        let mut entries = entries::read(printed).map_err(|why| match why {
+            Unreadable::NotJson(detail) => wrong(NOT_JSON.into(), &detail),
+            Unreadable::TooLarge | Unreadable::NotUtf8 => self.unusable(why.to_string()),
         })?;
 
         let is_host = |entry: &Entry| !entry.text.contains('@');

@@ -98,5 +98,5 @@ impl Poll for File {
 
 fn read(path: &Path) -> Result<Vec<Entry>, String> {
     let file = short_file::read(path, MOST_BYTES as u64 + 1).map_err(|why| why.to_string())?;
-    entries::read(&file.secret_bytes)
+    entries::read(&file.secret_bytes).map_err(|why| why.to_string())
 }
