@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use trunkline_agent::status::PeerStatus;
+use trunkline_reconcile::other_image::without_subject;
 
 use crate::console::output::list;
 
@@ -12,7 +13,7 @@ pub(crate) struct Apart(BTreeMap<(String, String), BTreeSet<String>>);
 
 impl Apart {
     pub(crate) fn add(&mut self, peer: &str, text: &str, fix: &str) {
-        let cause = text.trim_start_matches("the machine ");
+        let cause = without_subject(text);
         let hosts = self.0.entry((cause.into(), fix.into())).or_default();
         // No node has the listed name, so only the address is shown.
         hosts.extend(peer.rsplit('@').next().map(Into::into));

@@ -200,6 +200,14 @@ pub enum Alarm {
 }
 
 impl Event {
+    /// The failure of a source. Its line says whether an earlier answer stands.
+    pub(crate) fn source_failed(source: SourceId, mut why: Unknown, has_answered: bool) -> Self {
+        if !has_answered {
+            why.what.push_str(NO_ANSWER_YET);
+        }
+        Self::SourceFailed { source, why }
+    }
+
     /// Whether an operator should look at it.
     pub const fn is_warning(&self) -> bool {
         // An operator ordered that.
@@ -363,7 +371,7 @@ impl fmt::Display for Event {
 }
 
 /// Ends the failure of a source that has never answered. The released event has no field for that.
-pub(crate) const NO_ANSWER_YET: &str = "; there is no good answer yet";
+const NO_ANSWER_YET: &str = "; there is no good answer yet";
 
 /// At most this many names of a list are shown. The status has all of them.
 const SHOWN: usize = 8;
@@ -420,5 +428,28 @@ impl fmt::Display for Alarm {
             ),
             Self::TooFew { expected } => write!(f, "fewer than {expected} nodes are listed"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString as _;
+
+    use super::*;
+
+    #[test]
+    fn failed_source_says_whether_an_answer_stands() {
+        let line = |has_answered| {
+            let why = Unknown {
+                what: "down".into(),
+                cure: "wait".into(),
+            };
+            Event::source_failed(SourceId("web".into()), why, has_answered).to_string()
+        };
+        assert_eq!(line(true), "down; the last good answer stands · web · wait");
+        assert_eq!(
+            line(false),
+            "down; there is no good answer yet · web · wait"
+        );
     }
 }

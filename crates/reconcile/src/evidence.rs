@@ -20,11 +20,6 @@ pub const NOT_DIALLED: &str = "not_dialled";
 /// absent.
 pub const OWN_ENTRY_UNSEEN: &str = "the entry of our own node is written, but not listed";
 
-/// The start of the note of a source that polls because it may not watch. Nothing is wrong, so the
-/// note causes no event.
-#[doc(hidden)]
-pub const POLLS_INSTEAD: &str = "changes are seen every";
-
 /// One node that a source lists.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Peer {

@@ -4,10 +4,9 @@
 //! to another cluster by then, with the same node name and cookie. So a probe reads the creation
 //! before each such dial.
 
-use alloc::format;
-
 use trunkline_proto::{Creation, NodeName, Reason};
 
+use crate::advice::notes;
 use crate::timer::Timer;
 use crate::{Action, Engine, OnRemoved};
 
@@ -151,15 +150,6 @@ impl Engine {
         let Some(source) = self.peers.get(name).and_then(source).cloned() else {
             return;
         };
-        let why = if known {
-            "has since restarted or been replaced"
-        } else {
-            "did not answer while it was listed"
-        };
-        let note = format!(
-            "{name} is no longer listed and {why}, so it may belong to another cluster; it is not \
-             dialled until it is listed again"
-        );
-        self.note_later(name, source, note);
+        self.note_later(name, source, notes::replaced(name, known));
     }
 }

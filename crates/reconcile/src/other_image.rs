@@ -4,12 +4,25 @@
 //! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use alloc::format;
+use alloc::string::String;
 use core::net::IpAddr;
 
 use trunkline_proto::{NodeName, Reason};
 
 /// The code of such a peer's reason in the status.
 pub const CODE: &str = "other_image";
+
+const SUBJECT: &str = "the machine ";
+
+/// The text of such a peer's reason. `why` begins with a verb.
+pub(crate) fn kept_apart(why: &str) -> String {
+    format!("{SUBJECT}{why} and is kept apart")
+}
+
+/// That text from its verb on, to follow a list of machines. An agent's status has only the text.
+pub fn without_subject(text: &str) -> &str {
+    text.trim_start_matches(SUBJECT)
+}
 
 /// Whether the address is in one of Fly's private networks.
 pub const fn is_on_fly(ip: IpAddr) -> bool {
@@ -70,6 +83,11 @@ fn first_word(alive: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_without_its_subject_begins_with_the_verb() {
+        assert!(without_subject(&kept_apart("runs x")).starts_with("runs x"));
+    }
 
     #[test]
     fn runner_or_connected_node_is_not_kept_apart() {

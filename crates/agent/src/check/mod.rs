@@ -10,7 +10,7 @@ use std::path::Path;
 use toml::{Table, Value};
 use trunkline_discovery::Env;
 use trunkline_discovery::config::references::is_unresolved;
-use trunkline_discovery::config::{ConfigError as OptionError, Field};
+use trunkline_discovery::config::{ConfigError as OptionError, Field, wording};
 use trunkline_discovery::strategies::{self, COMMON, Topology};
 
 use self::suspicious::suspicious;
@@ -310,7 +310,7 @@ impl<'a> Checker<'a> {
         let mut repaired = self.repaired.iter().filter(here);
         let mut replaced = self.placeholders.iter().filter(here);
         // A rule between two options may name the other one only in its fix.
-        let fix = Some(error.cure()).filter(|cure| !cure.starts_with("expected "));
+        let fix = Some(error.cure()).filter(|cure| !wording::lists_values(cure));
         let in_fix = |key: &str| fix.is_some_and(|fix| fix.split(ends_word).any(|it| it == key));
         let mut unknown = self.unknown.iter().filter(here);
         repaired.any(|(_, key)| needed.contains(key.as_str()))
@@ -378,7 +378,7 @@ fn replacement(error: &OptionError, key: &str, table: &Table) -> Option<Value> {
         return None;
     }
     let field = fields(&error.place, table).find(|field| field.name == key)?;
-    let takes_variable = field.allowed.contains("{ env =") && !is_unresolved(error);
+    let takes_variable = wording::takes_env(field) && !is_unresolved(error);
     if takes_variable && (error.is_elsewhere() || field.secret) {
         return Some(Value::Table(Table::from_iter([(
             "env".to_owned(),

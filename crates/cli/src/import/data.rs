@@ -126,6 +126,16 @@ impl Data {
         }
     }
 
+    /// An expression that was not evaluated, and where it is written.
+    pub(super) fn expression(code: &str, place: &str) -> Self {
+        Self::Code(format!("`{code}` ({place})"))
+    }
+
+    /// Whether this is the [`expression`](Self::expression) `code`.
+    pub(super) fn is_expression(&self, code: &str) -> bool {
+        self.code().starts_with(&format!("`{code}` "))
+    }
+
     /// The pairs of a keyword list or a map. `None` for anything else.
     pub(super) fn pairs(&self) -> Option<Vec<(&str, &Self)>> {
         match self {

@@ -75,7 +75,7 @@ fn ours(list: &Data) -> Option<Options> {
             }
             "cacertfile" => options.push((key.to_owned(), value.clone())),
             // The system's CAs are trusted anyway.
-            "cacerts" if value.code().starts_with("`:public_key.cacerts_get()` ") => {}
+            "cacerts" if value.is_expression(":public_key.cacerts_get()") => {}
             _ if DISPENSABLE.contains(&key) => {}
             _ => options.push((format!("ssl.{key}"), value.clone())),
         }

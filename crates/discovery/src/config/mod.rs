@@ -8,6 +8,8 @@ mod read;
 pub mod references;
 mod renewable;
 mod secret;
+#[doc(hidden)]
+pub mod wording;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,8 +185,8 @@ impl ConfigError {
         Self::new(
             place,
             Some(key),
-            format!("{key} = {value} is not allowed"),
-            format!("expected {allowed}"),
+            wording::not_allowed(key, &value),
+            wording::expected(allowed),
         )
     }
 

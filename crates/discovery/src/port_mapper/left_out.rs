@@ -1,7 +1,7 @@
 //! The notes about listed hosts that give no names. An answer has only texts, so this file also
 //! reads them back.
 
-use trunkline_reconcile::advice::{EMPTY_EPMD, PROCESS_GROUP};
+use trunkline_reconcile::advice::PROCESS_GROUP;
 use trunkline_reconcile::other_image::is_on_fly;
 
 use super::MapperFailure;
@@ -48,16 +48,34 @@ pub(super) fn note(host: &str, why: &HostFailure, names: usize) -> String {
     }
 }
 
-/// For a host whose EPMD has outlived its node.
-pub(super) fn note_of_empty(host: &str) -> String {
-    format!("{host}: {EMPTY_EPMD}")
-}
-
 const STAND: &str = ", the names that it last had stand";
 
 #[cfg(test)]
 mod tests {
+    use trunkline_reconcile::advice::notes::{awaited_epmd, empty_epmd};
+
     use super::*;
+
+    #[test]
+    fn cause_and_fix_of_each_failure_of_a_host_are_read_back() {
+        let not_epmd = MapperFailure::NotEpmd {
+            port: 4369,
+            why: "it is too short".into(),
+        };
+        for why in [
+            MapperFailure::Refused(4369),
+            MapperFailure::Silent(4369),
+            not_epmd,
+        ] {
+            let (text, cure) = (why.to_string(), why.cure());
+            let note = note("10.0.0.2", &HostFailure::Mapper(why), 0);
+            let read = LeftOut::of_note(&note).unwrap();
+            assert_eq!(
+                (read.host, read.text, read.cure),
+                ("10.0.0.2", &*text, cure)
+            );
+        }
+    }
 
     #[test]
     fn host_without_names_is_read_back_and_a_refusal_is_no_silence() {
@@ -72,8 +90,9 @@ mod tests {
 
         assert_eq!(is_silent(note(host, &silent, 0)), Some(true));
         assert_eq!(is_silent(note(host, &refused, 0)), Some(false));
-        assert_eq!(is_silent(note_of_empty(host)), Some(false));
+        assert_eq!(is_silent(empty_epmd(host)), Some(false));
         assert_eq!(is_silent(note(host, &silent, 1)), None);
+        assert_eq!(is_silent(awaited_epmd(host)), None);
         assert_eq!(is_silent("line 2: no name; correct it".to_owned()), None);
     }
 }

@@ -8,7 +8,7 @@ use trunkline_proto::{NameError, NameForm, NodeName};
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 
 use super::{Names, Place, Sources, Strategy};
-use crate::config::{BuildCx, ConfigError};
+use crate::config::{BuildCx, ConfigError, wording};
 use crate::env::Env;
 use crate::kit::options::{Options as _, options, takes};
 use crate::naming::Naming;
@@ -126,7 +126,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     for text in &texts {
         let name = node(text).map_err(|error| {
             let what = format!("hosts has {text:?}, and {error}");
-            ConfigError::new(place.path, Some("hosts"), what, format!("expected {HOSTS}"))
+            ConfigError::new(place.path, Some("hosts"), what, wording::expected(HOSTS))
         })?;
         hosts.push(name.canonical());
     }

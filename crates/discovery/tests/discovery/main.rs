@@ -43,3 +43,4 @@ mod registry_refusals;
 mod resolver;
 mod sharing;
 mod tailscale;
+mod wording;

@@ -224,7 +224,7 @@ impl<'a> Source<'a> {
                 break;
             }
         }
-        Data::Code(format!("`{shown}` ({})", self.place(span.start)))
+        Data::expression(&shown, &self.place(span.start))
     }
 }
 

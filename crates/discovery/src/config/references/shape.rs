@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-use crate::config::Field;
+use crate::config::{Field, wording};
 
 /// The type of a value.
 pub(crate) enum Shape {
@@ -34,8 +34,8 @@ impl Shape {
         let shown = field.shown().and_then(|toml| toml.parse::<Value>().ok());
         let is_text = shown.as_ref().is_none_or(Value::is_str);
         match shown {
-            _ if field.secret && (!is_text || field.allowed.contains("{ env =")) => Self::Untouched,
-            _ if is_text && field.allowed.contains("a list") => Self::TextOrList,
+            _ if field.secret && (!is_text || wording::takes_env(field)) => Self::Untouched,
+            _ if is_text && wording::takes_list(field) => Self::TextOrList,
             shown => Self::like(shown.as_ref()),
         }
     }

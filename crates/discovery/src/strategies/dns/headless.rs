@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
+use trunkline_reconcile::advice::notes;
 use trunkline_reconcile::evidence::{Answer, Peer};
 
 use crate::DiscoverError;
@@ -45,10 +46,11 @@ impl Headless {
             && !peer.is_self
             && let Some(service) = self.names(peer).await.into_iter().find(|it| is_service(it))
         {
-            answer.notes.push(format!(
-                "the Service {service} is not headless, so DNS gives its cluster IP and not its pods · \
-                 use a Service with clusterIP: None"
-            ));
+            let what = format!(
+                "the Service {service} is not headless, so DNS gives its cluster IP and not its pods"
+            );
+            let fix = "use a Service with clusterIP: None";
+            answer.notes.push(notes::with_fix(&what, fix));
             peer.labels.insert(NOT_HEADLESS.into(), service);
         }
         Ok(answer)

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
 use toml::Table;
-use trunkline_reconcile::advice::EMPTY_EPMD;
 use trunkline_reconcile::evidence::{Answer, Kind};
 
 use super::{Place, Sources, Strategy};
@@ -59,7 +58,8 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     {
         return Err(ConfigError::bad_value(place.path, "path", "\"\"", PATH));
     }
-    let mut learner = Learner::new(cx, place.path)?;
+    // `name_match` may exclude all nodes of a host.
+    let mut learner = Learner::new(cx, place.path)?.allow_empty_hosts();
     let name_match = config.name_match.clone();
     if !config.hidden {
         learner = learner.visible_only(move |alive| name_match.takes(alive));
@@ -100,9 +100,7 @@ impl Hosts {
             cure: "retrying".into(),
         })??;
         let wanted = |alive: &str| self.name_match.takes(alive);
-        let mut learned = self.learner.learn_hosts(cx, hosts, wanted).await;
-        // `name_match` may exclude all nodes of a host.
-        learned.notes.retain(|note| !note.ends_with(EMPTY_EPMD));
+        let learned = self.learner.learn_hosts(cx, hosts, wanted).await;
         match learned.unheard {
             Some(error) => Err(error),
             None => Ok(Answer {

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use toml::Table;
 use trunkline_proto::NodeName;
+use trunkline_reconcile::advice::notes;
 use trunkline_reconcile::evidence::{Answer, Kind};
 
 use super::{Place, Sources, Strategy};
@@ -51,7 +52,8 @@ pub(super) const AS_LIBRARY: Strategy = Strategy {
 };
 
 const LIBRARY_UNSEEN: &str = "no other node is listed, and Trunkline can't see the entries of \
-    libcluster_etcd, which uses etcd's v2 API · if other hosts use that library, run it beside \
+    libcluster_etcd, which uses etcd's v2 API";
+const RUN_BOTH: &str = "if other hosts use that library, run it beside \
     Trunkline until all hosts have both; otherwise change the strategy's name to etcd";
 
 const DIRECTORY: &str = "a string that is not empty, \"my_app\"";
@@ -209,7 +211,7 @@ impl Etcd {
         if answer.peers.iter().any(|peer| !peer.is_self) {
             self.warns_of_library.store(false, Ordering::Relaxed);
         } else if self.warns_of_library.load(Ordering::Relaxed) {
-            answer.notes.push(LIBRARY_UNSEEN.into());
+            answer.notes.push(notes::with_fix(LIBRARY_UNSEEN, RUN_BOTH));
         }
         self.own.check(me.as_ref(), answer)
     }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
-use trunkline_reconcile::evidence::{Answer, Kind, POLLS_INSTEAD};
+use trunkline_reconcile::advice::notes::polls_instead;
+use trunkline_reconcile::evidence::{Answer, Kind};
 
 use super::access::Access;
 use super::changes::{News, Watch};
@@ -254,13 +255,8 @@ impl Watching {
 
     /// The note for a Role that allows no watch.
     fn no_watch(&self, error: &DiscoverError) -> Option<String> {
-        let every = self.interval.as_secs_f32();
-        matches!(error, DiscoverError::Status { status: 403, .. }).then(|| {
-            format!(
-                "{POLLS_INSTEAD} {every} s, not at once, because {error}: {}",
-                error.cure()
-            )
-        })
+        matches!(error, DiscoverError::Status { status: 403, .. })
+            .then(|| polls_instead(self.interval, error, &error.cure()))
     }
 
     fn answer(

@@ -13,7 +13,7 @@ use toml::{Table, Value};
 
 use self::substitutes::instead;
 use super::{COMMON, ENABLED, Place, Sources, Strategy, TABLE, find, name_of};
-use crate::config::{BuildCx, ConfigError, nearest, show};
+use crate::config::{BuildCx, ConfigError, nearest, show, wording};
 use crate::features;
 use crate::health::{self, HealthCheck};
 use crate::source::BuiltSource;
@@ -61,7 +61,7 @@ fn build_resolved(place: Place<'_>, table: &Table, cx: &BuildCx) -> Result<Topol
         (row.build)(&place, &options, cx).map_err(|error| atom(error, row, &options))?
     } else {
         // A missing token is not a mistake on a host where the topology is off.
-        Sources::Off("enabled is false".into())
+        Sources::Off(wording::DISABLED.into())
     };
     let (sources, off) = match built {
         Sources::Ask(sources) => (sources, None),
@@ -154,7 +154,7 @@ fn check_keys(path: &str, row: &Strategy, options: &Table) -> Result<(), ConfigE
     }
     for (key, why) in row.retired {
         if options.contains_key(*key) {
-            let (what, cure) = if why.starts_with("write ") {
+            let (what, cure) = if wording::gives_new_name(why) {
                 (format!("{key} has another name here"), *why)
             } else {
                 (format!("{key} is not supported: {why}"), "remove it")
