@@ -56,7 +56,8 @@ fn far_node_is_dialled_at_its_child_while_postgres_is_down() -> Result<()> {
     end(old, Signal::TERM);
     site.lab.set_round_trip(2, Duration::from_millis(200))?;
     let new = site.start_held(2)?;
-    site.joins_at_its_child(&peer, &new)
+    site.joins_at_its_child(&peer, &new)?;
+    site.has_dialled_without_a_test()
 }
 
 #[test]
@@ -113,7 +114,8 @@ fn droplet_is_dialled_at_its_child_while_the_api_fails() -> Result<()> {
     api.fault(Trouble::Status(401));
     site.lab.set_round_trip(2, Duration::from_millis(200))?;
     let new = site.start_held(2)?;
-    site.joins_at_its_child(&peer, &new)
+    site.joins_at_its_child(&peer, &new)?;
+    site.has_dialled_without_a_test()
 }
 
 #[test]

@@ -174,6 +174,15 @@ impl Site {
         Ok(())
     }
 
+    /// A test of the paths would use up a far child's default `await`. Only the debug lines of
+    /// host 1 show that there was none.
+    pub(super) fn has_dialled_without_a_test(&self) -> Result<()> {
+        let log = fs::read_to_string(self.host(1).dir().join("app.log"))?;
+        let (_, rest) = log.rsplit_once("AtChild(app@10.20.0.2)").expect(&log);
+        assert!(rest.contains("Answer(app@10.20.0.2, Dial)"), "{rest}");
+        Ok(())
+    }
+
     /// Waits until `peer` has a link to a node whose boot is held. It must never wait for that boot.
     pub(super) fn dials_at_once(&self, peer: &Replica) {
         self.reports.until("a link during the boot", || {
