@@ -105,3 +105,37 @@ fn api_shows_scope_quota_and_empty_list() -> Result<()> {
     assert!(refused().contains("✗ source"));
     Ok(())
 }
+
+#[test]
+fn droplet_without_a_node_draws_the_offer_of_tag_name_with_and_without_an_agent() -> Result<()> {
+    let mut site = Site::new()?;
+    let database = std::mem::replace(&mut site.desk, site.server.clone());
+    let authority = Certificates::new("api")?;
+    authority.write_ca(&site.desk.dir().join("ca.pem"))?;
+    let api = Api::start(&site.lab.host(API_HOST)?, &authority)?;
+    api.allow_bursts();
+    api.set(vec![
+        Droplet::of(&site.server, "app"),
+        Droplet::of(&database, "db"),
+    ]);
+    let _node = site.node("app", "")?;
+    let config = format!(
+        "[node]\nname = 'app@10.20.0.1'\n[topologies.web]\nstrategy = 'digitalocean'\ntoken = '{}'\n\
+         api_ca_file = 'ca.pem'\nhealth_check = {{ type = 'tcp', port = 80 }}\n",
+        api.token()
+    );
+    std::fs::write(site.desk.dir().join("trunkline.toml"), config)?;
+
+    let offer = "if that Droplet should run no node, set tag_name";
+    let said = site.doctor(&["--timeout", "60s"])?;
+    assert!(said.out.contains(offer), "{said:?}");
+
+    let mut run = site.desk.command(workspace::trunkline());
+    run.arg("run").env("RELEASE_COOKIE", COOKIE);
+    let _agent = site.desk.start(run, "agent.log")?;
+    wait::until("the offer beside the agent", PATIENCE, || {
+        let out = site.doctor(&["--timeout", "60s"]).ok()?.out;
+        (out.contains("served by an agent") && out.contains(offer)).then_some(())
+    });
+    Ok(())
+}

@@ -37,7 +37,8 @@ fn of_sources(node: &NodeName, why: &Reason, exam: &Examination) -> Option<(Stri
         labels: exam.sources.labels.get(node)?,
         own_labels: &exam.sources.own_labels,
     };
-    unreached.advice(node, why).map(|it| (it.text, it.cure))
+    let advice = unreached.advice(node, why).map(|it| (it.text, it.cure));
+    advice.or_else(|| offer_tag(why).filter(|_| exam.sources.checked_droplets.contains(node)))
 }
 
 /// A Droplet without EPMD that has never passed its health check may be a database. The agent has
@@ -48,8 +49,11 @@ fn of_droplets(
     topology: &TopologyStatus,
 ) -> Option<(String, String)> {
     let peer = topology.peers.iter().find(|it| it.node == node.as_str())?;
-    let has_no_epmd = matches!(why, Reason::EpmdUnreachable { .. });
-    (topology.strategy == "digitalocean" && peer.state == "checking" && has_no_epmd)
+    offer_tag(why).filter(|_| topology.strategy == "digitalocean" && peer.state == "checking")
+}
+
+fn offer_tag(why: &Reason) -> Option<(String, String)> {
+    matches!(why, Reason::EpmdUnreachable { .. })
         .then(|| (why.to_string(), format!("{}; {TAG}", why.cure())))
 }
 
