@@ -362,6 +362,28 @@ async fn services_are_named_by_their_records_or_by_themselves() {
 }
 
 #[tokio::test]
+async fn learn_resolves_a_target_with_the_name_servers_of_the_node() {
+    let server = DnsServer::serve(|asked| match asked.kind {
+        SRV => Answer::Message(Message {
+            answers: vec![Rr::srv("_app._tcp.internal", 9100, "a.internal")],
+            ..Message::default()
+        }),
+        A => ips(&["10.0.0.1"]),
+        _ => ips(&["fdaa::1"]),
+    })
+    .await;
+    let mut cx = support::cx();
+    cx.env
+        .set("TRUNKLINE_NAME_SERVERS", server.address.to_string());
+    hosts().list("10.0.0.1", &["one"]);
+
+    let options = "strategy = 'dns'\nquery = '_app._tcp.internal'\nresource_types = ['srv']
+                   srv_names = 'host'\nnode_basename = 'learn'";
+    let mut running = support::start_with(options, Some("x@b.internal"), &cx);
+    assert_eq!(nodes(&running.next().await), ["one@a.internal"]);
+}
+
+#[tokio::test]
 async fn services_are_named_by_host_and_their_port_is_used() {
     let server = services().await;
     let more = "srv_names = 'host'\nsrv_port = 'distribution'";

@@ -257,7 +257,12 @@ fn names(
     config: &Config,
     cx: &BuildCx,
 ) -> Result<Basenames, ConfigError> {
-    let names = Basenames::new(place.path, text, labels(config), NAMING, cx)?;
+    // `learn` resolves an SRV target as the node will when it dials, so without `nameservers`.
+    let cx = BuildCx {
+        resolver: Some(resolver(place, &[], cx)?),
+        ..cx.clone()
+    };
+    let names = Basenames::new(place.path, text, labels(config), NAMING, &cx)?;
     if matches!(names, Basenames::Learn(_)) && config.srv_port == SrvPort::Distribution {
         let what =
             "node_basename = \"learn\" asks an EPMD, and srv_port = \"distribution\" does without";
