@@ -100,7 +100,7 @@ pub(crate) fn warn_if_unconfigured(node: &str, cx: &Context) {
 }
 
 /// Whether the release whose `env.sh` calls this command has the Elixir package.
-fn has_package(env: &Env) -> bool {
+pub(crate) fn has_package(env: &Env) -> bool {
     let root = env.path("RELEASE_ROOT");
     let lib = root.and_then(|root| fs::read_dir(root.join("lib")).ok());
     let mut applications = lib.into_iter().flatten().flatten();

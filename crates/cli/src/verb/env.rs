@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rustix::fs::Access;
 use trunkline_agent::Identity;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::{self, Release, attaches, starts};
@@ -319,14 +320,31 @@ async fn find_cookie(
         let source = &found.source;
         let note = cookie::build_note(cookie::is_of_build(&found, cx.env.path("RELEASE_ROOT")));
         tracing::info!("the cookie is the one in {source}{note}");
-        // Only weaknesses that make two equal cookies differ between hosts.
         for weakness in found.weaknesses() {
-            if !weakness.is_guessable() && !matches!(weakness, Weakness::FileMode { .. }) {
+            if needs_warning(weakness, &cx.env) {
                 tracing::warn!("bad cookie: {weakness} · {source} · {}", weakness.cure());
             }
         }
     }
     Ok(Some(found.secret_cookie))
+}
+
+/// Only weaknesses that make two equal cookies differ between hosts.
+fn needs_warning(weakness: Weakness, env: &Env) -> bool {
+    match weakness {
+        Weakness::FileMode { .. } => false,
+        // The package warns after the boot, unless the application has set a cookie of its own.
+        Weakness::LeadingDash => {
+            !(starts_node(env) && alone::has_package(env) && boots_with_user_file(env))
+        }
+        _ => !weakness.is_guessable(),
+    }
+}
+
+/// A VM that can neither read nor create `.erlang.cookie` crashes before any application starts.
+fn boots_with_user_file(env: &Env) -> bool {
+    let is_writable = |home| rustix::fs::access(home, Access::WRITE_OK).is_ok();
+    cookie::of_user(env).is_some() || env.path("HOME").is_some_and(is_writable)
 }
 
 /// Whether `[node] cookie` names `RELEASE_COOKIE`, and the script of the calling release will set

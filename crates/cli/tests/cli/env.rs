@@ -320,6 +320,28 @@ fn environment_wins_unless_forced() {
 }
 
 #[test]
+fn dash_in_a_cookie_is_left_to_the_package_only_at_a_start_that_reaches_it() {
+    let root = tempfile::tempdir().unwrap();
+    let warns = |command, home| {
+        let home = root.path().join(home);
+        let vars = [
+            ("HOME", home.to_str().unwrap()),
+            ("RELEASE_NODE", NODE),
+            ("RELEASE_COOKIE", "-Jx3Qm8vT0aLw5_eRk2ZpB7y"),
+            ("RELEASE_ROOT", root.path().to_str().unwrap()),
+            ("RELEASE_COMMAND", command),
+        ];
+        env("--with-cookie", &vars).contains("it begins with -")
+    };
+
+    assert!(warns("start", "."));
+    fs::create_dir_all(root.path().join("lib/trunkline-0.1.0")).unwrap();
+    assert!(!warns("start", "."));
+    assert!(warns("start", "missing"));
+    assert!(warns("rpc", "."));
+}
+
+#[test]
 fn cookie_is_printed_only_on_request() {
     let vars = [
         ("RELEASE_NODE", NODE),
