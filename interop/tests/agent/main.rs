@@ -10,6 +10,7 @@ mod dead_hosts;
 mod dials_after_drop;
 mod exec_names;
 mod exec_stop;
+mod global_groups;
 mod one_node;
 mod page;
 mod published_ports;

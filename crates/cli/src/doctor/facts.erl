@@ -61,6 +61,11 @@
                 _ -> #{}
             end
         end},
+        %% A group is `{Name, Nodes}` or `{Name, PublishType, Nodes}`.
+        {global_group, fun() ->
+            {ok, Groups} = application:get_env(kernel, global_groups),
+            hd([Nodes || Group <- Groups, Nodes <- [element(tuple_size(Group), Group)], lists:member(node(), Nodes)])
+        end},
         %% The id of a resource may hold data of the application, so only atoms leave the node.
         {locks, fun() ->
             {Some, _} = ets:match_object(global_locks, '_', 100),

@@ -42,6 +42,8 @@ pub(super) struct Facts {
     pub(super) is_stopping: bool,
     pub(super) connect_all: Option<bool>,
     pub(super) prevent_overlapping_partitions: Option<bool>,
+    /// The nodes of its group in `global_groups`, if it is in one.
+    pub(super) global_group: Option<BTreeSet<NodeName>>,
     /// The nodes with which `global` has not finished exchanging names.
     pub(super) syncing: BTreeSet<NodeName>,
     pub(super) locks: Vec<Lock>,
@@ -117,6 +119,7 @@ impl Facts {
             connect_all: global("connect_all").and_then(Term::as_bool),
             prevent_overlapping_partitions: global("prevent_overlapping_partitions")
                 .and_then(Term::as_bool),
+            global_group: get("global_group").map(node_names),
             syncing: global("syncing").map(node_names).unwrap_or_default(),
             locks: locks.iter().filter_map(lock).collect(),
             mailboxes: get("mailboxes").and_then(mailboxes),

@@ -138,8 +138,15 @@ fn of_missing_links(cluster: &Cluster, blocked: &Blocked<'_>) -> Option<Finding>
         let mut answers = cluster.answers();
         answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
     };
-    // With `connect_all` off, OTP does not complete the mesh.
-    let may_be_intended = cluster.missing.iter().all(|pair| pair.iter().any(opts_out));
+    let excludes = |node, other| {
+        let group = cluster.facts(node).and_then(|it| it.global_group.as_ref());
+        opts_out(node) || group.is_some_and(|it| !it.contains(other))
+    };
+    // OTP does not complete the mesh with `connect_all` off, or between global groups.
+    let may_be_intended = cluster
+        .missing
+        .iter()
+        .all(|[a, b]| excludes(a, b) || excludes(b, a));
     // `global` connects a newcomer to the other members only after its sync.
     let is_explained = |pair: &[NodeName; 2]| {
         blocked.has(pair) || pair.iter().any(|it| global::waits_for_lock(cluster, it))
