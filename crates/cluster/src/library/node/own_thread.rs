@@ -67,7 +67,9 @@ fn serve(report: oneshot::Sender<io::Result<Handle>>, until: &CancellationToken)
             // A lookup of a name may hang.
             runtime.shutdown_background();
         }
-        Err(why) => drop(report.send(Err(why))),
+        Err(why) => {
+            report.send(Err(why)).ok();
+        }
     }
 }
 
