@@ -5,7 +5,7 @@ defmodule Trunkline.Application do
 
   require Trunkline.Log, as: Log
 
-  alias Trunkline.{Keys, LateDistribution, Launch, Libcluster, SlowBoot}
+  alias Trunkline.{IgnoredCookie, Keys, LateDistribution, Launch, Libcluster, SlowBoot}
 
   # In milliseconds, for the agent to accept or refuse its configuration. A secret in a pipe may take 5 s.
   @start_limit 10_000
@@ -16,6 +16,7 @@ defmodule Trunkline.Application do
     Log.note_encoding()
     if Node.alive?(), do: Keys.warn_of_unknown()
     if Node.alive?() and not Launch.by_child?(), do: Libcluster.warn_of_topologies()
+    IgnoredCookie.warn()
     Launch.log_wait_for_child()
     launch = Launch.find()
 

@@ -16,12 +16,12 @@ defmodule Trunkline.NodePort do
     end
   end
 
-  @doc "The value for `ERL_EPMD_PORT`. `erl` turns that variable into a flag, which a node may also get directly."
-  @spec of_epmd() :: charlist() | nil
+  @doc "The value for `ERL_EPMD_PORT`. OTP reads only the flag, which `erl` makes from that variable at its start."
+  @spec of_epmd() :: charlist()
   def of_epmd do
     case :init.get_argument(:epmd_port) do
       {:ok, [[port | _] | _]} -> port
-      _ -> nil
+      _ -> ~c"4369"
     end
   end
 

@@ -8,6 +8,8 @@ defmodule Trunkline.Unfollowed do
 
   @dialling [:inet_dist_connect_options, :inet_default_connect_options]
 
+  @listening [:inet_dist_listen_options, :inet_default_listen_options]
+
   # The socket options that choose a connection's path.
   @routing [:ip, :ifaddr, :bind_to_device, :netns]
 
@@ -30,11 +32,19 @@ defmodule Trunkline.Unfollowed do
   def explain({:usevc, true}),
     do: "the agent asks name servers over UDP first · usevc in the inet configuration · let UDP through to them"
 
+  def explain({:global_groups, [_ | _]}) do
+    "after a lost link the agent joins all visible nodes, also those of other groups · global_groups · " <>
+      ~s(if groups must stay apart, set joins = "direct" in [engine] of trunkline.toml)
+  end
+
   def explain({key, [{option, _} | _]})
       when key in @dialling and option in @routing,
       do: "the agent's connections don't use the option #{option} · #{key} · let this host reach the peers without it"
 
-  def explain({key, [_ | rest]}) when key in @dialling,
+  def explain({key, [{:netns, _} | _]}) when key in @listening,
+    do: "the agent doesn't enter the namespace of the option netns · #{key} · start the whole node in it instead"
+
+  def explain({key, [_ | rest]}) when key in @dialling or key in @listening,
     do: explain({key, rest})
 
   def explain(_setting), do: nil

@@ -134,9 +134,62 @@ fn cookie_with_a_dash_is_named_unless_the_application_sets_its_own() -> Result<(
         let said = Said::of(doctor.args(["doctor", "--timeout=60s"]))?;
         for text in [said.out, node.output()] {
             assert_eq!(text.contains(cause), is_named, "{text}");
+            assert_eq!(text.contains("begins with -"), is_named, "{text}");
             assert!(!text.contains("Jx3Q"), "{text}");
         }
     }
+    Ok(())
+}
+
+/// OTP ignores a second `-setcookie`, and a variable for EPMD's port that `-env` sets.
+#[test]
+fn cookie_of_the_application_and_default_port_of_epmd_win_over_the_flags() -> Result<()> {
+    let nodes = Site::new()?.clusters(|_, host| {
+        otp::epmd_on(host)?;
+        let flags = "-setcookie outdated -start_epmd false -env ERL_EPMD_PORT 4400\n";
+        fs::write(settings(host).join("vm.args"), flags)?;
+        let own = format!("Node.set_cookie(:ofTheApplication7Qm8vT0); {}", child());
+        let mut command = start(host);
+        command.env("HOME", host.dir()).env(CHILDREN, own);
+        command.env_remove(TOPOLOGIES.0);
+        Ok(command)
+    })?;
+    let log = nodes[1].output();
+    // Only the release step warns, which runs before the application.
+    assert_eq!(log.matches(".erlang.cookie").count(), 1, "{log}");
+    Ok(())
+}
+
+#[test]
+fn nocookie_is_followed_and_named_only_where_it_takes_effect() -> Result<()> {
+    let site = Site::new()?;
+    nest(&site.hosts[0], "-nocookie")?;
+    let with_cookie = boot(&site.hosts[0], &[("NO_AGENT", "1")])?;
+    line(&with_cookie, "init: peers");
+
+    // OTP uses the flag only without a `-setcookie` that it can read.
+    let without = Site::new()?;
+    let nodes = without.clusters(|_, host| {
+        nest(host, "-nocookie")?;
+        let mut command = start(host);
+        command.env(COOKIE.0, "-Jx3Qm8vT0aLw5_eRk2ZpB7y");
+        Ok(command)
+    })?;
+    assert!(line(&nodes[1], "has no secret cookie").contains("-nocookie"));
+    assert!(!with_cookie.output().contains("-nocookie"));
+    Ok(())
+}
+
+#[test]
+fn global_groups_are_named_and_the_nodes_of_a_group_cluster() -> Result<()> {
+    let site = Site::new()?;
+    let nodes = site.clusters(|_, host| {
+        let groups = "[{web, ['app@10.20.0.1', 'app@10.20.0.2']}]";
+        nest(host, &format!("-kernel global_groups \"{groups}\""))?;
+        Ok(start(host))
+    })?;
+    assert!(line(&nodes[1], "init: peers").contains("singleton on app@10.20.0.1"));
+    assert!(line(&nodes[1], "global_groups").contains(r#"joins = "direct""#));
     Ok(())
 }
 

@@ -72,6 +72,7 @@ fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
     let ignores_variable = |cmd: Launch<'_>| cmd.typed_name().is_some() || Shipment::of(cmd).is_some();
     match asker {
         Asker::Run if env.get(IGNORED).is_some() => vec![File, Config, User, Variable],
+        Asker::Run if has_replaced_flags(env) => vec![File, Config, Variable],
         Asker::Run => vec![File, Config, Flags, Variable, Release, User],
         Asker::Exec(cmd) if ignores_variable(cmd) => vec![Command(cmd), File, Config, Flags, User, Variable],
         Asker::Exec(cmd) => vec![Command(cmd), File, Config, Flags, Variable, EnvSh(cmd), Release, User],
@@ -87,6 +88,17 @@ fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
 /// The Elixir package sets this variable when OTP has ignored `RELEASE_COOKIE`. Messages then name
 /// the file that the node has read.
 const IGNORED: &str = "TRUNKLINE_COOKIE_IGNORED";
+
+/// The Elixir package sets this variable when `RELEASE_COOKIE` is the running node's cookie.
+const PRESENT: &str = "TRUNKLINE_COOKIE_PRESENT";
+
+/// Whether the application has set another cookie than the one that results from `-setcookie`.
+fn has_replaced_flags(env: &Env) -> bool {
+    let present = env.get(PRESENT).and_then(|_| env.bytes("RELEASE_COOKIE"));
+    present.is_some_and(|present| {
+        of_flags(None, env, false).is_none_or(|it| it.secret_cookie.expose() != present)
+    })
+}
 
 type Found = Result<Option<FoundCookie>, ConfigError>;
 
