@@ -179,7 +179,8 @@ impl Site {
     pub(super) fn has_dialled_without_a_test(&self) -> Result<()> {
         let log = fs::read_to_string(self.host(1).dir().join("app.log"))?;
         let (_, rest) = log.rsplit_once("AtChild(app@10.20.0.2)").expect(&log);
-        assert!(rest.contains("Answer(app@10.20.0.2, Dial)"), "{rest}");
+        let (wait, _) = rest.split_once("Answer(app@10.20.0.2, Dial)").expect(rest);
+        assert!(!wait.contains("Ask(Look"), "{wait}");
         Ok(())
     }
 
