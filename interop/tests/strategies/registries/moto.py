@@ -44,12 +44,14 @@ def session(admin, iam):
     return taken["Credentials"]
 
 
-def instances(ec2, count, **tags):
+def instances(ec2, subnet, count, **tags):
+    """Without a subnet moto draws addresses at random, and two instances may get the same."""
     tags = [{"Key": key, "Value": value} for key, value in tags.items()]
     made = ec2.run_instances(
         ImageId="ami-12c6146b",
         MinCount=count,
         MaxCount=count,
+        SubnetId=subnet,
         TagSpecifications=[{"ResourceType": "instance", "Tags": tags}],
     )["Instances"]
     return {instance["InstanceId"]: instance["PrivateIpAddress"] for instance in made}
@@ -102,15 +104,15 @@ def main():
     nobody = {"AccessKeyId": "nobody", "SecretAccessKey": "nobody"}
     admin = user(client("iam", nobody), "admin", allow("*"))
     iam, ec2 = client("iam", admin), client("ec2", admin)
-    shop = instances(ec2, 2, cluster="shop", env="prod")
-    instances(ec2, 1, cluster="shop", env="test")
-    stopped = instances(ec2, 1, cluster="shop", env="prod")
+    subnet = ec2.describe_subnets()["Subnets"][0]["SubnetId"]
+    shop = instances(ec2, subnet, 2, cluster="shop", env="prod")
+    instances(ec2, subnet, 1, cluster="shop", env="test")
+    stopped = instances(ec2, subnet, 1, cluster="shop", env="prod")
     ec2.stop_instances(InstanceIds=list(stopped))
-    many = instances(ec2, 501, cluster="many")
+    many = instances(ec2, subnet, 501, cluster="many")
     group(admin)
     mine = [{"Name": "tag:aws:autoscaling:groupName", "Values": ["web"]}]
     sets = ec2.describe_instances(Filters=mine)["Reservations"]
-    subnet = ec2.describe_subnets()["Subnets"][0]["SubnetId"]
     print(
         json.dumps(
             {
