@@ -362,6 +362,44 @@ async fn services_are_named_by_their_records_or_by_themselves() {
 }
 
 #[tokio::test]
+async fn each_strategy_asks_the_name_servers_of_the_node_unless_nameservers_is_set() {
+    // Each question gets a record, so that none goes on to the system's servers.
+    let zone = |n: u8| {
+        DnsServer::serve(move |asked| {
+            let record = match asked.kind {
+                A => Rr::address(&asked.name, &format!("10.0.0.{n}")),
+                AAAA => Rr::address(&asked.name, &format!("fdaa::{n}")),
+                SRV => Rr::srv(&asked.name, 9100, &format!("web-{n}.internal")),
+                _ => Rr::txt(&asked.name, &["unknown"]),
+            };
+            vec![record].into()
+        })
+    };
+    let dns = "strategy = 'dns'\nquery = 'app.internal'\nresource_types = ['a']";
+    let service = "strategy = 'kubernetes_dns'\nservice = 'web.internal'";
+    let pods = "strategy = 'kubernetes_dns'\nservice = 'web'\nnamespace = 'shop'";
+    for (options, name) in [
+        (dns, "app@10.0.0.N"),
+        (service, "app@10.0.0.N"),
+        (pods, "app@web-N.internal"),
+        ("strategy = 'fly'\napp = 'hello'", "app@fdaa::N"),
+    ] {
+        let (of_node, chosen) = (zone(1).await, zone(2).await);
+        let mut cx = support::cx();
+        cx.env
+            .set("TRUNKLINE_NAME_SERVERS", of_node.address.to_string());
+        let me = name.replace('N', "9");
+        let listed =
+            async |options: &str| nodes(&support::start_with(options, Some(&me), &cx).next().await);
+
+        let with_own = format!("{options}\nnameservers = ['{}']", chosen.address);
+        assert_eq!(listed(&with_own).await, [name.replace('N', "2")]);
+        assert!(of_node.asked().is_empty(), "{options}");
+        assert_eq!(listed(options).await, [name.replace('N', "1")]);
+    }
+}
+
+#[tokio::test]
 async fn learn_resolves_a_target_with_the_name_servers_of_the_node() {
     let server = DnsServer::serve(|asked| match asked.kind {
         SRV => Answer::Message(Message {
