@@ -219,6 +219,23 @@ fn silent_node_is_not_reported_as_connected() {
 }
 
 #[test]
+fn headline_has_the_links_of_a_node_whose_source_lists_no_peer() {
+    let topologies = json!([topology("web", &[], json!({}))]);
+    for (links, end) in [
+        (json!([]), ""),
+        (json!(["b@h"]), ", but it is connected to 1 other node"),
+        (
+            json!(["b@h", "c@h"]),
+            ", but it is connected to 2 other nodes",
+        ),
+    ] {
+        let said = text(&status(&topologies, json!({"links": links})), PLAIN);
+        let headline = format!("app@10.0.0.5: no peers are listed{end}\n");
+        assert!(said.starts_with(&headline), "{said}");
+    }
+}
+
+#[test]
 fn headline_has_the_stalled_links_of_connected_peers() {
     let peers = [
         peer("b@h", "connected", json!({})),

@@ -139,6 +139,10 @@ fn head(
             let hosts = list(&health.awaited_hosts);
             format!("no peers, because EPMD has not answered yet on {hosts}")
         }
+        (_, true, 0) if !status.links.is_empty() => {
+            let others = counted(status.links.len(), "other node");
+            format!("no peers are listed, but it is connected to {others}")
+        }
         (_, true, 0) => "no peers are listed".to_owned(),
         (_, true, _) => peers_connected(peers, health, syntax),
     };
