@@ -141,6 +141,34 @@ fn cookie_with_a_dash_is_named_unless_the_application_sets_its_own() -> Result<(
     Ok(())
 }
 
+#[test]
+fn cookie_with_a_dash_is_named_when_distribution_starts_after_the_boot() -> Result<()> {
+    let site = Site::new()?;
+    let host = &site.hosts[0];
+    otp::epmd_on(host)?;
+    // The pause lets the package's check at the end of the boot pass first.
+    let children = format!(
+        r#"[{{Task, fn ->
+             SingletonApp.Hold.until(fn -> :init.get_status() == {{:started, :started}} end)
+             Process.sleep(1000)
+             {{:ok, _}} = Node.start(:"{}")
+             {{:ok, _}} = Supervisor.start_link({}, strategy: :one_for_one)
+             Process.sleep(:infinity)
+           end}}]"#,
+        name(host),
+        child()
+    );
+    let variables = [
+        ("RELEASE_DISTRIBUTION", "none"),
+        (COOKIE.0, "-Jx3Qm8vT0aLw5_eRk2ZpB7y"),
+        ("HOME", host.dir().to_str().unwrap()),
+        (CHILDREN, &children),
+    ];
+    let node = boot(host, &variables)?;
+    assert!(line(&node, "not RELEASE_COOKIE").contains("it begins with -"));
+    Ok(())
+}
+
 /// OTP ignores a second `-setcookie`, and a variable for EPMD's port that `-env` sets.
 #[test]
 fn cookie_of_the_application_and_default_port_of_epmd_win_over_the_flags() -> Result<()> {
@@ -190,6 +218,24 @@ fn global_groups_are_named_and_the_nodes_of_a_group_cluster() -> Result<()> {
     })?;
     assert!(line(&nodes[1], "init: peers").contains("singleton on app@10.20.0.1"));
     assert!(line(&nodes[1], "global_groups").contains(r#"joins = "direct""#));
+    Ok(())
+}
+
+#[test]
+fn settings_that_the_agent_cannot_follow_are_named_at_the_boot() -> Result<()> {
+    let site = Site::new()?;
+    let [host, unreachable] = &site.hosts;
+    let inetrc = host.dir().join("inetrc");
+    fs::write(&inetrc, "{usevc, true}.\n")?;
+    let option = "-kernel inet_dist_connect_options \"[{ip, {10,20,0,1}}]\"";
+    nest(host, option)?;
+    let node = boot(host, &[("ERL_INETRC", inetrc.to_str().unwrap())])?;
+    nest(unreachable, "-dist_listen false")?;
+    let other = boot(unreachable, &[("AWAIT", "0")])?;
+
+    assert!(line(&node, "usevc").contains("over UDP"));
+    assert!(line(&node, "inet_dist_connect_options").contains("option ip"));
+    assert!(line(&other, "-dist_listen false").contains("can't attach"));
     Ok(())
 }
 
