@@ -44,6 +44,7 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
     check_has_the_text_of_the_boot(&release)?;
+    check_in_exunit_starts_no_agent_and_sends_no_request(&project, &lab)?;
     stop_during_the_wait_starts_no_later_child(&release)?;
     needs_a_binary_for_this_system(&project, &release)
 }
@@ -87,6 +88,32 @@ fn check_has_the_text_of_the_boot(release: &Release<'_>) -> Result<()> {
         &release.start(&host, &[(CHILDREN, &format!("[{{Trunkline, {bad}}}]"))])?,
         &text,
     );
+    Ok(())
+}
+
+fn check_in_exunit_starts_no_agent_and_sends_no_request(project: &Path, lab: &Lab) -> Result<()> {
+    let test = r#"defmodule CheckTest do
+      use ExUnit.Case
+
+      test "the child's options" do
+        {:ok, api} = :gen_tcp.listen(8080, [])
+        check = &Trunkline.check(topologies: [web: [strategy: :http, config: [{&1, "http://127.0.0.1:8080"}]]])
+        assert check.(:url) == :ok
+        assert {:error, text} = check.(:ulr)
+        assert text =~ "ulr"
+        assert :gen_tcp.accept(api, 0) == {:error, :timeout}
+        refute Node.alive?() or Process.whereis(Trunkline.Agent)
+        IO.puts("checked")
+      end
+    end"#;
+    let folder = project.join("test");
+    fs::create_dir(&folder)?;
+    fs::write(folder.join("test_helper.exs"), "ExUnit.start()")?;
+    fs::write(folder.join("check_test.exs"), test)?;
+    let host = lab.host(23)?;
+    let mut exunit = mix(host.command("mix"), project);
+    let said = run(exunit.arg("test").env("MIX_ENV", "test"))?;
+    assert!(said.contains("checked"), "{said}");
     Ok(())
 }
 
