@@ -2,11 +2,13 @@
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
+use trunkline_interop::agent::Place;
 use trunkline_interop::certificates::{Certificates, arguments};
 use trunkline_interop::otp::epmd_on;
 use trunkline_interop::{wait, workspace};
 
-use crate::doctor::site::{PATIENCE, Site};
+use crate::doctor::agent::until_status;
+use crate::doctor::site::{COOKIE, PATIENCE, Site, node_on};
 
 const APP: &[&str] = &["app@10.20.0.1"];
 
@@ -119,6 +121,15 @@ fn node_of_otp_22_is_incompatible() -> Result<()> {
     });
     site.fails(APP, &["handshake/incompatible"])?
         .says("handshake", "OTP 22");
+
+    let local = node_on(&site.desk, "app", "")?;
+    let place = Place::new(&site.desk, local.name(), COOKIE);
+    assert_eq!(place.ping(APP[0])?.code, "incompatible");
+    let rpc = place.say(&["rpc", APP[0], "node()", "--timeout=60s"])?;
+    assert!(rpc.code == 1 && rpc.err.contains("incompatible"), "{rpc:?}");
+    place.list(APP)?;
+    let mut agent = place.run("agent.log")?;
+    until_status(&site.desk, agent.process(), "incompatible");
     Ok(())
 }
 
