@@ -221,17 +221,25 @@ fn silent_node_is_not_reported_as_connected() {
 #[test]
 fn headline_has_the_links_of_a_node_whose_source_lists_no_peer() {
     let topologies = json!([topology("web", &[], json!({}))]);
-    for (links, end) in [
-        (json!([]), ""),
-        (json!(["b@h"]), ", but it is connected to 1 other node"),
-        (
-            json!(["b@h", "c@h"]),
-            ", but it is connected to 2 other nodes",
-        ),
+    let mut awaiting = Health::default();
+    awaiting.awaited_hosts.insert("10.0.0.9".to_owned());
+    let awaited = "no peers, because EPMD has not answered yet on 10.0.0.9";
+    for (health, start) in [
+        (Health::default(), "no peers are listed"),
+        (awaiting, awaited),
     ] {
-        let said = text(&status(&topologies, json!({"links": links})), PLAIN);
-        let headline = format!("app@10.0.0.5: no peers are listed{end}\n");
-        assert!(said.starts_with(&headline), "{said}");
+        for (links, end) in [
+            (json!([]), ""),
+            (
+                json!(["b@h"]),
+                ", but the node is connected to 1 other node",
+            ),
+        ] {
+            let status = status(&topologies, json!({"links": links}));
+            let said = super::text::text(&status, &health, None, PLAIN);
+            let headline = format!("app@10.0.0.5: {start}{end}\n");
+            assert!(said.starts_with(&headline), "{said}");
+        }
     }
 }
 

@@ -131,19 +131,7 @@ fn head(
             join(&[&what, &why.cure])
         }
         (None, false, _) => "the agent is not attached to it yet".to_owned(),
-        (_, true, 0) if !health.left_out.is_empty() => {
-            let hosts = counted(health.left_out.len(), "listed host");
-            format!("no peers, because no node was found on {hosts}")
-        }
-        (_, true, 0) if !health.awaited_hosts.is_empty() => {
-            let hosts = list(&health.awaited_hosts);
-            format!("no peers, because EPMD has not answered yet on {hosts}")
-        }
-        (_, true, 0) if !status.links.is_empty() => {
-            let others = counted(status.links.len(), "other node");
-            format!("no peers are listed, but it is connected to {others}")
-        }
-        (_, true, 0) => "no peers are listed".to_owned(),
+        (_, true, 0) => no_peers(status, health),
         (_, true, _) => peers_connected(peers, health, syntax),
     };
 
@@ -166,6 +154,24 @@ fn head(
         "{}\n",
         visible(&format!("{}: {says}", syntax.node(&node.name)))
     )
+}
+
+/// A node can have links although its sources give it no peer, because other nodes dial it.
+fn no_peers(status: &AgentStatus, health: &Health) -> String {
+    let says = if !health.left_out.is_empty() {
+        let hosts = counted(health.left_out.len(), "listed host");
+        format!("no peers, because no node was found on {hosts}")
+    } else if !health.awaited_hosts.is_empty() {
+        let hosts = list(&health.awaited_hosts);
+        format!("no peers, because EPMD has not answered yet on {hosts}")
+    } else {
+        "no peers are listed".to_owned()
+    };
+    if status.links.is_empty() {
+        return says;
+    }
+    let others = counted(status.links.len(), "other node");
+    format!("{says}, but the node is connected to {others}")
 }
 
 /// The count alone would look healthy while two nodes take turns on one link, or until OTP's tick
