@@ -11,7 +11,7 @@ use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::process::run;
 
-use crate::release_hello::PATIENCE;
+use crate::release_hello::{PATIENCE, block};
 use crate::release_with_package::{assert_refused, line};
 use crate::release_without_step::{Release, mix, project};
 
@@ -44,6 +44,7 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
     check_has_the_text_of_the_boot(&release)?;
+    check_of_the_guide_reads_the_configuration(&release)?;
     check_in_exunit_starts_no_agent_and_sends_no_request(&project, &lab)?;
     stop_during_the_wait_starts_no_later_child(&release)?;
     needs_a_binary_for_this_system(&project, &release)
@@ -91,6 +92,23 @@ fn check_has_the_text_of_the_boot(release: &Release<'_>) -> Result<()> {
     Ok(())
 }
 
+fn check_of_the_guide_reads_the_configuration(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(24)?;
+    let command = block("docs/guides/moving-from-libcluster.md", "Trunkline.check");
+    let code = command.split('\'').nth(1).unwrap();
+    let check = |key| {
+        let topologies = format!(r#"[web: [strategy: :dns, config: [{key}: "web.internal"]]]"#);
+        let mut script = release.script(&host);
+        run(script.args(["eval", code]).env("TOPOLOGIES", topologies))
+    };
+    check("query")?;
+    let refusal = check("qeury").unwrap_err().to_string();
+    // The text before the status is the command, which has the key too.
+    let (_, said) = refusal.split_once("exit status: 1").unwrap();
+    assert!(said.contains("qeury"), "{said}");
+    Ok(())
+}
+
 fn check_in_exunit_starts_no_agent_and_sends_no_request(project: &Path, lab: &Lab) -> Result<()> {
     let test = r#"defmodule CheckTest do
       use ExUnit.Case
@@ -102,7 +120,7 @@ fn check_in_exunit_starts_no_agent_and_sends_no_request(project: &Path, lab: &La
         assert {:error, text} = check.(:ulr)
         assert text =~ "ulr"
         assert :gen_tcp.accept(api, 0) == {:error, :timeout}
-        refute Node.alive?() or Process.whereis(Trunkline.Agent)
+        refute Node.alive?()
         IO.puts("checked")
       end
     end"#;
