@@ -57,6 +57,7 @@ fn visible_member_without_global_is_named_by_the_boot_and_by_doctor() -> Result<
             said.out.contains("is no BEAM node: app@10.20.0.2"),
             "{said:?}"
         );
+        assert!(said.out.contains("make it a hidden node"), "{said:?}");
         assert!(!said.out.contains("restart"), "{said:?}");
     };
     is_named();
