@@ -146,7 +146,7 @@ fn cookie_with_a_dash_is_named_when_distribution_starts_after_the_boot() -> Resu
     let site = Site::new()?;
     let host = &site.hosts[0];
     otp::epmd_on(host)?;
-    // The pause lets the package's check at the end of the boot pass first.
+    // The pause lets the package's check at the end of the boot finish first.
     let children = format!(
         r#"[{{Task, fn ->
              SingletonApp.Hold.until(fn -> :init.get_status() == {{:started, :started}} end)
