@@ -8,11 +8,11 @@ use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use tokio::net::UnixListener;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use trunkline::cluster::Paused;
-use trunkline::{AttachConfig, Cluster, ClusterConfig};
+use trunkline::{AttachConfig, Cluster, ClusterConfig, ClusterEvent};
 use trunkline_discovery::platform::{Env, FoundCookie};
 use trunkline_discovery::strategies::Topology;
 use trunkline_node::Tls;
@@ -36,13 +36,14 @@ use crate::view::LiveView;
 use crate::{hooks, page};
 
 impl Agent {
+    /// The receiver has all events, from the first one on.
     pub(super) async fn start_with(
         config: AgentConfig,
         identity: Identity,
         cookie: FoundCookie,
         env: &Env,
         if_missing: IfMissing,
-    ) -> Result<Self, AgentError> {
+    ) -> Result<(Self, mpsc::UnboundedReceiver<ClusterEvent>), AgentError> {
         // Strategies read the node's address family from this variable.
         let env = &mut env.clone();
         env.set("RELEASE_NODE", identity.node.as_str());
@@ -87,7 +88,8 @@ impl Agent {
         let reloader = Arc::new(Reloader::new(config, env, if_missing, Arc::clone(status)));
         hooks::start(status, &reloader.hooks(), tasks, &stop);
         health::start(&view.health, &node, &identity.node, tls, tasks, &stop);
-        // The recorder and the hooks have subscribed.
+        let events = status.cluster.events();
+        // The recorder, the hooks and the caller have subscribed.
         drop(paused);
 
         let orders = reload::route(Arc::clone(&reloader));
@@ -96,7 +98,7 @@ impl Agent {
         if let Ok(socket) = socket {
             socket.start(&view, orders, records, tasks, &stop);
         }
-        Ok(Self {
+        let agent = Self {
             node,
             cluster: status.cluster.clone(),
             view,
@@ -105,7 +107,8 @@ impl Agent {
             servers,
             stop,
             _claim: claim,
-        })
+        };
+        Ok((agent, events))
     }
 }
 

@@ -115,8 +115,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         let mut terminate = listen(SignalKind::terminate())?;
         let mut hangup = listen(SignalKind::hangup())?;
 
-        let agent = match start(args, topologies.as_deref(), cx).await {
-            Ok(agent) => agent,
+        let (agent, mut events) = match start(args, topologies.as_deref(), cx).await {
+            Ok(started) => started,
             // The configuration may be that agent's, and name secrets that the node doesn't have.
             Err(_) if has_other_agent(&args.node, cx).await => {
                 stderr::write_answer(Message::OtherAgent.line());
@@ -130,7 +130,6 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         }
         stderr::write_answer(Message::Started.line());
 
-        let mut events = agent.events();
         let mut alarms = AlarmChanges::default();
         {
             let mut first_round = pin!(await_first_round(&agent, cx).fuse());
@@ -200,7 +199,11 @@ async fn report_round_trips(agent: &Agent) {
 }
 
 /// The environment is the node's own, so it has the cookie, the flags and the path of `vm.args`.
-async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Agent, Failure> {
+async fn start(
+    args: &Args,
+    topologies: Option<&str>,
+    cx: &Context,
+) -> Result<(Agent, mpsc::UnboundedReceiver<ClusterEvent>), Failure> {
     let identity = Identity {
         node: node_arg::resolve(&args.node, None, cx).await?,
         source: "its application".to_owned(),
@@ -212,7 +215,7 @@ async fn start(args: &Args, topologies: Option<&str>, cx: &Context) -> Result<Ag
     }
     let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
     let cookie = cookie.ok_or_else(cookies::none)?;
-    Ok(Agent::start_before_application(config, identity, cookie, &cx.env).await?)
+    Ok(Agent::start_with_events(config, identity, cookie, &cx.env).await?)
 }
 
 /// Also returns whether the application has topologies.
