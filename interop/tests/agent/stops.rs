@@ -15,6 +15,10 @@ const COOKIE: &str = "stops-0123456789-abcdefghij";
 const PATIENCE: Duration = Duration::from_secs(120);
 const PEER: &str = "peer@127.0.0.1";
 
+/// From OTP 28 on, a node closes its links within milliseconds after its applications have stopped.
+/// On a busy host, a watcher on a second scheduler can be too late with its last notice.
+const ONE_SCHEDULER: &str = "+S1";
+
 /// An application whose `prep_stop` calls the function that it was started with.
 const APPLICATION: &str = "
     -module(app).
@@ -65,7 +69,7 @@ impl Peer {
         let desk = desk(&self.epmd, name)?;
         let source = desk.dir().join("app.erl");
         fs::write(&source, APPLICATION)?;
-        let node = Otp::of_release(release, &self.epmd, name, COOKIE, &[])?;
+        let node = Otp::of_release(release, &self.epmd, name, COOKIE, &[ONE_SCHEDULER])?;
         let started = node.eval(&format!(
             "{{ok, app, Code}} = compile:file({source:?}, [binary]), code:load_binary(app, \"\", Code),
              application:load({{application, app, [{{mod, {{app, fun() -> {prep_stop} end}}}}]}}), application:start(app)"
@@ -85,7 +89,7 @@ impl Peer {
         let earlier = "=erl_crash_dump:0.5\nSun\nSlogan: Received SIGUSR1\n";
         fs::write(desk.dir().join("app/erl_crash.dump"), earlier)?;
         let script = format!(
-            "cd app && exec erl -noinput -start_epmd false -name {name} -setcookie {COOKIE} \
+            "cd app && exec erl {ONE_SCHEDULER} -noinput -start_epmd false -name {name} -setcookie {COOKIE} \
              -eval '{first}, register(test, self()), io:format(\"evaluated~n\"), \
              receive go -> {end} after 240000 -> halt() end'"
         );
