@@ -265,12 +265,27 @@ fn unlisted_arrival<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
     // links.
     let is_cause = |came: &Seen<'a>| {
         came.at <= at + SKEW
-            && losses.iter().any(|it| it.has(came.peer()))
+            && (losses.iter().any(|it| it.has(came.peer())) || is_cut_late(*came, losses, all))
             && losses.iter().any(|it| !it.has(came.peer()))
             && !is_listed(came.peer())
     };
     let mut ups = near().filter(|it| it.is(Kind::LinkUp) && it.record.listed == Some(false));
     ups.find(is_cause)
+}
+
+/// Whether the link of `came` ended just after `losses` were back. The agents can restore the mesh
+/// before `global` cuts that link, and the cut is then in a burst of its own.
+fn is_cut_late(came: Seen<'_>, losses: &[Loss<'_>], all: All<'_>) -> bool {
+    let whole_at = losses.iter().try_fold(0, |at, it| Some(it.back()?.max(at)));
+    let (Some(whole_at), Some(last)) = (whole_at, losses.last()) else {
+        return false;
+    };
+    all.during(whole_at..=last.at() + CASCADE).any(|it| {
+        it.is(Kind::LinkDown)
+            && !it.record.planned
+            && it.node == came.node
+            && it.peer() == came.peer()
+    })
 }
 
 fn torn_by_unlisted<'a>(came: Seen<'a>, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {

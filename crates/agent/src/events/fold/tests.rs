@@ -259,6 +259,21 @@ fn recorded_unlisted_node_is_named() {
 }
 
 #[test]
+fn unlisted_node_is_named_if_global_cuts_it_after_the_mesh_is_whole_again() {
+    let tear = "0 a link_up x unlisted; 206 a closed b; 207 b disconnect a; 800 a link_up b; 802 b link_up a";
+    let is_blamed = |end: &str| {
+        let texts = texts(&parse(&format!("{tear}; {end}")));
+        texts
+            .iter()
+            .any(|it| it.starts_with("! the visible node x"))
+    };
+    assert!(is_blamed("1007 a closed x unlisted"));
+    assert!(!is_blamed(""));
+    assert!(!is_blamed("1007 a closed x unlisted planned"));
+    assert!(!is_blamed("9000 a closed x unlisted"));
+}
+
+#[test]
 fn recorded_unlisted_node_that_costs_no_other_link_is_no_warning() {
     check(
         "493 a link_up x unlisted; 7701 a closed x unlisted",
