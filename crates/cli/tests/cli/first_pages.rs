@@ -3,7 +3,7 @@
 use crate::manual::{pages, prose, read, root};
 
 /// The most words that a page may have. CONTRIBUTING.md says where the rest goes.
-const BUDGETS: [(&str, usize); 17] = [
+const BUDGETS: [(&str, usize); 18] = [
     ("README.md", 750),
     ("elixir/README.md", 700),
     ("docs/install.md", 550),
@@ -11,6 +11,7 @@ const BUDGETS: [(&str, usize); 17] = [
     ("docs/reliability.md", 450),
     ("docs/guides/moving-from-dns_cluster.md", GUIDE),
     ("docs/guides/moving-from-libcluster.md", GUIDE),
+    ("docs/guides/singletons.md", GUIDE),
     ("docs/guides/fly.md", GUIDE),
     ("docs/guides/kubernetes.md", GUIDE),
     ("docs/guides/docker.md", GUIDE),

@@ -1,0 +1,161 @@
+defmodule Trunkline.Singleton do
+  @moduledoc """
+  Runs a child on one node of the cluster. When that node stops or dies, another node starts the child.
+
+  Put it after the `Trunkline` child, on every node:
+
+      children = [
+        {Trunkline, query: Application.get_env(:my_app, :dns_cluster_query) || :ignore},
+        {Trunkline.Singleton, MyApp.Counter},
+        MyAppWeb.Endpoint
+      ]
+
+  To call the child from any node, give it a name such as `{:global, MyApp.Counter}`. It needs no handling of `:already_started`.
+
+  **A singleton is no lock.** Two copies can run during a split of the cluster, or for a moment after it. The copy that
+  stays may hold stale state.
+
+  | when | then |
+  |---|---|
+  | its node stops | the child's `terminate/2` ends before another node calls `init/1` |
+  | the child crashes | it restarts on the same node, as under a supervisor with default settings |
+  | the child can't start, or keeps crashing | the nodes try in turn, and each logs an error at most once a minute. No application exits |
+  | the child returns `:ignore`, or finds that it runs on another node | its start is repeated each second |
+  | a `:transient` or `:temporary` child ends | it starts again only at the next takeover |
+  | the node has no distribution, as in `mix test` | the child has started before the next one does. A failed start fails the caller |
+  """
+
+  use GenServer
+
+  require Trunkline.Log, as: Log
+
+  alias Trunkline.Singleton.{Copy, Holder}
+
+  # In milliseconds: how long a boot waits for the claim, and how long a node keeps the name after a failure.
+  @boot_limit 1_000
+  @pause 2_000
+
+  # In milliseconds: the other nodes' head start after this one has given the name up, and the least time between two errors.
+  @head_start 1_000
+  @error_interval 60_000
+
+  # `holder` claims and keeps the name. `copy` supervises the child while it runs here.
+  # `reported` is the time of the last error in the log.
+  defstruct [:spec, :holder, :copy, :reported]
+
+  @doc """
+  Takes a child as a supervisor does: a module, `{module, argument}` or a map.
+
+  The child's `id` names the singleton in the whole cluster. So give two children of one module their own ids, with
+  `Supervisor.child_spec/2`, and keep an id from one release to the next.
+  """
+  @spec child_spec(Supervisor.child_spec() | {module(), term()} | module()) :: Supervisor.child_spec()
+  def child_spec(child) do
+    spec = Supervisor.child_spec(child, [])
+    # The child's own `shutdown` limits the stop.
+    %{id: {__MODULE__, spec.id}, start: {GenServer, :start_link, [__MODULE__, spec]}, shutdown: :infinity}
+  end
+
+  @impl true
+  def init(spec) do
+    Process.flag(:trap_exit, true)
+    holder = Holder.start_link(spec.id, 0)
+    state = %__MODULE__{spec: spec, holder: holder}
+
+    receive do
+      {:claimed, ^holder} -> if Node.alive?(), do: {:ok, start(state)}, else: start_or_fail(state)
+      {:standby, ^holder} -> {:ok, state}
+    after
+      boot_limit() -> {:ok, state}
+    end
+  end
+
+  # The next child should find this one. But a boot whose wait for the peers has run out waits no more.
+  defp boot_limit do
+    cond do
+      not Node.alive?() -> :infinity
+      Trunkline.await(0) == {:error, :timeout} -> 0
+      true -> @boot_limit
+    end
+  end
+
+  # No other node could try, and a test must see the failure.
+  defp start_or_fail(state) do
+    case Copy.start_link(state.spec, {:retry, state.holder}) do
+      {:ok, copy} ->
+        {:ok, %{state | copy: copy}}
+
+      {:error, reason} ->
+        release(state)
+        {:stop, reason}
+    end
+  end
+
+  @impl true
+  def handle_info({:claimed, holder}, %{holder: holder} = state), do: {:noreply, start(state)}
+  def handle_info({:retry, holder}, %{holder: holder} = state), do: {:noreply, state |> stop() |> start()}
+  def handle_info({:paused, holder}, %{holder: holder} = state), do: {:noreply, yield(state)}
+  def handle_info({:lost, holder}, %{holder: holder} = state), do: {:noreply, lose(state)}
+  # `:global` kills the loser of a conflict.
+  def handle_info({:EXIT, holder, _}, %{holder: holder} = state), do: {:noreply, lose(state)}
+  def handle_info({:EXIT, copy, _}, %{copy: copy} = state), do: {:noreply, fail(state, "keeps crashing")}
+  def handle_info(_stale, state), do: {:noreply, state}
+
+  @impl true
+  def terminate(_reason, state), do: release(state)
+
+  defp start(state) do
+    case Copy.start_link(state.spec, {:retry, state.holder}) do
+      {:ok, copy} ->
+        %{state | copy: copy}
+
+      {:error, reason} ->
+        fail(state, "failed to start: " <> String.replace(Exception.format_exit(reason), ~r/\s+/, " "))
+    end
+  end
+
+  # The name stays here during the pause, so that the whole cluster makes one try at a time.
+  defp fail(state, what) do
+    Process.send_after(self(), {:paused, state.holder}, @pause)
+    report(%{state | copy: nil}, what, System.monotonic_time(:millisecond))
+  end
+
+  defp report(%{reported: last} = state, _what, now) when last != nil and now - last < @error_interval, do: state
+
+  defp report(state, what, now) do
+    Log.error("trunkline: a singleton #{what} · #{inspect(state.spec.id)} · retrying on each node in turn")
+    %{state | reported: now}
+  end
+
+  defp lose(%{copy: nil} = state), do: yield(state)
+
+  defp lose(state) do
+    Log.info("trunkline: a singleton has lost its name and stops on this node · #{inspect(state.spec.id)}")
+    yield(state)
+  end
+
+  defp yield(state), do: %{release(state) | holder: Holder.start_link(state.spec.id, @head_start)}
+
+  # The name is freed last, so that no other node starts the child before it has ended here.
+  defp release(state) do
+    state = stop(state)
+    await_exit(state.holder, :kill)
+    %{state | holder: nil}
+  end
+
+  defp stop(%{copy: nil} = state), do: state
+
+  defp stop(state) do
+    await_exit(state.copy, :shutdown)
+    %{state | copy: nil}
+  end
+
+  defp await_exit(pid, reason) do
+    monitor = Process.monitor(pid)
+    Process.exit(pid, reason)
+
+    receive do
+      {:DOWN, ^monitor, _, _, _} -> :ok
+    end
+  end
+end

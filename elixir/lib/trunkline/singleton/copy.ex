@@ -1,0 +1,51 @@
+defmodule Trunkline.Singleton.Copy do
+  @moduledoc false
+  # Supervises a singleton's child on this node. A node of an older release may still run that child, without
+  # `Trunkline.Singleton`. That copy is never adopted or linked, because this supervisor would end it.
+
+  require Trunkline.Log, as: Log
+
+  # In milliseconds, between two starts of a child that runs elsewhere.
+  @retry_interval 1_000
+
+  @doc "Returns the supervisor, or the child's own error. The caller gets `retry` a second after the child has declined to start."
+  @spec start_link(Supervisor.child_spec(), term()) :: {:ok, pid()} | {:error, term()}
+  def start_link(spec, retry) do
+    child = %{spec | start: {__MODULE__, :start_child, [spec, self(), retry]}}
+
+    with {:error, {:shutdown, {:failed_to_start_child, _id, reason}}} <-
+           Supervisor.start_link([child], strategy: :one_for_one),
+         do: {:error, reason}
+  end
+
+  @doc "Runs in the supervisor, at each start and restart."
+  @spec start_child(Supervisor.child_spec(), pid(), term()) :: term()
+  def start_child(%{id: id, start: {module, function, arguments}}, caller, retry) do
+    result = apply(module, function, arguments)
+
+    case outcome(result) do
+      :started ->
+        Log.info("trunkline: a singleton starts on this node · #{inspect(id)}")
+        result
+
+      :elsewhere ->
+        with {:ok, pid} <- result, do: Process.unlink(pid)
+        Process.send_after(caller, retry, @retry_interval)
+        :ignore
+
+      :failed ->
+        result
+    end
+  end
+
+  # At `:already_started` a server may return the error, `:ignore`, or the other node's pid.
+  defp outcome(:ignore), do: :elsewhere
+  defp outcome({:ok, pid}) when node(pid) == node(), do: :started
+  defp outcome({:ok, pid}) when is_pid(pid), do: :elsewhere
+  defp outcome({:ok, _pid, _info}), do: :started
+  defp outcome({:error, {:shutdown, {:failed_to_start_child, _id, reason}}}), do: outcome({:error, reason})
+  defp outcome({:error, {:already_started, pid}}) when node(pid) == node(), do: :failed
+  # The pid is `:undefined` if the other copy has just ended.
+  defp outcome({:error, {:already_started, _pid}}), do: :elsewhere
+  defp outcome(_error), do: :failed
+end

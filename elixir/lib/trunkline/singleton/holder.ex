@@ -1,0 +1,91 @@
+defmodule Trunkline.Singleton.Holder do
+  @moduledoc false
+  # Claims a singleton's `:global` name, and keeps it. It is a process of its own, because `:global` can block for
+  # a minute, and kills the loser of a conflict.
+
+  # In milliseconds: for the first round of connects, and for the peers' answers.
+  @meet_limit 10_000
+  @answer_limit 2_000
+
+  # In milliseconds: between two claims, and between two questions about an owner that has no link to this node.
+  @claim_interval 10
+  @poll_interval 250
+
+  # The owner reads its own table each second, and its peers' tables at every fourth check.
+  @check_interval 1_000
+  @checks_per_question 4
+
+  @doc """
+  Starts to compete after `delay` milliseconds. The caller gets `{:standby, pid}` while the name is out of reach, then
+  `{:claimed, pid}`, and `{:lost, pid}` if the name is lost. The holder runs until it is killed.
+  """
+  @spec start_link(term(), non_neg_integer()) :: pid()
+  def start_link(id, delay) do
+    # Nodes of all versions must agree on this name. It is Highlander's, so that a deploy from or to Highlander runs one copy.
+    name = {Highlander, id}
+    server = self()
+
+    spawn_link(fn ->
+      Process.sleep(delay)
+      _ = Trunkline.await(@meet_limit)
+      compete(server, name)
+      send(server, {:claimed, self()})
+      keep(name, 1)
+      send(server, {:lost, self()})
+      Process.sleep(:infinity)
+    end)
+  end
+
+  # Returns with the name.
+  defp compete(server, name) do
+    with obstacle when obstacle != :yes <- claim(name) do
+      send(server, {:standby, self()})
+      outlast(obstacle)
+      Process.sleep(@claim_interval)
+      compete(server, name)
+    end
+  end
+
+  # This node's table may lack the peers' names, so they are asked too. `:global.sync/0` would never return beside
+  # a peer with `connect_all false`.
+  defp claim(name) do
+    with :undefined <- :global.whereis_name(name),
+         :undefined <- List.first(owners(name, Node.list()), :undefined) do
+      if match?({:stopping, _}, :init.get_status()), do: :stopping, else: :global.register_name(name, self())
+    end
+  end
+
+  defp outlast(:no), do: :ok
+  defp outlast(:stopping), do: Process.sleep(:infinity)
+
+  # A monitor would dial a node that has no link.
+  defp outlast(owner) do
+    if node(owner) in Node.list([:this, :connected]) do
+      monitor = Process.monitor(owner)
+
+      receive do
+        {:DOWN, ^monitor, _, _, _} -> :ok
+      end
+    else
+      Process.sleep(@poll_interval)
+    end
+  end
+
+  # Returns when the name is lost.
+  defp keep(name, checks) do
+    Process.sleep(@check_interval)
+    lost? = :global.whereis_name(name) != self() or (rem(checks, @checks_per_question) == 0 and outranked?(name))
+    unless lost?, do: keep(name, checks + 1)
+  end
+
+  # Where tables disagree, the lower node name wins, as it does in a conflict that `:global` resolves.
+  defp outranked?(name) do
+    lower = Enum.filter(Node.list(), &(&1 < node()))
+    Enum.any?(owners(name, lower), &(node(&1) in lower))
+  end
+
+  # A peer that is silent, or is no BEAM node, names no owner.
+  defp owners(name, peers) do
+    for {:ok, pid} when is_pid(pid) <- :erpc.multicall(peers, :global, :whereis_name, [name], @answer_limit), do: pid
+  end
+end

@@ -1,0 +1,278 @@
+# The nodes of this test load these modules from their binaries.
+{:module, _, member, _} =
+  defmodule Trunkline.Member do
+    @moduledoc "Runs on a node without an agent. All nodes of a test append their events and their log to one file."
+
+    def boot(name, file) do
+      :persistent_term.put(:events, file)
+      for handler <- :logger.get_handler_ids(), do: :logger.remove_handler(handler)
+      :ok = :logger.add_handler(:events, __MODULE__, %{})
+      {:ok, _} = :net_kernel.start([name, :longnames])
+    end
+
+    def note(event), do: File.write!(:persistent_term.get(:events), "#{node()} #{event}\n", [:append])
+
+    @doc "A file beside that of the events."
+    def file(name), do: Path.join(Path.dirname(:persistent_term.get(:events)), name)
+
+    @doc "Starts an application with these children. It stops only while there is no file `hold`."
+    def start_application(children) do
+      :ok = :application.load({:application, :member, mod: {__MODULE__, children}})
+      :ok = Application.start(:member, :permanent)
+    end
+
+    def start(_type, children), do: Supervisor.start_link(children, strategy: :one_for_one, name: :tree)
+    def stop(_state), do: :ok
+
+    def prep_stop(state) do
+      if File.exists?(file("hold")), do: Process.sleep(:infinity), else: state
+    end
+
+    # The handler of the log.
+    def log(%{level: level, msg: {:string, text}}, _config), do: note("[#{level}] #{text}")
+    def log(_report, _config), do: :ok
+
+    # In place of EPMD, each node writes its port into a file.
+    def start_link, do: :ignore
+    def listen_port_please(_name, _host), do: {:ok, 0}
+    def register_node(name, port, _family), do: with(:ok <- File.write(file("#{name}"), "#{port}"), do: {:ok, -1})
+    def address_please(name, _, _), do: {:ok, {127, 0, 0, 1}, String.to_integer(File.read!(file("#{name}"))), 6}
+  end
+
+{:module, _, server, _} =
+  defmodule Trunkline.Member.Server do
+    @moduledoc "A server as applications write it. Its argument says how it handles `:already_started`."
+
+    use GenServer
+
+    import Trunkline.Member, only: [file: 1, note: 1]
+
+    def start_link(:unnamed), do: GenServer.start_link(__MODULE__, nil)
+    def start_link(:nested), do: Supervisor.start_link([{__MODULE__, :plain}], strategy: :one_for_one)
+
+    def start_link(style) do
+      case {style, GenServer.start_link(__MODULE__, nil, name: {:global, __MODULE__})} do
+        {:ignore, {:error, {:already_started, _}}} -> :ignore
+        {:adopt, {:error, {:already_started, pid}}} -> {:ok, pid}
+        {:link, {:error, {:already_started, pid}}} -> Process.link(pid) && {:ok, pid}
+        {_style, result} -> result
+      end
+    end
+
+    @impl true
+    def init(nil) do
+      Process.flag(:trap_exit, true)
+      note("init")
+      if File.exists?(file("crash")), do: send(self(), :crash)
+      if File.exists?(file("refuse")), do: {:stop, "no\ndatabase"}, else: {:ok, nil}
+    end
+
+    @impl true
+    def handle_info(:crash, nil), do: {:stop, :crash, nil}
+    def handle_info(_exit, nil), do: {:noreply, nil}
+
+    # A takeover that doesn't wait for this would come first.
+    @impl true
+    def terminate(:crash, nil), do: :ok
+    def terminate(_reason, nil), do: Process.sleep(200) && note("terminate")
+  end
+
+defmodule Trunkline.SingletonClusterTest do
+  # The test controls its nodes through their standard input, so its own node needs no distribution.
+  # interop/tests/fleet/singleton.rs has nodes with agents.
+  use ExUnit.Case, async: true
+
+  alias Trunkline.Member
+  alias Trunkline.Member.Server
+  alias Trunkline.Singleton
+
+  @moduletag timeout: 180_000
+
+  @modules [{Member, member}, {Server, server}]
+
+  # The released format of the name.
+  @name {Highlander, Server}
+
+  @starts "[info] trunkline: a singleton starts on this node · Trunkline.Member.Server"
+  @loses "[info] trunkline: a singleton has lost its name and stops on this node · Trunkline.Member.Server"
+
+  setup do
+    folder = Path.join(System.tmp_dir!(), "trunkline-singleton-#{System.pid()}-#{System.unique_integer([:positive])}")
+    File.mkdir!(folder)
+    on_exit(fn -> File.rm_rf(folder) end)
+    Process.put(:folder, folder)
+    File.write!(file("events"), "")
+  end
+
+  test "a stop and a kill leave one copy, and terminate ends before the next init" do
+    [a, b] = cluster([:a, :b])
+    run(a, :plain)
+    run(b, :plain)
+    call(a, System, :stop, [])
+    until(fn -> {:b, @starts} in events() end)
+
+    c = join(:c, b)
+    run(c, :plain)
+    :peer.cast(b, :erlang, :halt, [])
+    until(fn -> {:c, @starts} in events() end)
+
+    assert events() == [a: "init", a: @starts, a: "terminate", b: "init", b: @starts, c: "init", c: @starts]
+  end
+
+  test "a stopping node claims nothing" do
+    [a, b] = cluster([:a, :b])
+    run(a, :plain)
+    run(b, :plain)
+    File.touch!(file("hold"))
+    call(b, System, :stop, [])
+    until(fn -> match?({:stopping, _}, call(b, :init, :get_status, [])) end)
+
+    call(a, Supervisor, :terminate_child, [:tree, {Singleton, Server}])
+    until(fn -> call(b, :global, :whereis_name, [@name]) == :undefined end)
+    run(join(:c, a), :plain)
+    until(fn -> {:c, "init"} in events() end)
+    refute {:b, "init"} in events()
+  end
+
+  test "a node whose table lacks the name starts no second copy, and takes over later" do
+    [a] = cluster([:a])
+    run(a, :unnamed)
+    b = start_node(:b, ~w(-connect_all false))
+    true = call(b, Node, :connect, [name(:a)])
+    run(b, :unnamed)
+    assert call(b, :global, :whereis_name, [@name]) == :undefined
+
+    call(a, System, :stop, [])
+    until(fn -> {:b, "init"} in events() end)
+    assert runs() == [a: "init", a: "terminate", b: "init"]
+  end
+
+  test "a copy stops when its name is deleted or overwritten" do
+    [a, b] = cluster([:a, :b])
+    run(a, :unnamed)
+    call(b, :global, :unregister_name, [@name])
+    until(fn -> Enum.count(events(), &(&1 == {:a, @starts})) == 2 end)
+
+    :yes = call(b, :global, :re_register_name, [@name, call(b, Process, :whereis, [:init])])
+    until(fn -> length(runs()) == 4 end)
+    assert events() == List.flatten(List.duplicate([a: "init", a: @starts, a: @loses, a: "terminate"], 2))
+  end
+
+  test "of two copies whose tables disagree, that on the lower node stays" do
+    [a, b] = for name <- [:a, :b], do: start_node(name, ~w(-connect_all false))
+    for node <- [a, b], do: run(node, :unnamed)
+    true = call(b, Node, :connect, [name(:a)])
+
+    until(fn -> {:b, "terminate"} in events() end)
+    assert runs() == [a: "init", b: "init", b: "terminate"]
+  end
+
+  test "after a split one copy stays, and the other node can take over" do
+    [a, b] = for name <- [:a, :b], do: start_node(name)
+    for node <- [a, b], do: run(node, :unnamed)
+    true = call(b, Node, :connect, [name(:a)])
+    until(fn -> {:b, "terminate"} in events() end)
+    assert {:b, @loses} in events()
+
+    call(a, System, :stop, [])
+    until(fn -> length(runs()) == 5 end)
+    assert runs() == [a: "init", b: "init", b: "terminate", a: "terminate", b: "init"]
+  end
+
+  for {fault, what} <- [refuse: ~S(failed to start: "no\ndatabase"), crash: "keeps crashing"] do
+    test "a failing child is tried on each node in turn, with one error on each: #{fault}" do
+      File.touch!(file("#{unquote(fault)}"))
+      nodes = cluster([:a, :b])
+      for node <- nodes, do: run(node, :plain)
+      until(fn -> match?([:a, :b, :a, :b | _], Enum.dedup(Keyword.keys(runs()))) end)
+
+      File.rm!(file("#{unquote(fault)}"))
+      until(fn -> is_pid(call(hd(nodes), :global, :whereis_name, [Server])) end)
+      error = "[error] trunkline: a singleton #{unquote(what)} · #{inspect(Server)} · retrying on each node in turn"
+      assert Enum.filter(events(), fn {_, event} -> event =~ "[error] trunkline" end) == [a: error, b: error]
+      for node <- nodes, do: assert(%{active: 1} = call(node, Supervisor, :count_children, [:tree]))
+    end
+  end
+
+  test "the deploy that introduces it leaves one copy, and a cancelled one leaves the old copy alone" do
+    for style <- [:plain, :ignore, :adopt, :link, :nested] do
+      File.write!(file("events"), "")
+      [old, new] = cluster([:old, :new])
+      call(old, Member, :start_application, [[{Server, style}]])
+      run(new, style)
+      call(new, Supervisor, :terminate_child, [:tree, {Singleton, Server}])
+      call(new, Supervisor, :restart_child, [:tree, {Singleton, Server}])
+
+      call(old, System, :stop, [])
+      until(fn -> {:new, @starts} in events() end)
+      assert {style, events()} == {style, [old: "init", old: "terminate", new: "init", new: @starts]}
+      :peer.stop(new)
+    end
+  end
+
+  test "it waits for a node that has Highlander's name" do
+    [old, new] = cluster([:old, :new])
+    :yes = call(old, :global, :register_name, [@name, call(old, Process, :whereis, [:init])])
+    run(new, :unnamed)
+    assert events() == []
+
+    call(old, System, :stop, [])
+    until(fn -> {:new, "init"} in events() end)
+  end
+
+  defp cluster([first | others]) do
+    first = start_node(first)
+    [first | Enum.map(others, &join(&1, first))]
+  end
+
+  defp join(name, peer) do
+    node = start_node(name)
+    true = call(node, Node, :connect, [call(peer, Node, :self, [])])
+    :ok = call(node, :global, :sync, [])
+    node
+  end
+
+  defp start_node(name, flags \\ []) do
+    paths = for app <- [:elixir, :logger, :trunkline], do: Application.app_dir(app, "ebin")
+    args = ~w(+S 1 +sbwt none -setcookie singletons -start_epmd false -epmd_module #{Member})
+    args = args ++ ~w(-kernel inet_dist_use_interface {127,0,0,1}) ++ flags ++ ["-pa" | paths]
+    {:ok, peer, _} = :peer.start_link(%{connection: :standard_io, args: Enum.map(args, &to_charlist/1)})
+
+    {:ok, _} = call(peer, :application, :ensure_all_started, [:logger])
+    for {module, code} <- @modules, do: call(peer, :code, :load_binary, [module, [], code])
+    call(peer, Member, :boot, [name(name), file("events")])
+    peer
+  end
+
+  # On a busy machine the claim may outlast the boot's wait for it.
+  defp run(node, style) do
+    call(node, Member, :start_application, [[{Singleton, {Server, style}}]])
+    until(fn -> Enum.any?(call(node, :erpc, :multicall, [nodes(node), :global, :whereis_name, [@name]]), &owned?/1) end)
+    [{_, server, _, _}] = call(node, Supervisor, :which_children, [:tree])
+    call(node, :sys, :get_state, [server])
+  end
+
+  defp nodes(node), do: call(node, Node, :list, [[:this, :visible]])
+  defp owned?(answer), do: match?({:ok, pid} when is_pid(pid), answer)
+
+  defp call(node, module, function, arguments), do: :peer.call(node, module, function, arguments, :infinity)
+  defp name(name), do: :"#{name}@127.0.0.1"
+  defp file(name), do: Path.join(Process.get(:folder), name)
+
+  # The events of the package and of the server.
+  defp events do
+    for line <- String.split(File.read!(file("events")), "\n"),
+        [_, node, event] <- [Regex.run(~r/^(\w+)@\S+ (init|terminate|\[\w+\] trunkline.*)$/, line)],
+        do: {String.to_atom(node), event}
+  end
+
+  defp runs, do: Enum.filter(events(), fn {_, event} -> event in ["init", "terminate"] end)
+
+  defp until(condition, deadline \\ System.monotonic_time(:second) + 60) do
+    cond do
+      condition.() -> :ok
+      System.monotonic_time(:second) > deadline -> flunk(File.read!(file("events")))
+      true -> Process.sleep(20) && until(condition, deadline)
+    end
+  end
+end
