@@ -19,6 +19,7 @@ mod release_hello;
 mod release_image;
 mod release_in_service;
 mod release_move;
+mod release_singleton;
 mod release_with_package;
 mod release_without_epmd;
 mod release_without_step;

@@ -20,7 +20,7 @@ const CHILD: &str =
 #[test]
 fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
     let block = |text| block("fly", text);
-    assert_eq!(block("{Trunkline, query:"), CHILD);
+    assert!(block("-{DNSCluster, ").contains(&format!("\n+{CHILD},\n")));
     let folder = tempfile::tempdir()?;
     let project = with_child(folder.path(), &block("node_basename: \"learn\""));
     project.write("rel/env.sh.eex", &block("export RELEASE_NODE="));

@@ -72,7 +72,9 @@ impl Project {
     pub(crate) fn rename_child(&self) {
         fs::remove_file(self.root.join("lib/dns_cluster.ex")).unwrap();
         let child = line(GUIDE, "{Trunkline, query: App").replace("my_app", "hello");
-        self.replace("lib/hello/application.ex", DNS_CLUSTER, &child);
+        self.replace("lib/hello/application.ex", &format!("{DNS_CLUSTER},"), "");
+        let moved = format!("{child}\nHello.Endpoint");
+        self.replace("lib/hello/application.ex", "Hello.Endpoint", &moved);
         let start = line(GUIDE, "config :trunkline, start:");
         self.replace(
             "config/config.exs",
@@ -93,7 +95,7 @@ impl Project {
     }
 
     /// Follows the install page, and removes the clone, which a colleague doesn't have.
-    fn add_dependency(&self) {
+    pub(crate) fn add_dependency(&self) {
         let install = fs::read_to_string(workspace::root().join(INSTALL)).unwrap();
         let mut blocks = install.split("```sh\n");
         let block = blocks.find(|it| it.starts_with("rm -rf vendor/")).unwrap();
@@ -119,9 +121,13 @@ impl Project {
     }
 
     pub(crate) fn mix(&self, args: &[&str]) -> String {
+        self.mix_in("prod", args)
+    }
+
+    pub(crate) fn mix_in(&self, environment: &str, args: &[&str]) -> String {
         let mut mix = self.otp.command("mix");
         mix.args(args).current_dir(&self.root);
-        mix.envs([("MIX_ENV", "prod"), ("LANG", "C.UTF-8")]);
+        mix.envs([("MIX_ENV", environment), ("LANG", "C.UTF-8")]);
         run(mix.env_remove("TRUNKLINE_RELEASE")).unwrap()
     }
 

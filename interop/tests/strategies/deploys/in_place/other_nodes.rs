@@ -46,9 +46,12 @@ fn visible_member_without_global_is_named_by_the_boot_and_by_doctor() -> Result<
     let foreign = host.start(escript, "foreign.log")?;
     wait::until("its name", PATIENCE, || foreign.output().find("registered"));
 
+    site.has_singleton = true;
     let node = site.boot(1)?;
     node.until_printed("make it a hidden node");
+    node.until_printed("a singleton starts on this node");
     let log = node.process.output();
+    assert_eq!(site.reports.warnings().len(), 1, "{log}");
     assert!(!log.contains("starts anyway"), "{log}");
 
     let is_named = || {
@@ -107,6 +110,25 @@ fn rust_node_dials_a_restarted_node_at_its_child() -> Result<()> {
     site.hold(2, "port")?;
     site.resume(2, "boot")?;
     until_links(1);
+    Ok(())
+}
+
+/// The Rust node has the lower name, so the singleton's node also asks it after the claim.
+#[test]
+fn singleton_starts_and_stays_beside_a_visible_rust_node() -> Result<()> {
+    let mut site = Site::new(FIXED)?;
+    site.has_singleton = true;
+    epmd_on(site.host(1))?;
+    let runtime = site.host(1).inside(tokio::runtime::Runtime::new)??;
+    let rust = Node::builder("app@10.20.0.1").cookie(COOKIE);
+    let _rust = runtime.block_on(runtime.spawn(rust.start()))??;
+
+    let node = site.boot(2)?;
+    assert!(node.seen_at_start().starts_with("peers [app@10.20.0.1]"));
+    node.until_printed("a singleton starts on this node");
+    site.reports.stay_quiet(Duration::from_secs(6));
+    let log = node.process.output();
+    assert_eq!(log.matches("a singleton").count(), 1, "{log}");
     Ok(())
 }
 

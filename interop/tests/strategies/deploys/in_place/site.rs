@@ -27,10 +27,11 @@ pub(super) const BY_CHILD: &str = "-trunkline start child";
 
 pub(super) struct Site {
     pub(super) reports: Reports,
-    /// These three apply to each later start.
+    /// These four apply to each later start.
     pub(super) variables: Vec<(&'static str, String)>,
     pub(super) first_step: &'static str,
     pub(super) has_child: bool,
+    pub(super) has_singleton: bool,
     topology: String,
     built: PathBuf,
     hosts: [Host; 2],
@@ -50,6 +51,7 @@ impl Site {
             variables: vec![("AWAIT", "60000".into())],
             first_step: r#"SingletonApp.Hold.at("boot")"#,
             has_child: true,
+            has_singleton: false,
             topology: topology.into(),
             built: built()?,
             hosts,
@@ -136,8 +138,12 @@ impl Site {
             true => format!("{{Trunkline, topologies: [web: [{}]]}},", self.topology),
             false => String::new(),
         };
+        let singleton = match self.has_singleton {
+            true => "{Trunkline.Singleton, {Agent, fn -> nil end}},",
+            false => "",
+        };
         let children = format!(
-            r#"[{{SingletonApp.Step, fn -> IO.puts("boot: begins"); {} end}}, SingletonApp.Worker, {child}
+            r#"[{{SingletonApp.Step, fn -> IO.puts("boot: begins"); {} end}}, SingletonApp.Worker, {child} {singleton}
                 {{SingletonApp.Step, fn -> SingletonApp.Hold.at("port"); {{:ok, _}} = :gen_tcp.listen(80, reuseaddr: true, backlog: 999) end}}]"#,
             self.first_step
         );

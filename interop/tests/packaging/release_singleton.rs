@@ -1,0 +1,198 @@
+//! An application with a singleton and a worker moves from `dns_cluster` by the README's lines and
+//! the guide "Singletons". Each new replica starts before the old one stops.
+
+use std::fs;
+use std::net::IpAddr;
+use std::process::Command;
+
+use anyhow::Result;
+use rustix::process::Signal;
+use trunkline_interop::dns::{NameServer, Record};
+use trunkline_interop::netns::Lab;
+use trunkline_interop::otp::Release;
+use trunkline_interop::process::{Process, run};
+use trunkline_interop::wait;
+
+use crate::release_hello::{App, Built, COOKIE, PATIENCE, Project, block, line};
+
+const GUIDE: &str = "docs/guides/singletons.md";
+
+const APPLICATION: &str = "lib/hello/application.ex";
+
+const QUERY: &str = "hello.internal";
+
+const STARTS: &str = "[info] trunkline: a singleton starts on this node · Hello.Counter";
+
+/// A child of the README. It sends its node's name to its twin on each new peer.
+const WORKER: &str = r#"
+defmodule Hello.Worker do
+  use GenServer
+
+  def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
+
+  def init(nil), do: {:ok, :net_kernel.monitor_nodes(true)}
+
+  def handle_info(message, state) do
+    case message do
+      {:nodeup, peer} -> send({__MODULE__, peer}, {:data, node()})
+      {:data, peer} -> IO.puts("filled by #{peer}")
+      {:nodedown, _} -> :ok
+    end
+
+    {:noreply, state}
+  end
+end
+"#;
+
+#[test]
+fn rolling_deploys_keep_one_singleton_and_fill_each_new_worker() -> Result<()> {
+    rolling_deploys(Release::default())
+}
+
+#[test]
+#[ignore = "repeats a scenario: cargo xtask test --all repeats"]
+fn rolling_deploys_keep_one_singleton_on_the_oldest_and_the_newest_otp() -> Result<()> {
+    rolling_deploys(Release::oldest())?;
+    rolling_deploys(Release::newest())
+}
+
+fn rolling_deploys(otp: Release) -> Result<()> {
+    let lab = Lab::new()?;
+    let project = Project::of_release(otp, lab.dir());
+    let before = build_before(&project);
+    let after = build_after(&project);
+    passes_mix_test(&project)?;
+
+    let mut dns = NameServer::start(&lab.host(53)?, 1)?;
+    let mut old = Replica::start(&lab, 1, &before, &mut dns)?;
+    assert_eq!(old.call(), "1");
+
+    // The first deploy introduces the singleton, and the second is an ordinary one.
+    for n in [2, 3] {
+        let new = Replica::start(&lab, n, &after, &mut dns)?;
+        new.until_printed(&format!("filled by hello@{}", old.app.host.private()));
+        old.until_printed(&format!("filled by hello@{}", new.app.host.private()));
+        assert_eq!(new.call(), "2", "the old copy answers");
+        assert!(!new.process.output().contains(STARTS));
+
+        old.stop();
+        new.until_printed(STARTS);
+        assert_eq!(new.call(), "1", "a new copy answers");
+        old = new;
+    }
+    old.stop();
+    Ok(())
+}
+
+/// The tree of the README's diff before the change, and the guide's server without a wrapper.
+fn build_before(project: &Project) -> Built {
+    project.write("lib/worker.ex", WORKER);
+    project.write("lib/counter.ex", &renamed(&block(GUIDE, "defmodule ")));
+    let tree = readme_tree('-').replace("Hello.Endpoint", "Hello.Counter,\nHello.Endpoint");
+    write_tree(project, &tree);
+    project.build("before")
+}
+
+fn build_after(project: &Project) -> Built {
+    project.add_dependency();
+    fs::remove_file(project.root.join("lib/dns_cluster.ex")).unwrap();
+    let start = line("README.md", "config :trunkline, start:");
+    let config = format!("{start}\nimport_config");
+    project.replace("config/config.exs", "import_config", &config);
+
+    // The guide shows the end of the README's tree.
+    let (tree, end) = (readme_tree('+'), block(GUIDE, "{Trunkline.Singleton, "));
+    let (workers, _) = tree
+        .split_once(&renamed(end.lines().next().unwrap()))
+        .unwrap();
+    write_tree(project, &format!("{workers}{}", renamed(&end)));
+    project.build("after")
+}
+
+/// The children in the README's diff, on one side of it. The project has no Phoenix.
+fn readme_tree(side: char) -> String {
+    let diff = block("README.md", "-{DNSCluster, ");
+    let (_, rest) = diff.split_once("application.ex\n").unwrap();
+    let lines = rest.lines().take_while(|it| !it.is_empty());
+    let lines = lines.filter_map(|it| it.strip_prefix([side, ' ']));
+    let lines = Vec::from_iter(lines.filter(|it| !it.contains("Phoenix")));
+    renamed(&lines.join("\n"))
+}
+
+fn write_tree(project: &Project, children: &str) {
+    let text = fs::read_to_string(project.root.join(APPLICATION)).unwrap();
+    let (head, rest) = text.split_once("children = [").unwrap();
+    let (_, tail) = rest.rsplit_once(']').unwrap();
+    project.write(APPLICATION, &format!("{head}children = [{children}]{tail}"));
+}
+
+fn renamed(code: &str) -> String {
+    let code = code.replace("MyAppWeb", "Hello").replace("MyApp", "Hello");
+    code.replace("my_app", "hello")
+}
+
+fn passes_mix_test(project: &Project) -> Result<()> {
+    fs::create_dir(project.root.join("test"))?;
+    project.write("config/test.exs", "import Config\n");
+    project.write("test/test_helper.exs", "ExUnit.start()\n");
+    let call = renamed(&block(GUIDE, "#=>")).replace("#=>", "==");
+    let test = format!(
+        "defmodule CounterTest do\nuse ExUnit.Case\ntest \"next\" do\nassert {call}\nend\nend\n"
+    );
+    project.write("test/counter_test.exs", &test);
+    let said = project.mix_in("test", &["test"]);
+    assert!(said.contains(STARTS), "{said}");
+    Ok(())
+}
+
+struct Replica {
+    app: App,
+    process: Process,
+}
+
+impl Replica {
+    /// DNS lists it when it has booted, beside the replica before it.
+    fn start(lab: &Lab, n: u8, built: &Built, dns: &mut NameServer) -> Result<Self> {
+        let host = lab.host(n)?;
+        host.resolve_with(&[IpAddr::from(dns.host().private())], &[])?;
+        let app = built.install(&host);
+        let process = app.start(Self::command(&app, "server"));
+
+        let listed = (n.max(2) - 1..=n).map(|n| Record::address(QUERY, [10, 20, 0, n]));
+        dns.serve("internal", listed.collect())?;
+        Ok(Self { app, process })
+    }
+
+    fn command(app: &App, script: &str) -> Command {
+        let mut command = app.bin(script);
+        command.envs([COOKIE, ("DNS_CLUSTER_QUERY", QUERY), ("LANG", "C.UTF-8")]);
+        command.env("HOST_IP", app.host.private().to_string());
+        command.env("FLEET_APP_DNS_CLUSTER", "1000");
+        // A busy machine must not end the boot's wait.
+        command.env("ERL_FLAGS", "-trunkline await 60000");
+        command
+    }
+
+    /// Runs the guide's call.
+    fn call(&self) -> String {
+        let code = format!("IO.write(\n{}\n)", renamed(&block(GUIDE, "#=>")));
+        run(Self::command(&self.app, "hello").args(["rpc", &code])).unwrap()
+    }
+
+    fn until_printed(&self, text: &str) {
+        wait::until(text, PATIENCE, || {
+            wait::seen(self.process.output()).find(text)
+        });
+    }
+
+    /// Its whole life was quiet. Only the node with `dns_cluster` can't announce its stop.
+    fn stop(&mut self) {
+        self.process.signal(Signal::TERM);
+        let status = self.process.wait(PATIENCE);
+        let log = self.process.output();
+        assert!(status.success(), "{status}: {log}");
+        let is_loud = |line: &&str| line.contains("[warning]") || line.contains("[error]");
+        let is_excused = |line: &str| line.contains("connection lost") && line.ends_with("0.1");
+        assert!(log.lines().filter(is_loud).all(is_excused), "{log}");
+    }
+}
