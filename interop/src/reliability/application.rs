@@ -153,6 +153,7 @@ impl Mesh {
     pub(super) fn start_applications(&mut self) -> Result<()> {
         self.start_hosts(&[SINGLETON])?;
         self.await_application(SINGLETON)?;
+        self.await_singleton()?;
 
         let others = Vec::from_iter(SINGLETON + 1..=self.size());
         self.start_hosts(&others)?;

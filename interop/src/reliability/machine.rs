@@ -195,6 +195,7 @@ impl Machine {
         let mut args = SMALL.to_vec();
         args.extend(["-kernel", "net_ticktime", &tick]);
         args.extend(["-kernel", "connect_all", &connect_all]);
+        args.extend(setup.claim_loop.then_some("-claim_loop"));
         args.extend(self.flags);
         args.extend(self.transport.iter().map(String::as_str));
         args.extend(["-pa", &modules, "-run", "recorder", "start", &events]);

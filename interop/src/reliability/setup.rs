@@ -87,6 +87,9 @@ pub struct Setup {
     pub dead_after: Duration,
     /// The nodes run `small_app.erl`, with the real package or library.
     pub application: bool,
+    /// The package's nodes claim the singleton's name in the libraries' loop, without
+    /// `Trunkline.Singleton`.
+    pub claim_loop: bool,
     /// `small_release.erl` boots that application.
     pub as_release: bool,
     /// The application is the Rust service in this program, in place of a BEAM and the package.

@@ -79,6 +79,7 @@ impl Trial {
                 player: Player::Agents,
                 dead_after: DEAD_AFTER,
                 application: fault.application,
+                claim_loop: false,
                 as_release: false,
                 service: None,
                 libraries: None,

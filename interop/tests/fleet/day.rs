@@ -5,10 +5,6 @@
 //! surprise with its timeline, and fails only above a ceiling. When a day fails, first compare its
 //! timelines with the known kinds in `interop/RESULTS.md`.
 //!
-//! OTP's fault 4 (ADR 18) can leave a duplicate when the singleton's node restarts beside a dead
-//! host. The judge recognises it by the boot's warning and the dead link. It prints the fault and
-//! restarts the nodes, and the day goes on.
-//!
 //! The rates below include runs on OTP 25. At these rates all days stay within their ceilings on
 //! about 9 nights of 10, if the events are independent.
 
@@ -73,10 +69,12 @@ fn deploy_in_place(source: Source) -> Result<()> {
     Ok(())
 }
 
-/// The manual's way to prevent OTP's fault 4. The wait is shorter than OTP's own for a dead host.
+/// The manual's way to prevent OTP's fault 4 without `Trunkline.Singleton`. The wait is shorter than
+/// OTP's own for a dead host.
 #[test]
 fn restart_beside_a_dead_host_leaves_one_singleton_with_await_above_dead_after() -> Result<()> {
     let mut setup = Trial::new(&known("app-power-loss")).setup;
+    setup.claim_loop = true;
     setup.player = Player::DeadAfter;
     setup.flags = &["-trunkline", "start", "child", "await", "30000"];
     let mut mesh = Mesh::start(setup)?;

@@ -28,6 +28,7 @@ fn boots_at_other_distances_keep_the_name() -> Result<()> {
 /// names with the nearer member ends.
 fn keeps_the_name(nearer: u64, holder: u64) -> Result<()> {
     let mut setup = trial("app-far-host-deleted").setup;
+    setup.claim_loop = true;
     (setup.nodes, setup.far) = (2, vec![(1, holder)]);
     setup.far.extend((nearer > 0).then_some((3, nearer)));
     setup.flags = &["-trunkline", "await", "30000"];
@@ -77,6 +78,7 @@ fn hundred_boots_of_listed_nodes_leave_no_duplicate() -> Result<()> {
 /// The members are this far away. Returns the log of each new node.
 fn twenty_boots(far: [u64; 3]) -> Result<Vec<String>> {
     let mut setup = trial("app-far-host-deleted").setup;
+    setup.claim_loop = true;
     setup.far = (1..).zip(far).collect();
     // Of two copies that meet, `global` keeps that on the lower name, which is a member's.
     let hosts = 40..60;

@@ -323,6 +323,8 @@ fn members(nodes: u8) -> Setup {
     Setup {
         nodes,
         flags: &["-trunkline", "await", "30000"],
+        // `Trunkline.Singleton` would ask the peers for a name that this node lacks.
+        claim_loop: true,
         // Earlier releases lose no name at a late ack.
         release: Release::within(27..),
         ..trial("app-rolling-deploy").setup

@@ -37,5 +37,6 @@ mod resumption;
 mod rust_service;
 mod shield;
 mod short_list;
+mod singleton;
 mod stops_across_regions;
 mod trials;

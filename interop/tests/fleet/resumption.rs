@@ -127,6 +127,8 @@ fn nodes(size: u8, far: u64) -> Setup {
     Setup {
         nodes: size,
         far: Vec::from_iter((far > 0).then_some((size, far))),
+        // `Trunkline.Singleton` would end a duplicate that the shield has let through.
+        claim_loop: true,
         ..Trial::new(&known("app-machine-resumes")).setup
     }
 }

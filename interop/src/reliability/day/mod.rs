@@ -27,7 +27,7 @@ use std::{fmt, fs, thread};
 use anyhow::{Result, ensure};
 
 use self::cluster::Cluster;
-use self::lasting::{overwritten_name, split_or_duplicate};
+use self::lasting::split_or_duplicate;
 pub use self::script::Event;
 use self::script::{Action, Cue, Step};
 pub use self::surprises::Surprise;
@@ -238,14 +238,7 @@ impl Day {
             _ => true,
         });
 
-        let hosts = BTreeSet::from_iter(cluster.mesh.living());
-        let known = overwritten_name(timeline.events, &hosts, timeline.crashed, &warnings);
         self.print(cluster, number, &timeline, &found)?;
-        if let Some(fault) = known {
-            println!("  {fault}");
-            found.retain(|(it, _)| !matches!(it, Surprise::SecondSingleton | Surprise::Unsettled));
-            restart(cluster)?;
-        }
         Ok(found.into_iter().map(|(kind, _)| kind).collect())
     }
 

@@ -245,7 +245,7 @@ impl Timeline<'_> {
 }
 
 /// The time at the start of a log line.
-pub(super) fn logged_at(line: &str) -> u64 {
+fn logged_at(line: &str) -> u64 {
     let word = line.split(' ').next();
     let time = word.and_then(|it| DateTime::parse_from_rfc3339(it).ok());
     time.map_or(0, |it| it.timestamp_millis().cast_unsigned())
@@ -275,7 +275,7 @@ const SILENCE: [&str; 3] = [
 ];
 
 /// How the package and a Rust node say that a boot goes on without the peers.
-pub(super) const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
+const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
 
 /// Whether this action justifies a later warning on host `on`. A warning that is missing here is a
 /// surprise: fix the product, and don't add it.
