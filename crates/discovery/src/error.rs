@@ -1,8 +1,10 @@
 //! The errors of sources.
 
+use std::io;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use rustix::io::Errno;
 use trunkline_reconcile::evidence::{Answer, Unknown};
 
 use crate::clip::clip;
@@ -170,6 +172,13 @@ pub(crate) const RESET: &str = "the connection was reset";
 /// The released variants hold their cause only as text: ours, or that of the system.
 const TRANSIENT: [&str; 4] = [REFUSED, RESET, "connection reset", "(servfail)"];
 
+/// The texts by which [`DiscoverError::says_no_cluster`] knows a released variant.
+pub(crate) const NO_FILE: &str = "there is no such file";
+pub(crate) const NO_HOST: &str = "it has no host";
+pub(crate) const NO_HOSTS_FILE: &str = "there is no .hosts.erlang";
+pub(crate) const NO_READY_POD: &str = "check the spelling of the name; a headless Service lists only ready pods: \
+    if they wait for the cluster, as with min_nodes above 1, set publishNotReadyAddresses: true in it";
+
 /// The fix for a TLS error with this text, if algorithms are or may be its cause.
 pub(crate) fn algorithm_cure(text: &str) -> Option<&'static str> {
     if text.contains(NO_HANDSHAKE) {
@@ -274,6 +283,25 @@ impl DiscoverError {
                 let text = text.to_ascii_lowercase();
                 TRANSIENT.iter().any(|phrase| text.contains(phrase))
             }
+            _ => false,
+        }
+    }
+
+    /// Whether a source of `strategy` has found that there is no list of nodes, or no node on the
+    /// listed hosts. Any other error leaves open whether peers run, and so does the missing name of
+    /// an API or a database. No part of the stable API.
+    #[doc(hidden)]
+    pub fn says_no_cluster(&self, strategy: &str) -> bool {
+        match (self, strategy) {
+            (Self::Dns { why, .. }, "dns" | "erlang_hosts" | "fly" | "kubernetes_dns") => {
+                why.is_missing_name() || *why == DnsFailure::NoAddress
+            }
+            (Self::File { why, .. }, "erlang_hosts") => why == NO_FILE || why == NO_HOST,
+            (Self::File { why, .. }, "file") => *why == io::Error::from(Errno::NOENT).to_string(),
+            (Self::NotReady { what, cure }, _) => {
+                what.starts_with(NO_HOSTS_FILE) || cure == NO_READY_POD
+            }
+            (Self::PortMapper { why, .. }, _) => matches!(why, MapperFailure::Refused(_)),
             _ => false,
         }
     }

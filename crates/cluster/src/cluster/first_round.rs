@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use trunkline_node::Resolve;
 use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::evidence::SourceId;
 use trunkline_reconcile::healing::Hold;
 use trunkline_reconcile::{Dial, PeerState, PeerStatus, SourceStatus, Status, Verdict};
 
@@ -37,8 +38,10 @@ impl Cluster {
     /// alone until now, so their dial is still to come. It has no limit. No part of the stable API.
     #[doc(hidden)]
     pub async fn answer_or_link(&self, port: u16, resolver: &dyn Resolve) {
-        let topologies = self.shared.waiting_for_child().clone();
-        let waits = || depends_on_a_dial(&self.shared.engine_status(), &topologies);
+        let waits = || {
+            let engine = self.shared.engine_status();
+            depends_on_a_dial(&engine, &self.shared.awaited_sources())
+        };
         if !waits() {
             return;
         }
@@ -77,12 +80,10 @@ impl Cluster {
     }
 }
 
-/// Whether the node has no link, and a source of one of these topologies has never answered.
-fn depends_on_a_dial(engine: &Status, waiting_for_child: &BTreeSet<String>) -> bool {
-    let topologies = engine.topologies.iter();
-    let waiting = topologies.filter(|it| waiting_for_child.contains(&it.topology.0));
-    let mut sources = waiting.flat_map(|it| &it.sources);
-    engine.links.is_empty() && sources.any(|it| it.age.is_none())
+/// Whether the node has no link, and one of the `awaited` sources has never answered.
+fn depends_on_a_dial(engine: &Status, awaited: &BTreeSet<SourceId>) -> bool {
+    let mut sources = engine.topologies.iter().flat_map(|it| &it.sources);
+    engine.links.is_empty() && sources.any(|it| it.age.is_none() && awaited.contains(&it.source))
 }
 
 /// The peers that the round waits for. A join that is held back until a person acts counts as
@@ -211,7 +212,7 @@ const MAX_TESTED: usize = 64;
 mod tests {
     use trunkline_node::SystemResolver;
     use trunkline_proto::{Instant, Step};
-    use trunkline_reconcile::evidence::{Answer, Kind, Peer, SourceId, TopologyId, Unknown};
+    use trunkline_reconcile::evidence::{Answer, Kind, Peer, TopologyId, Unknown};
     use trunkline_reconcile::{Config, Engine, HealthRule, TopologyRules};
 
     use super::*;
@@ -260,8 +261,8 @@ mod tests {
 
     #[test]
     fn child_waits_for_an_answer_or_a_link_only_where_its_peers_wait_for_it() {
-        let waits = |engine: &Engine, topology: &str| {
-            depends_on_a_dial(&engine.status(NOW), &[topology.to_owned()].into())
+        let waits = |engine: &Engine, source: &str| {
+            depends_on_a_dial(&engine.status(NOW), &[SourceId(source.into())].into())
         };
         let mut engine = Engine::new(node("a"), Config::default(), 1);
         let source = SourceId("postgres".into());
@@ -269,16 +270,16 @@ mod tests {
         engine.me_up(NOW, &BTreeSet::new());
         let (what, cure) = ("refused".into(), "wait".into());
         engine.observe(NOW, &source, Err(Unknown { what, cure }));
-        assert!(waits(&engine, "web"));
+        assert!(waits(&engine, "postgres"));
         assert!(!waits(&engine, "other"));
 
         let mut dialled = engine.clone();
         dialled.link_up(NOW, &node("b"));
-        assert!(!waits(&dialled, "web"));
+        assert!(!waits(&dialled, "postgres"));
 
         let (peers, notes) = Default::default();
         engine.observe(NOW, &source, Ok(Answer { peers, notes }));
-        assert!(!waits(&engine, "web"));
+        assert!(!waits(&engine, "postgres"));
     }
 
     #[test]

@@ -38,8 +38,8 @@ pub(crate) struct Shared {
     subscribers: Mutex<Vec<mpsc::UnboundedSender<ClusterEvent>>>,
     /// The meters of all running sources.
     meters: Mutex<BTreeMap<SourceId, Meter>>,
-    /// The topologies whose nodes get time to reach their child.
-    waiting_for_child: Mutex<BTreeSet<String>>,
+    /// The sources whose failure makes a child wait for a peer's dial.
+    awaited_sources: Mutex<BTreeSet<SourceId>>,
     /// These two and `engine` are locked in the order `plans`, `held`, `engine`.
     plans: Mutex<Plans>,
     held: Mutex<Held>,
@@ -60,7 +60,7 @@ impl Shared {
             detached: Mutex::new(None),
             subscribers: Mutex::default(),
             meters: Mutex::default(),
-            waiting_for_child: Mutex::default(),
+            awaited_sources: Mutex::default(),
             plans: Mutex::new(Plans::new(me)),
             held: Mutex::default(),
             drops: Mutex::default(),
@@ -129,8 +129,8 @@ impl Shared {
         *lock(&self.detached) = reason;
     }
 
-    pub(crate) fn waiting_for_child(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        lock(&self.waiting_for_child)
+    pub(crate) fn awaited_sources(&self) -> MutexGuard<'_, BTreeSet<SourceId>> {
+        lock(&self.awaited_sources)
     }
 
     pub(crate) fn set_meters(&self, meters: BTreeMap<SourceId, Meter>) {

@@ -56,6 +56,12 @@ impl DnsFailure {
         verdicts.iter().map(|verdict| &verdict.said)
     }
 
+    /// Whether each server that was asked said NXDOMAIN. If one failed, the next may not know a
+    /// private zone.
+    pub(crate) fn is_missing_name(&self) -> bool {
+        self.said().next().is_some() && self.said().all(|said| *said == Said::NoSuchName)
+    }
+
     /// Whether a server said SERVFAIL or had its port closed, and none was waited for in vain. A
     /// later server's NXDOMAIN changes nothing, because it may not know a private zone.
     pub(crate) fn is_transient(&self) -> bool {

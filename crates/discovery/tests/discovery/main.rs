@@ -32,6 +32,7 @@ mod kubeconfig;
 mod kubernetes;
 mod kubernetes_dns;
 mod lists;
+mod no_cluster;
 mod own_topology;
 mod pages;
 mod polling;

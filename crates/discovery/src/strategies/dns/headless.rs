@@ -12,7 +12,7 @@ use trunkline_reconcile::evidence::{Answer, Peer};
 
 use crate::DiscoverError;
 use crate::dns::{Resolver, Said};
-use crate::error::DnsFailure;
+use crate::error::{DnsFailure, NO_READY_POD};
 use crate::source::{Poll, PollCx};
 
 /// The label of a peer that is a Service with a cluster IP. Its value is the Service's name.
@@ -92,12 +92,9 @@ fn is_service(name: &str) -> bool {
 /// A headless Service without a ready pod has no name (2.4.1).
 fn without_ready_pods(error: DiscoverError) -> DiscoverError {
     match &error {
-        DiscoverError::Dns { why, .. } if is_unknown(why) => DiscoverError::NotReady {
+        DiscoverError::Dns { why, .. } if why.is_missing_name() => DiscoverError::NotReady {
             what: error.to_string(),
-            cure: "check the spelling of the name; a headless Service lists only ready pods: \
-                   if they wait for the cluster, as with min_nodes above 1, \
-                   set publishNotReadyAddresses: true in it"
-                .into(),
+            cure: NO_READY_POD.into(),
         },
         _ => error,
     }

@@ -13,9 +13,8 @@ use super::domains::Wanted;
 use super::machines::{Machine, Machines};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError};
-use crate::dns::{Family, Resolver, Said, Verdict};
+use crate::dns::{Family, Resolver};
 use crate::env::Env;
-use crate::error::DnsFailure;
 use crate::naming;
 use crate::port_mapper::{Learned, Learner};
 use crate::source::{Poll, PollCx};
@@ -148,7 +147,7 @@ impl Question {
         for (name, found) in self.wanted.names.iter().zip(join_all(asked).await) {
             let found = match found {
                 Ok(found) => found,
-                Err(why) if self.wanted.part && does_not_exist(&why) => {
+                Err(why) if self.wanted.part && why.is_missing_name() => {
                     notes.push(format!(
                         "no machine runs there: {name} does not exist (NXDOMAIN)"
                     ));
@@ -252,16 +251,6 @@ impl Question {
         peers.push(own);
         peers.sort_unstable();
     }
-}
-
-/// Whether the servers know the zone but not the name. If one server failed and another doesn't
-/// know Fly's zone, the result is unknown.
-fn does_not_exist(why: &DnsFailure) -> bool {
-    let DnsFailure::Servers { verdicts, .. } = why else {
-        return false;
-    };
-    let no_such = |verdict: &Verdict| verdict.said == Said::NoSuchName;
-    !verdicts.is_empty() && verdicts.iter().all(no_such)
 }
 
 fn nameless() -> DiscoverError {
