@@ -60,6 +60,15 @@ defmodule Trunkline.AgentTest do
     assert Trunkline.await(:infinity) == :ok
   end
 
+  test "the round awaits a dial until the agent takes that back, also when its own limit ends the round" do
+    for {next, round} <- [{:first_round_ended, :awaits_dial}, {{:awaits_dial, false}, :connecting}] do
+      start_agent(echo({:awaits_dial, true}) <> echo(next) <> echo(:started) <> "read stop")
+      assert Trunkline.Agent.call(:start, :infinity) == :ok
+      assert Trunkline.Agent.call(:round, 60_000) == {:ok, round}
+      stop_supervised!(Trunkline.Agent)
+    end
+  end
+
   test "the crash of a process that a handler has linked to does not end the server of the events" do
     server = start_supervised!(Trunkline.Events)
     {_, crash} = spawn_monitor(fn -> Process.link(server) && exit(:crash) end)

@@ -22,6 +22,12 @@ defmodule Trunkline.SlowBootTest do
     end
   end
 
+  test "a failed source is named in place of a CPU limit and a longer wait" do
+    {what, advice} = Trunkline.SlowBoot.explain({:ok, :awaits_dial}, {:ok, nil}, 5_000, "trunkline")
+    assert what == "a source has failed and no peer has dialled"
+    refute advice =~ ~r/CPU|await/
+  end
+
   test "a fast or unknown line is not named" do
     for round_trip <- [nil, %{node: "b@h", ms: 2}], do: assert(advice(round_trip, 10) =~ ~r/^if a member's host/)
   end

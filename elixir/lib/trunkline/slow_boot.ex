@@ -10,6 +10,11 @@ defmodule Trunkline.SlowBoot do
 
   @doc "Takes the agent's answers to `:round` and `:round_trip`. Returns what has not ended, and the advice."
   @spec explain(term(), term(), non_neg_integer(), Path.t()) :: {String.t(), String.t()}
+  def explain({:ok, :awaits_dial}, _round_trip, _limit, binary) do
+    {"a source has failed and no peer has dialled",
+     "the node joins when the source answers or a peer dials; run #{binary} status for the source's error"}
+  end
+
   def explain(round, {:ok, %{node: node, ms: ms}}, limit, binary) when ms >= @slow do
     {what, advice} = delay(round, limit, binary)
     line = "the line to #{node} is slow, with a round trip of #{ms} ms"

@@ -70,6 +70,9 @@ enum Message {
     Started,
     /// Another agent serves the node, and this one ends.
     OtherAgent,
+    /// Whether the child waits only because a source has failed and no peer has dialled. It stays
+    /// true when `await` runs out.
+    AwaitsDial(bool),
     FirstRoundEnded,
     Status(Box<AgentStatus>),
     /// These precede each status, because an older agent would end at a request of their own.
@@ -170,7 +173,8 @@ async fn await_first_round(agent: &Agent, cx: &Context) {
     agent.first_round().await;
     if let Some(Ok(limit @ 1..)) = cx.env.text(CHILD_AWAIT).map(str::parse) {
         let rest = Duration::from_millis(limit).saturating_sub(began.elapsed());
-        tokio::time::timeout(rest, agent.answer_or_link())
+        let report = |waits| stderr::write_answer(Message::AwaitsDial(waits).line());
+        tokio::time::timeout(rest, agent.answer_or_link(report))
             .await
             .ok();
     }

@@ -35,9 +35,10 @@ impl Cluster {
     }
 
     /// Continues the first round of a child whose source has failed. The peers have left this node
-    /// alone until now, so their dial is still to come. It has no limit. No part of the stable API.
+    /// alone until now, so their dial is still to come. It has no limit. `report` gets `true` when
+    /// that wait begins, and `false` at the answer or the link. No part of the stable API.
     #[doc(hidden)]
-    pub async fn answer_or_link(&self, port: u16, resolver: &dyn Resolve) {
+    pub async fn answer_or_link(&self, port: u16, resolver: &dyn Resolve, report: impl Fn(bool)) {
         let waits = || {
             let engine = self.shared.engine_status();
             depends_on_a_dial(&engine, &self.shared.awaited_sources())
@@ -46,9 +47,11 @@ impl Cluster {
             return;
         }
         tracing::info!("a source has failed, so the child waits for its answer or a peer's dial");
+        report(true);
         while waits() {
             sleep(POLL_INTERVAL).await;
         }
+        report(false);
         self.first_round(port, resolver).await;
     }
 

@@ -1,9 +1,10 @@
 //! A child whose source has failed waits for a peer's dial.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use trunkline::Change;
+use trunkline::{Change, MemberEvent};
 use trunkline_discovery::config::Millis;
 use trunkline_discovery::dns::{Said, Verdict};
 use trunkline_discovery::error::DnsFailure;
@@ -12,7 +13,7 @@ use trunkline_discovery::port_mapper::MapperFailure;
 use trunkline_discovery::{DiscoverError, HealthCheck};
 use trunkline_node::SystemResolver;
 
-use crate::pretend::{Stage, topology};
+use crate::pretend::{Stage, name, topology, until};
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -69,8 +70,25 @@ async fn child_does_not_wait_when_its_source_says_that_there_is_no_cluster() {
         ("postgres", dns(Said::NoSuchName), true),
     ] {
         let stage = after_round(strategy, error.clone()).await;
-        let wait = stage.cluster.answer_or_link(4369, &SystemResolver);
+        let said = RefCell::new(Vec::new());
+        let report = |waits| said.borrow_mut().push(waits);
+        let wait = stage.cluster.answer_or_link(4369, &SystemResolver, report);
         let waited = timeout(LIMIT, wait).await.is_err();
         assert_eq!(waited, waits, "{strategy}: {error}");
+        assert_eq!(said.take(), Vec::from_iter(waits.then_some(true)));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dial_of_a_peer_is_reported_as_the_end_of_the_wait() {
+    let stage = after_round("postgres", dns(Said::Timeout)).await;
+    let said = RefCell::new(Vec::new());
+    let report = |waits| said.borrow_mut().push(waits);
+    let wait = stage.cluster.answer_or_link(4369, &SystemResolver, report);
+    let dial = async {
+        until(|| *said.borrow() == [true]).await;
+        stage.tell(MemberEvent::LinkUp(name("a@h")));
+    };
+    tokio::join!(timeout(LIMIT, wait), dial).0.unwrap();
+    assert_eq!(said.take(), [true, false]);
 }
