@@ -2,6 +2,8 @@ defmodule Trunkline.Check do
   @moduledoc false
   # Has the binary judge a child's topologies. `--check` in crates/cli/src/verb/elixir_port.rs is the other end.
 
+  require Trunkline.Log, as: Log
+
   alias Trunkline.{DeadAfter, Launch, Output, Topologies}
 
   @spec run(keyword()) :: :ok | {:error, String.t()}
@@ -19,23 +21,33 @@ defmodule Trunkline.Check do
     env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
     port = Port.open({:spawn_executable, binary}, [:binary, :exit_status, :stderr_to_stdout, args: args, env: env])
     send(port, {self(), {:command, [Topologies.line(topologies), "\n"]}})
-    await(port, binary, "")
+    {status, output} = await(port, "")
+    said = for line <- String.split(output, "\n", trim: true), do: Output.parse(line)
+    if :checking in said, do: warn(for {:log, :warning, text} <- said, do: text)
+    if status == 0, do: :ok, else: {:error, explain(said, binary)}
   catch
     :error, :eacces -> {:error, "Trunkline's binary can't be executed; #{Launch.make_executable(binary)}"}
   end
 
-  defp await(port, binary, output) do
+  defp await(port, output) do
     receive do
-      {^port, {:data, data}} -> await(port, binary, output <> data)
-      {^port, {:exit_status, 0}} -> :ok
-      {^port, {:exit_status, _}} -> {:error, explain(output, binary)}
-      {:EXIT, ^port, _} -> {:error, explain(output, binary)}
+      {^port, {:data, data}} -> await(port, output <> data)
+      {^port, {:exit_status, status}} -> {status, output}
+      {:EXIT, ^port, _} -> {:failed, output}
     end
   end
 
+  defp warn([]), do: :ok
+
+  # `bin/my_app eval` doesn't start the application, and halts without a wait for the log.
+  defp warn(warnings) do
+    unless Process.whereis(Trunkline.Application), do: Log.note_encoding()
+    for text <- warnings, do: Log.warning("trunkline: " <> Topologies.name_child(text))
+    Logger.flush()
+  end
+
   # An older binary refuses the flag, and so doesn't say that it has begun.
-  defp explain(output, binary) do
-    said = for line <- String.split(output, "\n"), do: Output.parse(line)
+  defp explain(said, binary) do
     mistake = List.last(for {:log, :error, text} <- said, do: text)
 
     if mistake && :checking in said,

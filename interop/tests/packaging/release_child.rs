@@ -44,6 +44,8 @@ fn child_joins_at_its_place_in_the_tree() -> Result<()> {
     let node = release.start(&host, &[(CHILDREN, misspelt)])?;
     assert_refused(node, "the child {Trunkline, ...}, topology singleton_app");
     check_has_the_text_of_the_boot(&release)?;
+    check_logs_the_warning_of_a_first_nodes_boot(&release)?;
+    lone_node_names_its_failed_source(&release)?;
     check_of_the_guide_reads_the_configuration(&release)?;
     check_in_exunit_starts_no_agent_and_sends_no_request(&project, &lab)?;
     stop_during_the_wait_starts_no_later_child(&release)?;
@@ -78,16 +80,45 @@ fn check_has_the_text_of_the_boot(release: &Release<'_>) -> Result<()> {
            # ExUnit has no cookie.
            System.delete_env("RELEASE_COOKIE")
            :ok = Trunkline.check(postgres)
-           {{:error, text}} = Trunkline.check({bad}); IO.write(text)"#
+           {{:error, text}} = Trunkline.check({bad}); IO.write("refused: " <> text)"#
     );
-    let text = run(release.script(&host).args(["eval", &code]))?;
+    let said = run(release.script(&host).args(["eval", &code]))?;
+    let (_warnings, text) = said.split_once("refused: ").unwrap();
     assert!(
         text.contains("tag_nmae") && !text.contains("hush"),
         "{text}"
     );
     line(
         &release.start(&host, &[(CHILDREN, &format!("[{{Trunkline, {bad}}}]"))])?,
-        &text,
+        text,
+    );
+    Ok(())
+}
+
+/// The node has no `.hosts.erlang`, and its wait has no limit. So it boots only if it expects no dial.
+fn check_logs_the_warning_of_a_first_nodes_boot(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(25)?;
+    let options = r#"topologies: [web: [strategy: Cluster.Strategy.ErlangHosts, config: [kubernetes_selctor: "app=web"]]]"#;
+    let code = format!(":ok = Trunkline.check({options})");
+    let said = run(release.script(&host).args(["eval", &code]))?;
+    let (_time, warning) = said.split_once("[warning]").expect(&said);
+    assert!(warning.contains("ignoring kubernetes_selctor"), "{said}");
+
+    let node = release.start(&host, &[(CHILDREN, &format!("[{{Trunkline, {options}}}]"))])?;
+    line(&node, warning.trim());
+    line(&node, "init: peers []");
+    Ok(())
+}
+
+fn lone_node_names_its_failed_source(release: &Release<'_>) -> Result<()> {
+    let host = release.lab.host(26)?;
+    let postgres = r#"strategy: LibclusterPostgres.Strategy, config: [hostname: "127.0.0.1", channel_name: "app"]"#;
+    let children = format!("[{{Trunkline, topologies: [web: [{postgres}]]}}]");
+    let node = release.start(&host, &[(CHILDREN, &children), ("AWAIT", "10000")])?;
+    let warning = line(&node, "after 10000 ms, the application starts anyway");
+    assert!(
+        warning.contains("a source has failed and no peer has dialled"),
+        "{warning}"
     );
     Ok(())
 }
