@@ -287,13 +287,13 @@ impl DiscoverError {
         }
     }
 
-    /// Whether a source of `strategy` has found that there is no list of nodes, or no node on the
-    /// listed hosts. Any other error leaves open whether peers run, and so does the missing name of
-    /// an API or a database. No part of the stable API.
+    /// Whether a source of `strategy` has found that there is no list of nodes. Any other error
+    /// leaves open whether peers run, and so does the missing name of an API, a database or one
+    /// listed host. No part of the stable API.
     #[doc(hidden)]
     pub fn says_no_cluster(&self, strategy: &str) -> bool {
         match (self, strategy) {
-            (Self::Dns { why, .. }, "dns" | "erlang_hosts" | "fly" | "kubernetes_dns") => {
+            (Self::Dns { why, .. }, "dns" | "fly" | "kubernetes_dns") => {
                 why.is_missing_name() || *why == DnsFailure::NoAddress
             }
             (Self::File { why, .. }, "erlang_hosts") => why == NO_FILE || why == NO_HOST,
@@ -301,7 +301,6 @@ impl DiscoverError {
             (Self::NotReady { what, cure }, _) => {
                 what.starts_with(NO_HOSTS_FILE) || cure == NO_READY_POD
             }
-            (Self::PortMapper { why, .. }, _) => matches!(why, MapperFailure::Refused(_)),
             _ => false,
         }
     }

@@ -62,9 +62,8 @@ async fn child_does_not_wait_when_its_source_says_that_there_is_no_cluster() {
     for (strategy, error, waits) in [
         ("dns", dns(Said::NoSuchName), false),
         ("fly", dns(Said::NoSuchName), false),
-        ("erlang_hosts", dns(Said::NoSuchName), false),
-        ("erlang_hosts", epmd(MapperFailure::Refused(4369)), false),
-        ("erlang_hosts", epmd(MapperFailure::Silent(4369)), true),
+        ("erlang_hosts", dns(Said::NoSuchName), true),
+        ("erlang_hosts", epmd(MapperFailure::Refused(4369)), true),
         ("dns", dns(Said::ServerFailure), true),
         // A container loses its name while it is down.
         ("postgres", dns(Said::NoSuchName), true),
