@@ -51,6 +51,8 @@
     def start_link(:nested), do: Supervisor.start_link([{__MODULE__, :plain}], strategy: :one_for_one)
 
     def start_link(style) do
+      if File.exists?(file("raise")), do: note("init") && raise("no\ndatabase")
+
       case {style, GenServer.start_link(__MODULE__, nil, name: {:global, __MODULE__})} do
         {:ignore, {:error, {:already_started, _}}} -> :ignore
         {:adopt, {:error, {:already_started, pid}}} -> {:ok, pid}
@@ -69,7 +71,8 @@
 
     @impl true
     def handle_info(:crash, nil), do: {:stop, :crash, nil}
-    def handle_info(_exit, nil), do: {:noreply, nil}
+    # A server that doesn't trap exits would end here.
+    def handle_info({:EXIT, _, reason}, nil), do: {:stop, reason, nil}
 
     # A takeover that doesn't wait for this would come first.
     @impl true
@@ -109,7 +112,7 @@ defmodule Trunkline.SingletonClusterTest do
     run(a, :plain)
     run(b, :plain)
     call(a, System, :stop, [])
-    until(fn -> {:b, @starts} in events() end)
+    until(fn -> {:b, @starts} in events() and call(b, Node, :list, []) == [] end)
 
     c = join(:c, b)
     run(c, :plain)
@@ -179,19 +182,32 @@ defmodule Trunkline.SingletonClusterTest do
     assert runs() == [a: "init", b: "init", b: "terminate", a: "terminate", b: "init"]
   end
 
-  for {fault, what} <- [refuse: ~S(failed to start: "no\ndatabase"), crash: "keeps crashing"] do
-    test "a failing child is tried on each node in turn, with one error on each: #{fault}" do
+  for {fault, what} <- [
+        refuse: ~S(failed to start: "no\ndatabase" · ),
+        raise: "failed to start: an exception was raised: ** (RuntimeError) no database test/",
+        crash: "keeps crashing · Trunkline.Member.Server · retrying on each node in turn"
+      ] do
+    test "a failing child is tried on each node in turn, and each try logs one error: #{fault}" do
       File.touch!(file("#{unquote(fault)}"))
       nodes = cluster([:a, :b])
       for node <- nodes, do: run(node, :plain)
-      until(fn -> match?([:a, :b, :a, :b | _], Enum.dedup(Keyword.keys(runs()))) end)
+      until(fn -> length(errors()) >= 3 end)
 
       File.rm!(file("#{unquote(fault)}"))
       until(fn -> is_pid(call(hd(nodes), :global, :whereis_name, [Server])) end)
-      error = "[error] trunkline: a singleton #{unquote(what)} · #{inspect(Server)} · retrying on each node in turn"
-      assert Enum.filter(events(), fn {_, event} -> event =~ "[error] trunkline" end) == [a: error, b: error]
+      assert Enum.sort(Enum.uniq(Keyword.keys(errors()))) == [:a, :b]
+      for {_node, error} <- errors(), do: assert(error =~ "[error] trunkline: a singleton " <> unquote(what))
       for node <- nodes, do: assert(%{active: 1} = call(node, Supervisor, :count_children, [:tree]))
     end
+  end
+
+  test "the pause of a node doubles while its child keeps failing" do
+    File.touch!(file("refuse"))
+    [a] = cluster([:a])
+    run(a, :plain)
+
+    until(fn -> state(a).head_start >= 4_000 end)
+    assert length(errors()) >= 3
   end
 
   test "the deploy that introduces it leaves one copy, and a cancelled one leaves the old copy alone" do
@@ -248,6 +264,10 @@ defmodule Trunkline.SingletonClusterTest do
   defp run(node, style) do
     call(node, Member, :start_application, [[{Singleton, {Server, style}}]])
     until(fn -> Enum.any?(call(node, :erpc, :multicall, [nodes(node), :global, :whereis_name, [@name]]), &owned?/1) end)
+    state(node)
+  end
+
+  defp state(node) do
     [{_, server, _, _}] = call(node, Supervisor, :which_children, [:tree])
     call(node, :sys, :get_state, [server])
   end
@@ -266,6 +286,7 @@ defmodule Trunkline.SingletonClusterTest do
         do: {String.to_atom(node), event}
   end
 
+  defp errors, do: Enum.filter(events(), fn {_, event} -> event =~ "[error]" end)
   defp runs, do: Enum.filter(events(), fn {_, event} -> event in ["init", "terminate"] end)
 
   defp until(condition, deadline \\ System.monotonic_time(:second) + 60) do

@@ -19,7 +19,7 @@ defmodule Trunkline.Singleton do
   |---|---|
   | its node stops | the child's `terminate/2` ends before another node calls `init/1` |
   | the child crashes | it restarts on the same node, as under a supervisor with default settings |
-  | the child can't start, or keeps crashing | the nodes try in turn, and each logs an error at most once a minute. No application exits |
+  | the child can't start, or keeps crashing | the nodes try in turn, and log each failure. A node's pause doubles, up to 30 s. No application exits |
   | the child returns `:ignore`, or finds that it runs on another node | its start is repeated each second |
   | a `:transient` or `:temporary` child ends | it starts again only at the next takeover |
   | the node has no distribution, as in `mix test` | the child has started before the next one does. A failed start fails the caller |
@@ -35,13 +35,15 @@ defmodule Trunkline.Singleton do
   @boot_limit 1_000
   @pause 2_000
 
-  # In milliseconds: the other nodes' head start after this one has given the name up, and the least time between two errors.
+  # In milliseconds: the other nodes' head start after this one has given the name up. It doubles with each failure that
+  # follows another within the period, because each try fills the log with the child's own reports.
   @head_start 1_000
-  @error_interval 60_000
+  @max_head_start 30_000
+  @failure_period 60_000
 
   # `holder` claims and keeps the name. `copy` supervises the child while it runs here.
-  # `reported` is the time of the last error in the log.
-  defstruct [:spec, :holder, :copy, :reported]
+  # `failed_at` is the time of the last failure, and `head_start` what that failure has cost.
+  defstruct [:spec, :holder, :copy, :failed_at, :head_start]
 
   @doc """
   Takes a child as a supervisor does: a module, `{module, argument}` or a map.
@@ -94,7 +96,7 @@ defmodule Trunkline.Singleton do
   @impl true
   def handle_info({:claimed, holder}, %{holder: holder} = state), do: {:noreply, start(state)}
   def handle_info({:retry, holder}, %{holder: holder} = state), do: {:noreply, state |> stop() |> start()}
-  def handle_info({:paused, holder}, %{holder: holder} = state), do: {:noreply, yield(state)}
+  def handle_info({:paused, holder}, %{holder: holder} = state), do: {:noreply, yield(state, state.head_start)}
   def handle_info({:lost, holder}, %{holder: holder} = state), do: {:noreply, lose(state)}
   # `:global` kills the loser of a conflict.
   def handle_info({:EXIT, holder, _}, %{holder: holder} = state), do: {:noreply, lose(state)}
@@ -106,35 +108,35 @@ defmodule Trunkline.Singleton do
 
   defp start(state) do
     case Copy.start_link(state.spec, {:retry, state.holder}) do
-      {:ok, copy} ->
-        %{state | copy: copy}
-
-      {:error, reason} ->
-        fail(state, "failed to start: " <> String.replace(Exception.format_exit(reason), ~r/\s+/, " "))
+      {:ok, copy} -> %{state | copy: copy}
+      {:error, reason} -> fail(state, "failed to start: " <> one_line(reason))
     end
   end
 
+  # A supervisor wraps what `start_link` has raised.
+  defp one_line({:EXIT, reason}), do: one_line(reason)
+  defp one_line(reason), do: reason |> Exception.format_exit() |> String.split() |> Enum.join(" ")
+
   # The name stays here during the pause, so that the whole cluster makes one try at a time.
   defp fail(state, what) do
-    Process.send_after(self(), {:paused, state.holder}, @pause)
-    report(%{state | copy: nil}, what, System.monotonic_time(:millisecond))
-  end
-
-  defp report(%{reported: last} = state, _what, now) when last != nil and now - last < @error_interval, do: state
-
-  defp report(state, what, now) do
     Log.error("trunkline: a singleton #{what} · #{inspect(state.spec.id)} · retrying on each node in turn")
-    %{state | reported: now}
-  end
+    Process.send_after(self(), {:paused, state.holder}, @pause)
 
-  defp lose(%{copy: nil} = state), do: yield(state)
+    now = System.monotonic_time(:millisecond)
+    repeated? = state.failed_at != nil and now - state.failed_at < @failure_period
+    head_start = if repeated?, do: min(2 * state.head_start, @max_head_start), else: @head_start
+    %{state | copy: nil, failed_at: now, head_start: head_start}
+  end
 
   defp lose(state) do
-    Log.info("trunkline: a singleton has lost its name and stops on this node · #{inspect(state.spec.id)}")
-    yield(state)
+    if state.copy do
+      Log.info("trunkline: a singleton has lost its name and stops on this node · #{inspect(state.spec.id)}")
+    end
+
+    yield(state, @head_start)
   end
 
-  defp yield(state), do: %{release(state) | holder: Holder.start_link(state.spec.id, @head_start)}
+  defp yield(state, head_start), do: %{release(state) | holder: Holder.start_link(state.spec.id, head_start)}
 
   # The name is freed last, so that no other node starts the child before it has ended here.
   defp release(state) do
