@@ -131,6 +131,7 @@ defmodule Trunkline do
 
   @doc """
   Checks the options of [the child](`child_spec/1`) before a deploy. An error has the text that would stop the boot.
+  The boot's warnings about these options go to the log.
 
       assert Trunkline.check(query: "web.internal") == :ok
 
