@@ -29,7 +29,10 @@ defmodule Trunkline.SingletonTest do
 
   test "a copy that the tree also starts without the wrapper is a failed start" do
     pid = start_supervised!(agent(:twice, fn -> nil end))
-    assert {:error, {:already_started, ^pid}} = start_supervised({Singleton, agent(:twice, fn -> nil end)})
+    Process.flag(:trap_exit, true)
+
+    assert Supervisor.start_link([{Singleton, agent(:twice, fn -> nil end)}], strategy: :one_for_one) ==
+             {:error, {:shutdown, {:failed_to_start_child, {Singleton, :twice}, {:already_started, pid}}}}
   end
 
   test "it takes a child in each form, and the tree can list it" do
