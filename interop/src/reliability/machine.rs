@@ -346,7 +346,7 @@ impl Machine {
         match &self.service {
             Some(_) => Ok(read_lossy(&self.dir.join(OWNER))),
             None => self.eval(
-                "[{Name, catch node(global:whereis_name(Name))} || Name <- global:registered_names()]",
+                "[{Name, catch node(global:whereis_name(Name))} || Name <- lists:sort(global:registered_names())]",
             ),
         }
     }
