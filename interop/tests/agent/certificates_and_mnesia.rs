@@ -237,3 +237,41 @@ fn mnesia_split_that_the_agent_reconnects_raises_an_alarm_until_it_is_repaired()
     }
     Ok(())
 }
+
+#[test]
+fn doctor_names_separate_databases_until_they_are_joined() -> Result<()> {
+    let lab = Lab::new()?;
+    let hosts = [1, 2, 3, 9].map(|n| lab.host(n).unwrap());
+    let mut nodes = Vec::new();
+    for host in &hosts[..3] {
+        let node = start(host, Release::default(), "")?;
+        node.eval(&format!("ok = mnesia:start(), net_adm:ping('{}')", name(1)))?;
+        nodes.push(node);
+    }
+    for node in &nodes {
+        until_true(node, "length(nodes()) =:= 2");
+    }
+
+    let desk = place(&hosts[3]);
+    let says = |mark: char, text: &str| {
+        let lines = doctor(&desk, "mnesia").unwrap();
+        let is_right = |line: &String| line.starts_with(mark) && line.contains(text);
+        assert!(matches!(&lines[..], [line] if is_right(line)), "{lines:?}");
+    };
+    let join = format!(
+        "{{ok, [_]}} = mnesia:change_config(extra_db_nodes, ['{}'])",
+        name(1)
+    );
+    says(
+        '!',
+        "3 separate databases, which share no table: [app@10.20.0.1], [app@10.20.0.2], [app@10.20.0.3]",
+    );
+    nodes[2].eval(&join)?;
+    says(
+        '!',
+        "2 separate databases, which share no table: [app@10.20.0.1, app@10.20.0.3], [app@10.20.0.2]",
+    );
+    nodes[1].eval(&join.replace("[_]", "[_ | _]"))?;
+    says('✓', "with all of its db_nodes");
+    Ok(())
+}

@@ -79,6 +79,11 @@ impl Database {
         })
     }
 
+    /// `db_nodes`
+    pub fn members(&self) -> impl Iterator<Item = &NodeName> {
+        self.members.iter()
+    }
+
     /// The members that this node doesn't share its tables with.
     pub fn missing(&self) -> impl Iterator<Item = &NodeName> {
         self.members.difference(&self.running)

@@ -1,7 +1,7 @@
 //! Whether connected members that run Mnesia share their tables. There is no finding where none
 //! runs it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::FutureExt as _;
 use trunkline_agent::health::code::MNESIA_PARTITIONED;
@@ -85,7 +85,9 @@ fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
         }
     }
 
+    let separate = separate(databases);
     let text = match missing.is_empty() {
+        true if separate.is_some() => return Vec::from_iter(separate),
         true => format!("runs on {}, with all of its db_nodes", list(nodes)),
         false => format!(
             "runs on {}; not in every running_db_nodes: {}",
@@ -93,12 +95,39 @@ fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
             list(missing.keys())
         ),
     };
-    vec![match missing.values().any(|is_silent: &bool| *is_silent) {
+    let finding = match missing.values().any(|is_silent: &bool| *is_silent) {
         true => MNESIA.warn(
             "not_checked",
             text,
             "run doctor again when all members answer",
         ),
         false => MNESIA.ok(text),
-    }]
+    };
+    separate.into_iter().chain([finding]).collect()
+}
+
+/// The warning for databases whose `db_nodes` have no node in common.
+fn separate(databases: &Databases) -> Option<Finding> {
+    let mut groups: Vec<BTreeSet<&NodeName>> = Vec::new();
+    for (node, database) in running(databases) {
+        let mut group = BTreeSet::from_iter(database.members().chain([node]));
+        let overlapping = groups.extract_if(.., |other| !other.is_disjoint(&group));
+        let overlapping = Vec::from_iter(overlapping.flatten());
+        group.extend(overlapping);
+        groups.push(group);
+    }
+
+    groups.sort();
+    let shown = list(groups.iter().map(|group| format!("[{}]", list(group))));
+    (groups.len() > 1).then(|| {
+        MNESIA.warn(
+            "mnesia_separate",
+            format!(
+                "runs as {} separate databases, which share no table: {shown}",
+                groups.len()
+            ),
+            "if they should be one, let each node wait for its peers at the boot, and call \
+             mnesia:change_config(extra_db_nodes, nodes()) before it creates a table",
+        )
+    })
 }
