@@ -161,6 +161,23 @@ pub fn is_of_build(found: &FoundCookie, root: Option<&Path>) -> bool {
             .is_some_and(|built| built.secret_cookie == found.secret_cookie)
 }
 
+/// The fix for a node that has another cookie than its `RELEASE_COOKIE`.
+pub const MAKE_EQUAL: &str = "put the right cookie into both and restart, or unset the variable";
+
+/// The warning for a node that takes its cookie from the user's file or from a flag, although
+/// `RELEASE_COOKIE` has another one.
+pub(crate) fn unused_variable(found: &FoundCookie, env: &Env) -> Option<String> {
+    use CookieSource::{Command, Home, Xdg};
+    let is_read_by_erl = matches!(found.source, Home(_) | Xdg(_) | Command(_));
+    let variable = platform::env_cookie(env).ok()??;
+    (is_read_by_erl && variable.secret_cookie != found.secret_cookie).then(|| {
+        format!(
+            "the node uses the cookie in {}, not the other one in RELEASE_COOKIE · {MAKE_EQUAL}",
+            found.source
+        )
+    })
+}
+
 /// What follows the source of a cookie in a text for people.
 pub const fn build_note(is_of_build: bool) -> &'static str {
     if is_of_build { SAME_AS_BUILD } else { "" }

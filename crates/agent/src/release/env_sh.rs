@@ -59,6 +59,11 @@ impl EnvSh {
         self.secret_code.contains("--with-cookie") || self.sets("RELEASE_COOKIE")
     }
 
+    /// Whether its code has this text.
+    pub fn mentions(&self, text: &str) -> bool {
+        self.secret_code.contains(text)
+    }
+
     /// Whether it sets the variable itself.
     pub fn sets(&self, name: &str) -> bool {
         self.secret_code.contains(&format!("{name}="))

@@ -130,18 +130,24 @@ struct StartCookie {
     shared: Arc<NodeCookie>,
     source: String,
     is_of_build: bool,
+    unused_variable: Option<String>,
 }
 
 impl StartCookie {
     fn new(cookie: FoundCookie, both: rotation::Configured, env: &Env) -> Self {
         let source = cookie.source.to_string();
         let is_of_build = identity::cookie::is_of_build(&cookie, env.path("RELEASE_ROOT"));
+        let unused_variable = identity::cookie::unused_variable(&cookie, env);
+        if let Some(warning) = &unused_variable {
+            tracing::warn!("{warning}");
+        }
         let shared = Arc::new(NodeCookie::new(cookie, is_of_build));
         shared.set_both(both);
         Self {
             shared,
             source,
             is_of_build,
+            unused_variable,
         }
     }
 }
@@ -234,6 +240,7 @@ impl Start<'_> {
             cluster: cluster.clone(),
             node: self.identity.node.to_string(),
             cookie_source: self.cookie.source.clone(),
+            unused_cookie: self.cookie.unused_variable.clone(),
             cookie: Arc::clone(&self.cookie.shared),
             attached: node.attached(),
             epmd_port: self.epmd_port,

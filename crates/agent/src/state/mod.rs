@@ -32,6 +32,8 @@ pub(crate) struct LiveStatus {
     pub(crate) cluster: Cluster,
     pub(crate) node: String,
     pub(crate) cookie_source: String,
+    /// Says that `RELEASE_COOKIE` has another cookie than the node.
+    pub(crate) unused_cookie: Option<String>,
     pub(crate) cookie: Arc<NodeCookie>,
     /// `None` for a member.
     pub(crate) attached: Option<NodeEnvironment>,

@@ -26,6 +26,9 @@ pub struct Health {
     pub certificates: Option<CertificateEnds>,
     /// Which node has which cookie. Null unless the agent has two different cookies.
     pub cookies: Option<CookieChange>,
+    /// The warning that the node has another cookie than `RELEASE_COOKIE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unused_cookie: Option<String>,
     /// The listed hosts on which `learn` finds no node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOutHost>,

@@ -258,6 +258,9 @@ impl ReasonStatus {
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
             shown.cure = format!("put the node's cookie into {cookie_source}");
+            if cookie_source == "RELEASE_COOKIE" {
+                shown.cure += "; without -setcookie, a node has the one in ~/.erlang.cookie";
+            }
         }
         shown
     }

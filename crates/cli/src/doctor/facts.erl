@@ -43,14 +43,19 @@
             Own = erlang:get_cookie(),
             {Digest(Own), [{Node, Digest(Other)} || Node <- nodes(), Other <- [erlang:get_cookie(Node)], Other =/= Own]}
         end},
-        %% As in ignored_cookie.ex. An application that has set its own cookie doesn't have that of the user's file.
-        {ignores_cookie, fun() ->
-            "-" ++ _ = Given = os:getenv("RELEASE_COOKIE"),
-            {ok, _} = init:get_argument(setcookie),
-            Folders = [os:getenv("HOME"), filename:basedir(user_config, "erlang")],
-            [Text | _] = [Read || Folder <- Folders, {ok, Read} <- [file:read_file(filename:join(Folder, ".erlang.cookie"))]],
+        %% What has given the node another cookie than RELEASE_COOKIE. An application that has set its own has neither the flag's nor the file's.
+        {ignored_cookie, fun() ->
+            [_ | _] = Given = os:getenv("RELEASE_COOKIE"),
             Used = atom_to_list(erlang:get_cookie()),
-            Used =/= Given andalso Used =:= string:trim(binary_to_list(Text))
+            true = Used =/= Given,
+            case init:get_argument(setcookie) of
+                {ok, [[Used]]} -> flag;
+                Flags ->
+                    Folders = [os:getenv("HOME"), filename:basedir(user_config, "erlang")],
+                    [Text | _] = [Read || Folder <- Folders, {ok, Read} <- [file:read_file(filename:join(Folder, ".erlang.cookie"))]],
+                    Used = string:trim(binary_to_list(Text)),
+                    case {Flags, Given} of {{ok, _}, "-" ++ _} -> dash; _ -> file end
+            end
         end},
         %% The record `state` of global.erl begins with conf, known, synced and resolvers. OTP switches `connect_all` off during a stop.
         {global, fun() ->

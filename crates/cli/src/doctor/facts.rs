@@ -35,8 +35,8 @@ pub(super) struct Facts {
     pub(super) ahead: (i64, i64),
     pub(super) ticktime: Option<u64>,
     pub(super) secret_digests: Option<Digests>,
-    /// Whether it has the cookie of the user's file, because `RELEASE_COOKIE` begins with a dash.
-    pub(super) ignores_cookie: bool,
+    /// Why it has another cookie than its `RELEASE_COOKIE`.
+    pub(super) ignored_cookie: Option<IgnoredCookie>,
     pub(super) global_answers: bool,
     /// Whether it has begun an orderly stop.
     pub(super) is_stopping: bool,
@@ -57,6 +57,28 @@ pub(super) struct Digests {
     pub(super) own: [u8; 16],
     /// The connected peers for which the node has another cookie.
     pub(super) peers: BTreeMap<NodeName, [u8; 16]>,
+}
+
+/// Why a node has another cookie than its `RELEASE_COOKIE`.
+#[derive(Clone, Copy)]
+pub(super) enum IgnoredCookie {
+    /// The variable begins with a dash, so OTP has read the user's file.
+    Dash,
+    /// The node's start script doesn't pass the variable on, so OTP has read that file.
+    File,
+    /// `-setcookie` has another value.
+    Flag,
+}
+
+impl IgnoredCookie {
+    fn of(term: &Term) -> Option<Self> {
+        match term.as_atom()?.as_str() {
+            "dash" => Some(Self::Dash),
+            "file" => Some(Self::File),
+            "flag" => Some(Self::Flag),
+            _ => None,
+        }
+    }
 }
 
 /// A lock of `global`.
@@ -113,7 +135,7 @@ impl Facts {
             ahead: (ahead_of(SystemTime::now())?, ahead_of(asked)?),
             ticktime: get("ticktime").and_then(Term::as_u64),
             secret_digests: get("cookie_digests").and_then(digests),
-            ignores_cookie: get("ignores_cookie").and_then(Term::as_bool) == Some(true),
+            ignored_cookie: get("ignored_cookie").and_then(IgnoredCookie::of),
             global_answers: get("global").is_some(),
             is_stopping: global("stopping").and_then(Term::as_bool) == Some(true),
             connect_all: global("connect_all").and_then(Term::as_bool),

@@ -27,6 +27,8 @@ pub(crate) struct ExecAgent<'a> {
     /// The child's flags for `erl`, as far as they were known before it started.
     flags: ErlFlags,
     exports: Exports,
+    /// Whether a script of the child reads the file with the exports.
+    reads_exports: bool,
     /// The configuration that [`check`](Self::check) has read.
     checked: Cell<Option<AgentConfig>>,
     running: RefCell<Option<(NodeName, Agent)>>,
@@ -49,6 +51,7 @@ impl<'a> ExecAgent<'a> {
         cookie: Option<FoundCookie>,
         flags: ErlFlags,
         exports: Exports,
+        reads_exports: bool,
     ) -> Self {
         Self {
             cx,
@@ -56,6 +59,7 @@ impl<'a> ExecAgent<'a> {
             cookie,
             flags,
             exports,
+            reads_exports,
             checked: Cell::default(),
             running: RefCell::default(),
             is_stopping: Cell::default(),
@@ -97,10 +101,9 @@ impl<'a> ExecAgent<'a> {
             agent.stop_dialling();
         }
         // After the agent has started: otherwise another agent may own the file.
-        match beam {
-            Some(_) => write_exports(&node, &env, &self.exports.renamed(&node)),
-            None => write_exports(&node, &env, &self.exports),
-        }
+        let renamed = beam.map(|_| self.exports.renamed(&node));
+        let exports = renamed.as_ref().unwrap_or(&self.exports);
+        write_exports(&node, &env, exports, self.reads_exports);
         self.running.replace(Some((node, agent)));
         Ok(())
     }
@@ -150,20 +153,22 @@ impl<'a> ExecAgent<'a> {
     }
 }
 
-/// Writes the exports for `bin/my_app remote` in other shells. A failure is only a warning.
-fn write_exports(node: &NodeName, env: &Env, exports: &Exports) {
+/// Writes the exports for `bin/my_app remote` in other shells. Only root can write the default
+/// file, so a failure is a warning only when a script of the release reads it.
+fn write_exports(node: &NodeName, env: &Env, exports: &Exports, is_read: bool) {
     let file = ExportsFile::of(node, env);
     let path = file.path.display();
-    if let Err(error) = file.write(node, exports) {
-        tracing::warn!(
+    match (file.write(node, exports), &file.other) {
+        (Err(error), _) if is_read => tracing::warn!(
             "the exports are not written: {error} · {path} · set RELEASE_TMP to a folder of this user \
              (systemd: that of the unit's RuntimeDirectory=)"
-        );
-    } else if let Some(other) = &file.other {
-        tracing::warn!(
+        ),
+        (Err(error), _) => tracing::debug!("the exports are not written: {error} · {path}"),
+        (Ok(()), Some(other)) => tracing::warn!(
             "other shells read the exports of {other}, those of {node} are in another file · {path} · \
              source that file, or give each node a RELEASE_TMP of its own"
-        );
+        ),
+        (Ok(()), None) => {}
     }
 }
 

@@ -2,7 +2,6 @@
 //! name and cookie.
 
 use trunkline_agent::Identity;
-use trunkline_agent::identity::cookie::of_user;
 use trunkline_agent::identity::name::refused_by_otp;
 use trunkline_agent::identity::release::{self, Launch, NameFlag};
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
@@ -79,18 +78,6 @@ pub(crate) fn warn_of_vm_args(names: &[NameFlag], node: &NodeName, tool: Tool) {
                  or add --name to trunkline exec"
             );
         }
-    }
-}
-
-/// Bare `erl` reads its cookie from a file or its arguments, not from `RELEASE_COOKIE`.
-pub(crate) fn warn_of_bare_erl(cookie: &FoundCookie, env: &Env) {
-    let same = of_user(env).is_some_and(|own| own.secret_cookie == cookie.secret_cookie);
-    if !same && !matches!(cookie.source, CookieSource::Command(_)) {
-        tracing::warn!(
-            "erl reads its own file and will not use the cookie in {} · $HOME/.erlang.cookie · \
-             write the same one there, with mode 0400, unless CMD passes it with -setcookie",
-            cookie.source
-        );
     }
 }
 

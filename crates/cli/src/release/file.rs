@@ -11,6 +11,9 @@ use trunkline_proto::NodeName;
 use super::exports::Exports;
 use super::shell;
 
+/// The file in `RELEASE_TMP`.
+const IN_TMP: &str = "trunkline.env";
+
 /// The file without `RELEASE_TMP`.
 const SHARED: &str = "/run/trunkline/env";
 
@@ -31,10 +34,13 @@ pub(crate) struct ExportsFile {
 }
 
 impl ExportsFile {
+    /// A script that reads the file has one of these.
+    pub(crate) const NAMES: [&str; 2] = [IN_TMP, SHARED];
+
     /// The file for `node`.
     pub(crate) fn of(node: &NodeName, env: &Env) -> Self {
         let path = match env.path("RELEASE_TMP") {
-            Some(dir) => dir.join("trunkline.env"),
+            Some(dir) => dir.join(IN_TMP),
             None => SHARED.into(),
         };
         let other = owner(&path).filter(|owner| owner != node.as_str() && is_served(owner));

@@ -12,6 +12,7 @@ pub(crate) mod image;
 pub(crate) mod relx;
 mod running;
 mod shell;
+pub(crate) mod user_cookie;
 mod wish;
 
 pub(crate) use args::{NameArgs, NoName, ReleaseArgs, Tool};

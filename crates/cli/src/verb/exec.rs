@@ -13,6 +13,7 @@ use trunkline::planned::Exit;
 use trunkline_agent::Identity;
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::events::without_our_state_folder;
+use trunkline_agent::identity::release::gleam::Shipment;
 use trunkline_agent::identity::{cookie, name};
 use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
 
@@ -25,7 +26,8 @@ use crate::exec::follow::Follower;
 use crate::exec::naming::{Naming, is_off, may_be_off};
 use crate::reach::cookies;
 use crate::release::{
-    Exports, NameArgs, Plan, ReleaseArgs, Tool, alone, conflicts, env_sh_line, relx,
+    Exports, ExportsFile, NameArgs, Plan, ReleaseArgs, Tool, alone, conflicts, env_sh_line, relx,
+    user_cookie,
 };
 use crate::{open_files, runtime};
 
@@ -95,7 +97,8 @@ async fn serve(args: &Args, program: Program, cx: &Context) -> Result<ExitCode, 
         super::epmd::serve_in_background(&env).await?;
     }
 
-    let agent = ExecAgent::new(cx, env, cookie.clone(), flags, exports);
+    let reads_exports = program.mentions(&ExportsFile::NAMES, &env);
+    let agent = ExecAgent::new(cx, env, cookie.clone(), flags, exports, reads_exports);
     // Before the child, so that a wrong configuration stops both.
     match (naming, named.clone(), cookie) {
         (Naming::Exec, Some(identity), Some(cookie)) => {
@@ -244,8 +247,8 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
 
     let starts_node = !program.starts_no_node();
     if let Some(cookie) = cookie.as_ref().filter(|_| !is_off) {
-        if tool == Tool::Erl {
-            conflicts::warn_of_bare_erl(cookie, &env);
+        if starts_node && (tool == Tool::Erl || Shipment::of(launch).is_some()) {
+            user_cookie::provide(cookie, &env);
         }
         if starts_node && tool == Tool::Relx {
             relx::warn_of_unused_cookie(cookie, &env);

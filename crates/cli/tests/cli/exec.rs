@@ -144,16 +144,17 @@ fn second_node_gets_an_exports_file_of_its_own() {
 }
 
 #[test]
-fn unwritable_exports_are_only_a_warning() {
+fn unwritable_exports_are_a_warning_only_for_a_script_that_reads_them() {
     let host = Host::new();
-    let mut command = host.exec("", &["true"]);
-    command.env("RELEASE_TMP", "/dev/null/nowhere");
-    let seen = seen(&mut command);
-    assert!(seen.starts_with("exit 0\n"), "{seen}");
-    assert!(
-        seen.contains("WARN the exports are not written: "),
-        "{seen}"
-    );
+    let reader = host.script("start", "#!/bin/sh\nFILE=$RELEASE_TMP/trunkline.env\n");
+    for (cmd, warns) in [("true", false), (reader.to_str().unwrap(), true)] {
+        let mut command = host.exec("", &[cmd]);
+        command.env("RELEASE_TMP", "/dev/null/nowhere");
+        let seen = seen(&mut command);
+        assert!(seen.starts_with("exit 0\n"), "{seen}");
+        let has_warned = seen.contains("WARN the exports are not written: ");
+        assert_eq!(has_warned, warns, "{seen}");
+    }
 }
 
 #[test]
@@ -544,14 +545,18 @@ fn bare_erl_has_its_name_in_flags_and_its_cookie_in_a_file() {
     let cmd = ["/bin/sh", "-c", "echo $ERL_AFLAGS"];
     let mut command = host.exec("--for erl", &cmd);
     command.env("HOME", host.dir.path());
+    assert_eq!(host.seen(&mut command), "exit 0\nstdout: -name NODE\n");
+    let file = host.path(".erlang.cookie");
+    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+
+    // A script may pass the variable's cookie itself, so the agent keeps that one.
+    command.env("RELEASE_COOKIE", "another-cookie-QWERTZUIOP");
     assert_snapshot!(host.seen(&mut command), @r"
     exit 0
     stdout: -name NODE
-    stderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · $HOME/.erlang.cookie · write the same one there, with mode 0400, unless CMD passes it with -setcookie
+    stderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · DIR/.erlang.cookie · write the same one there, with mode 0400, unless CMD passes it with -setcookie
     ");
-    fs::write(host.path(".erlang.cookie"), SECRET).unwrap();
-    let seen = host.seen(&mut command);
-    assert_eq!(seen, "exit 0\nstdout: -name NODE\n");
+    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
 }
 
 /// The log may be on a full disk, or its reader may be gone.

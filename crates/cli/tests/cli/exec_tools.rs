@@ -1,6 +1,7 @@
 //! `exec` and `env` recognise a relx release and a shipment of Gleam.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::process::Command;
 
 use crate::support::host::{Host, SECRET};
@@ -113,10 +114,63 @@ fn shipment_is_named_in_erl_aflags_unless_it_has_a_name() {
 }
 
 #[test]
-fn shipment_gets_a_warning_that_it_ignores_release_cookie() {
+fn shipment_gets_release_cookie_in_the_users_file_unless_that_exists() {
     let host = Host::new();
-    fs::create_dir(host.path("home")).unwrap();
+    let file = host.path(".erlang.cookie");
+    for flags in ["", "-name \"$RELEASE_NODE\""] {
+        fs::remove_file(&file).ok();
+        let mut command = host.exec("", &[&shipment(&host, flags), "run"]);
+        command.env("HOME", host.dir.path());
+        for _ in 0..2 {
+            let seen = host.seen(&mut command);
+            assert!(!seen.contains("stderr"), "{seen}");
+            assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+            assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o400);
+        }
+    }
+
     let mut command = host.exec("", &[&shipment(&host, ""), "run"]);
-    let seen = host.seen(command.env("HOME", host.path("home")));
-    assert!(seen.contains("$HOME/.erlang.cookie"), "{seen}");
+    command.env("HOME", host.dir.path());
+    assert_snapshot!(host.seen(command.env("RELEASE_COOKIE", "another-QWERTZUIOPASDF")), @r"
+    exit 0
+    stdout: <-name NODE>
+    stderr: WARN the node uses the cookie in DIR/.erlang.cookie, not the other one in RELEASE_COOKIE · put the right cookie into both and restart, or unset the variable
+    ");
+    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+}
+
+#[test]
+fn setcookie_of_a_shipment_takes_precedence_and_no_file_is_written() {
+    let host = Host::new();
+    let mut command = host.exec("", &[&shipment(&host, ""), "run"]);
+    command.env("HOME", host.dir.path());
+    command.env("ERL_FLAGS", "-setcookie another-QWERTZUIOPASDF");
+    assert_snapshot!(host.seen(&mut command), @r"
+    exit 0
+    stdout: <-name NODE>
+    stderr: WARN the node uses the cookie in -setcookie in ERL_FLAGS, not the other one in RELEASE_COOKIE · put the right cookie into both and restart, or unset the variable
+    ");
+    assert!(!host.path(".erlang.cookie").exists());
+}
+
+#[test]
+fn shipment_that_cannot_get_the_cookie_is_told_what_to_do() {
+    let host = Host::new();
+    let (home, missing) = (host.path(""), host.path("nonexistent"));
+    let with_line_end = format!("{SECRET}\n");
+    for (home, cookie, fix) in [
+        (
+            Some(&missing),
+            SECRET,
+            "set HOME to a folder that this user",
+        ),
+        (None, SECRET, "HOME · set it to a folder that this user"),
+        (Some(&home), &with_line_end, "remove such characters"),
+    ] {
+        let mut command = host.exec("", &[&shipment(&host, ""), "run"]);
+        command.env("RELEASE_COOKIE", cookie).env_remove("HOME");
+        let seen = host.seen(command.envs(home.map(|it| ("HOME", it))));
+        assert!(seen.contains(fix) && !seen.contains(SECRET), "{seen}");
+    }
+    assert!(!host.path(".erlang.cookie").exists());
 }

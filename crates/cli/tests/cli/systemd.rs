@@ -124,7 +124,7 @@ fn logged(host: &Host, is_journal: bool, format: &str) -> String {
     let log = File::create(host.path("log")).unwrap();
     let file = log.metadata().unwrap();
     let (device, inode) = (file.dev(), file.ino() + u64::from(!is_journal));
-    let mut command = host.exec(format, &["/bin/true"]);
+    let mut command = host.exec(format, &["/bin/true", "trunkline.env"]);
     command
         .env("JOURNAL_STREAM", format!("{device}:{inode}"))
         .env("RELEASE_TMP", "/proc/nowhere")

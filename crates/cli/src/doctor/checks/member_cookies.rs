@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use trunkline_agent::identity::cookie::MAKE_EQUAL;
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_proto::NodeName;
 
@@ -9,7 +10,7 @@ use crate::console::output::list;
 use crate::cookie_change::CookieChange;
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
-use crate::doctor::facts::Digests;
+use crate::doctor::facts::{Digests, IgnoredCookie};
 use crate::doctor::finding::Finding;
 use crate::doctor::route::cookie::COOKIE;
 use crate::reach::cookie_pair::CookiePair;
@@ -111,14 +112,22 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
 /// The members whose `RELEASE_COOKIE` has no effect. Their agents have the cookie in use, so no dial
 /// shows this.
 pub(super) fn ignored(exam: &Examination) -> Vec<Finding> {
-    let why = Weakness::LeadingDash;
-    let members = exam.answers().into_iter();
-    let findings = members
-        .filter(|(_, it)| it.ignores_cookie)
-        .map(|(node, _)| {
-            let text = format!("{node} uses .erlang.cookie, not RELEASE_COOKIE: {why}");
-            COOKIE.warn("weak_cookie", text, why.cure())
-        });
+    let findings = exam.answers().into_iter().filter_map(|(node, facts)| {
+        let unused = |used: &str| {
+            let text =
+                format!("{node} uses the cookie in {used}, not the other one in RELEASE_COOKIE");
+            COOKIE.warn("unused_cookie", text, MAKE_EQUAL)
+        };
+        Some(match facts.ignored_cookie? {
+            IgnoredCookie::Dash => {
+                let why = Weakness::LeadingDash;
+                let text = format!("{node} uses .erlang.cookie, not RELEASE_COOKIE: {why}");
+                COOKIE.warn("weak_cookie", text, why.cure())
+            }
+            IgnoredCookie::File => unused("its user's .erlang.cookie"),
+            IgnoredCookie::Flag => unused("-setcookie"),
+        })
+    });
     findings.collect()
 }
 

@@ -147,6 +147,15 @@ impl Program {
         lines.fold(words.join(" "), |all, line| all + "\n" + line)
     }
 
+    /// Whether the program, its arguments or the `env.sh` of its release has one of these texts.
+    pub(crate) fn mentions(&self, texts: &[&str], env: &Env) -> bool {
+        let env_sh = self.launch().env_sh(env);
+        let code = [self.wrapper_code(), text_of(&self.path)].concat();
+        texts
+            .iter()
+            .any(|text| code.contains(text) || env_sh.as_ref().is_some_and(|it| it.mentions(text)))
+    }
+
     /// The failure when the kernel doesn't start the program.
     pub(super) fn not_started(&self, error: &io::Error) -> Failure {
         let code = match error.kind() {

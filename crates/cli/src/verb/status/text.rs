@@ -42,6 +42,8 @@ pub(super) fn text(
 
     let alarms = health.alarms.iter().map(alarm);
     section(&mut out, "alarms", columns(alarms.collect()));
+    let unused = Vec::from_iter(health.unused_cookie.clone());
+    section(&mut out, "cookie", unused);
     let topologies = status.topologies.iter().filter_map(topology);
     section(&mut out, "topologies", topologies.collect());
     let named = |peer: &PeerStatus, says: String| {
