@@ -18,6 +18,17 @@ use trunkline_interop::{wait, workspace};
 
 const PATIENCE: Duration = Duration::from_secs(180);
 
+/// The singleton of the guide for rebar3. A child after the wait calls `join/0`.
+const COUNTER: &str = r#"-module(my_app_counter).
+-export([init/1, handle_call/3, join/0]).
+init([]) -> io:format("the counter starts~n"), {ok, 0}.
+handle_call(next, _From, Count) -> {reply, Count + 1, Count + 1}.
+join() ->
+    {ok, _} = mnesia:change_config(extra_db_nodes, nodes()),
+    io:format("db_nodes: ~p~n", [lists:sort(mnesia:system_info(db_nodes))]),
+    ignore.
+"#;
+
 #[test]
 fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     installed("rebar3", "rebar3")?;
@@ -30,13 +41,25 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     ensure!(config.contains(generated) && site.guide.contains(generated));
     let config = config.replace(generated, &site.block("{overlay,")?);
     fs::write(project.join("rebar.config"), config)?;
+    add_boot_step(&site, &project.join("apps/my_app/src"))?;
     for step in ["> config/vm.args.src", "> config/start.sh", "as prod"] {
         site.sh(&site.desk, &format!("cd my_app\n{}", site.block(step)?))?;
     }
     site.ship(&project.join("_build/prod/rel/my_app"))?;
 
-    let start = site.block("trunkline exec")?.replace('…', &site.cookie);
-    let mut nodes = [site.start(first, &start)?, site.start(second, &start)?];
+    let start = site.block("trunkline exec --")?.replace('…', &site.cookie);
+    let old = site.start(first, &start)?;
+    until_printed(&old, "the counter starts");
+    let mut nodes = [old, site.start(second, &start)?];
+    until_printed(
+        &nodes[1],
+        "db_nodes: ['my_app@10.20.0.1','my_app@10.20.0.2']",
+    );
+    let next = "my_app/bin/my_app eval 'gen_server:call({global, my_app_counter}, next).'";
+    assert_eq!(site.sh(first, next)?.out, "1\n");
+    assert_eq!(site.sh(second, next)?.out, "2\n");
+    assert!(!nodes[1].output().contains("the counter starts"));
+
     let seen = site.sh(first, &site.block("my_app ping")?)?;
     assert!(
         seen.out.ends_with("pong\n['my_app@10.20.0.2']\n"),
@@ -50,6 +73,12 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     let stop = site.block("my_app stop")?;
     site.sh(first, &stop)?;
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());
+    until_printed(&nodes[1], "the counter starts");
+    assert_eq!(site.sh(second, next)?.out, "1\n");
+
+    // Without `exec` the step runs no command, which would say that it has given up.
+    let alone = "erl -noshell -pa my_app/lib/my_app-*/ebin -eval 'ignore = my_app_cluster:await_peers(), halt()'";
+    assert_eq!(site.sh(first, alone)?.out, "");
     // Without an agent and without the configuration nothing gives a name.
     let down = Said::of(&mut site.shell(first, "cd my_app; bin/my_app ping"))?;
     assert_eq!((down.code, &*down.out), (1, "Node is not running!\n"));
@@ -65,6 +94,22 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     site.sh(first, &stop)?;
     assert!(node.wait(PATIENCE).success(), "{}", node.output());
     Ok(())
+}
+
+/// Adds the guide's module and its supervisor, and a child that joins Mnesia.
+fn add_boot_step(site: &Site, source: &Path) -> Result<()> {
+    fs::write(source.join("my_app_cluster.erl"), site.block("-module(")?)?;
+    fs::write(source.join("my_app_counter.erl"), COUNTER)?;
+
+    let join = "#{id => mnesia, start => {my_app_counter, join, []}}, #{id => counter";
+    let init = site.block("one_for_one")?.replace("#{id => counter", join);
+    let supervisor = fs::read_to_string(source.join("my_app_sup.erl"))?;
+    let (head, _) = supervisor.split_once("init([]) ->").context("init")?;
+    fs::write(source.join("my_app_sup.erl"), format!("{head}{init}"))?;
+
+    let file = source.join("my_app.app.src");
+    let application = fs::read_to_string(&file)?.replace("stdlib", "stdlib, mnesia");
+    Ok(fs::write(file, application)?)
 }
 
 #[test]
@@ -84,19 +129,24 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
         .context("gleam.toml")?;
     fs::write(project.join("gleam.toml"), manifest)?;
     fs::write(project.join("src/my_app.gleam"), site.block("fn main")?)?;
+    fs::write(project.join("src/cluster.gleam"), site.block("fn await_")?)?;
     let build = site.block("gleam export")?;
     site.sh(&site.desk, &format!("cd my_app\n{build}"))?;
     site.ship(&project.join("build/erlang-shipment"))?;
 
-    // One host for each of the guide's two places of the cookie.
-    let file = site.block(".erlang.cookie")?.replace('…', &site.cookie);
-    site.sh(first, &file)?;
-    let variable = format!("export ERL_FLAGS='-setcookie {}'", site.cookie);
-    let start = format!("exec {}", site.block("trunkline exec")?);
-    let mut nodes = [
-        site.start(first, &start)?,
-        site.start(second, &format!("{variable}\n{start}"))?,
-    ];
+    // The first host has only the variable. On the second a file takes precedence over it.
+    let start = site.block("trunkline exec --")?;
+    let start = format!("{}exec {start}", site.block("export RELEASE_COOKIE")?);
+    let file = format!(
+        "echo {} | install -m 0400 /dev/stdin ~/.erlang.cookie",
+        site.cookie
+    );
+    site.sh(second, &file)?;
+    let old = site.start(first, &start.replace('…', &site.cookie))?;
+    until_printed(&old, "tick");
+    let other = start.replace('…', "another-QWERTZUIOPASDF");
+    let mut nodes = [old, site.start(second, &other)?];
+
     let look = site.block("trunkline status")?;
     for (host, node, peer) in [(first, &nodes[0], second), (second, &nodes[1], first)] {
         let peer = format!("my_app@{}", peer.private());
@@ -109,10 +159,29 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
                 .any(|it| it.starts_with('[') && it.contains(&peer))
                 .then_some(())
         });
-        has_no_warning(node);
     }
+    has_no_warning(&nodes[0]);
+    let unused = ".erlang.cookie, not the other one in RELEASE_COOKIE";
+    assert!(nodes[1].output().contains(unused));
+    assert!(site.sh(second, "trunkline status")?.out.contains(unused));
+    let doctor = site.sh(first, "trunkline doctor --json --timeout 60s")?.out;
+    assert_eq!(doctor.matches(unused).count(), 1, "{doctor}");
+
+    // The new node has had its peer from its first line on, and starts no copy until that one stops.
+    let output = nodes[1].output();
+    assert!(
+        !output.contains("\n[]") && !output.contains("tick"),
+        "{output}"
+    );
     nodes[0].signal(Signal::TERM);
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());
+    until_printed(&nodes[1], "tick");
+
+    // Without `exec` the step runs no command, which would say that it has given up.
+    let run = site.shell(&site.desk, "cd my_app; exec gleam run");
+    let alone = site.desk.start(run, "run.log")?;
+    until_printed(&alone, "tick");
+    assert!(!alone.output().contains("trunkline"), "{}", alone.output());
     Ok(())
 }
 
@@ -158,6 +227,10 @@ fn start_script_with_its_own_cookie_and_certificates_is_told_a_way_that_works() 
 
     let joined = site.sh(&site.hosts[0], "trunkline wait --min-peers 1 --timeout 3m");
     joined.map(drop).with_context(|| nodes[0].output())
+}
+
+fn until_printed(node: &Process, text: &str) {
+    wait::until(text, PATIENCE, || wait::seen(node.output()).find(text));
 }
 
 /// Asserts that `exec` had nothing to warn of before it started the node. Later warnings are about
