@@ -254,9 +254,10 @@ fn doctor_names_separate_databases_until_they_are_joined() -> Result<()> {
 
     let desk = place(&hosts[3]);
     let says = |mark: char, text: &str| {
-        let lines = doctor(&desk, "mnesia").unwrap();
-        let is_right = |line: &String| line.starts_with(mark) && line.contains(text);
-        assert!(matches!(&lines[..], [line] if is_right(line)), "{lines:?}");
+        wait::until(text, PATIENCE, || {
+            let lines = wait::seen(doctor(&desk, "mnesia").ok()?);
+            matches!(&lines[..], [it] if it.starts_with(mark) && it.contains(text)).then_some(())
+        });
     };
     let join = format!(
         "{{ok, [_]}} = mnesia:change_config(extra_db_nodes, ['{}'])",

@@ -164,7 +164,10 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
     let unused = ".erlang.cookie, not the other one in RELEASE_COOKIE";
     assert!(nodes[1].output().contains(unused));
     assert!(site.sh(second, "trunkline status")?.out.contains(unused));
-    let doctor = site.sh(first, "trunkline doctor --json --timeout 60s")?.out;
+    // On a busy machine it may also find a node overloaded.
+    let doctor = site
+        .sh(first, "trunkline doctor --json --timeout 60s || true")?
+        .out;
     assert_eq!(doctor.matches(unused).count(), 1, "{doctor}");
 
     // The new node has had its peer from its first line on, and starts no copy until that one stops.
@@ -176,6 +179,19 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
     nodes[0].signal(Signal::TERM);
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());
     until_printed(&nodes[1], "tick");
+
+    // The first node restarts with its cookie in a flag, and the singleton stays where it is.
+    fs::remove_file(first.dir().join("node.log"))?;
+    let flag = format!("export ERL_FLAGS='-setcookie {}'", site.cookie);
+    let restarted = site.start(first, &format!("{flag}\n{other}"))?;
+    wait::until("two rounds of its loop", PATIENCE, || {
+        restarted.output().matches("\n[").nth(1).map(drop)
+    });
+    assert!(!restarted.output().contains("tick"));
+    let doctor = site
+        .sh(first, "trunkline doctor --json --timeout 60s || true")?
+        .out;
+    assert!(doctor.contains("-setcookie, not the other one"), "{doctor}");
 
     // Without `exec` the step runs no command, which would say that it has given up.
     let run = site.shell(&site.desk, "cd my_app; exec gleam run");

@@ -69,7 +69,7 @@ enum Source<'a> {
 fn order<'a>(asker: Asker<'a>, env: &Env) -> Vec<Source<'a>> {
     use Source::{Agent, AgentOverUser, Command, Config, EnvSh, File, Flags, Release, User, Variable};
     let has_variable = env.get("RELEASE_COOKIE").is_some();
-    let ignores_variable = |cmd: Launch<'_>| cmd.typed_name().is_some() || Shipment::of(cmd).is_some();
+    let ignores_variable = |cmd: Launch<'_>| cmd.typed_name().is_some() || Shipment::of(cmd).is_some_and(|it| !it.sets_cookie);
     match asker {
         Asker::Run if env.get(IGNORED).is_some() => vec![File, Config, User, Variable],
         Asker::Run if has_replaced_flags(env) => vec![File, Config, Variable],
@@ -162,7 +162,7 @@ pub fn is_of_build(found: &FoundCookie, root: Option<&Path>) -> bool {
 }
 
 /// The fix for a node that has another cookie than its `RELEASE_COOKIE`.
-pub const MAKE_EQUAL: &str = "put the right cookie into both and restart, or unset the variable";
+pub const MAKE_EQUAL: &str = "put the cluster's cookie into both, and restart";
 
 /// The warning for a node that takes its cookie from the user's file or from a flag, although
 /// `RELEASE_COOKIE` has another one.

@@ -12,6 +12,8 @@ pub struct Shipment {
     pub package: String,
     /// Whether the script has been changed to name the node.
     pub names_node: bool,
+    /// Whether the script has been changed to pass a cookie.
+    pub sets_cookie: bool,
 }
 
 impl Shipment {
@@ -32,6 +34,7 @@ impl Shipment {
         has("@@main:run(").then(|| Self {
             package: package.trim_matches(['"', '\'']).to_owned(),
             names_node: ["-name", "-sname", "-args_file"].into_iter().any(has),
+            sets_cookie: has("-setcookie"),
         })
     }
 }

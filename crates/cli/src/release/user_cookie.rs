@@ -43,7 +43,7 @@ pub(crate) fn provide(cookie: &FoundCookie, env: &Env) {
 
     let Some(path) = path(env) else {
         tracing::warn!(
-            "erl will crash, because it has no folder for .erlang.cookie · HOME · \
+            "erl can't start without a folder for .erlang.cookie · HOME · \
              set it to a folder that this user can write, {UNLESS}"
         );
         return;
@@ -53,8 +53,12 @@ pub(crate) fn provide(cookie: &FoundCookie, env: &Env) {
         Ok(()) => {
             tracing::info!("wrote the cookie in {source} to the file that erl reads · {shown}")
         }
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => tracing::warn!(
+            "erl can't start with this HOME, because its cookie file is empty or can't be read · \
+             {shown} · delete that file, {UNLESS}"
+        ),
         Err(error) => tracing::warn!(
-            "erl will crash, because its cookie file can't be written: {error} · {shown} · \
+            "erl can't start with this HOME, because its cookie file can't be written: {error} · {shown} · \
              set HOME to a folder that this user can write, {UNLESS}"
         ),
     }
@@ -67,12 +71,13 @@ fn path(env: &Env) -> Option<PathBuf> {
         .or_else(|| in_folder("XDG_CONFIG_HOME", "erlang/.erlang.cookie"))
 }
 
+/// The file stays writable, because a start script may write it too.
 fn create(path: &Path, secret: &[u8]) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let mut file = options
         .write(true)
         .create_new(true)
-        .mode(0o400)
+        .mode(0o600)
         .open(path)?;
     // The disk may be full, and an empty file would stop each later start.
     file.write_all(secret).inspect_err(|_| {

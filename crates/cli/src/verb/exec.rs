@@ -227,7 +227,12 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
     let flags = launch.flags(&env);
     let starter = args.release.tool_of(launch, &flags);
     let tool = typed.as_ref().map_or(starter, |_| Tool::Erl);
-    let exported = cookie.as_ref().filter(|it| is_for_release(it, tool));
+    let reads_user_file = Shipment::of(launch).map_or(tool == Tool::Erl, |it| !it.sets_cookie);
+    // A variable that such a node ignores stays, so that the agent and `doctor` can name it.
+    let keeps_variable = reads_user_file && env.get("RELEASE_COOKIE").is_some();
+    let exported = cookie
+        .as_ref()
+        .filter(|it| is_for_release(it, tool) && !keeps_variable);
     // With `--for erl`, `iex --sname a` would get a second name.
     let has_own = typed.is_some_and(|flag| !flag.name.contains('@'));
     let env_sh = launch.env_sh(&env);
@@ -247,7 +252,7 @@ async fn prepare(args: &Args, program: &Program, cx: &Context) -> Result<Prepare
 
     let starts_node = !program.starts_no_node();
     if let Some(cookie) = cookie.as_ref().filter(|_| !is_off) {
-        if starts_node && (tool == Tool::Erl || Shipment::of(launch).is_some()) {
+        if starts_node && reads_user_file {
             user_cookie::provide(cookie, &env);
         }
         if starts_node && tool == Tool::Relx {

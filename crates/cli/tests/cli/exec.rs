@@ -147,8 +147,11 @@ fn second_node_gets_an_exports_file_of_its_own() {
 fn unwritable_exports_are_a_warning_only_for_a_script_that_reads_them() {
     let host = Host::new();
     let reader = host.script("start", "#!/bin/sh\nFILE=$RELEASE_TMP/trunkline.env\n");
-    for (cmd, warns) in [("true", false), (reader.to_str().unwrap(), true)] {
-        let mut command = host.exec("", &[cmd]);
+    host.script("app/releases/start_erl.data", "13.1.5 0.1.0\n");
+    host.script("app/releases/0.1.0/env.sh", ". /run/trunkline/env\n");
+    let release = host.script("app/bin/app", "#!/bin/sh\n");
+    for (cmd, warns) in [(&"true".into(), false), (&reader, true), (&release, true)] {
+        let mut command = host.exec("", &[cmd.to_str().unwrap(), "start"]);
         command.env("RELEASE_TMP", "/dev/null/nowhere");
         let seen = seen(&mut command);
         assert!(seen.starts_with("exit 0\n"), "{seen}");

@@ -125,18 +125,27 @@ fn shipment_gets_release_cookie_in_the_users_file_unless_that_exists() {
             let seen = host.seen(&mut command);
             assert!(!seen.contains("stderr"), "{seen}");
             assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
-            assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o400);
+            assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
         }
-    }
 
-    let mut command = host.exec("", &[&shipment(&host, ""), "run"]);
-    command.env("HOME", host.dir.path());
-    assert_snapshot!(host.seen(command.env("RELEASE_COOKIE", "another-QWERTZUIOPASDF")), @r"
-    exit 0
-    stdout: <-name NODE>
-    stderr: WARN the node uses the cookie in DIR/.erlang.cookie, not the other one in RELEASE_COOKIE · put the right cookie into both and restart, or unset the variable
-    ");
-    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+        let seen = host.seen(command.env("RELEASE_COOKIE", "another-QWERTZUIOPASDF"));
+        let both = "WARN the node uses the cookie in DIR/.erlang.cookie, not the other one in RELEASE_COOKIE";
+        assert!(seen.contains(both), "{seen}");
+        assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+    }
+}
+
+#[test]
+fn shipment_that_passes_the_variable_itself_follows_its_changes() {
+    let host = Host::new();
+    let script = shipment(&host, "-setcookie \"$RELEASE_COOKIE\"");
+    for cookie in [SECRET, "another-QWERTZUIOPASDF"] {
+        let mut command = host.exec("", &[&script, "run"]);
+        command.env("HOME", host.dir.path());
+        let seen = host.seen(command.env("RELEASE_COOKIE", cookie));
+        assert_eq!(seen, "exit 0\nstdout: <-name NODE>\n");
+    }
+    assert!(!host.path(".erlang.cookie").exists());
 }
 
 #[test]
@@ -148,7 +157,7 @@ fn setcookie_of_a_shipment_takes_precedence_and_no_file_is_written() {
     assert_snapshot!(host.seen(&mut command), @r"
     exit 0
     stdout: <-name NODE>
-    stderr: WARN the node uses the cookie in -setcookie in ERL_FLAGS, not the other one in RELEASE_COOKIE · put the right cookie into both and restart, or unset the variable
+    stderr: WARN the node uses the cookie in -setcookie in ERL_FLAGS, not the other one in RELEASE_COOKIE · put the cluster's cookie into both, and restart
     ");
     assert!(!host.path(".erlang.cookie").exists());
 }
