@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router, extract::State, http::StatusCode};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use trunkline::{Context, Error, GenServer, Node, Reply, Restart, ServerRef, Topology};
+use trunkline::{Context, Error, GenServer, Node, Reply, Restart, ServerRef, Topology, atom};
 
 const PUBSUB: &str = "Service.PubSub";
 const LIMIT: Duration = Duration::from_secs(5);
@@ -38,6 +38,16 @@ async fn visit(State((node, counter)): App, name: String) -> Result<Json<u64>, S
     let sent = node.broadcast(PUBSUB, "visits", (name, count));
     sent.await.map_err(unavailable)?;
     Ok(Json(count))
+}
+
+/// Only the counter's own node fails this check, so that no healthy node is restarted.
+async fn health(State((node, counter)): App) -> StatusCode {
+    let owner = node.global().whereis(atom!("counter"));
+    let is_here = owner.is_some_and(|pid| pid.node == node.name().as_str());
+    match is_here && counter.call::<u64>(0, LIMIT).await.is_err() {
+        true => StatusCode::SERVICE_UNAVAILABLE,
+        false => StatusCode::OK,
+    }
 }
 
 fn topology() -> Result<Topology> {
@@ -76,6 +86,7 @@ async fn main() -> Result<()> {
     let app = Router::new()
         .route("/visits", post(visit))
         .route("/peers", get(peers))
+        .route("/health", get(health))
         .with_state((node.clone(), counter.await?));
 
     let (stop, stopping) = tokio::sync::oneshot::channel::<()>();

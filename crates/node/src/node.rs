@@ -174,6 +174,14 @@ impl Node {
         let found = self.router.processes.find(pid);
         found.is_some_and(|process| !process.is_over())
     }
+
+    /// Whether a message waits in the mailbox of this local process.
+    // For the crate `trunkline`. It is no part of the public API.
+    #[doc(hidden)]
+    pub fn has_messages(&self, pid: &Pid) -> bool {
+        let found = self.router.processes.find(pid);
+        found.is_some_and(|process| process.waiting() > 0)
+    }
 }
 
 /// A connection attempt failed. Nothing of it is left behind.

@@ -15,6 +15,7 @@ mod on_call;
 mod ping;
 mod release;
 mod rust_member;
+mod stuck;
 mod terminal;
 mod tls;
 mod two_cookies;

@@ -65,6 +65,9 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
     }
     assert_eq!(service.starts(), [1, 0, 0], "{}", service.logs());
     service.visit_each();
+    for n in ALL {
+        answer(service.connect(n).unwrap(), "GET /health HTTP/1.0\r\n\r\n").unwrap();
+    }
 
     // The singleton is on another host at the first step, and on the stopping one at the second.
     for n in [2, 1, 3] {

@@ -29,6 +29,7 @@ mod release;
 mod settings;
 mod silent_host;
 mod sources;
+mod stuck;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -156,7 +156,8 @@ impl<C> NodeBuilder<C> {
     ///
     /// Your servers, processes and exports run on the runtime that calls [`start`](Self::start).
     /// While they block, their callers still fail by their timeouts. The node stays a member, so its
-    /// singletons don't move. The option has [a price](crate::guide::operating#code-that-blocks).
+    /// singletons don't move. It warns after 10 s. The option has
+    /// [a price](crate::guide::operating#code-that-blocks).
     ///
     /// The thread ends at [`Node::shutdown`], when the last clone of the node is dropped, and with
     /// that runtime. A test's paused clock doesn't reach it. Your [`resolver`](Self::resolver) and your
@@ -382,7 +383,7 @@ impl Settings {
             }
         }
 
-        let core = core.program_on(program).start().await?;
+        let core = core.program_on(program.clone()).start().await?;
         let options = Options {
             hidden: self.hidden,
             strict: self.strict,
@@ -390,7 +391,9 @@ impl Settings {
             shutdown_limit: self.shutdown_limit,
             dead_after: self.dead_after,
         };
-        Ok(Node::new(core, probing, options, port_mapper))
+        let node = Node::new(core, probing, options, port_mapper);
+        super::stuck::watch(&node.shared, program);
+        Ok(node)
     }
 }
 

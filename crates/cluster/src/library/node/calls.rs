@@ -64,7 +64,14 @@ impl Node {
             CallError::NoProcess => Error::NoProcess(to.to_string()),
             CallError::NodeDown => self.send_error(SendError::NotConnected, &dest),
             CallError::Unsendable(why) => self.send_error(why, &dest),
-            CallError::Timeout => self.timeout(self.node_of(&dest).ok(), to.to_string(), limit),
+            CallError::Timeout => {
+                let node = self.node_of(&dest).ok();
+                let callee = match node.as_ref().filter(|_| to.is_global()) {
+                    Some(node) => format!("{to} on {node}"),
+                    None => to.to_string(),
+                };
+                self.timeout(node, callee, limit)
+            }
             CallError::Exit(reason) => Error::Exit(reason),
             CallError::Undecodable(why) => Error::Decode(why),
             other => Error::Refused(other.to_string()),

@@ -14,6 +14,7 @@ mod port_mapper;
 mod server_ref;
 mod servers;
 mod stopping;
+mod stuck;
 mod to;
 
 use std::fmt;

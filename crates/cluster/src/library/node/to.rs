@@ -32,6 +32,10 @@ impl To<'_> {
         Self(Kind::Global(name.into()))
     }
 
+    pub(super) const fn is_global(&self) -> bool {
+        matches!(self.0, Kind::Global(_))
+    }
+
     /// Looks a global name up. The result borrows the pid from `found`.
     pub(super) fn resolve<'b>(
         &'b self,

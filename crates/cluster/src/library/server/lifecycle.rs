@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use trunkline_etf::{Atom, Pid, term};
 use trunkline_node::{Message, Process};
 
+use super::progress::{Progress, Singletons};
 use super::serve::{Running, panic_reason};
 use super::{Context, GenServer};
 use crate::Error;
@@ -26,6 +27,7 @@ pub(crate) struct Servers {
     pub(crate) stopping: CancellationToken,
     /// Whether the shutdown has ended a singleton that ran here.
     pub(crate) has_stopped_singleton: Arc<AtomicBool>,
+    pub(crate) singletons: Singletons,
 }
 
 impl Servers {
@@ -35,6 +37,7 @@ impl Servers {
             top_level: Mutex::default(),
             stopping: CancellationToken::new(),
             has_stopped_singleton: Arc::default(),
+            singletons: Singletons::default(),
         }
     }
 
@@ -85,7 +88,7 @@ pub(super) enum Name {
     /// The start registers it.
     Local(Atom),
     /// This stand-in has it in `global`. The server reads the stand-in's mailbox too.
-    Global(Atom, OwnedMutexGuard<Process>),
+    Global(OwnedMutexGuard<Process>, Arc<Progress>),
 }
 
 /// Calls a supervisor's `new`. A panic is a start that failed.
@@ -101,10 +104,10 @@ pub(super) async fn start<S: GenServer>(
     name: Option<Name>,
     server: S,
 ) -> Result<Pid, Error> {
-    let (name, stand_in) = match name {
-        Some(Name::Local(name)) => (Some(name), None),
-        Some(Name::Global(name, stand_in)) => (Some(name), Some(stand_in)),
-        None => (None, None),
+    let (name, stand_in, progress) = match name {
+        Some(Name::Local(name)) => (Some(name), None, None),
+        Some(Name::Global(stand_in, it)) => (Some(it.name.clone()), Some(stand_in), Some(it)),
+        None => (None, None, None),
     };
 
     let (report, started) = oneshot::channel();
@@ -121,6 +124,7 @@ pub(super) async fn start<S: GenServer>(
             server,
             name,
             stand_in,
+            progress,
             parent: parent.unwrap_or_else(|| process.pid()),
             suspended: false,
             cx: Context {

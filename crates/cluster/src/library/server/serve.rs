@@ -2,12 +2,14 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use tokio::sync::{OwnedMutexGuard, oneshot};
 use trunkline_etf::{Atom, Pid, Term, term};
 use trunkline_node::{Message, Process};
 
+use super::progress::{Activity, Progress};
 use super::{Context, GenServer};
 use crate::library::error::with_causes;
 use crate::library::exception;
@@ -19,6 +21,8 @@ pub(super) struct Running<S> {
     pub(super) name: Option<Atom>,
     /// The process that has the global name of a singleton.
     pub(super) stand_in: Option<OwnedMutexGuard<Process>>,
+    /// Only a singleton has one.
+    pub(super) progress: Option<Arc<Progress>>,
     /// The supervisor. As in OTP, a server without one is its own parent.
     pub(super) parent: Pid,
     pub(super) suspended: bool,
@@ -61,7 +65,10 @@ impl<S: GenServer> Running<S> {
 
     async fn serve(&mut self) -> Term {
         loop {
-            match self.next_message().await {
+            self.begin(Activity::Idle);
+            let message = self.next_message().await;
+            self.begin(Activity::Message);
+            match message {
                 Some(Message::Term(message)) => self.dispatch(message).await,
                 Some(Message::Exit { from, reason }) if from == self.parent => return reason,
                 Some(signal) => self.server.info(signal, &mut self.cx).await,
@@ -92,6 +99,7 @@ impl<S: GenServer> Running<S> {
     async fn dispatch(&mut self, message: Term) {
         match message.as_tuple() {
             Some([tag, from, request]) if tag.is_atom("$gen_call") => {
+                self.begin(Activity::Call);
                 self.cx.from = Some(from.clone());
                 let reply = match self.cx.process.convert(request) {
                     Ok(request) => {
@@ -117,6 +125,12 @@ impl<S: GenServer> Running<S> {
                 reply.send(&self.cx.process, from).await;
             }
             _ => self.server.info(Message::Term(message), &mut self.cx).await,
+        }
+    }
+
+    fn begin(&self, activity: Activity) {
+        if let Some(progress) = &self.progress {
+            progress.begin(activity);
         }
     }
 

@@ -15,6 +15,7 @@ use trunkline_node::global::{Global, GlobalError};
 use trunkline_node::{Message, Process};
 
 use super::lifecycle::{self, Name};
+use super::progress::Singletons;
 use super::{Claimant, GenServer, Restarts, Servers};
 use crate::Error;
 use crate::library::exception;
@@ -48,6 +49,7 @@ impl Servers {
                 replier: Arc::clone(&self.replier),
                 stopping: self.stopping.clone(),
                 has_stopped_singleton: Arc::clone(&self.has_stopped_singleton),
+                singletons: self.singletons.clone(),
                 claimant,
                 restarts,
                 failing_for: None,
@@ -73,6 +75,7 @@ struct Supervisor<S> {
     /// A node that took the name while it stops would make the server move twice.
     stopping: CancellationToken,
     has_stopped_singleton: Arc<AtomicBool>,
+    singletons: Singletons,
     claimant: Claimant,
     restarts: Restarts,
     /// For how long starts have failed in the restart that was counted last.
@@ -159,8 +162,8 @@ impl<S: GenServer> Supervisor<S> {
     async fn serve(&mut self, stand_in: Process) -> End {
         let pid = stand_in.pid();
         let stand_in = Arc::new(Mutex::new(stand_in));
-        let name = self.restarts.name.clone();
-        let name = Name::Global(name, Arc::clone(&stand_in).lock_owned().await);
+        let progress = self.singletons.add(self.restarts.name.clone(), pid.clone());
+        let name = Name::Global(Arc::clone(&stand_in).lock_owned().await, progress);
 
         tracing::info!("a singleton starts on this node · {}", self.name);
         let end = match self.start(name).await {
