@@ -60,7 +60,7 @@ use self::locks::Nodes;
 use self::server::Server;
 use self::state::{Peer, State};
 use self::wire::Entry;
-use crate::Node;
+use crate::{Node, Process};
 
 const SYNC_LIMIT: Duration = Duration::from_secs(60);
 
@@ -72,6 +72,15 @@ impl Node {
             .global
             .get_or_init(|| Box::new(Server::start(self)));
         Global(started.downcast_ref().cloned().flatten())
+    }
+}
+
+impl Process {
+    /// As [`Global::whereis`], but never starts `global`. For the crate `trunkline`, and no part of
+    /// the stable API.
+    #[doc(hidden)]
+    pub fn whereis_global(&self, name: &Term) -> Option<Pid> {
+        self.router().exports.global_owner(name)
     }
 }
 

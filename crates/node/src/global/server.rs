@@ -10,9 +10,9 @@ use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Term, atom};
 use trunkline_proto::Flags;
 
-use super::GlobalError;
 use super::state::{Effect, State};
 use super::wire::Entry;
+use super::{Global, GlobalError};
 use crate::call::call_over;
 use crate::lock::lock;
 use crate::service::Service;
@@ -49,6 +49,11 @@ impl Server {
             state: Mutex::new((state, service)),
             changed: Notify::new(),
         });
+        // The server holds the router, so a strong reference would be a cycle.
+        let weak = Arc::downgrade(&server);
+        let whereis = Box::new(move |name: &Term| Global(weak.upgrade()).whereis(name));
+        node.router.exports.whereis_global.set(whereis).ok();
+
         let life = &node.router.life;
         let locker = Arc::clone(&server);
         life.start("the global name server", Arc::clone(&server).run(process));

@@ -33,6 +33,10 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
             let pid = pid.as_pid().filter(|pid| pid.node == router.id.node);
             pid.map(|pid| processes.find(pid).is_some_and(|it| !it.is_over()).into())
         }
+        (["global", "whereis_name"], [name]) => {
+            let owner = router.exports.global_owner(name);
+            Some(owner.map_or_else(|| term!(undefined), Term::from))
+        }
         (["os", "getpid"], []) => Some(Term::string(&std::process::id().to_string())),
         (["net_kernel", "get_net_ticktime"], []) => match settings.tick_time.subsec_nanos() {
             0 => Some(settings.tick_time.as_secs().into()),

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, OnceLock, RwLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::{Atom, Pid, Term};
 
 use super::meters::Meters;
 use super::queue::{Queue, Turn};
@@ -32,6 +32,8 @@ pub enum Exception {
 pub(super) type Outcome = Result<Term, Exception>;
 
 type Handler = dyn Fn(Vec<Term>, Process, Turn) -> BoxFuture<'static, Outcome> + Send + Sync;
+
+type Whereis = dyn Fn(&Term) -> Option<Pid> + Send + Sync;
 
 /// An exported name.
 pub(super) struct Function {
@@ -150,6 +152,8 @@ pub(crate) struct Exports {
     pub(super) of_program: TaskTracker,
     /// Cancelled when a stop has no more time for waiting calls.
     pub(super) too_late: CancellationToken,
+    /// Looks a global name up. `global`, a higher layer, sets it when it starts.
+    pub(crate) whereis_global: OnceLock<Box<Whereis>>,
 }
 
 /// Counts one running call until it is dropped.
@@ -170,7 +174,13 @@ impl Exports {
             warned: AtomicBool::new(false),
             of_program: TaskTracker::new(),
             too_late: CancellationToken::new(),
+            whereis_global: OnceLock::new(),
         }
+    }
+
+    /// `global:whereis_name/1`. A node that has not started `global` has no names.
+    pub(crate) fn global_owner(&self, name: &Term) -> Option<Pid> {
+        self.whereis_global.get()?(name)
     }
 
     pub(super) fn find(&self, name: &[Atom; 2]) -> Option<Arc<Function>> {

@@ -84,7 +84,7 @@ defmodule Trunkline.Singleton.Holder do
     Enum.any?(owners(name, lower), &(node(&1) in lower))
   end
 
-  # A peer that is silent, or is no BEAM node, names no owner.
+  # A peer that is silent, or lacks the function, names no owner.
   defp owners(name, peers) do
     for {:ok, pid} when is_pid(pid) <- :erpc.multicall(peers, :global, :whereis_name, [name], @answer_limit), do: pid
   end

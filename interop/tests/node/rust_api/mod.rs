@@ -30,6 +30,7 @@ async fn rust_api_works_with_elixir() {
     servers::funs_and_bad_requests_get_errors(&app, &node).await;
     servers::supervisor_restarts_up_to_its_limit(&app, &node).await;
     servers::global_name_and_erl_call_reach_a_server(&app, &node).await;
+    servers::remote_calls_of_global_names_answer_as_on_the_beam(&app);
     servers::singleton_follows_one_of_elixir(&app, &node).await;
     order::call_follows_a_large_cast(&app, &node).await;
     order::large_reply_precedes_the_exit(&app, &node).await;

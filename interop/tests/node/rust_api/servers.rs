@@ -111,6 +111,24 @@ pub(crate) async fn global_name_and_erl_call_reach_a_server(app: &App, node: &No
     assert_eq!(run(&mut erl_call).unwrap(), "42");
 }
 
+pub(crate) fn remote_calls_of_global_names_answer_as_on_the_beam(app: &App) {
+    app.run("{:ok, _} = GenServer.start(Counter, 7, name: {:global, {:on, \"beam\"}})");
+    let transcript = |node| {
+        app.run(&format!(
+            r#"for name <- [:shared, {{:on, "beam"}}, :missing] do
+              calls = for module <- [:gen_server, GenServer], server <- [{{:global, name}}, {{:via, :global, name}}],
+                do: hd(:erpc.multicall([{node}], module, :call, [server, {{:add, 0}}], 90_000))
+              {{:erpc.call({node}, :global, :whereis_name, [name]), calls}}
+            end"#
+        ))
+    };
+    let expected = transcript("node()");
+    for part in ["[{ok,42},{ok,42}", "[{ok,7},{ok,7}", "noproc"] {
+        assert!(expected.contains(part), "{expected}");
+    }
+    assert_eq!(transcript("rust"), expected);
+}
+
 /// Elixir has the name first. The Rust server follows, and looks like a `GenServer` under it.
 pub(crate) async fn singleton_follows_one_of_elixir(app: &App, node: &Node) {
     app.run("{:ok, _} = GenServer.start(Counter, 0, name: {:global, :single})");

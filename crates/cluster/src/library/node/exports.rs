@@ -246,38 +246,62 @@ fn encode(value: impl Serialize) -> Outcome {
 
 /// Tools such as `erl_call` can only call functions, so they reach a server through these.
 pub(super) fn export_server_call(core: &trunkline_node::Node) {
-    core.export("gen_server", "call", call_server);
-    core.export("Elixir.GenServer", "call", call_server);
+    for module in ["gen_server", ELIXIR_SERVER] {
+        core.export(module, "call", move |args, process| {
+            call_server(module, args, process)
+        });
+    }
 }
 
-async fn call_server(args: Vec<Term>, process: Process) -> Outcome {
+async fn call_server(module: &'static str, mut args: Vec<Term>, process: Process) -> Outcome {
     let badarg = || Exception::Error(term!(badarg));
+    // Elixir's exit reason shows the default too.
+    if module == ELIXIR_SERVER && args.len() == 2 {
+        args.push(DEFAULT_CALL_MILLIS.into());
+    }
     let (server, request, millis) = match &args[..] {
         [server, request] => (server, request, DEFAULT_CALL_MILLIS),
         [server, request, limit] if limit.is_atom("infinity") => (server, request, u64::MAX),
         [server, request, limit] => (server, request, limit.as_u64().ok_or_else(badarg)?),
         _ => return Err(undef()),
     };
-    let name = server.as_atom().map(Dest::from);
-    let server = server
-        .as_pid()
-        .map(Dest::from)
-        .or(name)
-        .ok_or_else(badarg)?;
+    let limit = Duration::from_millis(millis);
 
-    let reason = match process
-        .call(server, request, Duration::from_millis(millis))
-        .await
-    {
+    let reply = if let Some(name) = global_name(server) {
+        match process.whereis_global(name) {
+            // As in OTP, a lost node counts as if `global` had removed its names already.
+            Some(owner) => match process.call(&owner, request, limit).await {
+                Err(CallError::NodeDown) => Err(CallError::NoProcess),
+                reply => reply,
+            },
+            None => Err(CallError::NoProcess),
+        }
+    } else {
+        let name = server.as_atom().map(Dest::from);
+        let server = server.as_pid().map(Dest::from).or(name);
+        process
+            .call(server.ok_or_else(badarg)?, request, limit)
+            .await
+    };
+
+    let reason = match reply {
         Ok(reply) => return Ok(reply),
         Err(CallError::NoProcess) => term!(noproc),
         Err(CallError::Timeout) => term!(timeout),
         Err(CallError::Exit(reason)) => reason,
         Err(other) => other.to_string().as_str().into(),
     };
-    Err(Exception::Exit(
-        term!({(reason), {gen_server, call, (args)}}),
-    ))
+    let module = Term::atom(module);
+    Err(Exception::Exit(term!({(reason), {(module), call, (args)}})))
+}
+
+/// The name in `{global, Name}` or `{via, global, Name}`.
+fn global_name(server: &Term) -> Option<&Term> {
+    match server.as_tuple()? {
+        [global, name] if global.is_atom("global") => Some(name),
+        [via, global, name] if via.is_atom("via") && global.is_atom("global") => Some(name),
+        _ => None,
+    }
 }
 
 fn undef() -> Exception {
@@ -287,6 +311,8 @@ fn undef() -> Exception {
 fn raise(tag: &'static str, why: &impl ToString) -> Exception {
     Exception::Error(term!({(Term::atom(tag)), (why.to_string().as_str())}))
 }
+
+const ELIXIR_SERVER: &str = "Elixir.GenServer";
 
 /// The time limit of `gen_server:call/2`.
 const DEFAULT_CALL_MILLIS: u64 = 5000;
